@@ -12,7 +12,11 @@ export function addCount<K>(counts: Map<K, number>, key: K, change: number): num
 }
 
 /** Returns the value of a key, after inserting the result of `create` if the map has none. */
-export function getOrInsert<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<V>): V {
+export function getOrInsert<K, V>(
+  map: { get(key: K): V | undefined; set(key: K, value: V): unknown },
+  key: K,
+  create: () => NoInfer<V>,
+): V {
   let value = map.get(key);
   if (value === undefined) map.set(key, (value = create()));
   return value;

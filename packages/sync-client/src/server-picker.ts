@@ -1,4 +1,4 @@
-import { minOf } from "@bulrush/base";
+import { getOrInsert, minOf } from "@bulrush/base";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 
 /** The maximum number of alternative servers to remember from a server's goodbye or reject message. */
@@ -102,12 +102,7 @@ export class ServerPicker {
 
   #historyOf(address: ServerAddress, nowMs: number): DialHistory {
     const name = formatServerAddress(address);
-    let history = this.#history.get(name);
-    if (history === undefined) {
-      history = { isTried: false, notBeforeMs: 0, usedAtMs: nowMs };
-      this.#history.set(name, history);
-    }
-    return history;
+    return getOrInsert(this.#history, name, () => ({ isTried: false, notBeforeMs: 0, usedAtMs: nowMs }));
   }
 
   #pruneHistory(listed: readonly ServerAddress[], nowMs: number): void {

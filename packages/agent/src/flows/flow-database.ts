@@ -2,7 +2,7 @@
 import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
-import { maxOf } from "@bulrush/base";
+import { getOrInsert, maxOf } from "@bulrush/base";
 import type { FlowPeer, FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import { answerQuery, type Summary, type Unsaved } from "./answer-query.ts";
 import { fromCheckedJson, toCheckedJson } from "./checked-json.ts";
@@ -244,8 +244,6 @@ class Tables {
   }
 
   #sql(text: string): StatementSync {
-    const statement = this.#statements.get(text) ?? this.#db.prepare(text);
-    this.#statements.set(text, statement);
-    return statement;
+    return getOrInsert(this.#statements, text, () => this.#db.prepare(text));
   }
 }

@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import type { AddressBlock, ExternalClass } from "../classes/external-addresses.ts";
 import { samplePacket, type TrafficSet, unionOf } from "../classes/traffic-set.ts";
@@ -41,8 +41,7 @@ export class ConnectionTable {
     const pairs = countOf(from) * (countOf(to) - (from === to ? 1 : 0));
     if (pairs === 0 || (podsOf(from) === undefined && podsOf(to) === undefined)) return;
     const key = `${this.#numberOf(from)} ${this.#numberOf(to)} ${family}`;
-    const cell = this.#cells.get(key) ?? { from, to, family, sets: new Set(), pairs: 0 };
-    this.#cells.set(key, cell);
+    const cell = getOrInsert(this.#cells, key, () => ({ from, to, family, sets: new Set<TrafficSet>(), pairs: 0 }));
     cell.sets.add(traffic);
     cell.pairs += pairs;
   }
@@ -76,9 +75,7 @@ export class ConnectionTable {
 
   #numberOf(target: Target): number {
     const key = "peer" in target ? target.peer : target;
-    const number = this.#numbers.get(key) ?? this.#numbers.size;
-    this.#numbers.set(key, number);
-    return number;
+    return getOrInsert(this.#numbers, key, () => this.#numbers.size);
   }
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream, promises as fs, realpathSync } from "node:fs";
 import { join, relative } from "node:path";
-import { pushAll } from "@bulrush/base";
+import { getOrInsert, pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import {
   DEFAULT_MAX_FILE_BYTES,
@@ -69,9 +69,7 @@ export class Tree {
 
   /** Lists the files below a directory that are not ignored. Throws a DatastoreError if it cannot be listed. */
   list(directory: string): Promise<readonly string[]> {
-    const listing = this.#listings.get(directory) ?? this.#list(directory);
-    this.#listings.set(directory, listing);
-    return listing;
+    return getOrInsert(this.#listings, directory, () => this.#list(directory));
   }
 
   async #list(directory: string): Promise<readonly string[]> {

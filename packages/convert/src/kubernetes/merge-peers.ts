@@ -1,4 +1,4 @@
-import type { Exhaustive } from "@bulrush/base";
+import { type Exhaustive, getOrInsert } from "@bulrush/base";
 import { type Cidr, compareCidrs, containsCidr, formatCidr, outermostCidrs, parseCidr } from "@bulrush/ip";
 import type { EntityRule } from "@bulrush/model";
 import { entitySelector } from "../item/selector.ts";
@@ -74,8 +74,7 @@ function mergeBlocks(blocks: readonly EntityRule[]): EntityRule[] {
     ancestors.push({ cidr, coverage, level });
     if (!opens && !closes) continue;
     const key = `${cidr.family}/${level}`;
-    const peer = merged.get(key) ?? { nets: [], notNets: [] };
-    merged.set(key, peer);
+    const peer = getOrInsert(merged, key, () => ({ nets: [], notNets: [] }));
     (opens ? peer.nets : peer.notNets).push(formatCidr(cidr));
   }
   return [...merged.values()];

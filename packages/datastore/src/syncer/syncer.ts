@@ -1,4 +1,4 @@
-import { assert, BoundedQueue, type Clock, maxOf, must, pushAll } from "@bulrush/base";
+import { assert, BoundedQueue, type Clock, getOrInsert, maxOf, must, pushAll } from "@bulrush/base";
 import { type Budget, BudgetLedger, type Problem } from "@bulrush/convert";
 import type { DatastoreKind, SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
 import type { Revision } from "@bulrush/proto";
@@ -127,8 +127,7 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
   const kinds = needs.map((need) => {
     const { id, kind, name } = need;
     const { logger } = need.consumer;
-    const cache = caches.get(id) ?? new WatcherCache({ kind, name, driver, queue, peers, clock, logger });
-    caches.set(id, cache);
+    const cache = getOrInsert(caches, id, () => new WatcherCache({ kind, name, driver, queue, peers, clock, logger }));
     return { ...need, cache };
   });
   pushAll(peers, caches.values());

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { pluralize, truncate } from "@bulrush/base";
+import { getOrInsert, pluralize, truncate } from "@bulrush/base";
 import {
   addFlows,
   DEFAULT_FLOW_LIMIT,
@@ -71,8 +71,7 @@ export class FlowMerger {
       ...(namespace !== undefined && this.#gaps.size < MAX_GAP_GROUPS && { namespace: truncate(namespace, 253) }),
     };
     const key = `${gap.kind} ${gap.namespace ?? ""}`;
-    const group = this.#gaps.get(key) ?? { listed: [], restCount: 0 };
-    this.#gaps.set(key, group);
+    const group = getOrInsert(this.#gaps, key, () => ({ listed: [], restCount: 0 }));
     if (group.listed.length < MAX_LISTED_GAPS) return void group.listed.push(gap);
     const { fromMs, toMs } = group.rest ?? gap;
     group.rest = { ...gap, node: "", fromMs: Math.min(fromMs, gap.fromMs), toMs: Math.max(toMs, gap.toMs) };

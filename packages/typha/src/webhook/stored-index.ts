@@ -1,5 +1,5 @@
 import type { StoredObjects } from "@bulrush/analysis/lint";
-import { must, setOrDelete } from "@bulrush/base";
+import { getOrInsert, must, setOrDelete } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import {
   formatKey,
@@ -122,8 +122,7 @@ export class StoredIndex {
         // Network sets, with and without domain names, and host endpoints may have the same labels.
         let id = `${KIND_FIELDS.find((field) => Object.hasOwn(kv.value as object, field))}${signatureOf(labels)}`;
         for (const name of profile_ids) {
-          const signature = inherited.get(name) ?? signatureOf(this.#profiles.get(name));
-          inherited.set(name, signature);
+          const signature = getOrInsert(inherited, name, () => signatureOf(this.#profiles.get(name)));
           id += `;${signature}`;
         }
         for (const { name, protocol, port } of ports) id += ` ${name}:${protocol}:${port}`;
@@ -156,9 +155,7 @@ export class StoredIndex {
       byLabels.set(member.labels, member);
       return !member.profile_ids || twin?.profile_ids !== member.profile_ids || twin.ports !== member.ports;
     };
-    const templates = this.#templates.get(scope) ?? [...scope.values()].filter(isFirst);
-    this.#templates.set(scope, templates);
-    return templates;
+    return getOrInsert(this.#templates, scope, () => [...scope.values()].filter(isFirst));
   }
 
   #list(group: Group, namespace: string, exceptPath?: string): KeyValue[] {

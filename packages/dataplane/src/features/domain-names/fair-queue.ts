@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 
 /** The waiting items of one owner, and the virtual time in milliseconds at which its next item starts. */
 interface Backlog<T> {
@@ -31,8 +31,7 @@ export class FairQueue<T> {
   /** Adds an item. Returns the items that no longer fit, which are the newest ones of the largest backlogs. */
   push(owner: string, item: T, bytes: number): T[] {
     const startMs = this.#finishMs.get(owner) ?? this.#virtualMs;
-    const backlog = this.#backlogs.get(owner) ?? { entries: [], bytes: 0, startMs };
-    this.#backlogs.set(owner, backlog);
+    const backlog = getOrInsert(this.#backlogs, owner, () => ({ entries: [], bytes: 0, startMs }));
     backlog.entries.push({ item, bytes });
     backlog.bytes += bytes;
     this.#bytes += bytes;

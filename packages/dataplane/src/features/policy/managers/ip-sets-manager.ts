@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 import { type Family, formatAddress, OverlapCover, PrefixLengths } from "@bulrush/ip";
 import type { KeyField } from "@bulrush/nftables";
 import { type IPSetType, isNodeSet, LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
@@ -95,8 +95,7 @@ export class IpSetsManager implements Manager {
   replace(id: string, type: IPSetType, members: readonly string[], { canShard = false } = {}): void {
     const existing = this.#sets.get(id);
     if (existing !== undefined && existing.type !== type) this.remove(id);
-    const set = this.#sets.get(id) ?? this.#create(id, type, canShard);
-    this.#sets.set(id, set);
+    const set = getOrInsert(this.#sets, id, () => this.#create(id, type, canShard));
     const additions = this.#resolve(id, set, members);
     const removals = new Map<ShardedSet, string[]>();
     for (const kernelSet of set.kernelSets.values().flatMap(listKernelSets)) {

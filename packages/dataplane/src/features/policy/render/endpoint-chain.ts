@@ -1,4 +1,4 @@
-import { memoize, pushAll } from "@bulrush/base";
+import { getOrInsert, memoize, pushAll } from "@bulrush/base";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decide } from "./decision-chains.ts";
@@ -70,8 +70,7 @@ const MAX_CACHED_JUMPS = 16_384;
 const commonRules = new WeakMap<DataplaneConfig, Map<Layer, CommonRules>>();
 
 function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
-  const byLayer = commonRules.get(config) ?? new Map<Layer, CommonRules>();
-  commonRules.set(config, byLayer);
+  const byLayer = getOrInsert(commonRules, config, () => new Map<Layer, CommonRules>());
   const cached = byLayer.get(layer);
   if (cached !== undefined) return cached;
   const { accept, pass } = config.marks;
