@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
-import { openNftConnection } from "@bulrush/nftables";
+import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import { runningPod } from "../resources.ts";
 import type { LabNetwork } from "./network.ts";
 import { LabSession } from "./session.ts";
@@ -134,11 +134,16 @@ export function checkTraffic(
 
 /** Returns a host's nftables generation ID, which increases by one with every committed transaction. */
 export function nftGeneration(session: HasNetwork, host: string): number {
+  return withNft(session, host, (nft) => nft.generation());
+}
+
+/** Calls `read` with a connection to a host's nftables. */
+export function withNft<T>(session: HasNetwork, host: string, read: (nft: NftConnection) => T): T {
   const namespace = session.cluster.network.host(host)?.namespace;
   if (namespace === undefined) throw new Error(`The lab has no host ${host}`);
   const nft = withNetworkNamespace(namespace.path, openNftConnection);
   try {
-    return nft.generation();
+    return read(nft);
   } finally {
     nft.close();
   }

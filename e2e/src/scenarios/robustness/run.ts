@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
 import { type Check, type Choices, waitFor } from "@bulrush/testkit";
-import { nftGeneration } from "../../harness/lab/guarded-fixture.ts";
+import { nftGeneration, withNft } from "../../harness/lab/guarded-fixture.ts";
 import { SyncObserver } from "../../harness/lab/sync-observer.ts";
 import type { Program } from "../../harness/program.ts";
 import { type Exception, type History, validate } from "./history.ts";
@@ -229,6 +229,9 @@ export class Run {
     // A checkpoint does not cover the objects that have no flow, so wait until the nodes are quiet.
     let before: number[] = [];
     await this.until("the rulesets stop changing", async () => {
+      // Terminated flows are blocked for a minute, by a table that a starting agent rewrites.
+      for (const node of this.topology.nodes)
+        assert.ok(withNft(this.topology, node, (nft) => nft.readTable("ip", "calico-blocklist") === undefined));
       before = generations();
       await this.observe(10);
       assert.deepEqual(generations(), before);
