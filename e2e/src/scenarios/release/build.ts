@@ -13,7 +13,7 @@ import { RELEASE_REGISTRY } from "./registry.ts";
  * The release that the upgrade starts from. After each release, set it to that release's commit and version. The
  * version must differ from the one in package.json.
  */
-const EARLIER = { commit: "b1238b2b45e35058e7b5a0368614c07e92e7487b", version: "0.0.1" };
+const EARLIER = { commit: "7237fc862c5516c0243700c837a60eb70fe6493c", version: "0.0.1" };
 
 /** The images that the upgrade runs. A release may have more. */
 export const COMPONENTS = ["typha", "agent"] as const;
