@@ -165,6 +165,19 @@ for (const [title, run] of Object.entries(POSITION_CASES))
     assert.deepEqual(restored?.position, positionAt(50));
   });
 
+test("writes a position without updates at once, so that it survives a crash", async () => {
+  const directory = newDirectory();
+  const { store } = rig(directory);
+  await save(store, advance(store, 1));
+  store.append(advance(store, 2));
+  advance(store, 3);
+  store.append([]);
+  await store.flush();
+  const next = rig(directory).store;
+  assert.deepEqual((await next.restore(() => {}))?.position, positionAt(3));
+  await Promise.all([store.close(), next.close()]);
+});
+
 test("restores a prefix of a journal truncated at any offset with a position that covers it, and resumes from it", async () => {
   const directory = newDirectory();
   const { store } = rig(directory);

@@ -27,8 +27,6 @@ import { StateWriter, type StateWriterOptions } from "./state-writer.ts";
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** Delay before journal writes are synced to disk, which bounds the changes lost in a power failure. */
 const SYNC_INTERVAL_MS = 1000;
-/** Minimum interval between writes of a position alone. After a crash, Typha repeats the address changes since the last. */
-const POSITION_INTERVAL_MS = 5000;
 const WRITE_TEST_BYTES = 16 * 1024;
 
 interface StateStoreOptions extends StateWriterOptions {
@@ -82,7 +80,6 @@ export class StateStore {
   readonly #queue = new SerialQueue();
   #state: State = { phase: "idle" };
   readonly #savedPositions = new WeakSet<KindPosition>();
-  #appendedAtMs = -Infinity;
   /** True from `begin` until `done`. No journal is open then, and the base ends with the position anyway. */
   #isWritingBase = false;
   /** Returns the stream's position, which must cover the updates that have been passed to the store. */
@@ -221,21 +218,25 @@ export class StateStore {
   append(updates: readonly Update[]): void {
     const state = this.#state;
     const { clock } = this.#options;
-    const isPositionDue = !this.#isWritingBase && clock.monotonicMs() - this.#appendedAtMs >= POSITION_INTERVAL_MS;
-    if (state.phase !== "saving" || (updates.length === 0 && !isPositionDue)) return;
+    if (state.phase !== "saving" || (updates.length === 0 && this.#isWritingBase)) return;
     try {
       const changed = this.position().filter((position) => !this.#savedPositions.has(position));
       const records = changed.map(positionRecord);
       if (updates.length > 0) pushAll(records, deltaRecords(++state.sequence, updates, clock.nowMs()));
       if (records.length === 0) return;
       for (const position of changed) this.#savedPositions.add(position);
-      this.#appendedAtMs = clock.monotonicMs();
       state.pendingBytes += bytesOf(records);
       if (state.pendingBytes > MAX_PENDING_BYTES)
         throw new Error(`The state write queue is full: ${state.pendingBytes} bytes are waiting for the disk`);
       state.batch ??= this.#queueBatch(state);
       pushAll(state.batch.records, records);
       state.batch.sequence = state.sequence;
+      // Every node gets a new position with each pod of the cluster. Losing one only makes Typha repeat a little.
+      if (updates.length === 0) return;
+      state.cancelSync ??= clock.after(SYNC_INTERVAL_MS, () => {
+        state.cancelSync = undefined;
+        void this.#run((writer) => writer.sync());
+      });
     } catch (error) {
       // Record the failure immediately instead of queuing it, because a hung disk may be blocking the write queue.
       this.#fail(state, error);
@@ -253,7 +254,6 @@ export class StateStore {
 
   /** Writes pending changes to the disk and closes the files. */
   async close(): Promise<void> {
-    this.#appendedAtMs = -Infinity;
     this.append([]);
     if (this.#state.phase === "saving") this.#state.cancelSync?.();
     await this.#run((writer) => writer.close());
@@ -272,10 +272,6 @@ export class StateStore {
       if (state.batch === batch) state.batch = undefined;
       await writer.append(batch.records, batch.sequence);
       state.pendingBytes -= bytesOf(batch.records);
-    });
-    state.cancelSync ??= this.#options.clock.after(SYNC_INTERVAL_MS, () => {
-      state.cancelSync = undefined;
-      void this.#run((writer) => writer.sync());
     });
     return batch;
   }
