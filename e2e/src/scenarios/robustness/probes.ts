@@ -66,7 +66,11 @@ export class Probes {
 
   #probeUdp({ from, to, port, kind, node, name }: ProbedFlow, payload: Buffer): void {
     const listener = this.#socket(to, `udp ${port}`, () => bound("datagram", port));
-    const sender = this.#socket(from, kind === "new" ? "sweep" : `${node} ${name}`, () => openSocket(4, "datagram"));
+    // The kernel would reuse a port within the minute for which an agent blocks a flow that it has terminated.
+    const sender =
+      kind === "new"
+        ? this.#socket(from, "sweep", () => bound("datagram", 10_000 + (this.sweeps % 20_000)))
+        : this.#socket(from, `${node} ${name}`, () => openSocket(4, "datagram"));
     sendTo(sender, payload, this.#address(to), port);
     for (let datagram = receiveFrom(listener); datagram !== undefined; datagram = receiveFrom(listener)) {
       this.#arrived(datagram.bytes);
