@@ -612,6 +612,8 @@ export class Agent {
     const position = this.#source.position?.() ?? [];
     if (this.#health.dataplaneStatus?.isClean !== false)
       this.#cleanedPosition = position.filter(({ kind }) => kind === ADDRESS_CHANGES);
+    // The node has known other holders since, so Typha must not skip the replay if the old ones have returned.
+    else this.#cleanedPosition = this.#cleanedPosition.map(({ holders: _, ...rest }) => rest);
     return [...position.filter(({ kind }) => kind !== ADDRESS_CHANGES), ...this.#cleanedPosition];
   }
 
