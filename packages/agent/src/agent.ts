@@ -613,7 +613,7 @@ export class Agent {
     if (this.#health.dataplaneStatus?.isClean !== false)
       this.#cleanedPosition = position.filter(({ kind }) => kind === ADDRESS_CHANGES);
     // The node has known other holders since, so Typha must not skip the replay if the old ones have returned.
-    else this.#cleanedPosition = this.#cleanedPosition.map(({ holders: _, ...rest }) => rest);
+    else this.#cleanedPosition = this.#cleanedPosition.map((each) => ({ ...each, holders: [] }));
     return [...position.filter(({ kind }) => kind !== ADDRESS_CHANGES), ...this.#cleanedPosition];
   }
 

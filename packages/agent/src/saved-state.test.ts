@@ -80,9 +80,9 @@ test("enforces the saved state after two seconds when the kernel has no rules, a
 
 for (const isClean of [true, false])
   test(`saves the position of address changes only once their flows are deleted (${isClean ? "done" : "pending"})`, async () => {
-    const positionAt = (pods: number, addresses: number, holders: object = { holders: [addresses] }) => [
+    const positionAt = (pods: number, addresses: number, holders = [addresses]) => [
       { kind: "WorkloadEndpoint", revision: [pods] },
-      { kind: ADDRESS_CHANGES, revision: [addresses], ...holders },
+      { kind: ADDRESS_CHANGES, revision: [addresses], holders },
     ];
     const directory = newDirectory();
     const rig = agentRig({}, undefined, { stateDirectory: directory });
@@ -95,7 +95,7 @@ for (const isClean of [true, false])
     await rig.agent.stop();
     const next = await startOn(directory, true);
     await next.agent.stop();
-    assert.deepEqual(next.restored?.position, isClean ? positionAt(9, 9) : positionAt(9, 5, {}));
+    assert.deepEqual(next.restored?.position, isClean ? positionAt(9, 9) : positionAt(9, 5, []));
   });
 
 test("applies and saves only the differences from the restored state", async () => {
