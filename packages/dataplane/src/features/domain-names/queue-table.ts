@@ -4,11 +4,11 @@ import type { ResolversUpdate } from "@bulrush/proto";
 import { constantSet } from "../../kernel/nftables/constant-set.ts";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { rule } from "../policy/render/layer.ts";
+import { dropAs } from "../policy/render/named-drop.ts";
 import {
   address,
   addressKey,
   clearMark,
-  DROP,
   equals,
   goto,
   inDirection,
@@ -16,7 +16,6 @@ import {
   meta,
   port,
   setMark,
-  verdict,
   withoutFlow,
 } from "../policy/render/statements.ts";
 
@@ -28,7 +27,7 @@ const POD_LIMIT: Statement = { kind: "limit", rate: 2000, unit: "second", burst:
  * Drops a resolver's TCP segments over the limit. If a SYN-ACK passed unseen, the bytes of its connection could
  * continue the stream of an earlier one at an offset that the pod chooses, and record data would be parsed as a reply.
  */
-const DROP_TCP = { statements: [equals(meta("l4proto"), "tcp"), verdict(DROP)] };
+const DROP_TCP = { statements: [equals(meta("l4proto"), "tcp"), ...dropAs("dns-overload")] };
 
 /**
  * Queries are queued after the reverse path check, so that no pod can use up another's limit, and before conntrack,

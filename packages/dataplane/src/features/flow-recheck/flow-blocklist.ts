@@ -1,19 +1,9 @@
 import type { Family } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
+import { dropAs } from "../policy/render/named-drop.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
-import {
-  address,
-  addressKey,
-  COUNTER,
-  DROP,
-  equals,
-  inSet,
-  meta,
-  newFlow,
-  port,
-  verdict,
-} from "../policy/render/statements.ts";
+import { address, addressKey, COUNTER, equals, inSet, meta, newFlow, port } from "../policy/render/statements.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 
 /**
@@ -267,18 +257,22 @@ function replaceTable(
     },
     set.name,
   );
-  const reset = [equals(meta("l4proto"), "tcp"), isBlocked, COUNTER, { kind: "reject", with: "tcp-reset" }] as const;
+  const reset = [
+    equals(meta("l4proto"), "tcp"),
+    isBlocked,
+    ...dropAs("revoked-connection", [COUNTER, { kind: "reject", with: "tcp-reset" }]),
+  ];
   const comment = `until ${expiresAtMs}`;
   for (const hook of HOOKS)
     transaction
       .addChain(table, hook, { type: "filter", hook, priority: PRIORITY, policy: "accept" })
       .flushChain(table, hook)
       .addRule(table, hook, { statements: reset, comment })
-      .addRule(table, hook, { statements: [isBlocked, COUNTER, verdict(DROP)], comment });
+      .addRule(table, hook, { statements: [isBlocked, ...dropAs("revoked-connection")], comment });
   // The resets of the rules above also pass the output hook, but conntrack does not regard them as new.
   transaction
     .addChain(table, "output", { type: "filter", hook: "output", priority: PRIORITY, policy: "accept" })
     .flushChain(table, "output")
-    .addRule(table, "output", { statements: [newFlow(), isBlocked, COUNTER, verdict(DROP)], comment });
+    .addRule(table, "output", { statements: [newFlow(), isBlocked, ...dropAs("revoked-connection")], comment });
   return transaction;
 }

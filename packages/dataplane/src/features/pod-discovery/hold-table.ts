@@ -16,12 +16,11 @@ import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import type { QueueStatement } from "../../kernel/nftables/probe.ts";
 import { BRIDGED_ICMPV6 } from "../policy/render/bridge-chains.ts";
 import { rule } from "../policy/render/layer.ts";
+import { dropAs } from "../policy/render/named-drop.ts";
 import {
   ACCEPT,
   address,
   addressKey,
-  COUNTER,
-  DROP,
   equals,
   established,
   fibType,
@@ -101,7 +100,10 @@ function arrivalRules(table: DesiredTable, scope: HoldScope, queue: QueueStateme
 
 /** Renders the rules for new connections between an unpublished address and another node, in either direction. */
 function departureRules(table: DesiredTable, scope: HoldScope, queue: QueueStatement | undefined): RuleState[] {
-  const wait = [...(queue ? [rule(UNPUBLISHED_LIMIT, { ...queue, bypass: false })] : []), rule(COUNTER, verdict(DROP))];
+  const wait = [
+    ...(queue ? [rule(UNPUBLISHED_LIMIT, { ...queue, bypass: false })] : []),
+    rule(...dropAs("unpublished-address")),
+  ];
   table.registerChain("unpublished", () => ({ name: "unpublished", rules: wait }));
   const rules = FAMILIES.flatMap((family) => {
     const unpublished = addressSet(table, "unpublished", family, scope.unpublished, false);

@@ -33,9 +33,9 @@ describe("the boot guard", () => {
 
   it("closes only the interfaces of host endpoints, and is deleted with the last one", async () => {
     const { host, send } = await boot(undefined, "web-1", eth7);
-    assert.deepEqual(drops(host), new Set(['iifname "eth7" drop', 'oifname "eth7" drop']));
+    assert.deepEqual(drops(host), new Set(['iifname "eth7" counter drop', 'oifname "eth7" counter drop']));
     await send(hostEndpoint("a", { name: "*" }));
-    assert.deepEqual(drops(host), new Set(["drop"]));
+    assert.deepEqual(drops(host), new Set(["counter drop"]));
     await send({ msg: "HostEndpointRemove", id: "a" });
     assert.equal(host.files.read(FILE), undefined);
   });

@@ -8,7 +8,8 @@ import type { HostEndpointMatch } from "./managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "./managers/host-endpoints-manager.ts";
 import { failsafeChains } from "./render/failsafe-chains.ts";
 import { rule } from "./render/layer.ts";
-import { ACCEPT, DROP, equals, established, meta, verdict } from "./render/statements.ts";
+import { dropAs } from "./render/named-drop.ts";
+import { ACCEPT, equals, established, meta, verdict } from "./render/statements.ts";
 import { TableRemoval } from "./startup-block.ts";
 
 const NAME = `${TABLE_NAME}-boot`;
@@ -107,7 +108,9 @@ export class BootGuard implements Reconciler {
 
 function guardTable({ interfaces, hasWildcard }: Header, config: DataplaneConfig): TableState {
   const drop = (key: "iifname" | "oifname"): Statement[][] =>
-    hasWildcard ? [[verdict(DROP)]] : interfaces.map(([name]) => [equals(meta(key), name), verdict(DROP)]);
+    hasWildcard
+      ? [[...dropAs("boot-guard")]]
+      : interfaces.map(([name]) => [equals(meta(key), name), ...dropAs("boot-guard")]);
   const failsafes = ([4, 6] as const).map((family) => failsafeChains("filter", config, family));
   const local = (key: "iifname" | "oifname", direction: 0 | 1): (readonly Statement[])[] => [
     [equals(meta(key), "lo"), verdict(ACCEPT)],

@@ -1,10 +1,10 @@
 import { type ChainState, type NftConnection, planTable, type Statement, Transaction } from "@bulrush/nftables";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
+import { dropAs } from "./render/named-drop.ts";
 import {
   ACCEPT,
   address,
-  DROP,
   equals,
   established,
   icmpv6Types,
@@ -38,7 +38,7 @@ export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs
     [
       ...interfacePrefixes.map(side === "src" ? inInterfaces : outInterfaces),
       ...podCidrs.map((cidr) => inNet(address(side, cidr.includes(":") ? 6 : 4), cidr)),
-    ].map((match) => [match, verdict(DROP)]);
+    ].map((match) => [match, ...dropAs("startup-block")]);
   const accept = [[established()], [equals(meta("iifname"), "lo")], icmpv6Types(NEIGHBOR_DISCOVERY)].map((matches) => [
     ...matches,
     verdict(ACCEPT),

@@ -1,9 +1,10 @@
 import type { DataplaneRule } from "@bulrush/proto";
 import type { ChainGuard } from "../../../kernel/nftables/desired-table.ts";
 import { commented, rule } from "../render/layer.ts";
-import { COUNTER, DROP, jump, verdict } from "../render/statements.ts";
+import { dropAs } from "../render/named-drop.ts";
+import { jump } from "../render/statements.ts";
 
-const DROP_ALL = [commented("Failed to render rules", COUNTER, verdict(DROP))];
+const DROP_ALL = [commented("Failed to render rules", ...dropAs("failed-rules"))];
 
 /**
  * Returns fallback rules that drop all of a chain's traffic if its own rules cannot be rendered or programmed. Use it

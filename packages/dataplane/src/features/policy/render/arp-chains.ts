@@ -1,7 +1,8 @@
 import type { ChainState, VerdictMapState } from "@bulrush/nftables";
 import { chain, commented, layered, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import { boundedName } from "./names.ts";
-import { COUNTER, DROP, equals, match, meta, payload, verdict } from "./statements.ts";
+import { equals, match, meta, payload } from "./statements.ts";
 
 /** Name of the dataplane's table in the `arp` family. */
 export const ARP_TABLE = "calico-arp";
@@ -29,8 +30,7 @@ export function arpChain(interfaceName: string, addresses: readonly string[]): C
             "ARP reply for the address of the workload itself",
             equals(payload("arp operation"), "reply"),
             match(payload("arp saddr ip"), "==", { kind: "anonymous", elements: sorted }),
-            COUNTER,
-            verdict(DROP),
+            ...dropAs("arp-self-reply"),
           ),
         ],
   );

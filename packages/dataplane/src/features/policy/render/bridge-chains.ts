@@ -16,13 +16,12 @@
 import type { BaseChain, ChainState, PayloadField, RuleState, Statement, VerdictMapState } from "@bulrush/nftables";
 import { addressesOf, type BridgedWorkload } from "../../../core/workload-endpoints.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import { type Direction, endpointChain } from "./names.ts";
 import { renderPacketRate } from "./packet-rates.ts";
 import { qosLimits } from "./qos-rules.ts";
 import {
   ACCEPT,
-  COUNTER,
-  DROP,
   equals,
   goto,
   icmpv6Types,
@@ -88,8 +87,13 @@ export const DHCP_REQUEST: readonly Statement[] = [
  */
 const FROM_NEW_VETH = [inInterfaces("veth"), notInSet(meta("iifname"), PORT_SETS.others)];
 const ALLOW = [verdict(ACCEPT)];
-const DENY = [COUNTER, verdict(DROP)];
-const ROUTER_MESSAGE = commented("Router message from a pod", IPV6, ...icmpv6Types(ROUTER_ICMPV6), ...DENY);
+const FALSE_CLAIM = dropAs("address-claim");
+const ROUTER_MESSAGE = commented(
+  "Router message from a pod",
+  IPV6,
+  ...icmpv6Types(ROUTER_ICMPV6),
+  ...dropAs("router-message"),
+);
 
 /** The chains and maps of the nftables table in the `bridge` family. */
 export interface BridgeRuleset {
@@ -136,7 +140,7 @@ export function renderBridgeTable(
       baseChain("prerouting", [
         ...denyClaims(gateways),
         fromPort,
-        ...whenOneOf([], "ether saddr", macs, DENY),
+        ...whenOneOf([], "ether saddr", macs, dropAs("spoofed-mac")),
         ...denyClaims(addresses),
         rule(inSet(meta("iifname"), PORT_SETS.pods), fromUnknown),
         // The destination shows that a new port is on a pod bridge. Its other IP packets meet the IP hooks.
@@ -144,14 +148,14 @@ export function renderBridgeTable(
         rule(
           ...FROM_NEW_VETH,
           match(payload("ether type"), "!=", { kind: "anonymous", elements: ["ip", "ip6", "arp"] }),
-          ...DENY,
+          ...dropAs("non-ip-frame"),
         ),
       ]),
       baseChain("postrouting", [
         toPort,
         rule(inSet(meta("oifname"), PORT_SETS.pods), goto(layered(LAYER, TO_UNKNOWN))),
-        ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), DENY),
-        ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), DENY),
+        ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), dropAs("bridge-destination")),
+        ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), dropAs("bridge-destination")),
       ]),
       ...unknownPortChains(gatewayMacs, allocation),
       ...owners.keys(),
@@ -164,15 +168,15 @@ export function renderBridgeTable(
 /** Renders the chains of the ports whose pod is not known. Claims of other pods' addresses are already dropped. */
 function unknownPortChains(gatewayMacs: readonly string[], allocation: readonly string[]): ChainState[] {
   const discovery = [rule(ARP, ...ALLOW), rule(...NEIGHBOR_DISCOVERY, ...ALLOW)];
-  const deny = commented("Unknown pod", ...DENY);
+  const deny = commented("Unknown pod", ...dropAs("unknown-pod"));
   return [
     chain(LAYER, FROM_UNKNOWN, [
-      ...whenOneOf([], "ether saddr", gatewayMacs, DENY),
+      ...whenOneOf([], "ether saddr", gatewayMacs, dropAs("spoofed-mac")),
       ROUTER_MESSAGE,
       ...denyClaimsOutside(allocation),
       ...discovery,
       rule(IPV4, ...DHCP_REQUEST, ...ALLOW),
-      rule(inSet(meta("iifname"), PORT_SETS.flooding), ...DENY),
+      rule(inSet(meta("iifname"), PORT_SETS.flooding), ...dropAs("unknown-pod")),
       rule(IPV4, inSet(payload("ip saddr"), PORT_SETS.cidrs[4]), ...ALLOW),
       rule(IPV6, inSet(payload("ip6 saddr"), PORT_SETS.cidrs[6]), ...ALLOW),
       deny,
@@ -190,9 +194,9 @@ function denyClaimsOutside(cidrs: readonly string[]): RuleState[] {
   const outside = (field: PayloadField, nets: readonly string[]): Statement[] =>
     nets.map((net) => notInNet(payload(field), net));
   return [
-    rule(ARP, ...outside("arp saddr ip", [...ipv4(cidrs), "0.0.0.0/32"]), ...DENY),
-    rule(...NEIGHBOR_DISCOVERY, ...outside("ip6 saddr", [...ipv6(cidrs), LINK_LOCAL, "::/128"]), ...DENY),
-    rule(...ADVERTISEMENT, ...outside("icmpv6 taddr", ipv6(cidrs)), ...DENY),
+    rule(ARP, ...outside("arp saddr ip", [...ipv4(cidrs), "0.0.0.0/32"]), ...FALSE_CLAIM),
+    rule(...NEIGHBOR_DISCOVERY, ...outside("ip6 saddr", [...ipv6(cidrs), LINK_LOCAL, "::/128"]), ...FALSE_CLAIM),
+    rule(...ADVERTISEMENT, ...outside("icmpv6 taddr", ipv6(cidrs)), ...FALSE_CLAIM),
   ];
 }
 
@@ -211,7 +215,7 @@ function fromPodRules({ attachment, endpoint }: BridgedWorkload): RuleState[] {
         kind: "anonymous",
         elements: [...ipv6(podAddresses), linkLocalOf(attachment.mac)],
       }),
-      ...DENY,
+      ...FALSE_CLAIM,
     ),
     ...whenOneOf([IPV6], "ip6 saddr", ipv6(podAddresses), ALLOW),
     ...[LINK_LOCAL, "::/128"].map((source) =>
@@ -222,7 +226,7 @@ function fromPodRules({ attachment, endpoint }: BridgedWorkload): RuleState[] {
     commented(
       "Spoofed MAC address",
       match(payload("ether saddr"), "!=", { kind: "value", value: attachment.mac }),
-      ...DENY,
+      ...dropAs("spoofed-mac"),
     ),
     ...whenOneOf([IPV4], "ip saddr", ipv4(podAddresses), ALLOW),
     ...whenOneOf([ARP], "arp saddr ip", ipv4(podAddresses), ALLOW),
@@ -252,12 +256,13 @@ function portChains(pod: BridgedWorkload, direction: Direction, rules: readonly 
   const { name, qos_controls, state } = pod.endpoint;
   const { packets } = qosLimits(qos_controls, direction);
   const rate = packets === undefined ? [] : [renderPacketRate(name, direction, packets)];
+  const mismatch = direction === "egress" ? "bridge-source" : "bridge-destination";
   const active = [...rate.map((limit) => rule(jump(limit.name))), ...rules];
   return [
     ...rate,
     chain(LAYER, endpointChain("workload", direction, name), [
       ...(state === "active" ? active : []),
-      commented("Not an address of this pod", ...DENY),
+      commented("Not an address of this pod", ...dropAs(state === "active" ? mismatch : "endpoint-down")),
     ]),
   ];
 }
@@ -269,10 +274,10 @@ function portChainName({ endpoint }: BridgedWorkload, direction: Direction): str
 /** Drops frames that use one of the addresses as their source or announce it by ARP or NDP. */
 function denyClaims(addresses: readonly string[]): RuleState[] {
   return [
-    ...whenOneOf([IPV4], "ip saddr", ipv4(addresses), DENY),
-    ...whenOneOf([ARP], "arp saddr ip", ipv4(addresses), DENY),
-    ...whenOneOf([IPV6], "ip6 saddr", ipv6(addresses), DENY),
-    ...whenOneOf(ADVERTISEMENT, "icmpv6 taddr", ipv6(addresses), DENY),
+    ...whenOneOf([IPV4], "ip saddr", ipv4(addresses), FALSE_CLAIM),
+    ...whenOneOf([ARP], "arp saddr ip", ipv4(addresses), FALSE_CLAIM),
+    ...whenOneOf([IPV6], "ip6 saddr", ipv6(addresses), FALSE_CLAIM),
+    ...whenOneOf(ADVERTISEMENT, "icmpv6 taddr", ipv6(addresses), FALSE_CLAIM),
   ];
 }
 

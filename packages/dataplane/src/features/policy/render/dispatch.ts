@@ -3,6 +3,7 @@ import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import { addressKey, goto, RETURN, verdict } from "./statements.ts";
 import { deny } from "./verdicts.ts";
 import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
@@ -50,7 +51,7 @@ export function workloadDispatch(
     chain: chain("filter", name, [
       lookup("filter", name, side),
       ...(byAddress.size > 0 ? [lookupBridged] : []),
-      commented("Unknown interface", ...deny("filter", config)),
+      commented("Unknown interface", ...dropAs("unknown-pod", deny("filter", config))),
     ]),
     maps: [dispatchMap("filter", name, byInterface), bridged],
   };

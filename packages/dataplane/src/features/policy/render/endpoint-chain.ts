@@ -4,6 +4,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decide } from "./decision-chains.ts";
 import { flowLogRules } from "./flow-log-rule.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import { type Direction, profileChain } from "./names.ts";
 import { groupChain, type GroupedTier, RETURN_STRIDE } from "./policy-groups.ts";
 import { sanitizeComment } from "./rule/comment.ts";
@@ -78,7 +79,7 @@ function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
     jumpTo: memoize(MAX_CACHED_JUMPS, (name: string) => rule(jump(name))),
     jumpIfUndecided: memoize(MAX_CACHED_JUMPS, (name: string) => rule(unmarked(accept + pass), jump(name))),
     established: rule(established(), ...allow(layer, config)),
-    invalid: rule(invalid(), ...deny(layer, config)),
+    invalid: rule(invalid(), ...dropAs("conntrack-invalid", deny(layer, config))),
     clearVerdict: rule(clearMark(accept + pass)),
     untrackAccepted: rule(marked(accept), { kind: "notrack" }),
     returnAccepted: rule(marked(accept), verdict(RETURN)),
@@ -94,7 +95,9 @@ function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
  */
 export function renderEndpointChain(input: EndpointChainInput, config: DataplaneConfig): ChainState {
   if (!input.adminUp)
-    return chain(input.layer, input.name, [commented("Endpoint admin down", ...deny(input.layer, config))]);
+    return chain(input.layer, input.name, [
+      commented("Endpoint admin down", ...dropAs("endpoint-down", deny(input.layer, config))),
+    ]);
   const jumpIf = (target: string | undefined): RuleState[] =>
     target === undefined ? [] : [rule(jump(layered(input.layer, target)))];
   return chain(input.layer, input.name, [

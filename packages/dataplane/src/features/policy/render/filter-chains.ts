@@ -5,6 +5,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { BRIDGED_ICMPV6, DHCP_REQUEST } from "./bridge-chains.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
@@ -12,7 +13,6 @@ import {
   clearMark,
   COUNTER,
   destinationNotTranslated,
-  DROP,
   equals,
   established,
   goto,
@@ -82,7 +82,7 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
   if (config.NftablesFilterAllowAction === "RETURN") rules.push(rule(established(), COUNTER, verdict(RETURN)));
   const action =
     config.DefaultEndpointToHostAction === "DROP"
-      ? denyImmediately(config)
+      ? dropAs("workload-to-host", denyImmediately(config))
       : [COUNTER, verdict(config.DefaultEndpointToHostAction === "ACCEPT" ? ACCEPT : RETURN)];
   rules.push(commented("Configured DefaultEndpointToHostAction", ...action));
   return chain(LAYER, CHAIN.workloadToHost, rules);
@@ -149,7 +149,7 @@ function transitRules(config: DataplaneConfig, topology: Topology, family: Famil
 export function adminDownChain(interfaces: readonly string[], config: DataplaneConfig): ChainState {
   const denyRules = (name: string): RuleState[] =>
     (["iifname", "oifname"] as const).map((side) =>
-      commented("Endpoint admin down", equals(meta(side), name), ...deny(LAYER, config)),
+      commented("Endpoint admin down", equals(meta(side), name), ...dropAs("endpoint-down", deny(LAYER, config))),
     );
   return chain(LAYER, CHAIN.adminDown, interfaces.flatMap(denyRules));
 }
@@ -191,7 +191,7 @@ export function outputChain(config: DataplaneConfig, topology: Topology, family:
  * loop.
  */
 export function cidrBlockChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  const action = config.ServiceLoopPrevention === "Reject" ? [COUNTER, REJECT] : [COUNTER, verdict(DROP)];
+  const action = dropAs("service-loop", config.ServiceLoopPrevention === "Reject" ? [COUNTER, REJECT] : undefined);
   const cidrs = config.ServiceLoopPrevention === "Disabled" ? [] : topology.serviceCidrs;
   return chain(
     LAYER,

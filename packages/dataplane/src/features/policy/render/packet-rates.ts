@@ -1,8 +1,9 @@
 import type { ChainState, Verdict, VerdictMapState } from "@bulrush/nftables";
 import { chain, commented, layered, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import { type Direction, packetRateChain } from "./names.ts";
 import type { PacketRate } from "./qos-rules.ts";
-import { COUNTER, DROP, meta, verdict } from "./statements.ts";
+import { meta } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
 const LAYER = "filter";
@@ -19,8 +20,7 @@ export function renderPacketRate(interfaceName: string, direction: Direction, ra
     commented(
       "Packet rate limit",
       { kind: "limit", rate: rate.perSecond, unit: "second", burst: rate.burst, over: true },
-      COUNTER,
-      verdict(DROP),
+      ...dropAs("packet-rate-limit"),
     ),
   ]);
 }

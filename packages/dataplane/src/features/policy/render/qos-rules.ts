@@ -2,6 +2,7 @@ import type { ChainState, Statement } from "@bulrush/nftables";
 import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import { connectionLimitChain, type Direction } from "./names.ts";
 import { clearMark, COUNTER, equals, marked, meta, RETURN, setMark, verdict } from "./statements.ts";
 import { deny } from "./verdicts.ts";
@@ -51,7 +52,12 @@ export function renderConnectionLimit(
   return chain(LAYER, connectionLimitChain(direction, interfaceName), [
     rule(clearMark(scratch0)),
     rule({ kind: "connlimit", count: connections, over: true }, setMark(scratch0)),
-    commented("Connection limit", marked(scratch0), equals(meta("l4proto"), "tcp"), COUNTER, reset, verdict(RETURN)),
-    commented("Connection limit", marked(scratch0), ...deny(LAYER, config)),
+    commented(
+      "Connection limit",
+      marked(scratch0),
+      equals(meta("l4proto"), "tcp"),
+      ...dropAs("connection-limit", [COUNTER, reset, verdict(RETURN)]),
+    ),
+    commented("Connection limit", marked(scratch0), ...dropAs("connection-limit", deny(LAYER, config))),
   ]);
 }

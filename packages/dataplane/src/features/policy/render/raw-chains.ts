@@ -4,6 +4,7 @@ import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
@@ -24,7 +25,6 @@ import {
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { vxlanUntracked } from "./tunnel-rules.ts";
-import { deny } from "./verdicts.ts";
 import { FROM_UNCLASSIFIED_VETH, isNotPodBridge, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "raw";
@@ -58,7 +58,7 @@ export function rawPreroutingChain(
         "Loopback destination",
         marked(scratch0),
         inNet(address("dst", 4), "127.0.0.0/8"),
-        ...deny(LAYER, config),
+        ...dropAs("loopback-destination"),
       ),
     );
   if (config.allowSpoofedSources) rules.push(rule(marked(scratch0), jump(layered(LAYER, CHAIN.rpfSkip))));
@@ -70,18 +70,25 @@ export function rawPreroutingChain(
       // bridge table already checks source addresses on each port.
       ...(topology.podBridges ? [isNotPodBridge("in")] : []),
       RPF_FAILED,
-      ...deny(LAYER, config),
+      ...dropAs("spoofed-source"),
     ),
   );
   // Until the agent discovers a pod of the ptp CNI plugin, only the source address identifies the pod's packets. Drop
   // spoofed packets from such veths, which would otherwise bypass policy.
   if (topology.discoveredPods)
     rules.push(
-      commented("Spoofed source on an unknown veth", ...FROM_UNCLASSIFIED_VETH, RPF_FAILED, ...deny(LAYER, config)),
+      commented(
+        "Spoofed source on an unknown veth",
+        ...FROM_UNCLASSIFIED_VETH,
+        RPF_FAILED,
+        ...dropAs("spoofed-source"),
+      ),
     );
   // These frames skip the bridge table, and arrive here from the port instead of the bridge, so no policy would apply.
   if (topology.podBridges)
-    rules.push(commented("Reserved MAC address", ...FROM_UNCLASSIFIED_VETH, TO_RESERVED_MAC, ...deny(LAYER, config)));
+    rules.push(
+      commented("Reserved MAC address", ...FROM_UNCLASSIFIED_VETH, TO_RESERVED_MAC, ...dropAs("reserved-mac")),
+    );
   if (topology.hostEndpoints)
     rules.push(
       rule(unmarked(scratch0), jump(layered(LAYER, CHAIN.fromHost))),

@@ -15,13 +15,12 @@ import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
+import { dropAs } from "./named-drop.ts";
 import { protocolLiteral } from "./rule/protocol.ts";
 import {
   address,
   clearMark,
-  COUNTER,
   destinationTranslated,
-  DROP,
   equals,
   fibType,
   goto,
@@ -130,7 +129,7 @@ function routingTransit(config: DataplaneConfig, topology: Topology, family: Fam
     rule(inDirection("reply"), verdict(RETURN)),
     rule(inSet(destination, SETS.pods), notInSet(destination, SETS.nodes), verdict(RETURN)),
     ...origins.map((from) =>
-      commented("Drop BGP and BFD packets that leave the pod network", ...from, COUNTER, verdict(DROP)),
+      commented("Drop BGP and BFD packets that leave the pod network", ...from, ...dropAs("routing-protocol")),
     ),
   ]);
 }
@@ -174,13 +173,13 @@ export function tunnelGuard(
     chain(LAYER, CHAIN.tunnelInput, [
       ...fromWorkload.map((from) => rule(...from, goto(layered(LAYER, FROM_WORKLOAD)))),
       ...local.flatMap((endpoint) => [
-        drop(endpoint, "after DNAT", destinationTranslated(), ...deny),
-        drop(endpoint, "that are not from a peer", unmarked(config.marks.scratch1), ...deny),
+        drop(endpoint, "after DNAT", destinationTranslated(), ...dropAs("tunnel-not-peer", deny)),
+        drop(endpoint, "that are not from a peer", unmarked(config.marks.scratch1), ...dropAs("tunnel-not-peer", deny)),
       ]),
     ]),
     chain(LAYER, FROM_WORKLOAD, [
       ...passReplies,
-      ...closed.map((endpoint) => drop(endpoint, "from workloads", ...deny)),
+      ...closed.map((endpoint) => drop(endpoint, "from workloads", ...dropAs("tunnel-from-workload", deny))),
     ]),
     chain(LAYER, CHAIN.tunnelTransit, [
       ...endpoints
@@ -200,7 +199,7 @@ export function tunnelGuard(
       NOT_FROM_PEER,
       endpoints.flatMap((endpoint) =>
         [SETS.nodes, ...(endpoint.peers.length > 0 ? [endpoint.peerSet] : [])].map((set) =>
-          drop(endpoint, "on their way to a node", inSet(destination, set), COUNTER, verdict(DROP)),
+          drop(endpoint, "on their way to a node", inSet(destination, set), ...dropAs("tunnel-transit")),
         ),
       ),
     ),
@@ -242,7 +241,7 @@ function sourceCheck(uplinks: readonly string[], external: readonly Statement[],
     pass(equals(fibType("daddr"), "local")),
     pass(destinationTranslated(), inSet(source, SETS.unmasqueraded)),
     ...external.map((net) => pass(net)),
-    commented("Drop pod addresses outside the tunnel", RPF_FAILED, COUNTER, verdict(DROP)),
+    commented("Drop pod addresses outside the tunnel", RPF_FAILED, ...dropAs("outside-source")),
   ];
   return { name: SOURCE_CHECK, base: { type: "filter", hook: "prerouting", priority: 0, policy: "accept" }, rules };
 }
