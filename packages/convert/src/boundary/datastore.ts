@@ -28,7 +28,7 @@ import { type ConvertedItem, isOverBudget, type ItemKey } from "../item/item.ts"
 import { convertAdminNetworkPolicy } from "../kubernetes/admin-network-policy.ts";
 import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
-import { convertKubernetesNode, type NodeConversionOptions } from "../kubernetes/node.ts";
+import { convertKubernetesNode, isUnreachableNode, type NodeConversionOptions } from "../kubernetes/node.ts";
 import {
   convertPod,
   finalAddressesOf,
@@ -122,6 +122,8 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
     const issues = boundedIssues(found.concat(converted.issues ?? []));
     const item = { kind, namespace, name, subject, value, issues };
     if (usable?.kind === "EndpointSlice") return { ...item, readyNodes: readyNodesOf(usable) };
+    if (usable?.kind === "Node" && isUnreachableNode(usable as KubernetesNodeResource))
+      return { ...item, isUnreachable: true };
     const finalAddresses = usable?.kind === "Pod" ? finalAddressesOf(usable as PodResource) : undefined;
     if (finalAddresses !== undefined) return { ...item, finalAddresses };
     return attachRollback(item, resource, (previous) => toItem(previous, options));

@@ -28,6 +28,8 @@ export interface ConvertedItem extends ItemKey {
   readonly finalAddresses?: readonly string[];
   /** The nodes of an EndpointSlice's ready endpoints. They are not in `value`, so that readiness wakes no agent. */
   readonly readyNodes?: readonly string[];
+  /** Set for a Node that Kubernetes has lost contact with. It is not in `value`, so that it wakes no agent. */
+  readonly isUnreachable?: true;
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
 }

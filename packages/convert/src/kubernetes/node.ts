@@ -88,6 +88,12 @@ export function convertKubernetesNode(
   return { resource, issues };
 }
 
+/** Returns whether the node controller has lost contact with a node. A kubelet that reports NotReady is in contact. */
+export function isUnreachableNode({ spec, status }: KubernetesNodeResource): boolean {
+  if (spec?.taints?.some(({ key }) => key === "node.kubernetes.io/unreachable")) return true;
+  return status?.conditions?.find(({ type }) => type === "Ready")?.status === "Unknown";
+}
+
 /** Parses an annotation value. Returns undefined if the value is invalid. */
 type AnnotationParser<T = string> = (text: string) => T | undefined;
 

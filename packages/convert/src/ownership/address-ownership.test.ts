@@ -26,9 +26,12 @@ interface NodeOptions {
   readonly day?: number | undefined;
   /** Annotations, without the prefix projectcalico.org/. */
   readonly set?: Readonly<Record<string, string>>;
+  readonly taint?: string | undefined;
+  /** The status of the Ready condition. */
+  readonly ready?: string;
 }
 
-function node(name: string, { addresses = [], cidr, day, set = {} }: NodeOptions): Resource {
+function node(name: string, { addresses = [], cidr, day, set = {}, taint, ready = "True" }: NodeOptions): Resource {
   const annotations = Object.fromEntries(
     Object.entries(set).map(([key, value]) => [`projectcalico.org/${key}`, value]),
   );
@@ -36,8 +39,14 @@ function node(name: string, { addresses = [], cidr, day, set = {} }: NodeOptions
     apiVersion: "v1",
     kind: "Node",
     metadata: { name, annotations, ...createdOn(day) },
-    spec: { podCIDRs: cidr === undefined ? [] : [cidr] },
-    status: { addresses: addresses.map((address) => ({ type: "InternalIP", address })) },
+    spec: { podCIDRs: cidr === undefined ? [] : [cidr], taints: taint === undefined ? [] : [{ key: taint }] },
+    status: {
+      addresses: addresses.map((address) => ({ type: "InternalIP", address })),
+      conditions: [
+        { type: "MemoryPressure", status: "Unknown" },
+        { type: "Ready", status: ready },
+      ],
+    },
   };
 }
 
@@ -75,6 +84,7 @@ function block(cidr: string, owner: string, day?: number, borrower?: string): Re
 }
 
 const POOL = calico("IPPool", "pool", { cidr: "10.0.0.0/16", vxlanMode: "Always" });
+const UNREACHABLE = "node.kubernetes.io/unreachable";
 const EARLY = "bulrush.io/pod-ips";
 const ANNOTATED = "cni.projectcalico.org/podIP";
 
@@ -215,6 +225,46 @@ test("without an allocation, a live pod outranks a terminating or finished one, 
   assert.deepEqual(contest({ labels }, { labels }).owners, [], "a label does not let pods share an address");
 });
 
+test("a live pod takes an unallocated address from a missing or unreachable node and its pods", () => {
+  const gone = pod("gone", "b", { ips: ["10.5.0.21"], day: 1 });
+  const heirs = ["20", "21"].map((last) => pod(`heir-${last}`, "a", { ips: [`10.5.0.${last}`], day: 2 }));
+  const b = (options: NodeOptions): Resource => node("b", { addresses: ["10.5.0.20"], ...options });
+  for (const dead of [[b({ taint: UNREACHABLE })], [b({ ready: "Unknown" })], []]) {
+    const partitioned = [node("a", {}), gone, ...dead];
+    assert.deepEqual(decide(partitioned).updates, updatesOf(partitioned), "without a rival, nothing changes");
+    const { owners, mentions, conflicts } = decide([...partitioned, ...heirs]);
+    assert.deepEqual([owners, mentions("b", "10.5.0.2")], [["heir-20", "heir-21"], false]);
+    assert.equal(
+      conflicts.at(-1),
+      "warning: Pod shop/gone: Address 10.5.0.21 belongs to Pod shop/heir-21, because node b is missing or unreachable; the pod is blocked",
+    );
+  }
+  const notReady = b({ taint: "node.kubernetes.io/not-ready", ready: "False" });
+  assert.deepEqual(decide([node("a", {}), notReady, gone, ...heirs]).owners, ["gone"]);
+  assert.deepEqual(decide([gone, ...heirs]).owners, ["heir-20", "gone"], "without any Node, age decides");
+});
+
+test("no pod takes an unreachable node's allocated addresses, or the address that leads to them", () => {
+  for (const allocation of [{ cidr: "10.0.1.0/24" }, {}]) {
+    const victim = node("a", { addresses: ["192.0.2.1"], taint: UNREACHABLE, ...allocation });
+    const blocks = "cidr" in allocation ? [] : [POOL, block("10.0.1.0/26", "a")];
+    for (const address of ["10.0.1.5", "192.0.2.1"]) {
+      const { owners, mentions } = decide([victim, WEB, ...blocks, attacker(), pod("evil", "x", { ips: [address] })]);
+      assert.deepEqual([owners, mentions("a", "192.0.2.1")], [["web"], true], address);
+    }
+  }
+});
+
+test("a node's heartbeat passes on no other key", () => {
+  const ownership = new AddressOwnership();
+  const dead = node("b", { taint: UNREACHABLE });
+  ownership.filter(
+    updatesOf([A, dead, pod("new", "a", { ips: ["10.5.0.1"] }), pod("old", "b", { ips: ["10.5.0.1"] })]),
+  );
+  const [heartbeats, changes] = [updatesOf([A, dead]), ownership.conflictChanges];
+  assert.deepEqual([ownership.filter(heartbeats).length, ownership.conflictChanges], [heartbeats.length, changes]);
+});
+
 test("an annotation never displaces a status, a declared endpoint or another annotation", () => {
   const ghost = pod("ghost", "x", { annotations: { [ANNOTATED]: "FD00:0::1" }, day: 1 });
   assert.deepEqual(decide([ghost]).owners, ["ghost"]);
@@ -352,7 +402,7 @@ test("a node may list its own pod's address, but keeps it only while that pod do
     const own = pod("own", "x", { ips: ["10.5.0.1"], day: 2, isTerminating });
     const alone = decide([x, own]);
     assert.deepEqual([alone.owners, alone.mentions("x", '"address":"10.5.0.1"'), alone.conflicts], [["own"], true, []]);
-    const contested = decide([x, own, pod("older", "a", { ips: ["10.5.0.1"], day: 1 })]);
+    const contested = decide([x, own, node("a", {}), pod("older", "a", { ips: ["10.5.0.1"], day: 1 })]);
     assert.deepEqual([contested.owners, contested.mentions("x", "10.5.0.1")], [["older"], false]);
   }
 });
@@ -411,6 +461,7 @@ test("a dual-stack pod that loses one address to another node is marked as dispu
 });
 
 const someNode = fc.constantFrom("a", "b", "c");
+const someTaint = fc.constantFrom(undefined, UNREACHABLE);
 const someDay = fc.constantFrom(undefined, 1, 2);
 const someAddress = fc.constantFrom("10.0.1.0", "10.0.1.1", "10.0.1.2", "10.0.2.1", "10.0.2.2", "192.0.2.1");
 const someCidr = fc.constantFrom("10.0.1.0/24", "10.0.1.0/30", "10.0.2.0/24", "10.0.0.0/20");
@@ -418,9 +469,9 @@ const someResource = fc.oneof(
   fc.constant(POOL),
   fc.tuple(someCidr, someNode, someDay, fc.option(someNode, { nil: undefined })).map((args) => block(...args)),
   fc
-    .tuple(someNode, someAddress, fc.option(someCidr, { nil: undefined }), someDay, someAddress, someAddress)
-    .map(([name, address, cidr, day, IPv4Address, IPv4VXLANTunnelAddr]) =>
-      node(name, { addresses: [address], cidr, day, set: { IPv4Address, IPv4VXLANTunnelAddr } }),
+    .tuple(someNode, someAddress, fc.option(someCidr, { nil: undefined }), someDay, someAddress, someAddress, someTaint)
+    .map(([name, address, cidr, day, IPv4Address, IPv4VXLANTunnelAddr, taint]) =>
+      node(name, { addresses: [address], cidr, day, taint, set: { IPv4Address, IPv4VXLANTunnelAddr } }),
     ),
   fc
     .tuple(fc.nat(3), someNode, someAddress, fc.constantFrom("", "", EARLY, ANNOTATED), someDay, fc.boolean())
@@ -474,6 +525,14 @@ test("an edit that changes any input of a decision takes effect at once, and so 
     ["the creation time", [rival], [web({})], [web({ day: 3 })]],
     ["the deletion time", [rival], [web({})], [web({ isTerminating: true })]],
     ["the labels of a blocked pod", [rival], [web({ day: 3 })], [web({ day: 3, labels: { a: "b" } })]],
+    ["a taint", [rival, web({}), node("b", {})], [node("a", {})], [node("a", { taint: UNREACHABLE })]],
+    ["the deletion of a Node", [rival, web({}), node("b", {})], [node("a", {})], []],
+    [
+      "the first block of an unreachable node",
+      [rival, node("b", {}), node("a", { addresses: ["10.5.0.1"], taint: UNREACHABLE })],
+      [],
+      [block("10.0.1.0/26", "a")],
+    ],
     ["a borrower", [tunnel, POOL], [block("10.0.7.0/26", "a", 1)], [block("10.0.7.0/26", "a", 1, "x")]],
     ["the first block of a pool", [tunnel, POOL], [], [block("10.0.1.0/26", "a")]],
     [

@@ -1,5 +1,5 @@
-import { addCount, compareStrings, setOrDelete } from "@bulrush/base";
-import { type Cidr, formatCidr, maskCidr, maxPrefixLength, parseCidr } from "@bulrush/ip";
+import { compareStrings, setOrDelete } from "@bulrush/base";
+import { type Cidr, maxPrefixLength, parseCidr } from "@bulrush/ip";
 import {
   type Block,
   blockOwner,
@@ -9,19 +9,11 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import type { Problem } from "../item/problem.ts";
+import { Allocations } from "./allocations.ts";
 import { filterClaims, isRange, type Use } from "./claims.ts";
 import { conflictOf, isConflict } from "./conflicts.ts";
-import {
-  type Claim,
-  type Claimant,
-  contest,
-  isGranted,
-  isStatusOfPod,
-  type Outcome,
-  rankOf,
-  type Surroundings,
-} from "./precedence.ts";
-import { cidrOfClaim, cidrTries, RangeTable } from "./range-table.ts";
+import { type Claim, type Claimant, contest, type Decide, isGranted, type Nodes } from "./precedence.ts";
+import { cidrTries } from "./range-table.ts";
 
 /** Addresses are indexed in buckets of this many low bits, so that a change of a range finds the claims inside it. */
 const BUCKET_BITS = 8;
@@ -29,34 +21,34 @@ const BUCKET_BITS = 8;
 const MAX_EAGER_CLAIMS = 64;
 
 /**
- * Decides who owns each address, and removes every other claim from a stream of updates. The rules are in
- * `precedence.ts`. The output depends only on the current key-value pairs, not on their order or history.
+ * Decides who owns each address, and removes every other claim from a stream of updates. The output depends only on
+ * the current key-value pairs, not on their order or history. This class has no rules: it finds the addresses that an
+ * update affects, and has them decided again.
  *
  * ```
- *  update ──> claims ──> ranges (blocks, pod CIDRs) ──> rank of each address claim ──> contest per address ──> updates
+ *  update ──> its claims ──> allocation and row of each claim ──> contest per address ──> updates
+ *             claims.ts      allocations.ts                       precedence.ts
  * ```
  *
- * Invariant: between calls, every claim's rank and outcome are current, and the `#stale` collections are empty.
+ * Invariant: between calls, every claim's row and outcome are current, and the `#stale` collections are empty.
  */
 export class AddressOwnership {
   readonly #claimants = new Map<string, Claimant>();
-  /** The claims to each address, MAC address or key. Ranges are in `#blocks` and `#podCidrs`. */
+  /** The claims to each address, MAC address or key. Ranges are in `#allocations`. */
   readonly #claims = new Map<string, readonly Claim[]>();
   readonly #buckets = cidrTries<Set<string>>();
-  readonly #blocks = new RangeTable();
-  readonly #podCidrs = new RangeTable();
-  readonly #pools = cidrTries<true>();
-  /** The number of addresses in the statuses of each node's pods, and how many are outside its pod CIDRs. */
-  readonly #podsByNode = new Map<string, { total: number; outside: number }>();
-  /** The nodes with pods only inside their pod CIDRs, minus the nodes with a pod outside them. */
-  #podCidrVotes = 0;
-  /** The sign of the votes. Kubernetes assigns pod CIDRs even if the CNI plugin ignores them. */
-  #podCidrVerdict = 0;
-  /** The number of primary addresses that each node has in a /24 or /64, by that subnet. */
-  readonly #nodesBySubnet = new Map<string, Map<string, number>>();
+  readonly #allocations = new Allocations();
+  readonly #liveNodes = new Set<string>();
+  readonly #nodes: Nodes = {
+    isLive: (node) => this.#liveNodes.has(node),
+    hasAllocations: (node) => this.#allocations.hasAllocations(node),
+  };
+  /** The addresses that several nodes claim. Only their outcomes depend on `#nodes`. */
+  readonly #contested = new Set<string>();
+  /** Set if the answers of `#nodes` may have changed during this batch. */
+  #haveNodesChanged = false;
   readonly #conflicts = new Set<Claim>();
   #conflictChanges = 0;
-  readonly #staleRanges: Cidr[] = [];
   /** Both sets are replaced, because `clear` allocates in the old generation once a set has been promoted. */
   #staleAddresses = new Set<string>();
   #staleClaimants = new Set<Claimant>();
@@ -77,12 +69,10 @@ export class AddressOwnership {
     for (const update of updates) this.#onUpdate(update, out);
     if (this.#isDeferring) this.#settle(undefined, out);
     this.#isDeferring = false;
-    // This revisits every address, so it happens at most once per batch.
-    if (this.#podCidrVerdict !== Math.sign(this.#podCidrVotes)) {
-      this.#podCidrVerdict = Math.sign(this.#podCidrVotes);
-      for (const address of this.#claims.keys()) this.#staleAddresses.add(address);
-      this.#settle(undefined, out);
-    }
+    // These can revisit many addresses, so they happen at most once per batch.
+    if (this.#allocations.closeVote()) this.#revisit(this.#claims.keys(), out);
+    else if (this.#haveNodesChanged) this.#revisit(this.#contested, out);
+    this.#haveNodesChanged = false;
     return out;
   }
 
@@ -100,6 +90,8 @@ export class AddressOwnership {
     const old = this.#claimants.get(path);
     const next = claimantOf(update);
     const pool = key.type === "IPPool" ? parseCidr(key.cidr) : undefined;
+    if (pool !== undefined) this.#allocations.setPool(pool, value !== undefined);
+    if (key.type === "Resource" && key.kind === "Node") this.#setLive(key.name, !!value && !update.isUnreachable);
     if (old === undefined && next === undefined && pool === undefined) return void out.push(update);
     if (old !== undefined && next !== undefined && hasSameClaims(old, next)) {
       old.update = update;
@@ -107,28 +99,25 @@ export class AddressOwnership {
       return;
     }
     if (old !== undefined) this.#staleClaimants.delete(old);
-    // Only a pool's existence matters, and deciding all its addresses again takes a second in the largest clusters.
-    if (pool !== undefined && (this.#pools[pool.family].get(pool) ?? false) !== (value !== undefined)) {
-      if (value === undefined) this.#pools[pool.family].delete(pool);
-      else this.#pools[pool.family].set(pool, true);
-      this.#staleRanges.push(pool);
-    }
+    this.#haveNodesChanged ||= key.type === "Block";
     setOrDelete(this.#claimants, path, next);
     for (const claim of old?.claims ?? []) this.#remove(claim);
     for (const claim of next?.claims ?? []) this.#add(claim);
-    for (const claim of [...(old?.claims ?? []), ...(next?.claims ?? [])]) this.#settleRange(claim);
+    for (const claim of [...(old?.claims ?? []), ...(next?.claims ?? [])])
+      this.#allocations.settleRange(claim, this.#decide);
     if (!this.#isDeferring) this.#settle(next ?? update, out);
     else if (next === undefined) out.push(update);
     else this.#staleClaimants.add(next);
   }
 
-  #tableOf({ use }: Claim): RangeTable | undefined {
-    return use === "block" ? this.#blocks : use === "pod-cidr" ? this.#podCidrs : undefined;
+  #setLive(node: string, isLive: boolean): void {
+    this.#haveNodesChanged ||= isLive !== this.#liveNodes.has(node);
+    this.#liveNodes[isLive ? "add" : "delete"](node);
   }
 
   #add(claim: Claim): void {
-    const table = this.#tableOf(claim);
-    if (table !== undefined) return table.add(claim);
+    this.#allocations.count(claim, 1);
+    if (isRange(claim.use)) return;
     const { text } = claim;
     const others = this.#claims.get(text);
     // Sharing the claimant's list saves an array for every pod with one address.
@@ -136,8 +125,6 @@ export class AddressOwnership {
     this.#claims.set(text, others === undefined ? alone : others.concat(claim));
     this.#isDeferring ||= (others?.length ?? 0) > MAX_EAGER_CLAIMS;
     this.#staleAddresses.add(text);
-    this.#countPod(claim, 1);
-    this.#countNode(claim, 1);
     const bucket = bucketOf(text);
     if (bucket === undefined || others !== undefined) return;
     const addresses = this.#buckets[bucket.family].get(bucket);
@@ -147,13 +134,12 @@ export class AddressOwnership {
 
   #remove(claim: Claim): void {
     if (this.#conflicts.delete(claim)) this.#conflictChanges++;
-    const table = this.#tableOf(claim);
-    if (table !== undefined) return table.delete(claim);
+    this.#allocations.count(claim, -1);
+    if (isRange(claim.use)) return;
     const { text } = claim;
     const others = this.#claims.get(text)?.filter((other) => other !== claim) ?? [];
     this.#isDeferring ||= others.length > MAX_EAGER_CLAIMS;
-    this.#countPod(claim, -1);
-    this.#countNode(claim, -1);
+    this.#contested.delete(text);
     if (others.length > 0) {
       this.#claims.set(text, others);
       this.#staleAddresses.add(text);
@@ -166,54 +152,22 @@ export class AddressOwnership {
     if (addresses?.delete(text) && addresses.size === 0) this.#buckets[bucket.family].delete(bucket);
   }
 
-  #countPod(claim: Claim, change: 1 | -1): void {
-    if (!isStatusOfPod(claim)) return;
-    const { node } = claim.claimant;
-    const pods = this.#podsByNode.get(node) ?? { total: 0, outside: 0 };
-    const vote = (): number => (pods.total === 0 ? 0 : pods.outside === 0 ? 1 : -1);
-    this.#podCidrVotes -= vote();
-    pods.total += change;
-    if (!claim.isInPodCidr) pods.outside += change;
-    this.#podCidrVotes += vote();
-    if (pods.total === 0) this.#podsByNode.delete(node);
-    else this.#podsByNode.set(node, pods);
-  }
-
-  #countNode(claim: Claim, change: 1 | -1): void {
-    if (claim.use !== "node" && claim.use !== "node-annotation") return;
-    const subnet = subnetOf(cidrOfClaim(claim));
-    const nodes = this.#nodesBySubnet.get(formatCidr(subnet)) ?? new Map<string, number>();
-    addCount(nodes, claim.claimant.node, change);
-    setOrDelete(this.#nodesBySubnet, formatCidr(subnet), nodes.size === 0 ? undefined : nodes);
-    if (nodes.size <= 2) this.#staleRanges.push(subnet);
-  }
-
-  /** Updates the outcomes of the ranges that overlap an added or removed claim, if that is a claim to a range. */
-  #settleRange(changed: Claim): void {
-    const table = this.#tableOf(changed);
-    if (table === undefined) return;
-    const cidr = cidrOfClaim(changed);
-    if (isGranted(changed)) this.#staleRanges.push(cidr);
-    table.settle(changed, (claim, outcome, rival) => {
-      if (claim.outcome !== outcome) this.#staleRanges.push(cidrOfClaim(claim));
-      this.#decide(claim, outcome, rival);
-    });
-    if (table !== this.#blocks) return;
-    // The first block makes a pool managed.
-    for (const [pool] of this.#pools[cidr.family].ancestors(cidr))
-      if (table.countWithin(pool, 2) < 2) this.#staleRanges.push(pool);
+  #revisit(addresses: Iterable<string>, out: Update[]): void {
+    this.#staleAddresses = new Set(addresses);
+    this.#settle(undefined, out);
   }
 
   /** Updates the outcomes of the stale addresses, and appends the results around the update that caused them. */
   #settle(cause: Claimant | Update | undefined, out: Update[]): void {
-    for (const range of this.#staleRanges.splice(0))
+    for (const range of this.#allocations.staleRanges.splice(0))
       for (const [, addresses] of this.#buckets[range.family].descendants(widenToBucket(range)))
         for (const address of addresses) this.#staleAddresses.add(address);
     for (const address of this.#staleAddresses) {
       const claims = this.#claims.get(address) ?? [];
-      this.#rank(address, claims);
+      this.#allocations.place(address, claims);
+      if (claims.some(({ claimant }) => claimant.node !== claims[0]?.claimant.node)) this.#contested.add(address);
       // Sorted claims make every replica name the same rival.
-      contest(claims.length > 1 ? claims.toSorted(compareClaims) : claims, this.#decide);
+      contest(claims.length > 1 ? claims.toSorted(compareClaims) : claims, this.#nodes, this.#decide);
     }
     this.#staleAddresses = new Set();
     const gains: Update[] = [];
@@ -224,43 +178,7 @@ export class AddressOwnership {
     for (const gain of gains) out.push(gain);
   }
 
-  #rank(text: string, claims: readonly Claim[]): void {
-    const address = parseCidr(text);
-    const pool = address && this.#pools[address.family].lookup(address)?.[0];
-    const inPodCidr = address && this.#podCidrs.lookup(address)?.[1].claimant.node;
-    const blockNode = address && this.#allocatedByBlock(address);
-    // An agent can create a block with any CIDR, so a block counts only inside a pool or its node's pod CIDR.
-    const inBlock = pool !== undefined || blockNode === inPodCidr ? blockNode : undefined;
-    const surroundings: Surroundings = {
-      isInUnmanagedPool: () => pool !== undefined && this.#blocks.countWithin(pool, 1) === 0,
-      isInNodeSubnet: () => ((address && this.#nodesBySubnet.get(formatCidr(subnetOf(address)))?.size) ?? 0) > 1,
-    };
-    for (const claim of claims) {
-      const { node } = claim.claimant;
-      if (claim.isInPodCidr !== (inPodCidr === node)) {
-        this.#countPod(claim, -1);
-        claim.isInPodCidr = !claim.isInPodCidr;
-        this.#countPod(claim, 1);
-      }
-      // While the vote is tied, a pod outside its node's pod CIDRs may be right, so it loses only to a rival.
-      const minVerdict = isStatusOfPod(claim) && !claim.isInPodCidr ? 1 : 0;
-      const byPodCidr = this.#podCidrVerdict >= minVerdict ? inPodCidr : undefined;
-      // A cluster that has replaced Calico's IPAM can still have its blocks.
-      claim.allocatedTo = byPodCidr === node && claim.use !== "tunnel" ? node : (inBlock ?? byPodCidr);
-      claim.rank = rankOf(claim, surroundings);
-    }
-  }
-
-  /** Returns the node that has borrowed an address, or else the node with affinity for its block. */
-  #allocatedByBlock(address: Cidr): string | undefined {
-    const [range, claim] = this.#blocks.lookup(address) ?? [];
-    if (range === undefined || claim === undefined) return undefined;
-    const { allocations, attributes } = claim.claimant.update.value as Block;
-    const ordinal = address.words.reduce((sum, word, i) => sum * 2 ** 32 + word - (range.words[i] ?? 0), 0);
-    return attributes[allocations?.[ordinal] ?? -1]?.secondary?.["node"] || claim.claimant.node || undefined;
-  }
-
-  readonly #decide = (claim: Claim, outcome: Outcome, rival?: Claimant): void => {
+  readonly #decide: Decide = (claim, outcome, rival) => {
     // The description of a conflict also depends on `allocatedTo`.
     if (claim.outcome === outcome && claim.rival === rival && !this.#conflicts.has(claim)) return;
     const [wasGranted, wasDisputed] = [isGranted(claim), isDisputed(claim)];
@@ -306,7 +224,7 @@ function claimantOf(update: Update): Claimant | undefined {
       claimant,
       use,
       text,
-      rank: undefined,
+      row: undefined,
       allocatedTo: undefined,
       isInPodCidr: false,
       outcome: isRange(use) ? "lost" : "granted",
@@ -347,10 +265,6 @@ function withGrantedClaims({ claims, update }: Claimant): Update {
   const endpoint = value as WorkloadEndpoint;
   const annotations = new Map(endpoint.annotations).set(UNCONFIRMED_ADDRESSES_ANNOTATION, "disputed");
   return { ...update, value: { ...endpoint, annotations } };
-}
-
-function subnetOf(address: Cidr): Cidr {
-  return maskCidr({ ...address, prefixLength: address.family === 4 ? 24 : 64 });
 }
 
 function bucketOf(text: string): Cidr | undefined {

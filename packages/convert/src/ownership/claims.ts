@@ -13,28 +13,30 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 
-/** The purpose and source of a claim. Each use has a rank; see `precedence.ts`. */
-export type Use =
+/** The purposes and sources of claims, with their names in messages. `precedence.ts` ranks them. */
+export const USES = {
   /** In a pod's status. */
-  | "pod"
-  | "terminating-pod"
+  pod: "Address",
+  "terminating-pod": "Address",
   /** In an annotation that the CNI plugin writes, but a tenant may have written. */
-  | "pod-annotation"
+  "pod-annotation": "Annotated address",
   /** In the annotation that the agent of the pod's node writes. */
-  | "early"
+  early: "Early address",
   /** Written by an administrator, or derived from a name. It is never removed. */
-  | "declared"
+  declared: "Address",
   /** A Node's primary address in an IP family, according to its status. */
-  | "node"
-  | "node-secondary"
-  | "node-annotation"
-  | "tunnel"
+  node: "Address",
+  "node-secondary": "Address",
+  "node-annotation": "Annotated address",
+  tunnel: "Tunnel address",
   /** Derived from a pod CIDR, by the conventions of the standard CNI plugins. */
-  | "gateway"
-  | "mac"
-  | "wireguard-key"
-  | "block"
-  | "pod-cidr";
+  gateway: "Gateway address",
+  mac: "VXLAN MAC address",
+  "wireguard-key": "WireGuard public key",
+  block: "Block",
+  "pod-cidr": "Pod CIDR",
+} as const;
+export type Use = keyof typeof USES;
 
 export function isRange(use: Use): boolean {
   return use === "block" || use === "pod-cidr";

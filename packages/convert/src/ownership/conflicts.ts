@@ -1,28 +1,11 @@
 import { objectName } from "@bulrush/model";
 import type { ItemSubject } from "../item/item.ts";
 import { type Problem, problemOf } from "../item/problem.ts";
-import { isRange, type Use } from "./claims.ts";
-import { type Claim, type Claimant, isGranted } from "./precedence.ts";
+import { isRange, USES } from "./claims.ts";
+import { type Claim, type Claimant, isGranted, isInvalid } from "./precedence.ts";
 
 /** The `code` of a problem that describes a conflict. */
 export const ADDRESS_CONFLICT = "address-conflict";
-
-const NOUNS: Readonly<Record<Use, string>> = {
-  pod: "Address",
-  "terminating-pod": "Address",
-  "pod-annotation": "Annotated address",
-  early: "Early address",
-  declared: "Address",
-  node: "Address",
-  "node-secondary": "Address",
-  "node-annotation": "Annotated address",
-  tunnel: "Tunnel address",
-  gateway: "Gateway address",
-  mac: "VXLAN MAC address",
-  "wireguard-key": "WireGuard public key",
-  block: "Block",
-  "pod-cidr": "Pod CIDR",
-};
 
 /** Returns whether a claim's outcome is worth reporting, as opposed to normal in a healthy cluster. */
 export function isConflict({ claimant, outcome, use }: Claim): boolean {
@@ -32,26 +15,28 @@ export function isConflict({ claimant, outcome, use }: Claim): boolean {
   // Nodes behind one NAT gateway have the same ExternalIP.
   if (use === "node-secondary" && outcome === "shared") return false;
   // An address can be reused before the kubelet has withdrawn it from the previous pod.
-  return !((use === "early" || use === "terminating-pod") && (outcome === "lost" || outcome === "tied"));
+  return !((use === "early" || use === "terminating-pod") && outcome !== "ignored");
 }
 
-/** Describes a claim that passes {@link isConflict}. It is an error if the claim is ignored, and otherwise a warning. */
+/** Describes a claim that passes {@link isConflict}. A refusal is an error, unless the claimant's node is gone. */
 export function conflictOf(claim: Claim): Problem {
-  const { claimant, text, use } = claim;
-  const message = `${NOUNS[use]} ${isRange(use) ? text : text.replace(/\/(?:32|128)$/, "")} ${causeOf(claim)}`;
+  const { claimant, outcome, text, use } = claim;
+  const message = `${USES[use]} ${isRange(use) ? text : text.replace(/\/(?:32|128)$/, "")} ${causeOf(claim)}`;
   const isPod = claimant.update.key.type === "WorkloadEndpoint";
   const effect = isGranted(claim) ? undefined : isPod ? "the pod is blocked" : "it is ignored";
-  const issue = { severity: effect ? "error" : "warning", code: ADDRESS_CONFLICT, path: [], message } as const;
-  return problemOf(subjectOf(claimant), issue, undefined, effect);
+  const severity = effect && outcome !== "yielded" ? "error" : "warning";
+  return problemOf(subjectOf(claimant), { severity, code: ADDRESS_CONFLICT, path: [], message }, undefined, effect);
 }
 
-function causeOf({ allocatedTo, outcome, rival, use }: Claim): string {
-  if (outcome === "invalid") return "is not a unicast address";
-  if (outcome === "unallocated")
+function causeOf(claim: Claim): string {
+  const { allocatedTo, claimant, outcome, rival, use } = claim;
+  if (isInvalid(claim)) return "is not a unicast address";
+  if (outcome === "ignored" && (allocatedTo ?? claimant.node) === claimant.node)
     return `is outside the node's pod CIDRs${use === "tunnel" ? " and IPAM allocations" : ""}`;
   if (rival === undefined) return `is allocated to node ${allocatedTo}`;
   const other = objectName(subjectOf(rival));
   if (isRange(use)) return `overlaps a range of ${other}`;
+  if (outcome === "yielded") return `belongs to ${other}, because node ${claimant.node} is missing or unreachable`;
   return outcome === "lost" ? `belongs to ${other}` : `is also claimed by ${other}`;
 }
 

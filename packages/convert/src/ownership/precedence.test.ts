@@ -1,9 +1,10 @@
 /** Checks the precedence table of docs/reference/address-ownership.md, for every pair of its rows. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Update } from "@bulrush/model";
 import type { Use } from "./claims.ts";
-import { type Claim, contest, type Outcome, rankOf } from "./precedence.ts";
+import { type Claim, contest, type Nodes, type Outcome, PRECEDENCE, rowOf } from "./precedence.ts";
 
 interface Situation {
   readonly use: Use;
@@ -52,23 +53,53 @@ function claimOf(situation: Situation, node: string, createdAtMs = 0, text = "10
     claimant: { update: {} as Update, node, owner: node, createdAtMs, claims: [] },
     use,
     text,
-    rank: undefined,
+    row: undefined,
     allocatedTo: { own: node, none: undefined, foreign: `${node}0` }[allocation],
     isInPodCidr,
     outcome: "granted",
     rival: undefined,
   };
-  claim.rank = rankOf(claim, { isInNodeSubnet: () => isInNodeSubnet, isInUnmanagedPool: () => isInUnmanagedPool });
+  claim.row = rowOf(claim, { isInNodeSubnet: () => isInNodeSubnet, isInUnmanagedPool: () => isInUnmanagedPool });
   return claim;
 }
 
+/** The nodes whose names start with "dead" are missing or unreachable. */
+const NODES: Nodes = { isLive: (node) => !node.startsWith("dead"), hasAllocations: (node) => node === "dead-router" };
+
 function outcomesOf(...claims: Claim[]): Outcome[] {
-  contest(claims, (claim, outcome) => (claim.outcome = outcome));
+  contest(claims, NODES, (claim, outcome) => (claim.outcome = outcome));
   return claims.map(({ outcome }) => outcome);
 }
 
 const aloneOutcome = ({ use, allocation }: Situation): Outcome =>
   allocation === "foreign" && use !== "declared" ? "tolerated" : "granted";
+
+test("the documentation has the same table", () => {
+  const page = readFileSync(new URL("../../../../docs/reference/address-ownership.md", import.meta.url), "utf8");
+  const documented = page.split("\n").filter((line) => /^\| \d+ \|/.test(line));
+  const conditions = { isInNodeSubnet: "In the nodes' subnet", isInUnmanagedPool: "In an IP pool without blocks" };
+  const rows = PRECEDENCE.map(({ uses, allocatedTo, onlyIf, tie }, index) => {
+    const claims = uses.map((use) => `\`${use}\``).join(", ");
+    return `| ${index + 1} | ${claims} | ${allocatedTo.join(", ")} | ${onlyIf ? conditions[onlyIf] : "-"} | ${tie} |`;
+  });
+  assert.deepEqual(documented, rows);
+});
+
+test("a dead node's claim yields only an unallocated address, and only to the status of a live pod", () => {
+  const all = TABLE.flat();
+  for (const dead of all)
+    for (const other of all) {
+      const against = (deadNode: string, otherNode: string) =>
+        outcomesOf(claimOf(dead, deadNode, 1), claimOf(other, otherNode, 2));
+      const title = JSON.stringify([dead, other]);
+      const isPod = other.use === "pod" || other.use === "terminating-pod";
+      const yields = isPod && dead.allocation === "none" && dead.use !== "declared";
+      const ifLive = against("n1", "n2");
+      assert.deepEqual(against("dead", "n2"), yields ? ["yielded", "granted"] : ifLive, title);
+      assert.deepEqual(against("dead-router", "n2"), dead.use === "node" ? ifLive : against("dead", "n2"), title);
+      assert.deepEqual(against("dead", "dead-too"), ifLive, title);
+    }
+});
 
 test("a claim wins against every older claim in a lower row", () => {
   for (const [index, situations] of TABLE.entries())
@@ -85,10 +116,9 @@ test("a claim wins against every older claim in a lower row", () => {
 
 test("a claim that is not in the table gets no address, even alone, and takes none", () => {
   for (const situation of IGNORED) {
-    const expected = situation.allocation === "foreign" ? "foreign" : "unallocated";
-    assert.deepEqual(outcomesOf(claimOf(situation, "n1")), [expected], JSON.stringify(situation));
+    assert.deepEqual(outcomesOf(claimOf(situation, "n1")), ["ignored"], JSON.stringify(situation));
     const weakest = claimOf({ use: "pod-annotation", allocation: "none" }, "n2", 1);
-    assert.deepEqual(outcomesOf(claimOf(situation, "n1"), weakest), [expected, "granted"], JSON.stringify(situation));
+    assert.deepEqual(outcomesOf(claimOf(situation, "n1"), weakest), ["ignored", "granted"], JSON.stringify(situation));
   }
 });
 
@@ -125,7 +155,7 @@ test("only the unspecified, multicast and broadcast addresses are invalid", () =
     ],
   ] as const)
     for (const text of [...valid, ...invalid]) {
-      const expected = invalid.some((each) => each === text) ? "invalid" : "granted";
+      const expected = invalid.some((each) => each === text) ? "ignored" : "granted";
       assert.deepEqual(outcomesOf(claimOf({ use, allocation: "none" }, "n1", 0, text)), [expected], text);
     }
 });

@@ -1,7 +1,57 @@
-/** The rules of docs/reference/address-ownership.md, as pure functions. */
+/** The rules of docs/reference/address-ownership.md, as a table and pure functions. */
 import { minOf } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { Use } from "./claims.ts";
+
+export interface Row {
+  readonly uses: readonly Use[];
+  /** The nodes to which the address may be allocated: the claimant's own, none, or another. */
+  readonly allocatedTo: readonly ("own" | "none" | "other")[];
+  readonly onlyIf?: keyof Surroundings;
+  /** Who gets the address if the strongest claims of several owners are in this row. */
+  readonly tie: "all" | "oldest" | "neither";
+}
+
+/**
+ * The claims that count, from the strongest to the weakest. A claim is in the first row that matches it, and is ignored
+ * if none does. A test compares this table with the one in the documentation.
+ */
+export const PRECEDENCE: readonly Row[] = [
+  // A range that covers the nodes' own subnet is the party at fault.
+  { uses: ["node"], allocatedTo: ["own", "other"], onlyIf: "isInNodeSubnet", tie: "all" },
+  { uses: ["node-annotation"], allocatedTo: ["own", "other"], onlyIf: "isInNodeSubnet", tie: "all" },
+  { uses: ["tunnel"], allocatedTo: ["own"], tie: "oldest" },
+  { uses: ["pod"], allocatedTo: ["own"], tie: "oldest" },
+  // A replaced machine can have the address of a Node that is not deleted yet, so both keep it.
+  { uses: ["node"], allocatedTo: ["own", "none"], tie: "all" },
+  { uses: ["pod"], allocatedTo: ["none"], tie: "oldest" },
+  { uses: ["terminating-pod"], allocatedTo: ["own", "none"], tie: "oldest" },
+  { uses: ["declared"], allocatedTo: ["own", "none", "other"], tie: "all" },
+  { uses: ["tunnel"], allocatedTo: ["none"], onlyIf: "isInUnmanagedPool", tie: "oldest" },
+  { uses: ["node-annotation", "node-secondary"], allocatedTo: ["own", "none"], tie: "all" },
+  { uses: ["mac", "wireguard-key"], allocatedTo: ["none"], tie: "oldest" },
+  { uses: ["gateway"], allocatedTo: ["own"], tie: "oldest" },
+  // An annotation can be written at any time, so the age of its pod is no evidence.
+  { uses: ["pod-annotation", "early"], allocatedTo: ["own", "none"], tie: "neither" },
+  // A range that covers a node's address must not cut that node off, so the node loses only to an actual use.
+  { uses: ["node"], allocatedTo: ["other"], tie: "all" },
+];
+
+/** Facts about an address that only some rows depend on. */
+export interface Surroundings {
+  /** Returns whether the address is in an IP pool without IPAM blocks. */
+  isInUnmanagedPool(): boolean;
+  /** Returns whether at least two nodes have their primary address in the address's /24 or /64. */
+  isInNodeSubnet(): boolean;
+}
+
+/** Facts about the nodes of claimants. */
+export interface Nodes {
+  /** Returns whether the Node exists, and Kubernetes does not call it unreachable. */
+  isLive(node: string): boolean;
+  /** Returns whether the node's pods get allocated addresses: the node has a block, or pod CIDRs count. */
+  hasAllocations(node: string): boolean;
+}
 
 /** A key-value pair that has claims. */
 export interface Claimant {
@@ -24,29 +74,31 @@ export type Outcome =
   | "tolerated"
   /** A stronger or older claim won. */
   | "lost"
+  /** The claimant's node is missing or unreachable, and a live pod has the address. */
+  | "yielded"
   /** An equal claim exists, and neither is granted. */
   | "tied"
-  /** The address is allocated to another node. */
-  | "foreign"
-  /** The use requires an allocation, and there is none. */
-  | "unallocated"
-  | "invalid";
+  /** The claim is in no row. */
+  | "ignored";
 
 export interface Claim {
   readonly claimant: Claimant;
   readonly use: Use;
   /** See `ClaimFilter`. */
   readonly text: string;
-  /** A higher rank wins. Undefined if the claimant may not own the address at all. */
-  rank: number | undefined;
+  /** The claim's row in {@link PRECEDENCE}, if it has one. */
+  row: Row | undefined;
   /** The node to which the address is allocated, if any. */
   allocatedTo: string | undefined;
   /** True if the address is in a pod CIDR of the claimant's node. */
   isInPodCidr: boolean;
   outcome: Outcome;
-  /** The other party of the outcomes "shared", "lost" and "tied". */
+  /** The other party of the outcomes "shared", "lost", "yielded" and "tied". */
   rival: Claimant | undefined;
 }
+
+/** Receives the outcome of a claim, and must store it in the claim. */
+export type Decide = (claim: Claim, outcome: Outcome, rival?: Claimant) => void;
 
 export function isGranted({ outcome }: Claim): boolean {
   return outcome === "granted" || outcome === "shared" || outcome === "tolerated";
@@ -56,99 +108,78 @@ export function isStatusOfPod({ use }: Claim): boolean {
   return use === "pod" || use === "terminating-pod";
 }
 
-function isForeign({ allocatedTo, claimant }: Claim): boolean {
-  return allocatedTo !== undefined && allocatedTo !== claimant.node;
+function isAddressOfNode({ use }: Claim): boolean {
+  return use === "node" || use === "node-annotation" || use === "node-secondary";
 }
 
-/** The rank of each use, by whether the address is allocated to the claimant's node, to no node, or to another node. */
-const RANKS: Readonly<Partial<Record<Use, readonly [own: number, unallocated?: number, foreign?: number]>>> = {
-  tunnel: [12],
-  pod: [11, 9],
-  // A range that covers a node's address must not cut that node off, so the node loses only to an actual use.
-  node: [10, 10, 2],
-  "terminating-pod": [8, 8],
-  declared: [7, 7, 7],
-  "node-annotation": [5, 5],
-  "node-secondary": [5, 5],
-  mac: [5, 5],
-  "wireguard-key": [5, 5],
-  gateway: [4],
-  "pod-annotation": [3, 3],
-  early: [3, 3],
-};
-/** The ranks of a node's addresses in a range that covers the nodes' own subnet, which is then the party at fault. */
-const NODE_SUBNET_RANKS: Readonly<Partial<Record<Use, number>>> = { node: 14, "node-annotation": 13 };
-const UNMANAGED_TUNNEL_RANK = 6;
+function allocationOf({ allocatedTo, claimant }: Claim): Row["allocatedTo"][number] {
+  return allocatedTo === undefined ? "none" : allocatedTo === claimant.node ? "own" : "other";
+}
 
-/** All equal claimants keep these, because a replaced machine can have the address of a Node that is not deleted yet. */
-const NODE_USES: ReadonlySet<Use> = new Set(["node", "node-annotation", "node-secondary"]);
 /** The unspecified, multicast and broadcast addresses, as canonical CIDRs. */
 const NOT_UNICAST = /^(0\.0\.0\.0\/|22[4-9]\.|23\d\.|255\.255\.255\.255\/|::\/|ff[0-9a-f]{2}:)/;
-/** Uses for which age is no evidence, because the value can be written at any time. */
-const ANNOTATED_USES: ReadonlySet<Use> = new Set(["pod-annotation", "early"]);
 
-/** Facts about an address that only some ranks depend on. */
-export interface Surroundings {
-  /** Returns whether the address is in an IP pool without IPAM blocks. */
-  isInUnmanagedPool(): boolean;
-  /** Returns whether at least two nodes have their primary address in the address's /24 or /64. */
-  isInNodeSubnet(): boolean;
-}
-
-/** Returns the rank of a claim whose `allocatedTo` and `isInPodCidr` are current. */
-export function rankOf(claim: Claim, surroundings: Surroundings): number | undefined {
-  const { allocatedTo, claimant, isInPodCidr, use } = claim;
-  if (use === "early" && !isInPodCidr) return undefined;
-  if (isInvalid(claim)) return undefined;
-  if (use in NODE_SUBNET_RANKS && allocatedTo !== undefined && surroundings.isInNodeSubnet())
-    return NODE_SUBNET_RANKS[use];
-  if (use === "tunnel" && allocatedTo === undefined && surroundings.isInUnmanagedPool()) return UNMANAGED_TUNNEL_RANK;
-  return RANKS[use]?.[allocatedTo === claimant.node ? 0 : allocatedTo === undefined ? 1 : 2];
-}
-
-function isInvalid({ text, use }: Claim): boolean {
-  if (use !== "mac") return NODE_USES.has(use) && NOT_UNICAST.test(text);
+/** Returns whether a node claims an address or MAC address that no interface can have. */
+export function isInvalid(claim: Claim): boolean {
+  if (claim.use !== "mac") return isAddressOfNode(claim) && NOT_UNICAST.test(claim.text);
   // In a VXLAN device's forwarding table, the zero address stands for every unknown destination.
-  return text === "00:00:00:00:00:00" || Number.parseInt(text.slice(0, 2), 16) % 2 === 1;
+  return claim.text === "00:00:00:00:00:00" || Number.parseInt(claim.text.slice(0, 2), 16) % 2 === 1;
 }
 
-/** Passes the outcome of each of the ranked claims to one address to `decide`. Takes linear time. */
-export function contest(
-  claims: readonly Claim[],
-  decide: (claim: Claim, outcome: Outcome, rival?: Claimant) => void,
-): void {
+/** Returns the row of a claim whose `allocatedTo` and `isInPodCidr` are current. */
+export function rowOf(claim: Claim, surroundings: Surroundings): Row | undefined {
+  if (isInvalid(claim) || (claim.use === "early" && !claim.isInPodCidr)) return undefined;
+  return PRECEDENCE.find(
+    ({ uses, allocatedTo, onlyIf }) =>
+      uses.includes(claim.use) && allocatedTo.includes(allocationOf(claim)) && (!onlyIf || surroundings[onlyIf]()),
+  );
+}
+
+/**
+ * Returns whether a claim gives way to a live pod, whatever its row. The network may have reused the addresses of a
+ * machine that is gone, while its objects remain for minutes.
+ */
+function yieldsToLivePod({ allocatedTo, claimant: { node }, use }: Claim, nodes: Nodes): boolean {
+  // Where pods get allocated addresses, none has a node's by accident, and taking it would cut off that node's pods.
+  return allocatedTo === undefined && !nodes.isLive(node) && !(use === "node" && nodes.hasAllocations(node));
+}
+
+/** Decides all the claims to one address, whose rows must be current. Takes linear time. */
+export function contest(claims: readonly Claim[], nodes: Nodes, decide: Decide): void {
   const [only] = claims;
   // Nearly every address has one claim, from the node that may have it.
-  if (claims.length === 1 && only?.rank !== undefined && !isForeign(only)) return decide(only, "granted");
-  const podNodes = new Set(claims.filter(isStatusOfPod).map(({ claimant }) => claimant.node));
+  if (claims.length === 1 && only?.row !== undefined && allocationOf(only) !== "other") return decide(only, "granted");
+  const pods = claims.filter(isStatusOfPod);
+  const hasLivePod = pods.some(({ claimant, row }) => row !== undefined && nodes.isLive(claimant.node));
+  const yields = (claim: Claim): boolean => hasLivePod && yieldsToLivePod(claim, nodes);
   // Some cloud providers list the addresses of a node's pods among its own.
-  const standsAside = ({ claimant, use }: Claim): boolean => NODE_USES.has(use) && podNodes.has(claimant.node);
-  const contenders = claims.filter((claim) => claim.rank !== undefined && !standsAside(claim));
-  const topRank = contenders.reduce((top, { rank = 0 }) => Math.max(top, rank), 0);
-  const strongest = contenders.filter(({ rank }) => rank === topRank);
-  const isShared = strongest.some(({ use }) => NODE_USES.has(use) || use === "declared");
-  const finalists = (isShared ? strongest : oldestOf(strongest)).map(({ claimant }) => claimant);
-  const owners = new Set(finalists.map(({ owner }) => owner));
-  const nodes = new Set(finalists.map(({ node }) => node));
-  const [first] = finalists;
-  const second = finalists.find(({ owner }) => owner !== first?.owner);
+  const podNodes = new Set(pods.map(({ claimant }) => claimant.node));
+  const standsAside = (claim: Claim): boolean => isAddressOfNode(claim) && podNodes.has(claim.claimant.node);
+
+  const contenders = claims.filter((claim) => !yields(claim) && !standsAside(claim));
+  const top = PRECEDENCE.find((row) => contenders.some((claim) => claim.row === row));
+  const strongest = contenders.flatMap(({ claimant, row }) => (top !== undefined && row === top ? claimant : []));
+  const winners = top?.tie === "oldest" ? oldestOf(strongest) : strongest;
+  const winningOwners = new Set(winners.map(({ owner }) => owner));
+  const winningNodes = new Set(winners.map(({ node }) => node));
+  const [first] = winners;
+  const second = winners.find(({ owner }) => owner !== first?.owner);
   for (const claim of claims) {
-    const { claimant, rank, use } = claim;
-    const rival = claimant.owner === first?.owner ? second : first;
-    if (rank === undefined) decide(claim, isInvalid(claim) ? "invalid" : isForeign(claim) ? "foreign" : "unallocated");
-    else if (use === "declared" || (standsAside(claim) && (first === undefined || nodes.has(claimant.node))))
-      decide(claim, "granted");
-    else if (!owners.has(claimant.owner)) decide(claim, "lost", rival);
-    else if (rival !== undefined) decide(claim, isShared ? "shared" : "tied", rival);
-    else decide(claim, isForeign(claim) && NODE_USES.has(use) ? "tolerated" : "granted");
+    const { node, owner } = claim.claimant;
+    const rival = owner === first?.owner ? second : first;
+    if (claim.row === undefined) decide(claim, "ignored");
+    else if (claim.use === "declared") decide(claim, "granted");
+    else if (yields(claim)) decide(claim, "yielded", rival);
+    else if (standsAside(claim) && (first === undefined || winningNodes.has(node))) decide(claim, "granted");
+    else if (!winningOwners.has(owner)) decide(claim, "lost", rival);
+    else if (rival !== undefined) decide(claim, top?.tie === "all" ? "shared" : "tied", rival);
+    else decide(claim, allocationOf(claim) === "other" ? "tolerated" : "granted");
   }
 }
 
-/** Returns the oldest of equally ranked claims, and those that its age does not rule out. */
-function oldestOf(claims: readonly Claim[]): readonly Claim[] {
-  if (claims.some(({ use }) => ANNOTATED_USES.has(use))) return claims;
-  const oldestMs = minOf(claims.map(({ claimant }) => claimant.createdAtMs));
-  // The pods of a rebooted node exchange addresses, whatever their age.
-  const nodes = new Set(claims.flatMap(({ claimant }) => (claimant.createdAtMs === oldestMs ? claimant.node : [])));
-  return claims.filter(({ claimant }) => nodes.has(claimant.node));
+/** Returns the oldest claimants, and the others on their nodes: the pods of a rebooted node exchange addresses. */
+function oldestOf(claimants: readonly Claimant[]): readonly Claimant[] {
+  const oldestMs = minOf(claimants.map(({ createdAtMs }) => createdAtMs));
+  const nodes = new Set(claimants.flatMap(({ createdAtMs, node }) => (createdAtMs === oldestMs ? node : [])));
+  return claimants.filter(({ node }) => nodes.has(node));
 }

@@ -1,6 +1,6 @@
 import { compareStrings, must } from "@bulrush/base";
 import { type Cidr, CidrTrie, parseCidr } from "@bulrush/ip";
-import { type Claim, type Claimant, isGranted, type Outcome } from "./precedence.ts";
+import { type Claim, type Decide, isGranted } from "./precedence.ts";
 
 /** One {@link CidrTrie} per IP family. */
 export function cidrTries<V>(): Readonly<Record<4 | 6, CidrTrie<V>>> {
@@ -37,7 +37,7 @@ export class RangeTable {
    * Passes the outcome of every claim that an addition or deletion can affect to `decide`, which must store it. A wide
    * range does not make changes inside it expensive, because only a changed outcome spreads, and only to newer claims.
    */
-  settle(changed: Claim, decide: (claim: Claim, outcome: Outcome, rival?: Claimant) => void): void {
+  settle(changed: Claim, decide: Decide): void {
     const affectedBy = (claim: Claim) => this.#overlapping(claim).filter((other) => compareRanges(other, claim) >= 0);
     const pending = new Set(affectedBy(changed));
     for (const claim of pending) {

@@ -22,6 +22,8 @@ export interface Update {
    */
   readonly createdAtMs?: number;
   readonly isTerminating?: boolean;
+  /** Set for a Node that Kubernetes has lost contact with. Not sent to agents. */
+  readonly isUnreachable?: true;
   /** If a pod's endpoint is deleted because the pod has finished, the addresses in its status. Not sent to agents. */
   readonly finalAddresses?: readonly string[];
   /** For an EndpointSlice, the nodes of its ready endpoints; "" stands for no node. Not sent to agents. */

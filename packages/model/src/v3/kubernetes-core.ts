@@ -61,11 +61,16 @@ const nodeAddress = object(
   }),
 );
 
-export const kubernetesNodeSpec = object({ podCIDR: string(orEmpty(net)), podCIDRs: list(string(net)) });
-export const kubernetesNodeStatus = object({ addresses: list(nodeAddress) });
-type KubernetesNodeSpec = Infer<typeof kubernetesNodeSpec>;
-type KubernetesNodeStatus = Infer<typeof kubernetesNodeStatus>;
-export type KubernetesNodeResource = ResourceOf<KubernetesNodeSpec, KubernetesNodeStatus>;
+export const kubernetesNodeSpec = object({
+  podCIDR: string(orEmpty(net)),
+  podCIDRs: list(string(net)),
+  taints: list(object({ key: string() })),
+});
+export const kubernetesNodeStatus = object({
+  addresses: list(nodeAddress),
+  conditions: list(object({ type: string(), status: string() })),
+});
+export type KubernetesNodeResource = ResourceOf<Infer<typeof kubernetesNodeSpec>, Infer<typeof kubernetesNodeStatus>>;
 
 const servicePort = object({
   name: string(),
