@@ -53,8 +53,8 @@ function stateNotSaved(reason: string): NodeProblem {
 /** Selects the notices that fit in one frame with the rest of the report, BlockedPod first. */
 function noticesWithin(report: NodeReport, notices: readonly NodeProblem[]): NonNullable<NodeReport["notices"]> {
   const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
-  const others = ["StateNotSaved", "AddressRefused", "ConnectionsKept", "DomainNamesIgnored"].flatMap((listedKind) =>
-    notices.filter(({ kind }) => kind === listedKind).slice(0, MAX_PER_KIND),
+  const others = ["StateNotSaved", "AddressRefused", "ConnectionsKept", "DomainNamesIgnored", "MarkOverlap"].flatMap(
+    (listedKind) => notices.filter(({ kind }) => kind === listedKind).slice(0, MAX_PER_KIND),
   );
   const listed = [
     ...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1 - others.length),

@@ -27,7 +27,7 @@ test("loadFelixConfig() uses Calico's defaults", () => {
   );
   assert.deepEqual(
     [values.InterfacePrefix, values.DefaultEndpointToHostAction, values.NftablesMarkMask, values.VXLANPort],
-    [["cali"], "DROP", 0xffff0000, 4789],
+    [["cali"], "DROP", 0xff000000, 4789],
   );
 });
 
@@ -242,7 +242,7 @@ test("annotations override fields and are validated", () => {
 });
 
 for (const [suffix, text, value, other] of [
-  ["MarkMask", "0xff000000", 0xff000000, "0xff00"],
+  ["MarkMask", "0xffff0000", 0xffff0000, "0xff00"],
   ["FilterAllowAction", "Return", "RETURN", "Accept"],
   ["MangleAllowAction", "Return", "RETURN", "Accept"],
   ["FilterDenyAction", "Reject", "REJECT", "Drop"],
@@ -263,7 +263,7 @@ test("an invalid IptablesMarkMask blocks startup or keeps the last good value, u
   const lastGood = loadFelixConfig({ layers: [layer({ IptablesMarkMask: "0xff00" })] }).origins;
   const kept = loadFelixConfig({ layers, lastGood });
   assert.deepEqual([kept.values.NftablesMarkMask, kept.errors], [0xff00, []]);
-  assert.equal(loadFelixConfig({ layers: [], lastGood }).values.NftablesMarkMask, 0xffff0000);
+  assert.equal(loadFelixConfig({ layers: [], lastGood }).values.NftablesMarkMask, 0xff000000);
   assert.deepEqual(loadFelixConfig({ layers, env: { FELIX_NFTABLESMARKMASK: "0xff00" } }).errors, []);
   assert.equal(felixResourceProblems({ spec: { iptablesMarkMask: 3, iptablesFilterDenyAction: "Deny" } }).length, 2);
 });

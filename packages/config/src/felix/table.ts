@@ -209,7 +209,7 @@ const ENFORCEMENT = settings(
     },
     NftablesMarkMask: {
       type: felix.markMask,
-      default: "0xffff0000",
+      default: "0xff000000",
       nonZero: true,
       doc: "Packet mark bits that the ruleset may use: at least five, or six with WireGuard.",
     },

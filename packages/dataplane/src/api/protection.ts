@@ -24,6 +24,7 @@ export const POD_NOTICE_KINDS = [
   "AddressRefused",
   "ConnectionsKept",
   "DomainNamesIgnored",
+  "MarkOverlap",
 ] as const;
 
 /**
@@ -35,6 +36,7 @@ export const POD_NOTICE_KINDS = [
  * - `AddressRefused`: an object, which `subject` describes, covers an address of a node or of the control plane.
  * - `ConnectionsKept`: a recent recheck kept connections with an uncertain verdict. `subject` is the node.
  * - `DomainNamesIgnored`: domain name rules open nothing for a pod that uses an untrusted resolver, or a host endpoint.
+ * - `MarkOverlap`: the routing rule of another program, which `subject` names, depends on the ruleset's mark bits.
  */
 export type PodNotice = NodeProblem<(typeof POD_NOTICE_KINDS)[number]>;
 

@@ -20,13 +20,14 @@ describe("dataplaneConfig()", () => {
     assert.equal(config.LogPrefix, "calico-packet");
     assert.equal(config.LogActionRateLimit, undefined);
     assert.deepEqual(config.marks, {
-      accept: 0x10000,
-      pass: 0x20000,
-      drop: 0x40000,
-      relay: 0x40000,
-      scratch0: 0x80000,
-      scratch1: 0x100000,
-      resolved: 0x100000,
+      all: 0x1f000000,
+      accept: 0x1000000,
+      pass: 0x2000000,
+      drop: 0x4000000,
+      relay: 0x4000000,
+      scratch0: 0x8000000,
+      scratch1: 0x10000000,
+      resolved: 0x10000000,
     });
   });
 
@@ -59,6 +60,7 @@ describe("dataplaneConfig()", () => {
 
   it("allocates mark bits from the lowest bit of the mask", () => {
     assert.deepEqual(testConfig({ NftablesMarkMask: "0xf0000010" }).marks, {
+      all: 0xf0000010,
       accept: 0x10,
       pass: 0x10000000,
       drop: 0x20000000,

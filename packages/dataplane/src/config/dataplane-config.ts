@@ -5,6 +5,8 @@ const KERNEL_TABLES: ReadonlySet<number> = new Set([253, 254, 255]);
 
 /** The packet mark bits of the ruleset, allocated from the lowest bit of `NftablesMarkMask`. */
 export interface MarkBits {
+  /** All of the bits below. Rules clear them before a packet is routed, unless a later hook needs one. */
+  readonly all: number;
   /** Mark bit that is set when policy has allowed the packet. */
   readonly accept: number;
   /** Mark bit that is set when a rule has passed the packet to the next tier. */
@@ -18,7 +20,7 @@ export interface MarkBits {
   readonly relay: number;
   /**
    * Mark bit for rules with several lists of alternatives, such as CIDRs and ports. It stays set while the packet has
-   * matched every list so far. In raw chains, it marks packets from workloads instead.
+   * matched every list so far.
    */
   readonly scratch0: number;
   /**
@@ -40,7 +42,8 @@ export type DataplaneConfig = Readonly<ReturnType<typeof dataplaneConfig>>;
 export function dataplaneConfig(settings: FelixConfig) {
   const bits = Array.from({ length: 32 }, (_, shift) => 2 ** shift).filter((bit) => settings.NftablesMarkMask & bit);
   const [accept = 0, pass = 0, drop = 0, scratch0 = 0, scratch1 = 0, spareBit = 0] = bits;
-  const marks: MarkBits = { accept, pass, drop, relay: drop, scratch0, scratch1, resolved: scratch1 };
+  const all = accept + pass + drop + scratch0 + scratch1;
+  const marks: MarkBits = { all, accept, pass, drop, relay: drop, scratch0, scratch1, resolved: scratch1 };
   const wireguard = byFamily(
     spareBit !== 0 && settings.WireguardEnabled,
     spareBit !== 0 && settings.WireguardEnabledV6 && settings.Ipv6Support,

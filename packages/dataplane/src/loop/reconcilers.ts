@@ -20,6 +20,7 @@ import { VxlanTunnel } from "../features/overlay/vxlan-tunnel.ts";
 import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
 import { BootGuard } from "../features/policy/boot-guard.ts";
+import { MarkCheck } from "../features/policy/mark-check.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
 import { STARTUP_TABLE, TableRemoval } from "../features/policy/startup-block.ts";
 import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
@@ -154,6 +155,7 @@ export function createReconcilers(
 
     // Health checks and status reports run last, so that they see the result of this apply.
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
+    { name: "mark-check", reconciler: new MarkCheck(config) },
     { name: "tunnel-check", reconciler: new TunnelCheck(host, underlay, [...vxlan.values(), ipip, ...wireguard]) },
     { name: "host-check", reconciler: new HostCheck(host, role, hostEndpoints, bootGuard) },
     { name: "endpoint-status", reconciler: new EndpointStatuses({ ...host, hostEndpoints, routes, sysctls }) },

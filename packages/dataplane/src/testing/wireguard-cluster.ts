@@ -6,13 +6,13 @@ import { clusterRoute } from "./messages.ts";
 
 export const DEVICE = "wireguard.cali";
 export const TABLE = 1;
-export const MARK = 0x200000;
+export const MARK = 0x20000000;
 /** The routing rule that selects the WireGuard routing table. */
 export const RULE = {
   family: 4,
   priority: 99,
   table: 1,
-  mark: { value: 0x200000, mask: 0x200000 },
+  mark: { value: 0x20000000, mask: 0x20000000 },
   invert: true,
   protocol: 80,
 } as const;

@@ -10,11 +10,12 @@ const VPN_PEER = "100.64.0.2";
 kernelTests(import.meta.filename, () => {
   const options = { timeout: 120_000 };
   const lab = new KernelLab();
-  const start = async (t: TestContext, settings: Record<string, string>): Promise<void> => {
-    const { send, stop } = startKernelDataplane(settings);
-    t.after(stop);
+  const start = async (t: TestContext, settings: Record<string, string>) => {
+    const dataplane = startKernelDataplane(settings);
+    t.after(dataplane.stop);
     const pod = workload("a", { ipv4_nets: ["10.65.0.1/32"], profile_ids: ["out"] });
-    await send(profile("out", [], [rule("allow")]), pod, IN_SYNC);
+    await dataplane.send(profile("out", [], [rule("allow")]), pod, IN_SYNC);
+    return dataplane;
   };
 
   before(async () => {
@@ -22,23 +23,28 @@ kernelTests(import.meta.filename, () => {
     // Like Tailscale, a VPN routes its peers through table 52, except for packets with the mark 0x80000.
     lab.run(`ip -n ext addr add ${VPN_PEER}/32 dev eth0`);
     lab.run(`ip route add ${VPN_PEER} via 192.168.7.2 table 52`);
-    lab.run("ip rule add pref 5210 fwmark 0x80000/0xff0000 unreachable");
+    lab.run("ip rule add pref 5210 fwmark 0x80000/0xff0000 lookup main");
+    lab.run("ip rule add pref 5250 fwmark 0x80000/0xff0000 unreachable");
     lab.run("ip rule add pref 5270 table 52");
     await lab.serve("ext", 80);
   });
   after(() => lab.close());
 
-  for (const [settings, isReachable] of [
+  for (const [settings, overlaps] of [
     [{}, false],
-    [{ IptablesMarkMask: "0xff000000" }, true],
-    [{ IptablesMarkMask: "0xff000000", NftablesMarkMask: "0xffff0000" }, false],
+    [{ IptablesMarkMask: "0xffff0000" }, true],
+    [{ IptablesMarkMask: "0xffff0000", NftablesMarkMask: "0xff000000" }, false],
   ] as const)
     test(
-      `a pod ${isReachable ? "reaches" : "cannot reach"} a VPN peer with ${JSON.stringify(settings)}`,
+      `a pod reaches a VPN peer, with ${overlaps ? "a" : "no"} mark overlap, with ${JSON.stringify(settings)}`,
       options,
       async (t) => {
-        await start(t, settings);
-        assert.equal((await lab.connect("a", VPN_PEER, 80)) === "connected", isReachable);
+        const { status } = await start(t, settings);
+        assert.equal(await lab.connect("a", VPN_PEER, 80), "connected");
+        assert.deepEqual(
+          status()?.notices?.map(({ kind, subject }) => `${kind} ${subject}`) ?? [],
+          overlaps ? ["MarkOverlap ip rule 5210"] : [],
+        );
       },
     );
 

@@ -11,7 +11,7 @@ const EXT = "192.168.7.2";
 const [ALLOWED, DENIED, UNMATCHED] = [80, 81, 82];
 const PORTS = [ALLOWED, DENIED, UNMATCHED];
 /** The third bit of the default `NftablesMarkMask`: the drop mark and the relay mark. */
-const THIRD_BIT = "0x40000";
+const THIRD_BIT = "0x4000000";
 
 const onPort = (port: number) => ({ protocol: { name: "tcp" } as const, dst_ports: [{ first: port, last: port }] });
 const [FIRST, SECOND] = [policyId("gnp/first"), policyId("gnp/second")];
@@ -78,6 +78,34 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(await outcomes("ext", HOST), expected, "host ingress");
       assert.deepEqual(await outcomes(undefined, EXT), expected, "host egress");
     });
+
+  it("shows other programs only their own marks, and reports no rule with a full mask", async (t) => {
+    lab.run("ip rule add pref 100 fwmark 1 lookup 100");
+    lab.run("ip rule add pref 101 not fwmark 0xca6c lookup 101");
+    t.after(() => [100, 101].map((priority) => lab.run(`ip rule del pref ${priority}`)));
+    // The kernel routes a packet after prerouting, and a tunnel's outer packet after postrouting.
+    const hooks = Object.entries({ prerouting: 200, input: 200, forward: 1, postrouting: 200 }).map(
+      ([hook, priority]) =>
+        `chain at-${hook} { type filter hook ${hook} priority ${priority}; meta mark > 1 counter name changed; }`,
+    );
+    lab.nft(`table ip foreign { counter changed {}
+      chain set-mark { type filter hook prerouting priority -150; meta mark set meta mark | 1; }
+      ${hooks.join("\n")}
+    }`);
+    await start({ DefaultEndpointToHostAction: "ACCEPT" });
+    for (const [from, to] of [
+      ["a", EXT],
+      ["a", HOST],
+      ["ext", A],
+      ["ext", HOST],
+    ] as const)
+      assert.equal(await lab.connect(from, to, ALLOWED), "connected");
+    assert.match(lab.run("nft list counter ip foreign changed"), /packets 0 /);
+    const notices = () => dataplane.status()?.notices?.map(({ kind, subject }) => `${kind} ${subject}`) ?? [];
+    assert.deepEqual(notices(), []);
+    await dataplane.send(eth0({ pre_dnat_tiers: TIERS }));
+    assert.deepEqual(notices(), ["MarkOverlap ip rule 100"]);
+  });
 
   // At priority -400, the mark is set before all of Bulrush's chains, as with SO_MARK.
   for (const priority of [-400, -150])

@@ -6,7 +6,7 @@ import { openRouteConnection, type Route, type RouteConnection } from "@bulrush/
 import { kernelTests } from "@bulrush/testkit";
 import { wireguardRule, planLeftovers, planRoutes, planRules } from "./plan-wireguard.ts";
 
-const MARK = 0x200000;
+const MARK = 0x20000000;
 const NETWORKS = {
   4: { remote: "10.65.2.0/26", address: "10.65.3.1/32", local: "10.65.1.0/26", other: "172.16.0.0/12" },
   6: { remote: "fd00:65:2::/122", address: "fd00:65:3::1/128", local: "fd00:65:1::/122", other: "fd00:66::/64" },

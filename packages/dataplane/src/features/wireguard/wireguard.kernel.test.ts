@@ -116,7 +116,7 @@ kernelTests(import.meta.filename, () => {
 
     await dataplane.send(key("oak", ownKey()));
     await waitFor("the routing rule exists", () =>
-      lab.run("ip rule").includes("not from all fwmark 0x200000/0x200000 lookup 1"),
+      lab.run("ip rule").includes("not from all fwmark 0x20000000/0x20000000 lookup 1"),
     );
     assert.deepEqual(
       lab

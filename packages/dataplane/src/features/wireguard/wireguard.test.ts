@@ -375,10 +375,11 @@ describe("WireguardDeviceManager", () => {
     };
     kernel.routes.setLink(3, "eth1");
     await kernel.advance(1_000_000);
-    assert.deepEqual([listings, reportedKeys()], [0, []]);
+    // The mark check lists the rules of both families in each of the 11 refreshes.
+    assert.deepEqual([listings, reportedKeys()], [22, []]);
     await kernel.send(dataplane, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await kernel.advance(1000);
-    assert.deepEqual([listings, reportedKeys()], [0, ["4 "]]);
+    assert.deepEqual([listings, reportedKeys()], [22, ["4 "]]);
     await dataplane.stop();
   });
 

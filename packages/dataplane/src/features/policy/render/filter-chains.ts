@@ -155,13 +155,16 @@ export function adminDownChain(interfaces: readonly string[], config: DataplaneC
 }
 
 /**
- * Renders the rules after `cali-FORWARD`. They accept packets that policy allowed, and mark the others so that
+ * Renders the rules after `cali-FORWARD`, which clear the marks. With host endpoints, they set the accept mark, so that
  * mangle-POSTROUTING does not apply host policy to forwarded traffic.
  */
 export function forwardEnd(config: DataplaneConfig, topology: Topology): RuleState[] {
-  const rules = [commented("Policy explicitly accepted packet", marked(config.marks.accept), ...allow(LAYER, config))];
-  if (topology.hostEndpoints) rules.push(rule(setMark(config.marks.accept)));
-  return rules;
+  return [clearFilterMarks(config), ...(topology.hostEndpoints ? [rule(setMark(config.marks.accept))] : [])];
+}
+
+/** Renders the rule that clears the marks, except the accept mark that the RETURN allow action leaves to other chains. */
+export function clearFilterMarks({ marks, NftablesFilterAllowAction }: DataplaneConfig): RuleState {
+  return rule(clearMark(NftablesFilterAllowAction === "RETURN" ? marks.all - marks.accept : marks.all));
 }
 
 /**

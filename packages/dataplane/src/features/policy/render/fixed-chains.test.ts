@@ -17,6 +17,9 @@ const BASE_CHAINS: Readonly<Record<string, Omit<BaseChain, "policy">>> = {
   "filter-INPUT": { type: "filter", hook: "input", priority: 101 },
   // Policy for the packets that IPVS relays precedes kube-proxy's masquerade at priority 100.
   "filter-POSTROUTING": { type: "filter", hook: "postrouting", priority: 0 },
+  // The marks are cleared after all other chains.
+  "filter-INPUT-LATE": { type: "filter", hook: "input", priority: 120 },
+  "filter-POSTROUTING-LATE": { type: "filter", hook: "postrouting", priority: 120 },
   "filter-FORWARD": { type: "filter", hook: "forward", priority: 0 },
   "filter-OUTPUT": { type: "filter", hook: "output", priority: 0 },
   // SNAT follows kube-proxy's chain at priority 100. Otherwise kube-proxy's masquerade marks would have no effect.
@@ -52,7 +55,9 @@ describe("the base chains", () => {
       "filter-FORWARD",
       "filter-INPUT",
       "filter-INPUT-EARLY",
+      "filter-INPUT-LATE",
       "filter-POSTROUTING",
+      "filter-POSTROUTING-LATE",
       "raw-PREROUTING",
     ]));
 

@@ -6,6 +6,7 @@ import { decisionChains } from "./decision-chains.ts";
 import { failsafeChains } from "./failsafe-chains.ts";
 import {
   cidrBlockChain,
+  clearFilterMarks,
   forwardChain,
   forwardEnd,
   inputChain,
@@ -17,9 +18,9 @@ import { afterIpvs, beforeIpvs, EARLY_INPUT, filterRelayed } from "./ipvs-chains
 import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
 import { hasPostrouting, natPostroutingChain } from "./nat-chains.ts";
-import { rawOutputChain, rawPreroutingChain } from "./raw-chains.ts";
+import { rawFromWorkloadChain, rawOutputChain, rawPreroutingChain } from "./raw-chains.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { jump } from "./statements.ts";
+import { clearMark, jump } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { rejectChain } from "./verdicts.ts";
 
@@ -42,6 +43,7 @@ const PRIORITY = {
   beforeIpvs: 97,
   afterIpvs: 101,
   natPostrouting: 110,
+  last: 120,
 } as const;
 
 /**
@@ -59,15 +61,21 @@ const PRIORITY = {
  * Service traffic in kube-proxy's IPVS mode takes another path: see ipvs-chains.ts.
  */
 export function fixedChains(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): FixedChains {
+  const clear = rule(clearMark(config.marks.all));
   const base: ChainState[] = [
     baseChain("raw", "prerouting", PRIORITY.raw, CHAIN.prerouting),
     { ...hookChain("filter", "input", PRIORITY.beforeIpvs, beforeIpvs(config, topology)), name: EARLY_INPUT },
     hookChain("filter", "input", PRIORITY.afterIpvs, afterIpvs(config, topology)),
     baseChain("filter", "forward", PRIORITY.filter, CHAIN.forward, forwardEnd(config, topology)),
-    hookChain("filter", "postrouting", PRIORITY.filter, filterRelayed(config)),
+    hookChain("filter", "postrouting", PRIORITY.filter, [...filterRelayed(config), clear]),
+    // An accept skips the rest of a chain, so chains of their own clear the marks. A mark would otherwise reach the
+    // route lookups for a tunnel's outer packet and for a socket's replies, and the policies of IPsec.
+    { ...hookChain("filter", "input", PRIORITY.last, [clearFilterMarks(config)]), name: "filter-INPUT-LATE" },
+    { ...hookChain("filter", "postrouting", PRIORITY.last, [clear]), name: "filter-POSTROUTING-LATE" },
   ];
   const others: ChainState[] = [
     rawPreroutingChain(config, topology, family, sets),
+    rawFromWorkloadChain(config, topology, family),
     inputChain(config, topology, family, sets),
     workloadToHostChain(config, topology, family),
     forwardChain(config, topology, family),

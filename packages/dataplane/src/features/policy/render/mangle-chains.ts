@@ -13,11 +13,12 @@ const LAYER = "mangle";
 
 /** Renders the mangle prerouting chain, which applies pre-DNAT host endpoint policy. */
 export function manglePreroutingChain(config: DataplaneConfig): ChainState {
-  const { accept } = config.marks;
+  const { accept, all } = config.marks;
   return chain(LAYER, CHAIN.prerouting, [
     rule(established(), ...allow(LAYER, config)),
     rule(marked(accept), ...allow(LAYER, config)),
     rule(jump(layered(LAYER, CHAIN.fromHost))),
+    rule(clearMark(all - accept)),
     rule(marked(accept), ...allow(LAYER, config)),
   ]);
 }

@@ -12,22 +12,23 @@ import {
   clearMark,
   COUNTER,
   equals,
+  goto,
   inNet,
   jump,
   marked,
   match,
   meta,
   payload,
+  RETURN,
   RPF_FAILED,
-  setMark,
-  unmarked,
   verdict,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { vxlanUntracked } from "./tunnel-rules.ts";
-import { FROM_UNCLASSIFIED_VETH, isNotPodBridge, workloadMatches } from "./workload-match.ts";
+import { FROM_UNCLASSIFIED_VETH, isPodBridge, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "raw";
+const FROM_WORKLOAD = "cali-from-wl";
 /** Matches the group addresses that a bridge does not forward (IEEE 802.1Q, table 8-1), such as that of LLDP. */
 const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
   kind: "anonymous",
@@ -35,8 +36,8 @@ const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
 });
 
 /**
- * Renders the raw prerouting chain, which runs before conntrack. It drops workload packets that fail the reverse path
- * check and applies untracked host endpoint policy.
+ * Renders the raw prerouting chain, which runs before conntrack. It sends workload packets to their own chain, and
+ * applies untracked host endpoint policy to the others. Only that policy leaves a mark for the routing decision.
  */
 export function rawPreroutingChain(
   config: DataplaneConfig,
@@ -44,35 +45,15 @@ export function rawPreroutingChain(
   family: Family,
   sets: SetLookup,
 ): ChainState {
-  const { accept, drop, pass, scratch0, scratch1 } = config.marks;
-  const rules: RuleState[] = [
-    rule(clearMark(accept + pass + drop + scratch0 + scratch1)),
-    ...(topology.vxlan[family] ? vxlanUntracked("src", config, family, sets) : []),
-    ...workloadMatches("in", config, topology, family).map((from) => rule(...from, setMark(scratch0))),
-  ];
-  // Workload interfaces have route_localnet set, which would expose the host's loopback services. This chain runs
-  // before DNAT, so traffic that the host itself redirects to a loopback address is unaffected.
-  if (family === 4)
+  const { accept, all } = config.marks;
+  const rules = [rule(clearMark(all)), ...(topology.vxlan[family] ? vxlanUntracked("src", config, family, sets) : [])];
+  // These frames skip the bridge table, and arrive here from the port instead of the bridge, so no policy would apply.
+  if (topology.podBridges)
     rules.push(
-      commented(
-        "Loopback destination",
-        marked(scratch0),
-        inNet(address("dst", 4), "127.0.0.0/8"),
-        ...dropAs("loopback-destination"),
-      ),
+      commented("Reserved MAC address", ...FROM_UNCLASSIFIED_VETH, TO_RESERVED_MAC, ...dropAs("reserved-mac")),
     );
-  if (config.allowSpoofedSources) rules.push(rule(marked(scratch0), jump(layered(LAYER, CHAIN.rpfSkip))));
-  rules.push(
-    commented(
-      "Reverse path check failed",
-      marked(scratch0),
-      // Exempt pod bridges from the reverse path check, which would fail on a bridge that has no address. The nftables
-      // bridge table already checks source addresses on each port.
-      ...(topology.podBridges ? [isNotPodBridge("in")] : []),
-      RPF_FAILED,
-      ...dropAs("spoofed-source"),
-    ),
-  );
+  for (const from of workloadMatches("in", config, topology, family))
+    rules.push(rule(...from, goto(layered(LAYER, FROM_WORKLOAD))));
   // Until the agent discovers a pod of the ptp CNI plugin, only the source address identifies the pod's packets. Drop
   // spoofed packets from such veths, which would otherwise bypass policy.
   if (topology.discoveredPods)
@@ -84,17 +65,28 @@ export function rawPreroutingChain(
         ...dropAs("spoofed-source"),
       ),
     );
-  // These frames skip the bridge table, and arrive here from the port instead of the bridge, so no policy would apply.
-  if (topology.podBridges)
-    rules.push(
-      commented("Reserved MAC address", ...FROM_UNCLASSIFIED_VETH, TO_RESERVED_MAC, ...dropAs("reserved-mac")),
-    );
   if (topology.hostEndpoints)
     rules.push(
-      rule(unmarked(scratch0), jump(layered(LAYER, CHAIN.fromHost))),
+      rule(jump(layered(LAYER, CHAIN.fromHost))),
+      rule(clearMark(all - accept)),
       rule(marked(accept), COUNTER, verdict(ACCEPT)),
     );
   return chain(LAYER, CHAIN.prerouting, rules);
+}
+
+/** Renders the chain that checks the addresses of workload packets. */
+export function rawFromWorkloadChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
+  const toLoopback = inNet(address("dst", 4), "127.0.0.0/8");
+  return chain(LAYER, FROM_WORKLOAD, [
+    // Workload interfaces have route_localnet set, which would expose the host's loopback services. This chain runs
+    // before DNAT, so traffic that the host itself redirects to a loopback address is unaffected.
+    ...(family === 4 ? [commented("Loopback destination", toLoopback, ...dropAs("loopback-destination"))] : []),
+    ...(config.allowSpoofedSources ? [rule(jump(layered(LAYER, CHAIN.rpfSkip)))] : []),
+    // The reverse path check would fail on a bridge that has no address. The bridge table already checks the source
+    // addresses on each port.
+    ...(topology.podBridges ? [rule(isPodBridge("in"), verdict(RETURN))] : []),
+    commented("Reverse path check failed", RPF_FAILED, ...dropAs("spoofed-source")),
+  ]);
 }
 
 /** Renders the raw output chain, which applies untracked egress policy and exempts VXLAN packets from conntrack. */
@@ -111,6 +103,7 @@ export function rawOutputChain(
       ...skipRelayed(config),
       rule(clearMark(accept + pass + scratch0 + scratch1)),
       rule(jump(layered(LAYER, CHAIN.toHost))),
+      rule(clearMark(pass + scratch0 + scratch1)),
     ]);
   if (topology.vxlan[family]) pushAll(rules, vxlanUntracked("dst", config, family, sets));
   if (topology.hostEndpoints) rules.push(rule(marked(accept), COUNTER, verdict(ACCEPT)));

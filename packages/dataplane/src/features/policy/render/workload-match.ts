@@ -37,10 +37,6 @@ export function isPodBridge(side: PacketSide): Statement {
   return inSet(interfaceOn(side), POD_SETS.bridges);
 }
 
-export function isNotPodBridge(side: PacketSide): Statement {
-  return notInSet(interfaceOn(side), POD_SETS.bridges);
-}
-
 /**
  * Returns the alternative matches for a packet from ("in") or to ("out") a local workload:
  *
