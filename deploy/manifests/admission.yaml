@@ -117,7 +117,9 @@ spec:
     - expression: >-
         variables.after[?variables.key] == variables.before[?variables.key] || variables.isConfined &&
         request.userInfo.username == 'system:serviceaccount:kube-system:bulrush-agent'
-      message: Only the Bulrush agent may set, change or remove the annotation bulrush.io/pod-ips
+      messageExpression: >-
+        'Only the Bulrush agent may set, change or remove the annotation bulrush.io/pod-ips. ' +
+        (oldObject == null ? 'Remove it from metadata.annotations of the new pod. For kubectl debug --copy-to, pass --profile=general and omit --keep-annotations' : 'Keep its stored value')
       reason: Forbidden
     - expression: >-
         !variables.isConfined ||
@@ -2365,13 +2367,16 @@ spec:
         authorizer.group('').resource('pods').subresource(request.?subResource.orValue('')).check(verb).allowed()))
   validations:
     - expression: size(variables.changedReports) == 0 || variables.mayReport || variables.mayAssign
-      messageExpression: "'Only the CNI plugin may change the annotation ' + variables.changedReports[0]"
+      messageExpression: >-
+        'Only the CNI plugin may set or change these annotations: ' + variables.changedReports.join(', ') + '. ' +
+        (oldObject == null ? 'Remove them from metadata.annotations of the new pod. For kubectl debug --copy-to, pass --profile=general and omit --keep-annotations' : 'Keep their stored values')
       reason: Forbidden
     - expression: >-
         size(variables.changedRequests) == 0 ||
         namespaceObject.metadata.?labels[?'bulrush.io/address-requests'].orValue('') == 'allowed' || variables.mayAssign
       messageExpression: >-
-        'The annotation ' + variables.changedRequests[0] + ' requires the Namespace label bulrush.io/address-requests=allowed'
+        'The annotation ' + variables.changedRequests[0] + ' requires the Namespace label bulrush.io/address-requests=allowed. ' +
+        'Remove the annotation, or ask an administrator to label the Namespace'
       reason: Forbidden
     - expression: >-
         request.?subResource.orValue('') != 'status' ||

@@ -120,12 +120,16 @@ const CONTROLLER: User = { username: "controller", grants: [{ group: "", resourc
 
 export const POD_ADDRESS_CASES: readonly Case[] = [
   ...[`${CNI}podIP`, `${CNI}podIPs`, `${CNI}containerID`, "vpc.amazonaws.com/pod-ips"].flatMap((key): Case[] => [
-    [TENANT, create(pod({ [key]: "10.0.0.1" })), /Only the CNI plugin/],
+    [
+      TENANT,
+      create(pod({ [key]: "10.0.0.1" })),
+      new RegExp(`Only the CNI plugin .*: ${key}\\. Remove .*--profile=general`),
+    ],
     [TENANT, create(pod({ [key]: "10.0.0.1" }, "edge")), /Only the CNI plugin/],
     [CONTROLLER, create(pod({ [key]: "10.0.0.1" })), /Only the CNI plugin/],
     [TENANT, patch(pod(), annotate(key, "10.0.0.1")), /Only the CNI plugin/],
     [TENANT, patchStatus(pod({ [key]: "10.0.0.1" }), annotate(key, "10.0.0.10")), /Only the CNI plugin/],
-    [TENANT, patch(pod({ [key]: "10.0.0.1" }), annotate(key, null)), /Only the CNI plugin/],
+    [TENANT, patch(pod({ [key]: "10.0.0.1" }), annotate(key, null)), /Only the CNI plugin .* Keep their/],
     [TENANT, patch(pod({ [key]: "10.0.0.1" }), annotate(`${key}2`, "10.0.0.1"))],
     [CONTROLLER, patch(pod(), annotate(key, "10.0.0.1"))],
   ]),
@@ -135,7 +139,7 @@ export const POD_ADDRESS_CASES: readonly Case[] = [
       return namespace === "edge" ? [TENANT, write] : [TENANT, write, /requires the Namespace label/];
     }),
   ),
-  [TENANT, create(pod({ [EARLY]: "10.0.0.1" })), /Only the Bulrush agent/],
+  [TENANT, create(pod({ [EARLY]: "10.0.0.1" })), /Only the Bulrush agent .* Remove it .*--profile=general/],
   [
     { ...tenant("system:serviceaccount:guest:bulrush-agent"), node: "n1" },
     patchStatus(pod(), annotate(EARLY, "10.0.0.1")),

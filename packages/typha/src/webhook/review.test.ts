@@ -82,6 +82,39 @@ test("only an object that is already invalid may stay invalid, also while it is 
   }
 });
 
+test("refuses what an API server has accepted of its own kinds only if it would fail closed", () => {
+  const policy = (ipBlock: object): Resource => ({
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: "p", namespace: "a" },
+    spec: { podSelector: {}, ingress: [{ from: [{ ipBlock }] }] },
+  });
+  const clusterPolicy = (peer: object): Resource => ({
+    apiVersion: "policy.networking.k8s.io/v1alpha2",
+    kind: "ClusterNetworkPolicy",
+    metadata: { name: "p" },
+    spec: { tier: "Admin", priority: 1, subject: { namespaces: {} }, egress: [{ action: "Deny", to: [peer] }] },
+  });
+  for (const [written, isAllowed] of [
+    [policy({ cidr: "172.20.3.9/24", except: ["172.20.3.130/25"] }), true],
+    [policy({ cidr: "172.020.003.000/24" }), true],
+    [policy({ cidr: "::ffff:172.20.3.0/120" }), true],
+    [policy({ cidr: "172.20.3.0/24", except: ["::ffff:172.20.3.0/120"] }), true],
+    [policy({ cidr: "172.20.3.0/33" }), false],
+    [clusterPolicy({ networks: ["172.20.3.9/24"] }), true],
+    [clusterPolicy({ networks: ["172.20.3.9"] }), true],
+    [clusterPolicy({ domainNames: ["example.com"] }), false],
+    // Bulrush is the only validator of Calico's kinds.
+    [object("NetworkSet", "a/s", { nets: ["172.20.3.0/24"] }), true],
+    [
+      object("GlobalNetworkPolicy", "g", { ingress: [{ action: "Allow", source: { nets: ["172.20.3.9/24"] } }] }),
+      false,
+    ],
+  ] as const)
+    assert.equal(admit(written).allowed, isAllowed, JSON.stringify(written.spec));
+  assert.match(admit(policy({ cidr: "172.20.3.9/24" })).warnings.join(), /is treated as 172.20.3.0\/24/);
+});
+
 test("refuses a misspelled field that only kubectl's annotation still has, when the annotation changes", () => {
   const applied = (spec: object, apiVersion = "networking.k8s.io/v1", text?: string): Resource => {
     const header = { apiVersion, kind: "NetworkPolicy", metadata: { name: "p", namespace: "a" } };

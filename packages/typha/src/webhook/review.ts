@@ -79,7 +79,10 @@ const MAX_MESSAGES = 10;
 const MAX_LINTED_BYTES = 32 * 1024;
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
-/** Refuses an object that `bulrushctl validate` reports as invalid, and returns its warnings. */
+/**
+ * Refuses an object that `bulrushctl validate` reports as invalid, and returns its warnings. Kubernetes' own kinds are
+ * refused only for what Bulrush cannot enforce.
+ */
 export function review(request: AdmissionRequest, context: ReviewContext): AdmissionResponse {
   const problems = findProblems(request, context);
   const [errors = [], warnings = []] = ["error", "warning"].map((wanted) =>
@@ -139,7 +142,12 @@ function validate(
 ): { entry: ManifestResource | undefined; updates: readonly Update[]; problems: readonly Problem[] } {
   const { resources, problems } = read(object);
   const converted = convertResources(resources, { budget });
-  return { entry: resources[0], updates: converted.updates, problems: [...problems, ...converted.problems] };
+  // The API server has validated its own kinds already. What it accepts depends on its version and on the stored object.
+  const isKubernetes = String(object["apiVersion"]).includes("networking.k8s.io/");
+  const isLeftToServer = ({ enforceable }: Problem): boolean => isKubernetes && enforceable === true;
+  const findings = converted.problems.map((each) => (isLeftToServer(each) ? asWarning(each) : each));
+  const all = [...problems.filter((each) => !isLeftToServer(each)), ...findings];
+  return { entry: resources[0], updates: converted.updates, problems: all };
 }
 
 function contentOf({ metadata: _metadata, status: _status, ...content }: Submitted): JsonObject {

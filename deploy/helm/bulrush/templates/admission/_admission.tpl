@@ -41,3 +41,11 @@ old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue
     !request.userInfo.username.matches('^system:serviceaccount:({{ .Release.Namespace }}:bulrush-(agent|initialize)|' +
     '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
 {{- end }}
+
+{{/*
+The remedy for a pod that was copied with address annotations. The argument is their pronoun. kubectl's "legacy" profile
+copies the annotations whatever --keep-annotations says.
+*/}}
+{{- define "bulrush.admission.copyRemedy" -}}
+Remove {{ . }} from metadata.annotations of the new pod. For kubectl debug --copy-to, pass --profile=general and omit --keep-annotations
+{{- end }}

@@ -43,7 +43,9 @@ spec:
     - expression: >-
         variables.after[?variables.key] == variables.before[?variables.key] || variables.isConfined &&
         request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:bulrush-agent'
-      message: Only the Bulrush agent may set, change or remove the annotation bulrush.io/pod-ips
+      messageExpression: >-
+        'Only the Bulrush agent may set, change or remove the annotation bulrush.io/pod-ips. ' +
+        (oldObject == null ? '{{ include "bulrush.admission.copyRemedy" "it" }}' : 'Keep its stored value')
       reason: Forbidden
     - expression: >-
         !variables.isConfined ||

@@ -37,13 +37,16 @@ spec:
         authorizer.group('').resource('pods').subresource(request.?subResource.orValue('')).check(verb).allowed()))
   validations:
     - expression: size(variables.changedReports) == 0 || variables.mayReport || variables.mayAssign
-      messageExpression: "'Only the CNI plugin may change the annotation ' + variables.changedReports[0]"
+      messageExpression: >-
+        'Only the CNI plugin may set or change these annotations: ' + variables.changedReports.join(', ') + '. ' +
+        (oldObject == null ? '{{ include "bulrush.admission.copyRemedy" "them" }}' : 'Keep their stored values')
       reason: Forbidden
     - expression: >-
         size(variables.changedRequests) == 0 ||
         namespaceObject.metadata.?labels[?'bulrush.io/address-requests'].orValue('') == 'allowed' || variables.mayAssign
       messageExpression: >-
-        'The annotation ' + variables.changedRequests[0] + ' requires the Namespace label bulrush.io/address-requests=allowed'
+        'The annotation ' + variables.changedRequests[0] + ' requires the Namespace label bulrush.io/address-requests=allowed. ' +
+        'Remove the annotation, or ask an administrator to label the Namespace'
       reason: Forbidden
     - expression: >-
         request.?subResource.orValue('') != 'status' ||
