@@ -207,6 +207,11 @@ export interface Sandbox {
   /** Canonical addresses without prefix lengths. */
   readonly addresses: readonly string[];
   /**
+   * The pod's further veths in the same CNI result, such as that for IPv4 egress on IPv6 EKS, and the addresses that the
+   * host routes to them. The addresses repeat on every node, so they must not leave this one. Absent if there are none.
+   */
+  readonly otherVeths?: { readonly names: readonly string[]; readonly addresses: readonly string[] };
+  /**
    * True for a static pod whose mirror pod would have arrived by now. Without one, it gets a synthetic endpoint that has
    * only its namespace's labels.
    */
@@ -215,13 +220,16 @@ export interface Sandbox {
 
 /** A sandbox, and what the datastore knows about its pod. */
 export interface MatchedSandbox extends Sandbox {
-  /** Where the pod's workload endpoint comes from. Unless this is "none", the endpoint has the sandbox's addresses. */
+  /**
+   * Where the pod's workload endpoint comes from. Unless this is "none", the endpoint has the sandbox's addresses,
+   * including those of `otherVeths`.
+   */
   readonly endpoint: "datastore" | "synthetic" | "none";
   /** False while the datastore lacks the pod's addresses, or still assigns one of them to another local pod. */
   readonly isPublished: boolean;
 }
 
-/** Replaces the list of this host's sandboxes. Sent in the same batch as the endpoints that it changes. */
+/** Replaces the list of this host's sandboxes. Sent ahead of the endpoints that it changes, in the same batch. */
 export interface SandboxesUpdate {
   readonly msg: "SandboxesUpdate";
   readonly sandboxes: readonly MatchedSandbox[];

@@ -117,6 +117,35 @@ test("a restart during an outage of Typha loses no flow and no name, and leaves 
   });
 });
 
+test("names a pod's second veth by the pod's primary address, and keeps the address of the flow", async (t) => {
+  const { recorder, clock, typha, observe } = startRecorder(t);
+  typha.connected = false;
+  const key = {
+    type: "WorkloadEndpoint",
+    hostname: "n1",
+    orchestrator: "k8s",
+    workload: "shop/db",
+    endpoint: "eth0",
+  } as const;
+  const value = {
+    state: "active",
+    name: "eni1",
+    profile_ids: [],
+    ipv4_nets: [],
+    ipv6_nets: ["fd65::2/128"],
+    labels: new Map([["tier", "data"]]),
+  };
+  recorder.onUpdates([{ key, path: formatKey(key), value, revision: "1", type: "new" }]);
+  observe({ destination: "169.254.172.2", primary: { destination: "fd65::2" } });
+  const { flows } = await recorder.query({ workload: CLIENT }, true);
+  assert.partialDeepStrictEqual(flows, [{ destination: { address: "169.254.172.2", labels: { tier: "data" } } }]);
+  typha.connected = true;
+  await clock.advance(5000);
+  assert.partialDeepStrictEqual((await recorder.query({})).flows, [
+    { destination: { address: "169.254.172.2", signature: "signed" } },
+  ]);
+});
+
 test("without Typha, flows wait within a bound and then have an unknown peer", async (t) => {
   const { recorder, clock, typha, observe, counts } = startRecorder(t);
   typha.connected = false;

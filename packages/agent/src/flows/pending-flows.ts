@@ -114,7 +114,8 @@ export class PendingFlows {
 
   /** Names a flow without waiting. A remote address that has no answer is unknown. */
   nameNow(unnamed: UnnamedFlow): Totals {
-    const { workload: _, peerWorkload: __, isOngoing, service, resolver, domain, domainReason, ...rest } = unnamed.flow;
+    const { workload: _, peerWorkload: __, primary: ___, isOngoing, ...observed } = unnamed.flow;
+    const { service, resolver, domain, domainReason, ...rest } = observed;
     const destination = this.#peer(unnamed, "destination");
     const name = unnamed.names?.service?.service;
     const hasDomain = destination.kind === "external" || destination.kind === "unknown" || domainReason !== undefined;
@@ -178,8 +179,8 @@ export class PendingFlows {
   #peer(unnamed: UnnamedFlow, end: "source" | "destination"): FlowPeer {
     const answer = unnamed.names?.[end]?.peer;
     const peer = answer !== undefined && answer.kind !== "unknown" ? answer : this.#ownPeer(unnamed, end);
-    if (peer !== undefined) return peer;
     const address = unnamed.flow[end];
+    if (peer !== undefined) return unnamed.flow.primary?.[end] === undefined ? peer : { ...peer, address };
     // A static pod may be missing from the datastore.
     const [namespace = "", pod] = podAt(unnamed.flow, end)?.split("/") ?? [];
     if (pod === undefined) return { kind: "unknown", name: address, address };
@@ -209,7 +210,7 @@ function lookupOf(flow: ObservedFlow, part: Part): NameLookup {
     return { address, fromMs, toMs, service: { protocol, port } };
   }
   const pod = podAt(flow, part);
-  return { address: flow[part], fromMs, toMs, ...(pod !== undefined && { pod }) };
+  return { address: flow.primary?.[part] ?? flow[part], fromMs, toMs, ...(pod !== undefined && { pod }) };
 }
 
 function widen(a: NameLookup, b: NameLookup): NameLookup {

@@ -48,8 +48,18 @@ const LINKS = [
   link(3, "cni0", { kind: "bridge" }),
   link(4, "veth1", { kind: "veth", parentNamespaceId: 1, master: 3 }),
   link(5, "veth2", { kind: "veth", parentNamespaceId: 2 }),
+  link(6, "veth3", { kind: "veth", parentNamespaceId: 2 }),
+  link(7, "bwp1", { kind: "ifb" }),
 ];
-const ROUTES: Route[] = [{ destination: "10.244.0.5/32", device: 5 }];
+const ROUTES: Route[] = [
+  { destination: "10.244.0.5/32", device: 5 },
+  { destination: "169.254.172.2/32", device: 6 },
+  { destination: "fd00::ac:2/128", device: 6 },
+  // The host's own address, a network, and an address behind the pod.
+  { destination: "fd00::ac:1/128", device: 6, protocol: 2 },
+  { destination: "2001:db8::/32", device: 6 },
+  { destination: "192.0.2.9/32", device: 6, via: "169.254.172.2" },
+];
 
 /** Starts a cache on a new directory. Files get modification times in the order in which they are listed. */
 function start(
@@ -79,7 +89,7 @@ function start(
   context.after(() => cache.stop());
   const pods = () =>
     results.map(({ addresses, mac, name, namespace, uid, veth }) => ({ namespace, name, uid, veth, mac, addresses }));
-  return { clock, directory, pods };
+  return { clock, directory, pods, otherVeths: () => results.map(({ otherVeths }) => otherVeths) };
 }
 
 test("identifies a bridged pod's UID, veth, MAC address and addresses", (context) => {
@@ -99,6 +109,18 @@ test("does not take the node's eth0 for the veth if the plugin omits the sandbox
 const withHostSide = (...names: string[]): object => ({
   interfaces: [POD_SIDE, ...names.map((name) => ({ name }))],
   ips: [{ interface: 0, address: "10.244.0.5/24" }],
+});
+
+test("finds the further veths of a result and the addresses that are routed to them, but no other interface", (context) => {
+  for (const [names, expected] of [
+    [["veth2", "dummy1", "veth3"], { names: ["veth3"], addresses: ["169.254.172.2", "fd00::ac:2"] }],
+    [["cni0", "veth1", "bwp1", "eth0"], undefined],
+    [["veth2", "dummy1", "veth2"], undefined],
+  ] as const) {
+    const { otherVeths, pods } = start(context, { a: cacheFile(withHostSide(...names)) });
+    assert.deepEqual(otherVeths(), [expected]);
+    assert.deepEqual(pods()[0]?.addresses, ["10.244.0.5"]);
+  }
 });
 
 for (const [title, text] of Object.entries({

@@ -1,7 +1,8 @@
 import { type FSWatcher, lstatSync, readdirSync, readFileSync, watch } from "node:fs";
 import { join } from "node:path";
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
-import type { Link, RouteConnection } from "@bulrush/netlink";
+import type { Link, Route, RouteConnection } from "@bulrush/netlink";
+import type { Sandbox } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { type CniResult, parseCniResult } from "./cni-result.ts";
 
@@ -10,16 +11,18 @@ const INTERVAL_MS = { watched: 10_000, polled: 1000 } as const;
 const RETRY_MS = 50;
 /** A file has the CNI configuration and the pod's annotations, which Kubernetes limits to 256 KiB. */
 const MAX_FILE_BYTES = 4 * 1024 * 1024;
+/** RTPROT_KERNEL. The kernel adds such a route for the host's own address on a veth. */
+const KERNEL_PROTOCOL = 2;
 
 /** A CNI result of this boot whose veth exists. */
-export interface LiveResult extends CniResult {
+export interface LiveResult extends CniResult, Pick<Sandbox, "otherVeths"> {
   /** The name of the host's end of the pod's veth. */
   readonly veth: string;
   /** When the runtime wrote the result, in milliseconds since the epoch. */
   readonly writtenAtMs: number;
 }
 
-type StoredResult = Omit<LiveResult, "veth">;
+type StoredResult = Omit<LiveResult, "veth" | "otherVeths">;
 
 export interface ResultCacheOptions {
   readonly directory: string;
@@ -134,12 +137,9 @@ export class ResultCache {
     if (stored.length === 0) return [];
     const kernel = this.#options.kernel();
     const links = new Map(kernel.links().map((link) => [link.name, link]));
-    let hostRoutes: Map<string, number | undefined> | undefined;
+    let routed: ReturnType<typeof hostRoutes> | undefined;
     const routedTo = ([address = ""]: readonly string[]): Link | undefined => {
-      hostRoutes ??= new Map(
-        kernel.routes().map(({ destination, device, via }) => [destination, via ? undefined : device]),
-      );
-      const device = hostRoutes.get(`${address}/${address.includes(":") ? 128 : 32}`);
+      const device = (routed ??= hostRoutes(kernel.routes())).get(address);
       return links.values().find(({ index }) => index === device);
     };
     const taken = new Set<string>();
@@ -150,12 +150,30 @@ export class ResultCache {
         // Some plugins name no interface. Their pods are found by route, unless a named interface is gone.
         const link = named.find(isPodVeth) ?? (named.includes(undefined) ? undefined : routedTo(result.addresses));
         if (!isPodVeth(link) || (link.master !== undefined && result.mac === "")) return [];
-        const claims = [link.name, `${result.namespace}/${result.name}/${result.uid}`, ...result.addresses];
+        const others = [...new Set(named)].filter(isPodVeth).filter((other) => other !== link);
+        const names = others.map(({ name }) => name);
+        const claims = [link.name, ...names, `${result.namespace}/${result.name}/${result.uid}`, ...result.addresses];
         if (claims.some((claim) => taken.has(claim))) return [];
         for (const claim of claims) taken.add(claim);
-        return { ...result, veth: link.name };
+        if (others.length === 0) return { ...result, veth: link.name };
+        // The VPC CNI lists its second veth, but not the address on it.
+        const addresses = [...(routed ??= hostRoutes(kernel.routes()))].flatMap(([address, device]) =>
+          others.some(({ index }) => index === device) && !result.addresses.includes(address) ? address : [],
+        );
+        return { ...result, veth: link.name, otherVeths: { names, addresses } };
       });
   }
+}
+
+/** Returns the device of each address that has a route of its own without a gateway. */
+function hostRoutes(routes: readonly Route[]): Map<string, number | undefined> {
+  return new Map(
+    routes.flatMap(({ destination, device, protocol, via }) => {
+      const [address = "", length] = destination.split("/");
+      const isSingle = length === (address.includes(":") ? "128" : "32");
+      return isSingle && via === undefined && protocol !== KERNEL_PROTOCOL ? [[address, device]] : [];
+    }),
+  );
 }
 
 function isPodVeth(link: Link | undefined): link is Link {

@@ -56,9 +56,9 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
         sandboxes?.some((old) => old.uid === uid && old.isMirrorPodDue) === true ||
         (clock.nowMs() - writtenAtMs >= MIRROR_POD_WAIT_MS && agent?.syncProblem() === undefined));
     const next = results.map((result): Sandbox => {
-      const { addresses, mac, name, namespace, uid, veth } = result;
-      const workload = `${namespace}/${name}`;
-      return { workload, uid, interface: veth, mac, addresses, isMirrorPodDue: isMirrorPodDue(result) };
+      const { addresses, mac, name, namespace, otherVeths, uid, veth } = result;
+      const network = { interface: veth, mac, addresses, ...(otherVeths && { otherVeths }) };
+      return { workload: `${namespace}/${name}`, uid, ...network, isMirrorPodDue: isMirrorPodDue(result) };
     });
     cancelWait?.();
     if (next.some((sandbox) => isStaticUid(sandbox.uid) && !sandbox.isMirrorPodDue))

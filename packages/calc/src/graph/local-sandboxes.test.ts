@@ -96,6 +96,21 @@ describe("a local pod", () => {
     assert.deepEqual(outcome([pod("web", PENDING)], [sandbox("web")]), { ...WEB, sandboxes: [["datastore", false]] });
   });
 
+  test("is matched by selectors at the address of its second veth, which the datastore need not have", () => {
+    const twoVeths = sandbox("web", {
+      addresses: ["10.0.0.9"],
+      otherVeths: { names: ["veth9"], addresses: [ADDRESS] },
+    });
+    const harness = new GraphHarness();
+    harness.inSync();
+    harness.graph.setSandboxes([twoVeths]);
+    harness.setState([...BASE, pod("web", { ipv4_nets: ["10.0.0.9/32"] })]);
+    harness.flush();
+    const members = harness.state.ipSets.get(setId.selector("app == 'web'"))?.members ?? [];
+    assert.deepEqual([...members].sort(), [`${ADDRESS}/32`, "10.0.0.9/32"]);
+    assert.equal(harness.state.sandboxes?.sandboxes[0]?.isPublished, true);
+  });
+
   test("is published once its status or an early address in its Node's pod CIDR has the address", () => {
     const published = { ...WEB, sandboxes: [["datastore", true]] };
     assert.deepEqual(outcome([pod("web")], [sandbox("web")]), published);

@@ -33,6 +33,7 @@ export function isPodOf({ uid }: Sandbox, { uid_hash }: WorkloadEndpoint): boole
  * Gives local pods the addresses that the container runtime recorded, which it does before the datastore has them.
  *
  * - A pod that has a sandbox gets the sandbox's addresses, unless another node owns the address in its status.
+ *   It also gets those of its other veths, so that selectors match it there. Only this node can reach them.
  * - A local endpoint is removed while its address or interface belongs to another pod's sandbox.
  * - A static pod without a mirror pod gets a synthetic endpoint. If its mirror pod was deleted, it keeps that pod's
  *   endpoint instead, so that policies still select it. This is the only dependence on earlier updates.
@@ -116,7 +117,8 @@ export class LocalSandboxes {
       if (value !== undefined) this.#lastEndpoints.set(sandbox.uid, value);
       if (own === undefined && this.#scope?.namespaces.includes(namespaceOf(sandbox)) === false)
         return { ...sandbox, endpoint: "none", isPublished: false };
-      desired.set(path, withNets(value ?? syntheticEndpoint(sandbox), nets));
+      const allNets = hostNets(sandbox.addresses, sandbox.otherVeths?.addresses ?? []);
+      desired.set(path, withNets(value ?? syntheticEndpoint(sandbox), allNets));
       if (own === undefined && value !== undefined) return { ...sandbox, endpoint: "datastore", isPublished: false };
       // No other node can learn a synthetic endpoint. It is enough that none takes it for a previous pod.
       if (own === undefined)

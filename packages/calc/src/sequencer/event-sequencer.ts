@@ -21,13 +21,14 @@ export type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf
  *   4  IP set deltas             12 accounts, namespaces     20 Encapsulation
  *   5  policies                  13 route removes            21 global BGP configuration
  *   6  profiles                  14 VTEP removes             22 service removes, updates
- *   7  endpoint updates          15 VTEP updates             23 sandboxes, released addresses
+ *   7  endpoint updates          15 VTEP updates             23 released addresses
  *   8  endpoint removes          16 route updates
  * ```
  *
  * Dependencies are added first and removed last; for example, a VTEP is added before its routes. From step 12 on,
  * removals precede updates so that old and new objects cannot conflict. Configuration is first as it may cause a
  * restart. Domain targets and resolvers change between steps 4 and 5, and are withdrawn between steps 11 and 12.
+ * Sandboxes come between steps 6 and 7, because they say which of an endpoint's addresses are on which veth.
  */
 export class EventSequencer {
   readonly ipSets: PendingIpSets = new PendingIpSets();
@@ -94,6 +95,8 @@ export class EventSequencer {
     for (const message of this.beforeRules.splice(0)) sink(message);
     this.policies.flushUpdates(sink);
     this.profiles.flushUpdates(sink);
+    if (this.#sandboxes !== undefined) sink(this.#sandboxes);
+    this.#sandboxes = undefined;
     this.workloads.flushUpdates(sink);
     this.hosts.flushUpdates(sink);
     this.workloads.flushRemoves(sink);
@@ -124,8 +127,6 @@ export class EventSequencer {
     this.#globalBgp = undefined;
     this.services.flushRemoves(sink);
     this.services.flushUpdates(sink);
-    if (this.#sandboxes !== undefined) sink(this.#sandboxes);
-    this.#sandboxes = undefined;
     if (this.#released !== undefined) sink(this.#released);
     this.#released = undefined;
   }

@@ -27,6 +27,8 @@ export interface ObservedFlow extends Omit<RecordedFlow, "source" | "destination
   readonly workload?: string;
   /** The workload at the other end, if that was also on this host. */
   readonly peerWorkload?: string;
+  /** For an end on a pod's second veth, the pod's primary address. The datastore knows the pod only by that. */
+  readonly primary?: { readonly [End in "source" | "destination"]?: string };
   /** The address of the Service that resolved `domain`, if the dataplane cannot tell whether it is trusted. */
   readonly resolver?: string;
   /**

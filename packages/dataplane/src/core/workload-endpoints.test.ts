@@ -29,7 +29,6 @@ describe("WorkloadEndpoints", () => {
     assert.deepEqual([owner("cali8"), owner("cali9")], ["default/a", "default/b"]);
     endpoints.onUpdate(workloadRemove("b"));
     assert.equal(owner("cali9"), undefined);
-    assert.deepEqual([...endpoints.interfaceNames()], ["cali8"]);
   });
 
   it("notifies listeners of each affected interface and ignores the removal of an unknown endpoint", () => {
@@ -46,12 +45,13 @@ describe("WorkloadEndpoints", () => {
     endpoints.onUpdate(workload("b", { name: "" }));
     endpoints.onUpdate(workload("c", { name: "caliéééééé" }));
     endpoints.onUpdate(workload("d", { name: "cali89012345678" }));
-    assert.deepEqual([...endpoints.interfaceNames()], ["cali89012345678"]);
+    assert.deepEqual(["cali890123456789", "", "caliéééééé"].map(owner), [undefined, undefined, undefined]);
+    assert.equal(owner("cali89012345678"), "default/d");
     assert.deepEqual([[...endpoints.all()].length, changes], [4, ["cali89012345678"]]);
     endpoints.onUpdate(workload("a", { name: "cali1" }));
     endpoints.onUpdate(workload("d", { name: "cali890123456789" }));
     assert.deepEqual([owner("cali1"), owner("cali89012345678")], ["default/a", undefined]);
     for (const name of ["a", "b", "c", "d"]) endpoints.onUpdate(workloadRemove(name));
-    assert.deepEqual([[...endpoints.all()].length, [...endpoints.interfaceNames()]], [0, []]);
+    assert.deepEqual([[...endpoints.all()].length, owner("cali1")], [0, undefined]);
   });
 });

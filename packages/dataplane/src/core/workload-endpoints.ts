@@ -1,7 +1,7 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, setOrDelete } from "@bulrush/base";
 import { type Family, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
 import { hasUnconfirmedAddresses } from "@bulrush/model";
-import type { DataplaneWorkloadEndpoint, ToDataplane, WorkloadEndpointID } from "@bulrush/proto";
+import type { DataplaneWorkloadEndpoint, Sandbox, ToDataplane, WorkloadEndpointID } from "@bulrush/proto";
 import { isValidInterfaceName } from "../kernel/interface-names.ts";
 import { Listeners } from "../kernel/listeners.ts";
 
@@ -24,6 +24,11 @@ export interface LocalWorkload {
    * routes and sysctls belong to the CNI plugin.
    */
   readonly attachment?: Attachment;
+  /**
+   * Further interfaces to which the endpoint's policy applies. Their routes and sysctls belong to the CNI plugin, and
+   * `endpoint` does not have their addresses.
+   */
+  readonly otherVeths?: Sandbox["otherVeths"];
 }
 
 /** A workload whose veth is a bridge port. */
@@ -35,6 +40,15 @@ export function addressesOf({ ipv4_nets, ipv6_nets }: DataplaneWorkloadEndpoint,
     const cidr = parseCidr(net);
     return cidr !== undefined && isHostCidr(cidr) && cidr.family === (family ?? cidr.family) ? formatAddress(cidr) : [];
   });
+}
+
+/** Returns the canonical IP addresses on all of a workload's interfaces. */
+export function allAddressesOf({ endpoint, otherVeths }: LocalWorkload): string[] {
+  return [...addressesOf(endpoint), ...(otherVeths?.addresses ?? [])];
+}
+
+function interfacesOf({ endpoint, otherVeths }: LocalWorkload): string[] {
+  return [endpoint.name, ...(otherVeths?.names ?? [])].filter(isValidInterfaceName);
 }
 
 /** Returns the endpoint's CIDRs of one IP family to which this host may attract traffic. */
@@ -89,7 +103,7 @@ export class WorkloadEndpoints {
    */
   managedOwnerOf(interfaceName: string): LocalWorkload | undefined {
     const owner = this.ownerOf(interfaceName);
-    return owner?.attachment === undefined ? owner : undefined;
+    return owner?.endpoint.name === interfaceName && owner.attachment === undefined ? owner : undefined;
   }
 
   /** Returns the endpoints that are attached to a bridge. */
@@ -97,11 +111,6 @@ export class WorkloadEndpoints {
     return [...this.#byKey.values()].filter(
       (workload): workload is BridgedWorkload => workload.attachment?.kind === "bridged",
     );
-  }
-
-  /** Returns the names of all interfaces that an endpoint owns. */
-  interfaceNames(): Iterable<string> {
-    return this.#claims.keys().filter((name) => this.ownerOf(name) !== undefined);
   }
 
   /** Returns all local workload endpoints, including those that lost a conflict over an interface name. */
@@ -112,29 +121,25 @@ export class WorkloadEndpoints {
   /** Adds or replaces an endpoint. */
   put(workload: LocalWorkload): void {
     const key = workloadKey(workload.id);
-    const { name } = workload.endpoint;
+    const names = interfacesOf(workload);
     const previous = this.#byKey.get(key);
-    if (previous !== undefined && previous.endpoint.name !== name) this.#remove(key);
+    if (previous !== undefined && interfacesOf(previous).some((name) => !names.includes(name))) this.#remove(key);
     this.#byKey.set(key, workload);
-    if (!isValidInterfaceName(name)) return;
-    const claims = this.#claims.get(name) ?? [];
-    if (!claims.includes(key)) {
-      claims.push(key);
-      claims.sort(compareStrings);
+    for (const name of names) {
+      const claims = this.#claims.get(name) ?? [];
+      if (!claims.includes(key)) this.#claims.set(name, [...claims, key].sort(compareStrings));
+      this.onInterfaceChange.notify(name);
     }
-    this.#claims.set(name, claims);
-    this.onInterfaceChange.notify(name);
   }
 
   #remove(key: string): void {
     const workload = this.#byKey.get(key);
     if (workload === undefined) return;
     this.#byKey.delete(key);
-    const { name } = workload.endpoint;
-    if (!isValidInterfaceName(name)) return;
-    const claims = (this.#claims.get(name) ?? []).filter((other) => other !== key);
-    if (claims.length === 0) this.#claims.delete(name);
-    else this.#claims.set(name, claims);
-    this.onInterfaceChange.notify(name);
+    for (const name of interfacesOf(workload)) {
+      const claims = (this.#claims.get(name) ?? []).filter((other) => other !== key);
+      setOrDelete(this.#claims, name, claims.length === 0 ? undefined : claims);
+      this.onInterfaceChange.notify(name);
+    }
   }
 }

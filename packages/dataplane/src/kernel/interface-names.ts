@@ -25,6 +25,14 @@ export function isWorkloadInterface(name: string, prefixes: readonly string[]): 
   return prefixes.some((prefix) => name.startsWith(prefix));
 }
 
+/**
+ * Returns the fixed ranges from which the AWS VPC CNI numbers each pod's second veth, if the prefixes are that plugin's.
+ * That veth has a random name, so only its address identifies it until the agent has seen the pod's sandbox.
+ */
+export function secondVethCidrs(prefixes: readonly string[]): string[] {
+  return prefixes.includes("eni") ? ["169.254.172.0/22", "fd00::ac:0/118"] : [];
+}
+
 /** Returns true if the interface's addresses are ignored, given the setting `InterfaceExclude`. */
 export function isExcludedInterface(name: string, excluded: DataplaneConfig["InterfaceExclude"]): boolean {
   return excluded.some((entry) => (typeof entry === "string" ? entry === name : entry.test(name)));

@@ -4,7 +4,7 @@ import type { Statement } from "@bulrush/nftables";
 import type { DataplaneHostEndpoint, DomainTarget, ToDataplane } from "@bulrush/proto";
 import type { Resolution } from "../../api/resolution.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
-import { addressesOf } from "../../core/workload-endpoints.ts";
+import { allAddressesOf } from "../../core/workload-endpoints.ts";
 import { probeQueue } from "../../kernel/nftables/probe.ts";
 import { DOMAIN_UPDATE_HOOK } from "../../kernel/nftables/tables.ts";
 import { DomainPatterns, type PatternList } from "../policy/managers/domain-patterns.ts";
@@ -185,14 +185,11 @@ export class DomainNames implements Reconciler {
     const lists = new Map<string, PatternList>();
     const desired = new Map<string, readonly PatternList[]>();
     const pods: ScopedPod[] = [];
-    for (const interfaceName of endpoints.interfaceNames()) {
-      const workload = endpoints.ownerOf(interfaceName);
-      if (workload === undefined) continue;
+    for (const workload of endpoints.all()) {
+      if (endpoints.ownerOf(workload.endpoint.name) !== workload) continue;
       const [name, own] = [workload.id.workload, this.#patterns.of(workload.endpoint)];
-      const addresses = addressesOf(workload.endpoint).filter((text) =>
-        this.#policy.managers.tables.has(familyOf(text)),
-      );
-      const key = [interfaceName, name, ...addresses].join(" ");
+      const addresses = allAddressesOf(workload).filter((text) => this.#policy.managers.tables.has(familyOf(text)));
+      const key = [workload.endpoint.name, name, ...addresses].join(" ");
       const both = [...own, ...(this.#programmed.get(key) ?? [])];
       desired.set(key, own);
       const ids = new Set(own.map(({ id }) => id));

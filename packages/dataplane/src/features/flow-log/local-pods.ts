@@ -1,5 +1,5 @@
 import type { StateWorkload } from "@bulrush/calc";
-import type { ToDataplane } from "@bulrush/proto";
+import type { Sandbox, ToDataplane } from "@bulrush/proto";
 import { addressesOf, workloadKey } from "../../core/workload-endpoints.ts";
 
 /** A local workload, for as long as it keeps its addresses. */
@@ -8,6 +8,8 @@ export interface Pod {
   readonly addresses: readonly string[];
   /** Absent unless the workload's name has one. */
   readonly namespace: string | undefined;
+  /** Set if the pod has several veths. */
+  readonly sandbox?: Sandbox | undefined;
 }
 
 /** Tracks which local workload has each address. */
@@ -15,6 +17,7 @@ export class LocalPods {
   readonly #byKey = new Map<string, Pod>();
   readonly #byAddress = new Map<string, Pod>();
   readonly #beforeRelease: (addresses: readonly string[]) => void;
+  #sandboxes: readonly Sandbox[] = [];
 
   /** @param beforeRelease Called while a pod that is about to lose an address still has it. */
   constructor(beforeRelease: (addresses: readonly string[]) => void) {
@@ -30,6 +33,7 @@ export class LocalPods {
   }
 
   onUpdate(message: ToDataplane): void {
+    if (message.msg === "SandboxesUpdate") this.#sandboxes = message.sandboxes;
     if (message.msg !== "WorkloadEndpointUpdate" && message.msg !== "WorkloadEndpointRemove") return;
     const key = workloadKey(message.id);
     const old = this.#byKey.get(key);
@@ -44,7 +48,8 @@ export class LocalPods {
     for (const address of old?.addresses ?? []) if (this.at(address) === old) this.#byAddress.delete(address);
     this.#byKey.delete(key);
     if (workload === undefined) return;
-    const pod = { workload, addresses, namespace: /^([^/]+)\//.exec(workload.id.workload)?.[1] };
+    const sandbox = this.#sandboxes.find(({ otherVeths }) => addresses.includes(otherVeths?.addresses[0] ?? ""));
+    const pod = { workload, addresses, sandbox, namespace: /^([^/]+)\//.exec(workload.id.workload)?.[1] };
     this.#byKey.set(key, pod);
     for (const address of addresses) this.#byAddress.set(address, pod);
   }

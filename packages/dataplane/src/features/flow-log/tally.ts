@@ -72,6 +72,10 @@ export function toObservedFlow(tally: Tally): ObservedFlow {
   if (isTranslated(flow)) observed.service = port === undefined ? { address } : { address, port };
   if (pod) observed.workload = pod.workload.id.workload;
   if (peer) observed.peerWorkload = peer.workload.id.workload;
+  for (const { sandbox } of [pod ?? [], peer ?? []].flat())
+    for (const end of ["source", "destination"] as const)
+      if (sandbox?.otherVeths?.addresses.includes(observed[end]))
+        observed.primary = { ...observed.primary, [end]: sandbox.addresses[0] };
   if (verdicts?.staged) observed.staged = verdicts.staged;
   if (loggedBy !== undefined) observed.loggedBy = loggedBy;
   if (origin === "dump") observed.isOngoing = true;

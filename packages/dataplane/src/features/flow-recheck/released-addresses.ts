@@ -3,7 +3,7 @@ import type { Flow, FlowEntry } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { AddressCleanup } from "../../core/address-cleanup.ts";
 import { ApplyContext, type Host, type Reconciler } from "../../core/reconciler.ts";
-import { addressesOf } from "../../core/workload-endpoints.ts";
+import { allAddressesOf } from "../../core/workload-endpoints.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import { isOpenConnection } from "./denied-flows.ts";
 import type { FlowRecheck } from "./flow-recheck.ts";
@@ -105,7 +105,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   purge(context: ApplyContext): void {
     this.#blocked = new Set();
     if (this.#stale.size === 0) return;
-    const local = new Set([...this.#host.endpoints.all()].flatMap(({ endpoint }) => addressesOf(endpoint)));
+    const local = new Set([...this.#host.endpoints.all()].flatMap(allAddressesOf));
     const taken = this.#stale.intersection(local);
     for (const address of this.#stale.difference(local))
       if (!awaitsDeletion(this.#queued, address) && !awaitsDeletion(this.#sweep?.addresses, address))

@@ -119,6 +119,8 @@ export interface LinkEvidence {
   readonly interfaces: Interfaces;
   /** The pod CIDRs from the Node resource. */
   readonly podCidrs: readonly string[];
+  /** Further ranges whose addresses on this node are all pods'. */
+  readonly otherCidrs: readonly string[];
   readonly nodeAddresses: readonly string[];
   /** Addresses of the endpoints that have been seen on a veth. */
   readonly endpointAddresses: readonly string[];
@@ -138,7 +140,8 @@ export interface LinkEvidence {
  */
 export function classifyLinks(evidence: LinkEvidence): PodNetwork {
   const { cniBridges, endpointAddresses, interfaces, links, nodeAddresses, podCidrs, routes, used } = evidence;
-  const cidrs = podCidrs.flatMap((cidr) => parseCidr(cidr) ?? []);
+  const ranges = [...podCidrs, ...evidence.otherCidrs];
+  const cidrs = ranges.flatMap((cidr) => parseCidr(cidr) ?? []);
   const inPodCidr = (text: string): boolean => {
     const address = parseAddress(text);
     return address !== undefined && cidrs.some((cidr) => containsAddress(cidr, address));
@@ -185,7 +188,7 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
   );
   const names = (subset: readonly Link[]): string[] => subset.map(({ name }) => name).sort();
   return {
-    cidrs: withoutOverlaps([...podCidrs, ...endpointAddresses]),
+    cidrs: withoutOverlaps([...ranges, ...endpointAddresses]),
     allocation: endpointAddresses.every(inPodCidr) ? podCidrs : [],
     interfaces: names([...podVeths, ...dedicatedBridges]),
     external: names(external),

@@ -9,6 +9,7 @@ import { BackgroundScan } from "../../core/background-scan.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf, type Attachment, type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
+import { secondVethCidrs } from "../../kernel/interface-names.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
@@ -48,7 +49,7 @@ interface Pod {
   seenOnVeth: boolean;
 }
 
-/** A pod that has both an endpoint and an interface. */
+/** A pod that has both an endpoint and an interface. A pod with several veths has one of these for each. */
 export interface AttachedPod {
   /** The index of the pod's interface. */
   readonly index: number;
@@ -81,6 +82,7 @@ export interface DiscoveryInputs {
  *     host routes to veths (ptp, AWS) ───┼─> bindEndpoints ─┼─> classifyLinks ─> PodNetworkManager, PacketHold
  *     addresses behind bridge ports ─────┘                  └─> assessPods, notices
  *
+ * A pod's policy applies to every veth of its sandbox, but the first one alone decides its binding.
  * Nothing is read from inside a pod that has a sandbox, and its veth is never bound to another pod.
  * A binding is tied to the interface index and lasts as long as the interface, so a pod cannot change its identity by
  * changing its addresses. Nothing is learned from packets.
@@ -102,7 +104,7 @@ export class PodAttachments implements Reconciler {
   /** Why bridged packets bypass the IP hooks, by bridge name. */
   readonly #bridgeErrors = new Map<string, string>();
   #node = { podCidrs: [] as readonly string[], nodeAddresses: [] as readonly string[] };
-  /** The container runtime's sandboxes, by the name of their veth. */
+  /** The container runtime's sandboxes, by the name of each of their veths. */
   #sandboxes: ReadonlyMap<string, MatchedSandbox> = new Map();
   /** The sandboxes that have an endpoint, by workload key. */
   #sandboxOf: ReadonlyMap<string, MatchedSandbox> = new Map();
@@ -128,15 +130,17 @@ export class PodAttachments implements Reconciler {
   }
 
   onUpdate(message: ToDataplane): void {
-    if (message.msg === "WorkloadEndpointUpdate") this.#update({ id: message.id, endpoint: message.endpoint });
+    if (message.msg === "WorkloadEndpointUpdate") this.#update(message);
     else if (message.msg === "WorkloadEndpointRemove") {
-      this.#remove(workloadKey(message.id));
+      this.#pods.delete(workloadKey(message.id));
+      this.#dirty = true;
       this.#host.endpoints.onUpdate(message);
     } else if (message.msg === "SandboxesUpdate") {
       const matched = message.sandboxes.filter(({ endpoint }) => endpoint !== "none");
       const keyOf = ({ workload }: MatchedSandbox): string =>
         workloadKey({ orchestrator: "k8s", workload, endpoint: "eth0" });
-      this.#sandboxes = new Map(message.sandboxes.map((sandbox) => [sandbox.interface, sandbox]));
+      const vethsOf = (sandbox: MatchedSandbox): string[] => [sandbox.interface, ...(sandbox.otherVeths?.names ?? [])];
+      this.#sandboxes = new Map(message.sandboxes.flatMap((each) => vethsOf(each).map((name) => [name, each])));
       this.#sandboxOf = new Map(matched.map((sandbox) => [keyOf(sandbox), sandbox]));
       this.#dirty = true;
     } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#host.config.FelixHostname) {
@@ -219,16 +223,21 @@ export class PodAttachments implements Reconciler {
     const hasBridgeTable = this.#policy.programmer.isSupported(this.#policy.managers.pods.bridgeTable);
     const bridgeError = (bridge: string): string | undefined =>
       hasBridgeTable ? this.#bridgeErrors.get(bridge) : "the kernel does not support the nftables bridge family";
-    Object.assign(context.protection, assessPods(this.#pods.values(), { ...this.#host, bridgeError }));
+    const isPort = (name: string): boolean => this.#discovery?.links.byName.get(name)?.master !== undefined;
+    Object.assign(context.protection, assessPods(this.#pods.values(), { ...this.#host, bridgeError, isPort }));
     this.#notices.report(context);
   }
 
-  #update(workload: LocalWorkload): void {
-    const key = workloadKey(workload.id);
+  #update({ endpoint, id }: LocalWorkload): void {
+    const key = workloadKey(id);
+    const otherVeths = this.#sandboxOf.get(key)?.otherVeths;
+    const isPrimary = (net: string): boolean => otherVeths?.addresses.includes(net.split("/")[0] ?? "") !== true;
+    const nets = { ipv4_nets: endpoint.ipv4_nets.filter(isPrimary), ipv6_nets: endpoint.ipv6_nets.filter(isPrimary) };
+    const workload = otherVeths ? { id, endpoint: { ...endpoint, ...nets }, otherVeths } : { id, endpoint };
     const addresses = addressesOf(workload.endpoint);
     let pod = this.#pods.get(key);
     if (pod?.workload.endpoint.name !== workload.endpoint.name || !isDeepStrictEqual(pod.addresses, addresses)) {
-      this.#remove(key);
+      this.#dirty = true;
       pod = { workload, addresses, binding: { state: "missing" }, mayBeStale: false, seenOnVeth: false };
       this.#pods.set(key, pod);
     }
@@ -237,16 +246,11 @@ export class PodAttachments implements Reconciler {
     this.#publish(pod);
   }
 
-  #remove(key: string): void {
-    this.#pods.delete(key);
-    this.#dirty = true;
-  }
-
   #publish({ binding, workload }: Pod): void {
     if (binding.state !== "bound") this.#host.endpoints.put(workload);
     else {
       const { attachment, name } = binding.veth;
-      this.#host.endpoints.put({ id: workload.id, endpoint: { ...workload.endpoint, name }, attachment });
+      this.#host.endpoints.put({ ...workload, endpoint: { ...workload.endpoint, name }, attachment });
     }
   }
 
@@ -279,6 +283,11 @@ export class PodAttachments implements Reconciler {
     for (const [key, pod] of this.#pods) {
       const named = links.byName.get(pod.workload.endpoint.name);
       const sandbox = this.#sandboxOf.get(key);
+      // A new sandbox with the same addresses changes the names of the veths, but not the endpoint.
+      if (!isDeepStrictEqual(sandbox?.otherVeths, pod.workload.otherVeths)) {
+        pod.workload = { ...pod.workload, otherVeths: sandbox?.otherVeths };
+        this.#publish(pod);
+      }
       if (named !== undefined && links.isNamedWorkload(named)) this.#setBinding(pod, { state: "named" }, links);
       else if (sandbox !== undefined) this.#bindSandbox(pod, sandbox, links);
       else if (!this.#isStillBound(pod, links, kernel)) {
@@ -431,10 +440,13 @@ export class PodAttachments implements Reconciler {
   #classify(links: HostLinks, kernel: Kernel): PodNetwork {
     for (const indexes of [this.#used, this.#cniBridges, this.#owned, this.#recordedPods])
       for (const index of indexes.keys()) if (!links.byIndex.has(index)) indexes.delete(index);
-    const sandboxes = [...this.#sandboxes.values()].flatMap((sandbox) => {
-      const link = links.byName.get(sandbox.interface);
-      return link !== undefined && this.#isClusterPod(sandbox) ? { link, addresses: sandbox.addresses } : [];
-    });
+    const sandboxes: { link: Link; addresses: readonly string[] }[] = [];
+    for (const [name, sandbox] of this.#sandboxes) {
+      const link = links.byName.get(name);
+      if (link === undefined) continue;
+      if (name !== sandbox.interface) this.#useOtherVeth(link, sandbox, links);
+      else if (this.#isClusterPod(sandbox)) sandboxes.push({ link, addresses: sandbox.addresses });
+    }
     for (const { link } of sandboxes) {
       const bridge = links.bridgeOf(link);
       this.#used.add(link.index);
@@ -442,6 +454,7 @@ export class PodAttachments implements Reconciler {
     }
     const network = classifyLinks({
       ...this.#node,
+      otherCidrs: secondVethCidrs(this.#host.config.InterfacePrefix),
       links,
       routes: this.#listRoutes(links, kernel),
       interfaces: this.#host.interfaces,
@@ -454,6 +467,14 @@ export class PodAttachments implements Reconciler {
     });
     this.#policy.managers.pods.setNetwork(network);
     return network;
+  }
+
+  /** Makes a further veth of a sandbox a pod interface. Like the first, it inherits no conntrack entries. */
+  #useOtherVeth(link: Link, sandbox: MatchedSandbox, links: HostLinks): void {
+    const isPod = sandbox.endpoint !== "none" || this.#isClusterPod(sandbox);
+    if (!isPod || !links.isRoutedVeth(link) || this.#used.has(link.index)) return;
+    this.#used.add(link.index);
+    if (this.#knowsRunningPods) this.#cleanup.markStale(sandbox.otherVeths?.addresses ?? []);
   }
 
   /**
@@ -472,6 +493,10 @@ export class PodAttachments implements Reconciler {
       const isPublished = this.#sandboxOf.get(key)?.isPublished ?? true;
       return index === undefined ? [] : { index, addresses, isBridged, isPublished };
     });
+    // No other node needs to learn the addresses of a pod's other veths.
+    for (const { otherVeths } of this.#host.endpoints.all())
+      for (const { index } of otherVeths?.names.flatMap((name) => links.byName.get(name) ?? []) ?? [])
+        pods.push({ index, addresses: otherVeths?.addresses ?? [], isBridged: false, isPublished: true });
     for (const { index } of pods) this.#owned.add(index);
     return { links, network, pods };
   }

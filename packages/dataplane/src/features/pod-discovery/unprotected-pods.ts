@@ -1,7 +1,7 @@
 import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { LocalWorkload } from "../../core/workload-endpoints.ts";
+import { allAddressesOf, type LocalWorkload } from "../../core/workload-endpoints.ts";
 import type { Protection, ProtectionProblem } from "../../api/protection.ts";
 import type { Binding } from "./bindings.ts";
 
@@ -16,6 +16,8 @@ interface NodeFacts {
   readonly interfaces: Interfaces;
   /** Returns the reason why policy cannot be enforced on a bridge, if there is one. */
   readonly bridgeError: (bridge: string) => string | undefined;
+  /** Returns whether an interface is a port of a bridge or another switch. */
+  readonly isPort: (name: string) => boolean;
 }
 
 /** Counts the running pods and describes each one on which policy is not enforced. Has no side effects. */
@@ -46,8 +48,14 @@ function isRunning({ addresses, binding, workload }: AssessedPod, { interfaces }
 
 function diagnose(
   { binding, workload }: AssessedPod,
-  { bridgeError, config }: NodeFacts,
+  { bridgeError, config, isPort }: NodeFacts,
 ): { readonly cause: string; readonly remedy: string } | undefined {
+  const port = workload.otherVeths?.names.find(isPort);
+  if (port !== undefined)
+    return { cause: `its second veth ${port} is a switch port`, remedy: "Attach that veth by a route, as ptp does" };
+  const discovered = binding.state === "bound" ? allAddressesOf(workload) : (workload.otherVeths?.addresses ?? []);
+  if (!config.ipv6Support && discovered.some((address) => address.includes(":")))
+    return { cause: "it has an IPv6 address and IPv6 support is off", remedy: "Set FELIX_IPV6SUPPORT=true" };
   switch (binding.state) {
     case "named":
     case "delayed":
@@ -68,8 +76,6 @@ function diagnose(
       };
     case "bound": {
       const { attachment } = binding.veth;
-      if (!config.ipv6Support && workload.endpoint.ipv6_nets.length > 0)
-        return { cause: "it has an IPv6 address and IPv6 support is off", remedy: "Set FELIX_IPV6SUPPORT=true" };
       if (attachment.kind !== "bridged") return undefined;
       const error = bridgeError(attachment.bridge);
       if (error === undefined) return undefined;

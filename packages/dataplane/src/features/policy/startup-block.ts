@@ -1,5 +1,6 @@
 import { type ChainState, type NftConnection, planTable, type Statement, Transaction } from "@bulrush/nftables";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import { secondVethCidrs } from "../../kernel/interface-names.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import { dropAs } from "./render/named-drop.ts";
 import {
@@ -34,10 +35,11 @@ export interface WorkloadScope {
  * @throws NftError if the scope is invalid or the kernel rejects the rules.
  */
 export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs }: WorkloadScope): void {
+  const cidrs = [...podCidrs, ...secondVethCidrs(interfacePrefixes)];
   const drop = (side: Side): Statement[][] =>
     [
       ...interfacePrefixes.map(side === "src" ? inInterfaces : outInterfaces),
-      ...podCidrs.map((cidr) => inNet(address(side, cidr.includes(":") ? 6 : 4), cidr)),
+      ...cidrs.map((cidr) => inNet(address(side, cidr.includes(":") ? 6 : 4), cidr)),
     ].map((match) => [match, ...dropAs("startup-block")]);
   const accept = [[established()], [equals(meta("iifname"), "lo")], icmpv6Types(NEIGHBOR_DISCOVERY)].map((matches) => [
     ...matches,

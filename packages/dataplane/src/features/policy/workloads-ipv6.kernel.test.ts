@@ -130,6 +130,93 @@ function defineTests(): void {
     assert.equal(await lab.connect("ext", A, 80), "connected");
   });
 
+  /**
+   * Creates an IPv4 pod whose IPv6 traffic is masqueraded and leaves through a second veth, as the AWS VPC CNI does.
+   * Returns a function that makes the pod's messages.
+   */
+  function addPodWithSecondVeth(name: string, address: string, second: string) {
+    lab.addPod(name, address);
+    lab.run(`ip link add veth${name} type veth peer name v6if0 netns ${name}`);
+    lab.run(`ip addr add fe80::1/64 dev veth${name} nodad`);
+    lab.run(`ip link set veth${name} up`);
+    lab.run(`ip route add ${second} dev veth${name}`);
+    for (const command of [
+      `addr add ${second}/128 dev v6if0 nodad`,
+      "link set v6if0 up",
+      "route add default via fe80::1 dev v6if0",
+    ])
+      lab.run(`ip -n ${name} ${command}`);
+    lab.nft(
+      `table ip6 cni { chain c { type nat hook postrouting priority srcnat; ip6 saddr ${second} masquerade; }; }`,
+    );
+    const identity = { workload: `default/${name}`, uid: name, isMirrorPodDue: false, isPublished: true };
+    const network = { interface: `cali${name}`, mac: "", addresses: [address] };
+    const otherVeths = { names: [`veth${name}`], addresses: [second] };
+    const nets = { ipv4_nets: [`${address}/32`], ipv6_nets: [`${second}/128`] };
+    return (fields: Parameters<typeof workload>[1] = {}): ToDataplane[] => [
+      { msg: "SandboxesUpdate", sandboxes: [{ ...identity, ...network, otherVeths, endpoint: "datastore" }] },
+      workload(name, { ...nets, profile_ids: ["open"], ...fields }),
+    ];
+  }
+
+  it("applies a pod's policy to its second veth, from before the pod is known and across restarts", async () => {
+    const SECOND = "fd00::ac:2";
+    const restart = async (...messages: readonly ToDataplane[]): Promise<void> => {
+      await dataplane.stop();
+      dataplane = startKernelDataplane({ InterfacePrefix: "cali,eni", TerminateDeniedConnections: "true" });
+      await dataplane.send(profile("open", [rule("allow")], [rule("allow")]), pod(), ...messages, IN_SYNC);
+    };
+    const countFlows = (): number => [...dataplane.kernel.conntrack.flowsOf([SECOND])].flat().length;
+    await start(pod());
+    await restart();
+    const first = addPodWithSecondVeth("first", "10.65.0.3", SECOND);
+    await Promise.all([lab.serve("first", 80), lab.serve("ext", 82)]);
+    assert.equal(await lab.connect("first", EXT6, 80), "timeout", "an unknown pod");
+
+    await dataplane.send(...first());
+    const echo = await lab.openConnection("first", EXT6, 82);
+    assert.equal(await lab.connect("a", SECOND, 80), "connected");
+    assert.match(lab.run(`ip -6 route show ${SECOND}`), /^\S+ dev vethfirst .*\n$/);
+    await restart(...first());
+    assert.equal(await echo("kept"), "kept");
+
+    const web = rule("allow", {
+      protocol: { name: "tcp" },
+      dst_net: [`${EXT6}/128`],
+      dst_ports: [{ first: 80, last: 80 }],
+    });
+    await dataplane.send(policy(P, [], [web]), ...first({ tiers: [tier("default", [P], [P])] }));
+    assert.equal(await echo("revoked"), "");
+    assert.deepEqual(
+      await Promise.all([lab.connect("first", EXT6, 80), lab.connect("first", EXT6, 82), lab.connect("a", SECOND, 80)]),
+      ["connected", "timeout", "timeout"],
+    );
+    await waitFor("the denial is recorded for the pod", () =>
+      dataplane.flows.some(
+        ({ decision, port, primary, workload: name }) =>
+          decision.verdict === "deny" && port === 82 && name === "default/first" && primary?.source === "10.65.0.3",
+      ),
+    );
+
+    // The next pod with the address must not inherit these flows, even if no agent saw the address change hands.
+    await dataplane.send(...first());
+    await lab.openConnection("first", EXT6, 80);
+    lab.run("ip link del vethfirst");
+    lab.removePod("first");
+    const next = addPodWithSecondVeth("next", "10.65.0.4", SECOND);
+    assert.notEqual(countFlows(), 0);
+    await restart(...next());
+    assert.equal(countFlows(), 0);
+
+    lab.run("ip -n next addr add fd07::99/128 dev v6if0 nodad");
+    const [forger, server] = [await lab.openUdpSocket("next", "fd07::99", 0), await lab.openUdpSocket("ext", EXT6, 53)];
+    forger.send(EXT6, 53, "forged");
+    assert.equal(await server.receive(), "");
+    (await lab.openUdpSocket("next", SECOND, 0)).send(EXT6, 53, "genuine");
+    assert.equal(await server.receive(), "genuine");
+    lab.removePod("next");
+  });
+
   it("sets the DSCP on IPv4 and IPv6 packets that leave the cluster, including masqueraded packets", {
     skip: skipWithoutDscp(),
   }, async () => {

@@ -131,7 +131,7 @@ export class InterfaceSysctls implements Reconciler {
   }
 
   #settings(name: string, { attachment, endpoint }: LocalWorkload, sysctls: Sysctls): Setting[] {
-    if (attachment !== undefined) return [];
+    if (attachment !== undefined || name !== endpoint.name) return [];
     const v4 = `net/ipv4/conf/${name}`;
     const v6 = `net/ipv6/conf/${name}`;
     const allowsSpoofing = this.#config.allowSpoofedSources && endpoint.allow_spoofed_source_prefixes.length > 0;
