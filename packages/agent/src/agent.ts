@@ -99,7 +99,8 @@ export interface AgentOptions {
 }
 
 /**
- * A component that observes the agent's updates, settings and dataplane. Callbacks are synchronous and must not throw.
+ * A component that observes the agent's updates, settings and dataplane. Callbacks must not throw, and only
+ * `onServers` is awaited.
  */
 export interface AgentListener extends Pick<SourceCallbacks, "onServers"> {
   /**
@@ -194,7 +195,7 @@ export class Agent {
       local: () => this.dataplane?.sizes(),
       state: () => options.state?.report(),
       addressConflicts: () => this.#source.report().addressConflicts ?? 0,
-      connected: () => this.#source.report().connected,
+      connected: () => this.isConnected,
       logErrors: () => log?.errors ?? 0,
       logDropped: () => log?.dropped ?? 0,
     });
@@ -213,8 +214,8 @@ export class Agent {
       events: this.#graphEvents(),
     });
     this.#source = restartableSource(options.source, this.#driver, {
-      onServers: (servers) => {
-        for (const listener of this.#listeners) listener.onServers?.(servers);
+      onServers: async (role, servers) => {
+        for (const listener of this.#listeners) await listener.onServers?.(role, servers);
       },
       onDirectoryChange: () => this.dataplane?.republishStatus(),
     });
@@ -230,10 +231,15 @@ export class Agent {
     return this.#state.phase === "running" ? this.#state.dataplane : undefined;
   }
 
+  /** True while the agent receives updates from Typha or the datastore. */
+  get isConnected(): boolean {
+    return this.#source.report().connected;
+  }
+
   /** Returns the reason why the desired state may differ from the datastore, or undefined if it is current. */
   syncProblem(): string | undefined {
     const { ready, detail } = this.#readiness();
-    return ready && this.#source.report().connected ? undefined : detail;
+    return ready && this.isConnected ? undefined : detail;
   }
 
   /** Returns the state of a standalone host, with digests if `withKeys` is set. Returns undefined for any other host. */

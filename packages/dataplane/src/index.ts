@@ -40,5 +40,5 @@ export { createShadowDataplane } from "./features/shadow/shadow-dataplane.ts";
 export { CLOSED_REASONS, isOpenFor, REPLY_RESULTS, type Resolution } from "./api/resolution.ts";
 export { resolutionsRecord } from "./features/domain-names/saved-resolutions.ts";
 export type { ControlAddress } from "./api/control-address.ts";
-export { bypassOwnRoutes, readDestinations, readHostPaths } from "./features/control-path/host-path.ts";
+export { changeHostPath, readBackends, readHostPaths } from "./features/control-path/host-path.ts";
 export { MIN_MTU } from "./features/overlay/underlay.ts";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, joinHostPort, Throttle } from "@bulrush/base";
-import { type CredentialSource, tokenFileReader } from "./credentials.ts";
+import { type Credentials, type CredentialSource, tokenFileReader } from "./credentials.ts";
 import { KubeError } from "./errors.ts";
 import type { KubeSettings } from "./settings.ts";
 import { KubeTransport } from "./transport.ts";
@@ -14,7 +14,18 @@ import { KubeTransport } from "./transport.ts";
 export async function openTransport(settings: KubeSettings, clock: Clock): Promise<KubeTransport> {
   const { qps = 5, burst = 100 } = settings;
   const throttle = new Throttle(clock.monotonicMs(), burst, 1000 / qps, burst);
-  return new KubeTransport(await findCredentials(settings, clock), clock, throttle);
+  const source = await findCredentials(settings, clock);
+  const current = async (): Promise<Credentials> => {
+    const credentials = await source.current();
+    await settings.onServers?.([addressOf(credentials.proxyUrl ?? credentials.server)]);
+    return credentials;
+  };
+  return new KubeTransport({ ...source, current }, clock, throttle);
+}
+
+function addressOf(url: string): { host: string; port: number } {
+  const { hostname, port, protocol } = new URL(url);
+  return { host: hostname.replace(/^\[(.*)\]$/, "$1"), port: Number(port || (protocol === "http:" ? 80 : 443)) };
 }
 
 /** Returns whether `settings` name a kubeconfig or an API server, or `$HOME/.kube/config` exists. */

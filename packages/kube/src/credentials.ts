@@ -7,6 +7,8 @@ export interface Credentials
   extends Pick<RequestOptions, "agent" | "auth" | "ca" | "cert" | "key" | "rejectUnauthorized" | "servername"> {
   /** The API server's URL, which may have a path prefix. */
   readonly server: string;
+  /** The URL of the proxy that `agent` connects to. */
+  readonly proxyUrl?: string;
   readonly headers: OutgoingHttpHeaders;
 }
 

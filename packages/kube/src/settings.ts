@@ -27,4 +27,6 @@ export interface KubeSettings {
   readonly qps?: number;
   /** Requests allowed in a burst. Default: 100. */
   readonly burst?: number;
+  /** Receives the API server, or the proxy in front of it, before each request. The request waits for the result. */
+  readonly onServers?: (servers: readonly { readonly host: string; readonly port: number }[]) => Promise<void>;
 }

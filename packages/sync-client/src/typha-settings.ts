@@ -70,14 +70,17 @@ export function typhaDiscovery(
   };
 }
 
-/** Passes each list of servers to `onServers`, including those that arrive while the client is connected. */
+/**
+ * Passes each list of servers to `onServers`, including those that arrive while the client is connected. The client
+ * gets a list only after `onServers` has finished.
+ */
 export function observeServers(
   source: ServerSource,
-  onServers: (servers: readonly ServerAddress[]) => void,
+  onServers: (servers: readonly ServerAddress[]) => void | Promise<void>,
 ): ServerSource {
   const list = async (): Promise<readonly ServerAddress[]> => {
     const servers = await source.list();
-    onServers(servers);
+    await onServers(servers);
     return servers;
   };
   const subscribe = (onChange: () => void): (() => void) =>

@@ -7,12 +7,13 @@ import {
 } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Logger } from "@bulrush/service";
+import type { Agent } from "../agent.ts";
 import { markAgentRunning } from "../cleanup/running-agent.ts";
 import { createControllers } from "../controllers.ts";
 import { registerRuleMetrics } from "../report/rule-metrics.ts";
 import { registerWireguardMetrics } from "../report/wireguard-metrics.ts";
 import { trackSandboxes } from "../sandbox/track-sandboxes.ts";
-import { ControlPath, hostPaths } from "../source/control-path.ts";
+import { ControlPath } from "../source/control-path.ts";
 import { closeWorkloads, recordWorkloadScope } from "../state/cold-start.ts";
 import { StateStore } from "../state/state-store.ts";
 import type { Mode } from "./mode.ts";
@@ -44,7 +45,9 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
       settings: () => settings.current.values,
       readDevices: (names) => readWireguardDevices(names, netlink()),
     });
-    const controlPath = new ControlPath({ clock, logger, settings: () => settings.current.values, host: hostPaths });
+    let attached: Agent | undefined;
+    const isConnected = (): boolean => attached?.isConnected === true;
+    const controlPath = new ControlPath({ clock, logger, settings: () => settings.current.values, isConnected });
     shutdown.onStop("control path", () => controlPath.stop());
     const controllers = createControllers({ ...context, config, hasRules });
     for (const [name, controller] of Object.entries(controllers)) shutdown.onStop(name, () => controller.stop());
@@ -64,6 +67,7 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
         return worker;
       },
       attach(agent) {
+        attached = agent;
         sandboxes.start(agent);
         return { inspect: () => worker?.inspect() };
       },

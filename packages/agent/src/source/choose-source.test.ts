@@ -64,12 +64,35 @@ test("an agent's streams share one watch of Typha's Service, which ends with the
     KUBECONFIG: kubeconfig,
   });
   for (const round of [1, 2]) {
-    const sources = [create(callbacks), create(callbacks, "tunnel-ip-allocation")];
+    const registered = new Map<string, unknown>();
+    const onServers = async (role: string, servers: unknown): Promise<void> => void registered.set(role, servers);
+    const sources = [create({ ...callbacks, onServers }), create(callbacks, "tunnel-ip-allocation")];
     for (const source of sources) await source.start();
     await waitFor("the Service is watched", () => open > 0);
     for (const source of sources) await source.stop();
     await waitFor("the watch has ended", () => open === 0);
     assert.equal(requests, round);
+    assert.deepEqual(registered.get("the API server"), [{ host: "127.0.0.1", port: Number(new URL(server).port) }]);
+  }
+});
+
+test("a datastore client registers its servers, or the proxy in front of them", async () => {
+  const kubeconfig = join(tempDirectory(), "kubeconfig");
+  const clusters = [{ name: "c", cluster: { server: "https://192.0.2.1", "proxy-url": "http://[::1]:1" } }];
+  const contexts = [{ name: "c", context: { cluster: "c" } }];
+  writeFileSync(kubeconfig, JSON.stringify({ clusters, contexts, "current-context": "c" }));
+  for (const [env, expected] of [
+    [{ ETCD_ENDPOINTS: "http://localhost:1,http://[::1]:2" }, ["localhost 1", "::1 2"]],
+    [{ KUBECONFIG: kubeconfig }, ["::1 1"]],
+    [{ K8S_API_ENDPOINT: "https://localhost" }, ["localhost 443"]],
+  ] as const) {
+    const { promise, resolve } = Promise.withResolvers<string[]>();
+    const onServers: SourceCallbacks["onServers"] = async (_, servers) =>
+      resolve(servers.map(({ host, port }) => `${host} ${port}`));
+    const source = factory(env)({ ...callbacks, onServers });
+    await source.start();
+    assert.deepEqual(await promise, expected);
+    await source.stop();
   }
 });
 

@@ -1,309 +1,278 @@
 import { getServers } from "node:dns";
-import { isIP } from "node:net";
+import { lookup } from "node:dns/promises";
+import { once } from "node:events";
+import { connect, isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
-import type { CancelTimer, Clock } from "@bulrush/base";
+import { type CancelTimer, type Clock, compareStrings, withTimeout } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import {
-  bypassOwnRoutes,
+  changeHostPath,
   type ControlAddress,
   dataplaneConfig,
   type DataplaneHandle,
-  readDestinations,
+  readBackends,
   readHostPaths,
 } from "@bulrush/dataplane";
+import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { Logger } from "@bulrush/service";
 import { parseServerAddress, type ServerAddress } from "@bulrush/sync-client";
 import * as v from "valibot";
+import { SerialQueue } from "../serial-queue.ts";
 import { jsonFileWriter, readJsonFile } from "../state/json-file.ts";
 import { SERVERS_FILE } from "../state/state-files.ts";
-import { type ConnectionEvents, remoteAddress, watchConnections } from "./watch-connections.ts";
 
 /** Bounds the servers, and separately the gateways. */
 const MAX_ADDRESSES = 256;
-/** Connections to a server must fail this often, and for this long, before the agent tries another path. */
-const PATIENCE = { failures: 2, ms: 10_000 };
-/** How long another path is tried if the server is not dialed again. */
-const TRIAL_MS = 60_000;
-/** Reading the routing and conntrack tables blocks the thread, so it is not repeated for every API request. */
-const TRACE_INTERVAL_MS = 60_000;
+/** Clients register before every request or connection. An unchanged list is resolved again only this often. */
+const RESOLVE_INTERVAL_MS = 5000;
+/** Reading the routing and conntrack tables blocks the thread, so only a new server is traced without delay. */
+const TRACE_DELAY_MS = { changed: 1000, unchanged: 30_000 };
+/** How long a server has to accept a connection once its address is released. It allows for one lost SYN. */
+const ANSWER_TIMEOUT_MS = 2000;
+const RESOLVER = "a DNS resolver";
 
-interface Server {
-  readonly address: string;
-  /** The port that the agent dials, which tells Typha, the API server and etcd apart. */
-  port: number;
-  acceptsPodRoutes: boolean;
-  /** The type of server, as observed from connections. A host is outside the pod network. */
-  kind: "unknown" | "host" | "pod" | "service";
-  /** True while discovery lists the address as a Typha replica. */
-  isListed: boolean;
-  node?: string | undefined;
-}
-
-/** `bulrush-bgp` also reads each server's `address` and `kind` from this file. */
-const SAVED: v.GenericSchema<{ servers: Server[]; gateways: string[] }> = v.object({
-  servers: v.array(
-    v.object({
-      address: v.string(),
-      port: v.number(),
-      acceptsPodRoutes: v.boolean(),
-      kind: v.picklist(["unknown", "host", "pod", "service"]),
-      isListed: v.boolean(),
-      node: v.optional(v.string()),
-    }),
-  ),
-  gateways: v.array(v.string()),
+const SERVER = v.object({
+  /** The name under which a client registered the server, or the Service in front of it. */
+  role: v.string(),
+  address: v.string(),
+  port: v.number(),
+  /** The node that runs the server, if discovery named it. */
+  node: v.optional(v.string()),
+  /** For a backend, the registered address that the kernel translates to it. */
+  service: v.optional(v.string()),
+  /** True once the address is known to be outside the pod network. A stale route never changes that. */
+  isOutside: v.boolean(),
 });
-
-/** The state of a server that does not outlast the process. */
-interface Activity {
-  open: number;
-  tracedAtMs: number;
-  failing?: { readonly sinceMs: number; count: number } | undefined;
-  /** The number of other paths that were tried since the last connection. */
-  rounds: number;
-  trial?: (Trial & { readonly cancel: CancelTimer }) | undefined;
-}
-
-/** Another path to an unreachable server, which is kept only if a connection works. */
-interface Trial {
-  readonly acceptsPodRoutes?: boolean | undefined;
-  /** Addresses behind a Service that are protected meanwhile. */
-  readonly backends?: readonly string[];
-  /** Restores the routes that were bypassed. */
-  readonly undo?: (() => void) | undefined;
-}
-
-/** Access to the host's routing and conntrack tables. */
-export interface HostPaths {
-  readonly readHostPaths: typeof readHostPaths;
-  readonly readDestinations: typeof readDestinations;
-  readonly bypassOwnRoutes: typeof bypassOwnRoutes;
-}
-
-export const hostPaths: HostPaths = { readHostPaths, readDestinations, bypassOwnRoutes };
+type Server = v.InferOutput<typeof SERVER>;
+const SAVED = v.object({ servers: v.array(SERVER), gateways: v.array(v.string()) });
 
 interface ControlPathOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly settings: () => FelixConfig;
-  readonly host: HostPaths;
+  /** Returns whether the source is receiving updates. */
+  readonly isConnected: () => boolean;
 }
 
 /**
  * Tracks the addresses that the agent needs to receive updates, and passes them to the dataplane, which keeps objects
  * from diverting them. Nothing here comes from the stream.
  *
- *     Typha discovery ─────────────┐                 ┌─> dataplane
- *     the agent's sockets ─────────┼─> servers ──────┼─> StateDir, for the next start
- *     conntrack: behind a Service ─┘      └─ routes ─┴─ gateways
+ *     Typha and datastore clients ──register──┐             ┌─> dataplane
+ *     conntrack: a Service's backends ────────┴─> servers ──┼─> StateDir, for the next start
+ *                                                  └─ routes ─> gateways
  *
- * A server counts as a pod if a connection to it has worked through a route into the pod network. While connections to
- * a server fail, the agent alternates between the paths that could be right, and keeps the one that works. Before it
- * has a dataplane, the alternative is to bypass the routes of its previous run.
+ * Routes change here only before the first dataplane. A server that fails later changes no route.
  */
-export class ControlPath implements ConnectionEvents {
+export class ControlPath {
   readonly #options: ControlPathOptions;
-  readonly #servers: Map<string, Server>;
-  readonly #activity = new WeakMap<Server, Activity>();
   readonly #save: (value: v.InferOutput<typeof SAVED>) => Promise<void>;
-  readonly #unwatch: () => void;
+  /** The last registration of each role in this process. */
+  readonly #registered = new Map<string, { list: readonly ServerAddress[]; atMs: number; done: Promise<void> }>();
+  readonly #releases = new SerialQueue();
+  #servers: Server[];
   #gateways: string[];
-  #usesDns: boolean;
   /** The latest two dataplanes, of which one is active. */
   #dataplanes: Pick<DataplaneHandle, "setControlAddresses">[] = [];
   #published: readonly ControlAddress[] = [];
+  #cancelTrace: CancelTimer | undefined;
+  #isStopped = false;
 
   constructor(options: ControlPathOptions) {
     const { StateDir, TyphaAddr } = options.settings();
     const saved = v.parse(v.fallback(SAVED, { servers: [], gateways: [] }), readJsonFile(StateDir, SERVERS_FILE));
     this.#options = options;
-    this.#servers = new Map(saved.servers.slice(0, MAX_ADDRESSES).map((server) => [server.address, server]));
+    this.#servers = saved.servers.slice(0, MAX_ADDRESSES);
     this.#gateways = saved.gateways.slice(0, MAX_ADDRESSES);
-    this.#usesDns = TyphaAddr !== "" && isIP(parseServerAddress(TyphaAddr).host) === 0;
     this.#save = jsonFileWriter(StateDir, SERVERS_FILE, saved, (error) =>
       options.logger.warn("Failed to save the addresses of the agent's servers", { error }),
     );
-    this.#unwatch = watchConnections(this);
+    // Typha's client resolves its name before it has anything to register.
+    if (TyphaAddr !== "" && isIP(parseServerAddress(TyphaAddr).host) === 0) void this.#registerResolvers();
   }
 
   /** Sends the control addresses to a new dataplane, now and whenever they change. */
   attach(dataplane: Pick<DataplaneHandle, "setControlAddresses">): void {
+    if (this.#options.isConnected()) this.#trace();
     this.#publish();
     this.#dataplanes = [...this.#dataplanes.slice(-1), dataplane];
     dataplane.setControlAddresses?.(this.#published);
   }
 
-  stop(): void {
-    this.#unwatch();
-    for (const server of this.#servers.values()) this.#endTrial(server);
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancelTrace?.();
+    await this.#releases.drained();
   }
 
-  onServers(listed: readonly ServerAddress[]): void {
-    const before = [...this.#servers.values()].filter(({ isListed }) => isListed);
-    for (const server of before) server.isListed = false;
-    for (const { host, nodeName, port } of listed) {
-      const address = remoteAddress(host);
-      if (address !== undefined) Object.assign(this.#server(address, port), { isListed: true, node: nodeName });
-    }
-    for (const server of before) this.#forgetIfUnused(server);
+  /** Replaces the servers of a role. Resolves when the client may dial them, and never rejects. */
+  async onServers(role: string, list: readonly ServerAddress[]): Promise<void> {
+    const atMs = this.#options.clock.monotonicMs();
+    let last = this.#registered.get(role);
+    if (last === undefined || atMs - last.atMs >= RESOLVE_INTERVAL_MS || !isDeepStrictEqual(list, last.list))
+      this.#registered.set(role, (last = { list, atMs, done: this.#register(role, list).catch(this.#warn) }));
+    if (this.#dataplanes.length === 0) await last.done;
+  }
+
+  #registerResolvers(): Promise<void> {
+    return this.onServers(
+      RESOLVER,
+      getServers()
+        .filter((host) => isIP(host) !== 0)
+        .map((host) => ({ host, port: 53 })),
+    );
+  }
+
+  async #register(role: string, list: readonly ServerAddress[]): Promise<void> {
+    if (role !== RESOLVER && list.some(({ host }) => isIP(host) === 0)) await this.#registerResolvers();
+    const resolved = await Promise.all(
+      list.map(async ({ host, nodeName: node, port }) =>
+        (await remoteAddresses(host)).map((address) => ({ role, address, port, node })),
+      ),
+    );
+    const listed = resolved.flat();
+    const isKept = (server: Server): boolean =>
+      server.role !== role || listed.some(({ address }) => address === server.service);
+    // During an outage of DNS or of all replicas, the last known servers are the most likely to return.
+    const isChanged = listed.length > 0 && this.#replace(isKept, listed);
+    if (isChanged) this.#traceAfter(TRACE_DELAY_MS.changed);
+    else if (this.#cancelTrace === undefined) this.#traceAfter(TRACE_DELAY_MS.unchanged);
+    this.#publish();
+    await this.#releases.run(() => this.#release(role));
+  }
+
+  /** Replaces the servers that are not kept. Returns true if one of the added addresses is new. */
+  #replace(isKept: (server: Server) => boolean, added: readonly Omit<Server, "isOutside">[]): boolean {
+    const known = new Map(this.#servers.map(({ address, isOutside }) => [address, isOutside]));
+    // A server that moves stays outside, even if an object has claimed its new address in advance. Before the first
+    // dataplane, the settings may have changed, and the release finds out.
+    const replaced = this.#dataplanes.length === 0 ? [] : this.#servers.filter((server) => !isKept(server));
+    const wasOutside = replaced.length > 0 && replaced.every(({ isOutside }) => isOutside);
+    const servers = added.map((server) => ({ ...server, isOutside: known.get(server.address) ?? wasOutside }));
+    // A fixed order keeps an unchanged list from being saved and sent again.
+    this.#servers = [...this.#servers.filter(isKept), ...servers]
+      .slice(0, MAX_ADDRESSES)
+      .sort((a, b) => compareStrings(a.address, b.address) || compareStrings(a.role, b.role));
+    return added.some(({ address }) => !known.has(address));
+  }
+
+  /**
+   * Takes a role's servers out of the routes that the previous run left. A server on the pod network needs its route,
+   * so a server that is not known to be outside gets the route back unless it answers without it.
+   */
+  async #release(role: string): Promise<void> {
+    const { clock, logger, settings } = this.#options;
+    const isStarting = (): boolean => this.#dataplanes.length === 0;
+    if (!isStarting() || this.#isStopped || !this.#servers.some((server) => server.role === role)) return;
+    const config = dataplaneConfig(settings());
+    this.#findBackends();
+    const pathTo = readHostPaths(config);
+    const servers = new Map(this.#servers.filter((server) => server.role === role).map((each) => [each.address, each]));
+    const gateways = [...servers.keys()].flatMap((address) => pathTo(address).gateways);
+    const release = async (address: string): Promise<void> => {
+      const path = pathTo(address);
+      if (path.release.length === 0) return;
+      changeHostPath(path.release, config);
+      const server = servers.get(address);
+      if (server === undefined || server.isOutside || (await answers(server, clock))) {
+        for (const each of this.#servers) each.isOutside ||= each.address === address;
+        logger.warn("Removed a route of the previous run that captured the path to a server", { address, role });
+      } else if (isStarting()) changeHostPath(path.restore, config);
+    };
+    await Promise.all([...new Set([...gateways, ...servers.keys()])].map((each) => release(each).catch(this.#warn)));
     this.#publish();
   }
 
-  onLookup(): void {
-    this.#usesDns = true;
-  }
-
-  onAttempt(address: string, port: number): void {
-    this.#server(address, port);
-    this.#publish();
-  }
-
-  onFailure(address: string, port: number): void {
-    const server = this.#servers.get(address);
-    if (server === undefined || this.#activityOf(server).open > 0) return;
-    const nowMs = this.#options.clock.monotonicMs();
-    const failing = (this.#activityOf(server).failing ??= { sinceMs: nowMs, count: 0 });
-    if (++failing.count < PATIENCE.failures || nowMs - failing.sinceMs < PATIENCE.ms) return;
-    this.#activityOf(server).failing = undefined;
-    this.#guard(() => this.#tryAnotherPath(server, port));
-    this.#publish();
-  }
-
-  onConnect(address: string, port: number, localPort: number): () => void {
-    const server = this.#server(address, port);
-    const activity = this.#activityOf(server);
-    const nowMs = this.#options.clock.monotonicMs();
-    const isRecent = activity.rounds === 0 && nowMs - activity.tracedAtMs < TRACE_INTERVAL_MS;
-    activity.open++;
-    if (!isRecent) this.#guard(() => this.#confirm(server, port, localPort));
-    Object.assign(activity, { failing: undefined, rounds: 0, ...(!isRecent && { tracedAtMs: nowMs }) });
-    this.#publish();
-    return () => void activity.open--;
-  }
-
-  /** Records the path of a connection that worked, and forgets the servers that it replaces. */
-  #confirm(dialed: Server, port: number, localPort: number): void {
-    const destinations = this.#destinations(dialed, port);
-    const address = destinations.get(localPort) ?? dialed.address;
-    const isPodRoute = this.#readPaths(address);
-    const { trial } = this.#activityOf(dialed);
-    const isPod = isPodRoute && trial?.undo === undefined;
-    // The path stays as it is, so the trial must not be undone.
-    trial?.cancel();
-    this.#activityOf(dialed).trial = undefined;
-    const server = this.#server(address, port);
-    // A host stays one even if a stale route happens to deliver its packets.
-    if (server.kind !== "host") server.kind = isPod ? "pod" : "host";
-    server.acceptsPodRoutes = server.kind === "pod" && server.node === undefined;
-    if (server !== dialed) Object.assign(dialed, { kind: "service", acceptsPodRoutes: false });
-    const used = new Set([address, dialed.address, ...destinations.values()]);
-    for (const other of this.#servers.values())
-      if (other.port === port && !used.has(other.address)) this.#forgetIfUnused(other);
-    for (const other of used) this.#server(other, port);
-  }
-
-  #tryAnotherPath(server: Server, port: number): void {
-    const { clock, host, logger, settings } = this.#options;
-    const { address } = server;
-    const activity = this.#activityOf(server);
-    const wasBypassed = activity.trial?.undo !== undefined;
-    this.#endTrial(server);
-    this.#readPaths(address);
-    const backends = [...new Set(this.#destinations(server, port).values())].filter((other) => other !== address);
-    const round = activity.rounds++;
-    let trial: Trial = {};
-    if (this.#dataplanes.length > 0) {
-      const trials: Trial[] = backends.length > 0 ? [{ backends: backends.slice(0, MAX_ADDRESSES) }] : [];
-      const mayBePod = (server.kind === "unknown" || server.kind === "pod") && server.node === undefined;
-      if (mayBePod || server.acceptsPodRoutes) trials.push({ acceptsPodRoutes: !server.acceptsPodRoutes });
-      trial = trials[round % (trials.length + 1)] ?? {};
-    } else if (!wasBypassed)
-      trial = { undo: host.bypassOwnRoutes([address, ...backends, ...this.#gateways], dataplaneConfig(settings())) };
-    const { acceptsPodRoutes } = trial;
-    if ((acceptsPodRoutes ?? trial.backends ?? trial.undo) === undefined) return;
-    logger.info("Trying another path to an unreachable server", { address, port, acceptsPodRoutes, backends });
-    const cancel = clock.after(TRIAL_MS, () => {
-      this.#endTrial(server);
+  /** Traces the servers after a delay, once the source is connected. */
+  #traceAfter(delayMs: number): void {
+    this.#cancelTrace?.();
+    if (this.#isStopped) return;
+    this.#cancelTrace = this.#options.clock.after(delayMs, () => {
+      if (!this.#options.isConnected()) return this.#traceAfter(TRACE_DELAY_MS.changed);
+      this.#cancelTrace = undefined;
+      this.#trace();
       this.#publish();
     });
-    activity.trial = { ...trial, cancel };
   }
 
-  #endTrial(server: Server): void {
-    const { trial } = this.#activityOf(server);
-    this.#activityOf(server).trial = undefined;
-    trial?.cancel();
-    // Once there is a dataplane, it owns the routes.
-    if (this.#dataplanes.length === 0) this.#guard(() => trial?.undo?.());
+  /** Records the paths to the servers. Call it only while the source is connected, which shows that they work. */
+  #trace(): void {
+    this.#servers = this.#servers.filter(({ role }) => this.#registered.has(role));
+    if (this.#servers.length + this.#gateways.length === 0) return;
+    try {
+      this.#findBackends();
+      const pathTo = readHostPaths(dataplaneConfig(this.#options.settings()));
+      const paths = this.#servers.map((server) => ({ ...server, ...pathTo(server.address) }));
+      // If one replica is a pod, the route to another may only be missing so far.
+      const podRoles = new Set(paths.filter((path) => path.isPodRoute && !path.isOutside).map(({ role }) => role));
+      for (const server of this.#servers) server.isOutside ||= !podRoles.has(server.role) || this.#isService(server);
+      this.#gateways = [...new Set(paths.flatMap(({ gateways }) => gateways))].sort().slice(0, MAX_ADDRESSES);
+    } catch (error) {
+      this.#warn(error);
+    }
   }
 
-  /** Updates the gateways toward all servers. Returns whether the route to `address` leads into the pod network. */
-  #readPaths(address: string): boolean {
-    const { host, settings } = this.#options;
-    const paths = host.readHostPaths([address, ...this.#servers.keys()], dataplaneConfig(settings()));
-    const gateways = new Set([...paths.values()].flatMap((path) => path.gateways));
-    this.#gateways = [...gateways].sort().slice(0, MAX_ADDRESSES);
-    return paths.get(address)?.isPodRoute === true;
+  #findBackends(): void {
+    const config = dataplaneConfig(this.#options.settings());
+    for (const front of this.#servers) {
+      const { address: service, role } = front;
+      // Discovery names a node only for a replica's own address. A resolver's backends are the cluster's DNS pods.
+      if (front.node !== undefined || front.service !== undefined || role === RESOLVER) continue;
+      const backends = [...readBackends(service, front.port, config)].map(([address, port]) => ({
+        role,
+        address,
+        port,
+        service,
+      }));
+      // The entries of an idle client expire, although its backends remain.
+      if (backends.length > 0) this.#replace((server) => server.service !== service, backends);
+    }
   }
 
-  #destinations({ address }: Server, port: number): ReadonlyMap<number, string> {
-    const { host, settings } = this.#options;
-    return this.#guard(() => host.readDestinations(address, port, dataplaneConfig(settings()))) ?? new Map();
-  }
-
-  /** Returns the server with an address. A new one is assumed to be a pod if another on its port is. */
-  #server(address: string, port: number): Server {
-    let server = this.#servers.get(address);
-    if (server !== undefined) return server;
-    const isPod = this.#servers.values().some((other) => other.port === port && other.acceptsPodRoutes);
-    server = { address, port, acceptsPodRoutes: isPod, kind: "unknown", isListed: false };
-    if (this.#servers.size < MAX_ADDRESSES) this.#servers.set(address, server);
-    return server;
-  }
-
-  #activityOf(server: Server): Activity {
-    const activity = this.#activity.get(server) ?? { open: 0, tracedAtMs: -Infinity, rounds: 0 };
-    this.#activity.set(server, activity);
-    return activity;
-  }
-
-  #forgetIfUnused(server: Server): void {
-    if (server.isListed || this.#activityOf(server).open > 0) return;
-    this.#endTrial(server);
-    this.#servers.delete(server.address);
+  #isService({ address }: Server): boolean {
+    return this.#servers.some(({ service }) => service === address);
   }
 
   #publish(): void {
-    const servers = [...this.#servers.values()];
-    const resolvers = this.#usesDns ? getServers().flatMap((text) => remoteAddress(text) ?? []) : [];
-    const backends = servers.flatMap((server) => this.#activityOf(server).trial?.backends ?? []);
-    const others = (list: readonly string[], role: string, mayBeService = false): ControlAddress[] =>
-      list.map((address) => ({ address, role, acceptsPodRoutes: false, mayBeService }));
     const addresses: ControlAddress[] = [
-      ...servers.map((server) => ({
+      ...this.#servers.map((server) => ({
         address: server.address,
-        role: server.isListed ? "Typha" : `the agent's server on port ${server.port}`,
-        acceptsPodRoutes: this.#activityOf(server).trial?.acceptsPodRoutes ?? server.acceptsPodRoutes,
+        role: server.role,
+        acceptsPodRoutes: !server.isOutside && server.node === undefined,
         node: server.node,
-        mayBeService: server.kind !== "host",
+        mayBeService: !server.isOutside || server.role === RESOLVER || this.#isService(server),
       })),
-      ...others(backends, "a server behind a Service"),
-      ...others(this.#gateways, "a gateway"),
-      ...others(resolvers, "a DNS resolver", true),
+      ...this.#gateways.map((address) => ({
+        address,
+        role: "a gateway",
+        acceptsPodRoutes: false,
+        mayBeService: false,
+      })),
     ];
-    void this.#save({ servers, gateways: this.#gateways });
+    void this.#save({ servers: this.#servers, gateways: this.#gateways });
     if (isDeepStrictEqual(addresses, this.#published)) return;
     this.#published = addresses;
     for (const dataplane of this.#dataplanes) dataplane.setControlAddresses?.(addresses);
   }
 
-  /** Socket events must not throw, and the agent works without these facts. */
-  #guard<T>(work: () => T): T | undefined {
-    try {
-      return work();
-    } catch (error) {
-      this.#options.logger.warn("Failed to access the host's path to a server", { error });
-      return undefined;
-    }
-  }
+  readonly #warn = (error: unknown): void =>
+    this.#options.logger.warn("Failed to access the host's path to a server", { error });
+}
+
+/** Returns the canonical addresses of a host, except loopback ones. The client reports a name that does not resolve. */
+async function remoteAddresses(host: string): Promise<string[]> {
+  const found = await lookup(host, { all: true }).catch(() => []);
+  const addresses = found.flatMap(({ address }) => parseAddress(address) ?? []).map(formatAddress);
+  return addresses.filter((address) => address !== "::1" && !address.startsWith("127."));
+}
+
+async function answers({ address, port }: Server, clock: Clock): Promise<boolean> {
+  const socket = connect(port, address);
+  const connected = withTimeout(clock, ANSWER_TIMEOUT_MS, (signal) => once(socket, "connect", { signal }));
+  return connected
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
 }

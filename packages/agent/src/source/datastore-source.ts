@@ -8,6 +8,7 @@ import {
 } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/model";
 import type { Logger } from "@bulrush/service";
+import type { ServerAddress } from "@bulrush/sync-client";
 import type { Source, SourceCallbacks, SourceReport } from "./source.ts";
 import { dedupeRestored } from "./dedupe-restored.ts";
 import { DirectoryTracker } from "./directory-tracker.ts";
@@ -47,9 +48,11 @@ export function datastoreSource(options: DatastoreSourceOptions, callbacks: Sour
     callbacks.onDirectoryChange?.();
   };
 
+  const onServers = async (servers: readonly ServerAddress[]) => callbacks.onServers?.("the datastore", servers);
+  const config = datastore.type === "file" ? datastore : { ...datastore, onServers };
   const open = async (): Promise<void> => {
     try {
-      driver = await openDatastore(datastore, { clock, logger, ...(directory && { onProblems }) });
+      driver = await openDatastore(config, { clock, logger, ...(directory && { onProblems }) });
     } catch (error) {
       failure = messageOf(error);
       logger.warn("Failed to open the datastore; retrying", { type: datastore.type, error });

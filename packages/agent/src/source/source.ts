@@ -17,8 +17,11 @@ export interface SourceCallbacks extends SyncerCallbacks, Pick<SyncClientOptions
   onSequence(sequence: number): void | Promise<void>;
   /** Receives the workload addresses that changed owner anywhere in the cluster. Only a scoped stream has them. */
   onAddressChanges?(changes: readonly AddressChange[]): void | Promise<void>;
-  /** Receives all Typha replicas whenever discovery lists them. May be called during another callback. */
-  onServers?(servers: readonly ServerAddress[]): void;
+  /**
+   * Receives all servers of one role, such as "Typha", before a client dials one of them and whenever they change. The
+   * client waits for the result. May be called during another callback.
+   */
+  onServers?(role: string, servers: readonly ServerAddress[]): Promise<void>;
   /** Called when the state of a directory may have changed. May be called during another callback. */
   onDirectoryChange?(): void;
 }

@@ -11,7 +11,7 @@ import {
   typhaDiscovery,
   typhaTls,
 } from "@bulrush/sync-client";
-import type { SourceFactory, SourceReport } from "./source.ts";
+import type { SourceCallbacks, SourceFactory, SourceReport } from "./source.ts";
 
 export interface TyphaSourceOptions {
   readonly config: FelixConfig;
@@ -32,18 +32,21 @@ export interface TyphaSourceOptions {
  */
 export function typhaSource(options: TyphaSourceOptions): SourceFactory {
   const { config, clock, random, logger } = options;
+  // The streams share one discovery, and only the main stream has this callback.
+  let observer: SourceCallbacks | undefined;
   const startDiscovery = typhaDiscovery(options, () => {
     const kube = options.kubernetesConfig();
     assert(kube.type === "kubernetes", "Typha discovery uses the Kubernetes API");
-    return kube;
+    return { ...kube, onServers: async (servers) => observer?.onServers?.("the API server", servers) };
   });
   const tls = typhaTls(config);
   // Typha sees the datastore's settings, but not the local ones.
   const allPeers = config.RouteSource === "WorkloadIPs";
   return (callbacks, syncer = "felix") => {
+    if (callbacks.onServers !== undefined) observer = callbacks;
     const discovery = startDiscovery();
     const client = createSyncClient({
-      servers: observeServers(discovery.servers, (servers) => callbacks.onServers?.(servers)),
+      servers: observeServers(discovery.servers, async (servers) => callbacks.onServers?.("Typha", servers)),
       ...(tls !== undefined && { tls }),
       hostname: config.FelixHostname,
       nodeName: config.FelixHostname,

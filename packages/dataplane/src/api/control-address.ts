@@ -2,9 +2,9 @@
 export interface ControlAddress {
   /** Canonical address, without a prefix length. */
   readonly address: string;
-  /** A description of the address's owner for notices, such as "a gateway to the control plane". */
+  /** A description of the address's owner for notices, such as "a gateway". */
   readonly role: string;
-  /** Whether the route of a block or workload may cover the address, because the server is a pod. */
+  /** Whether the route of a block or workload may cover the address, because the server may be a pod. */
   readonly acceptsPodRoutes: boolean;
   /** The node that runs the server, if discovery named it. Routes to that node's workloads may cover the address. */
   readonly node?: string | undefined;

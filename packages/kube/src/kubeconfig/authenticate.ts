@@ -42,7 +42,9 @@ function authenticator(context: KubeContext): () => Promise<Credentials> {
     if (readToken !== undefined) credentials.headers["Authorization"] = `Bearer ${await readToken()}`;
     // The HTTPS agent of @kubernetes/client-node does not reuse connections and ignores rotated certificates. Use it
     // only when a proxy is configured.
-    if (!cluster["proxy-url"]) delete credentials.agent;
+    const proxyUrl = cluster["proxy-url"];
+    if (typeof proxyUrl === "string" && proxyUrl !== "") return { ...credentials, proxyUrl };
+    delete credentials.agent;
     return credentials;
   };
 }

@@ -1,13 +1,7 @@
 /** Reads and repairs the host's path to a server. It needs no dataplane, so it works before the first update. */
 import { must } from "@bulrush/base";
 import { containsCidr, parseCidr } from "@bulrush/ip";
-import {
-  openConntrack,
-  openRouteConnection,
-  type Route,
-  type RouteConnection,
-  type RouteOperation,
-} from "@bulrush/netlink";
+import { openConntrack, openRouteConnection, type Route, type RouteOperation } from "@bulrush/netlink";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { IPIP_DEVICE, isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import { singleAddress } from "../routes/address-owners.ts";
@@ -16,93 +10,37 @@ import { MAIN_TABLE } from "../routes/route-table.ts";
 
 const TCP = 6;
 
-/** How the main routing table reaches an address. */
-export interface HostPath {
-  /** True if the best route leads into the pod network. */
+/** How the host reaches an address. */
+interface HostPath {
+  /** True if the best route leads into the pod network, whichever program owns that network. */
   readonly isPodRoute: boolean;
   /** The gateways of all other routes that cover the address. */
   readonly gateways: readonly string[];
+  /**
+   * Takes the address out of Bulrush's routes and tunnel addresses. Other addresses keep their routes. Empty if nothing
+   * of Bulrush's captures the address. The dataplane's first apply replaces the routes that this adds.
+   */
+  readonly release: readonly RouteOperation[];
+  /** Reverts the route changes of `release`. */
+  readonly restore: readonly RouteOperation[];
 }
 
-/** Returns the path to each address. Throws NETLINK_SYSCALL. */
-export function readHostPaths(addresses: readonly string[], config: DataplaneConfig): Map<string, HostPath> {
-  return withRoutes(config, (connection) => {
-    const routesTo = mainRoutes(connection, config);
-    return new Map(
-      addresses.map((address) => {
-        const { best, underlay } = routesTo(address);
-        const gateways = underlay.flatMap((route) => (route.hops ?? [route]).flatMap(({ via }) => via ?? []));
-        return [address, { isPodRoute: best !== underlay[0], gateways }];
-      }),
-    );
-  });
-}
-
-/**
- * Returns the addresses that the host's TCP connections to `address` and `port` really reach, by source port. They
- * differ from `address` if it belongs to a Service. Throws NETLINK_SYSCALL.
- */
-export function readDestinations(address: string, port: number, config: DataplaneConfig): Map<number, string> {
-  const conntrack = openConntrack({ timeoutMs: config.netlinkTimeoutMs });
-  try {
-    const flows = conntrack
-      .flows({ originalDestination: address })
-      .filter(({ original, protocol }) => protocol === TCP && original.destinationPort === port);
-    return new Map(flows.map(({ original, reply }) => [original.sourcePort ?? 0, reply.source]));
-  } finally {
-    conntrack.close();
-  }
-}
-
-/**
- * Takes addresses out of the routes and tunnel addresses that an earlier run left in the kernel. Other addresses keep
- * their routes. The dataplane's first apply replaces the routes that this adds. Throws NETLINK_SYSCALL.
- *
- * @returns A function that restores the routes, or `undefined` if nothing covered the addresses.
- */
-export function bypassOwnRoutes(addresses: readonly string[], config: DataplaneConfig): (() => void) | undefined {
-  const operations: RouteOperation[] = [];
-  const undo: RouteOperation[] = [];
-  const add = (route: Route, covering: Route): void => {
-    // Replace the covering route only if it is for this address alone.
-    const isSame = covering.destination === route.destination;
-    operations.push({ kind: "replace-route", route: { ...route, metric: isSame ? (covering.metric ?? 0) : 0 } });
-    undo.push(isSame ? { kind: "replace-route", route: covering } : { kind: "delete-route", route });
-  };
-  withRoutes(config, (connection) => {
-    const routesTo = mainRoutes(connection, config);
-    const tunnels = new Set([...tunnelDevices(config), ...Object.values(config.wireguardDevice)]);
-    const links = connection.links();
-    const devices = new Set(links.flatMap(({ index, name }) => (tunnels.has(name) ? index : [])));
-    const interfaces = { byIndex: (device: number) => links.find(({ index }) => index === device) };
-    for (const address of connection.addresses())
-      if (devices.has(address.device) && addresses.includes(singleAddress(address.address) ?? ""))
-        operations.push({ kind: "delete-address", address });
-    const ownRoutes = connection.routes({ table: "all", protocol: OWN_PROTOCOL });
-    const encryptedTo = indexRoutes(
-      ownRoutes.filter(({ device = 0, table }) => table !== MAIN_TABLE && devices.has(device)),
-    );
-    for (const address of addresses) {
-      const own = { destination: `${address}/${address.includes(":") ? 128 : 32}`, protocol: OWN_PROTOCOL };
-      const { best, underlay } = routesTo(address);
-      const isOwn = best !== undefined && best !== underlay[0] && isOwnRoute(best, interfaces, config);
-      if (isOwn && underlay[0] !== undefined) add({ ...underlay[0], ...own }, best);
-      const [tunneled] = encryptedTo(address);
-      if (tunneled?.table !== undefined) add({ ...own, table: tunneled.table, type: "throw" }, tunneled);
-    }
-    const [failure] = connection.apply(operations);
-    if (failure !== undefined) throw failure.error;
-  });
-  return operations.length === 0 ? undefined : () => void withRoutes(config, (connection) => connection.apply(undo));
-}
-
-/** Reads the main table. The result gives an address's best route, and its routes outside the pod network, best first. */
-function mainRoutes(
-  connection: RouteConnection,
-  config: DataplaneConfig,
-): (address: string) => { best: Route | undefined; underlay: Route[] } {
-  const links = new Map(connection.links().map((link) => [link.index, link]));
-  const routesTo = indexRoutes(connection.routes());
+/** Reads the routing tables once, and returns a function that gives an address's path. Throws NETLINK_SYSCALL. */
+export function readHostPaths(config: DataplaneConfig): (address: string) => HostPath {
+  const { addresses, links, main, own } = closing(
+    openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }),
+    (kernel) => ({
+      addresses: kernel.addresses(),
+      links: new Map(kernel.links().map((link) => [link.index, link])),
+      main: kernel.routes(),
+      own: kernel.routes({ table: "all", protocol: OWN_PROTOCOL }),
+    }),
+  );
+  const interfaces = { byIndex: (device: number) => links.get(device) };
+  const tunnels = new Set([...tunnelDevices(config), ...Object.values(config.wireguardDevice)]);
+  const isOnTunnel = ({ device = 0 }: { device?: number }): boolean => tunnels.has(links.get(device)?.name ?? "");
+  const routesTo = indexRoutes(main);
+  const encryptedTo = indexRoutes(own.filter((route) => route.table !== MAIN_TABLE && isOnTunnel(route)));
   const isPodRoute = (route: Route): boolean => {
     const { kind, name = "" } = links.get(route.device ?? 0) ?? {};
     if (route.destination.endsWith("/0") && !hasOwnProtocol(route, config)) return false;
@@ -110,10 +48,51 @@ function mainRoutes(
     const isTunnel = kind === "vxlan" || name === IPIP_DEVICE;
     return hasOwnProtocol(route, config) || isToVeth || isTunnel || isWorkloadInterface(name, config.InterfacePrefix);
   };
+
   return (address) => {
-    const covering = routesTo(address);
-    return { best: covering[0], underlay: covering.filter((route) => !isPodRoute(route)) };
+    const [best] = routesTo(address);
+    const underlay = routesTo(address).filter((route) => !isPodRoute(route));
+    const [encrypted] = encryptedTo(address);
+    const release: RouteOperation[] = [];
+    const restore: RouteOperation[] = [];
+    const override = (covering: Route, fields: Partial<Route>): void => {
+      const destination = `${address}/${address.includes(":") ? 128 : 32}`;
+      // Replace the covering route only if it is for this address alone.
+      const isSame = covering.destination === destination;
+      const route = { ...fields, destination, protocol: OWN_PROTOCOL, metric: isSame ? (covering.metric ?? 0) : 0 };
+      release.push({ kind: "replace-route", route });
+      restore.push(isSame ? { kind: "replace-route", route: covering } : { kind: "delete-route", route });
+    };
+    for (const each of addresses.filter(isOnTunnel))
+      if (singleAddress(each.address) === address) release.push({ kind: "delete-address", address: each });
+    const isCovered = best !== undefined && best !== underlay[0];
+    if (isCovered && underlay[0] !== undefined && isOwnRoute(best, interfaces, config)) override(best, underlay[0]);
+    if (encrypted?.table !== undefined) override(encrypted, { table: encrypted.table, type: "throw" });
+    const gateways = underlay.flatMap((route) => (route.hops ?? [route]).flatMap(({ via }) => via ?? []));
+    return { isPodRoute: isCovered || encrypted !== undefined, gateways, release, restore };
   };
+}
+
+/** Applies the `release` or `restore` of a path. Throws the first error. */
+export function changeHostPath(operations: readonly RouteOperation[], config: DataplaneConfig): void {
+  const [failure] = closing(openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }), (kernel) =>
+    kernel.apply(operations),
+  );
+  if (failure !== undefined) throw failure.error;
+}
+
+/**
+ * Returns the destinations to which the kernel has translated TCP connections to `address` and `port`, such as the
+ * backends of a Service. Throws NETLINK_SYSCALL.
+ */
+export function readBackends(address: string, port: number, config: DataplaneConfig): Map<string, number> {
+  const flows = closing(openConntrack({ timeoutMs: config.netlinkTimeoutMs }), (conntrack) =>
+    conntrack.flows({ originalDestination: address }),
+  ).filter(
+    ({ original, protocol, reply }) =>
+      protocol === TCP && original.destinationPort === port && reply.source !== address,
+  );
+  return new Map(flows.map(({ reply }) => [reply.source, reply.sourcePort ?? port]));
 }
 
 /** Returns a function that lists the routes whose destination contains an address, best first. */
@@ -128,8 +107,7 @@ function indexRoutes(routes: readonly Route[]): (address: string) => Route[] {
   };
 }
 
-function withRoutes<T>({ netlinkTimeoutMs }: DataplaneConfig, work: (connection: RouteConnection) => T): T {
-  const connection = openRouteConnection({ timeoutMs: netlinkTimeoutMs });
+function closing<C extends { close(): void }, T>(connection: C, work: (connection: C) => T): T {
   try {
     return work(connection);
   } finally {

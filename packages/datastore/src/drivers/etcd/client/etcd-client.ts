@@ -124,6 +124,7 @@ export class EtcdClient {
       this.#endpoints = await findEndpoints(config);
       this.#connectAttempts = 0;
     }
+    await config.onServers?.(this.#endpoints);
     const endpoint = must(this.#endpoints[this.#next++ % this.#endpoints.length], "an etcd endpoint");
     this.#connectAttempts++;
     const credentials = endpoint.isSecure ? await readCredentials(config, endpoint.host) : undefined;
