@@ -619,7 +619,9 @@ export class Agent {
     if (this.#health.dataplaneStatus?.isClean !== false)
       this.#cleanedPosition = position.filter(({ kind }) => kind === ADDRESS_CHANGES);
     // The node has known other holders since, so Typha must not skip the replay if the old ones have returned.
-    else this.#cleanedPosition = this.#cleanedPosition.map((each) => ({ ...each, holders: [] }));
+    // The store saves every new object, so the holders are cleared only once.
+    else if (this.#cleanedPosition.some(({ holders }) => holders?.length !== 0))
+      this.#cleanedPosition = this.#cleanedPosition.map((each) => ({ ...each, holders: [] }));
     return [...position.filter(({ kind }) => kind !== ADDRESS_CHANGES), ...this.#cleanedPosition];
   }
 

@@ -28,7 +28,7 @@ export interface Link {
   readonly proxy: ApiProxy | EtcdProxy;
 }
 
-/** What the faults need of Kubernetes and of etcd. */
+/** The operations on Kubernetes or etcd that the faults use. */
 export interface Datastore {
   readonly name: "kubernetes" | "etcd";
   readonly store: LabStore;

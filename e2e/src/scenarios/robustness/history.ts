@@ -1,4 +1,4 @@
-/** What a run wrote, injected and observed. All times are milliseconds on one monotonic clock. */
+/** The writes, faults and observations of one run. All times are milliseconds on one monotonic clock. */
 export interface History {
   /** In order of time. The first write of each object precedes all packets. */
   readonly writes: Write[];

@@ -81,7 +81,10 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       reportNode: (nodeReport) => client.report({ nodeReport }),
       lookUpNames: (lookups) => client.lookUpNames(lookups),
       position: () => client.position(),
-      report: () => ({ ...describe(client.state()), mayMissPods: client.state().mayMissPods }),
+      report() {
+        const state = client.state();
+        return { ...describe(state), mayMissPods: state.mayMissPods };
+      },
     };
   };
 }

@@ -25,7 +25,7 @@ interface Floor {
  *  --- every change is applied ---|--- some changes are applied ---|--- none is applied ---> revision
  *                              complete                    position.revision
  * ```
- * A client is told the upper one, and is admitted by the lower one.
+ * Clients receive `position.revision`. A client is admitted only if its own position is not ahead of `complete`.
  */
 export class KindProgress {
   readonly #options: KindProgressOptions;

@@ -31,7 +31,7 @@ export interface PipelineOptions {
   readonly churnIntervalMs: number;
 }
 
-/** What a stream derives from. */
+/** The source of a stream's updates. */
 interface Upstream {
   readonly kinds: readonly SyncedKind[];
   readonly hasSharedRevisions: boolean;

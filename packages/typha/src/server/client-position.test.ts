@@ -24,7 +24,7 @@ class Client {
   readonly history = new Map<string, string[]>();
   #transport: FakeTransport | undefined;
   #snapshot: KV[] = [];
-  /** What became of the last connection. */
+  /** The outcome of the last connection. */
   state = "none";
 
   /** The sets that the client has, as `ID@VERSION`. */
@@ -220,7 +220,7 @@ test("a replica that has lost a kind serves every client that is not ahead in it
   assert.equal(client.state, `This server is behind the client in ${GLOBAL}; retry or use another replica`);
 });
 
-test("a replica that has never listed a kind serves nobody", async (t) => {
+test("a replica that has never listed a kind serves no clients", async (t) => {
   const { client, move, start } = createFleet(t);
   await move(await start((driver) => driver.forbidden.add(GLOBAL)), 10_500);
   assert.equal(client.state, "This server has not listed every kind yet; retry or use another replica");
