@@ -198,13 +198,24 @@ describe("endpoint sysctls and status", () => {
     assert.equal(warnings.length, 1, "no warning when all features are present");
   });
 
-  it("HostSysctls sets accept_ra=2 on interfaces with an advertised default route, and logs it", () => {
+  it("HostSysctls sets accept_ra=2 on interfaces with an advertised route or address, and logs it", () => {
     const host = new HostSysctls(
       { IPForwarding: undefined, ipv6Support: true, standalone: false },
       { carriesWorkloads: true },
     );
     const link = (index: number, name: string) => ({ index, name }) as Link;
-    const links = () => [link(1, "up0"), link(2, "up1"), link(3, "lan0"), link(4, "managed0")];
+    const links = () => [
+      link(1, "up0"),
+      link(2, "up1"),
+      link(3, "lan0"),
+      link(4, "managed0"),
+      link(5, "slaac0"),
+      link(6, "static0"),
+    ];
+    const addresses = () => [
+      { device: 5, address: "fd05::1/64", flags: 0x100 },
+      { device: 6, address: "fd06::1/64", flags: 0x80 },
+    ];
     const advertised: Route[] = [
       { destination: "::/0", device: 1, protocol: 9 },
       { destination: "::/0", hops: [{ device: 2 }], protocol: 9 },
@@ -212,28 +223,28 @@ describe("endpoint sysctls and status", () => {
       { destination: "::/0", device: 4, protocol: 9 },
     ];
     const path = (name: string) => `net/ipv6/conf/${name}/accept_ra`;
-    for (const name of ["up0", "up1", "lan0"]) kernel.write(path(name), "1");
+    for (const name of ["up0", "up1", "lan0", "slaac0", "static0"]) kernel.write(path(name), "1");
     const resyncWith = (routes: () => Route[]): void => {
       host.queueResync();
-      run(host, kernel, Object.assign(new FakeRoutes(), { links, routes }));
+      run(host, kernel, Object.assign(new FakeRoutes(), { addresses, links, routes }));
     };
     resyncWith(() => advertised);
     assert.deepEqual(
-      ["up0", "up1", "lan0", "managed0"].map((name) => kernel.read(path(name))),
-      ["2", "2", "1", "0"],
+      ["up0", "up1", "lan0", "managed0", "slaac0", "static0"].map((name) => kernel.read(path(name))),
+      ["2", "2", "2", "0", "2", "1"],
     );
-    assert.equal(warnings.length, 2);
+    assert.equal(warnings.length, 4);
     for (let i = 0; i < 2; i++)
       resyncWith(() => {
         throw new Error("EBUSY");
       });
-    assert.equal(warnings.length, 3);
+    assert.equal(warnings.length, 5);
     run(
       host,
       kernel,
       Object.assign(new FakeRoutes(), { routes: () => assert.fail("routes were listed although no resync was due") }),
     );
-    assert.equal(warnings.length, 3);
+    assert.equal(warnings.length, 5);
   });
 
   it("HostSysctls enables forwarding, warns once about a failed write, and repairs drift", () => {

@@ -21,6 +21,7 @@ const CASES: readonly (readonly [title: string, route: Partial<Route>, isOwned: 
   ["a foreign route on a workload interface", { device: 5, protocol: 12 }, true],
   ["a foreign route on the VXLAN device", { device: 6, protocol: 12 }, true],
   ["a kernel route on the VXLAN device", { device: 6, protocol: 2 }, false],
+  ["a kernel route on a workload interface", { device: 5, protocol: 2 }, false],
   ["a BIRD route on tunl0 when Bulrush programs IPIP routes", { device: 7, protocol: 12 }, true, true],
   ["a BIRD route on tunl0 when BIRD programs IPIP routes", { device: 7, protocol: 12 }, false, false],
   ["a static route on tunl0", { device: 7, protocol: 4 }, false, true],

@@ -46,9 +46,10 @@ export function isOwnRoute(
   const { DeviceRouteProtocol } = ownership;
   if (hasOwnProtocol(route, ownership)) return true;
   if (route.destination === "fe80::/64" || route.destination === "ff00::/8") return false;
-  if (route.device === undefined) return false;
+  // The kernel's routes follow an address, and go when its owner removes that address.
+  if (route.device === undefined || route.protocol === KERNEL_PROTOCOL) return false;
   const name = interfaces.byIndex(route.device)?.name;
-  if (name !== undefined && TUNNEL_DEVICES.has(name)) return route.protocol !== KERNEL_PROTOCOL;
+  if (name !== undefined && TUNNEL_DEVICES.has(name)) return true;
   if (name === IPIP_DEVICE) return route.protocol === BIRD_PROTOCOL && ownership.clusterRoutes?.ipip === true;
   if (name === undefined || !isWorkloadInterface(name, ownership.InterfacePrefix)) return false;
   return ownership.RemoveExternalRoutes || route.protocol === DeviceRouteProtocol;

@@ -14,6 +14,8 @@ export const FORWARDING = { 4: "net/ipv4/ip_forward", 6: "net/ipv6/conf/all/forw
 const ACCOUNTING = "net/netfilter/nf_conntrack_acct";
 /** RTPROT_RA: routes learned from a router advertisement. */
 const RA_PROTOCOL = 9;
+/** IFA_F_PERMANENT, which an autoconfigured address lacks. */
+const PERMANENT = 0x80;
 
 /**
  * Sysctls whose absence shows that the kernel lacks a feature, each with the warning text. Bulrush does not run
@@ -51,27 +53,26 @@ export class HostSysctls implements Reconciler {
   }
 
   /**
-   * Sets accept_ra=2 on interfaces that have a default route from a router advertisement. Must run before IPv6
+   * Sets accept_ra=2 on interfaces that have a route or an address from a router advertisement. Must run before IPv6
    * forwarding is enabled, because the kernel then removes such routes and ignores advertisements unless accept_ra is
-   * 2.
+   * 2, so that the addresses expire.
    */
   #preserveAdvertisedRoutes({ routes, sysctls }: Kernel, log: Log): void {
     try {
-      const advertised = routes
-        .routes({ family: 6, protocol: RA_PROTOCOL })
-        .filter(({ destination }) => destination === "::/0");
+      const advertised = [
+        ...routes.routes({ family: 6, protocol: RA_PROTOCOL }).flatMap((route) => [route, ...(route.hops ?? [])]),
+        ...routes.addresses({ family: 6 }).filter(({ flags = PERMANENT }) => (flags & PERMANENT) === 0),
+      ];
       if (advertised.length === 0) return;
-      const devices = new Set(
-        advertised.flatMap(({ device, hops = [] }) => [device, ...hops.map((hop) => hop.device)]),
-      );
+      const devices = new Set(advertised.map(({ device }) => device));
       for (const { index, name } of routes.links()) {
         const path = `net/ipv6/conf/${name}/accept_ra`;
         if (!devices.has(index) || sysctls.read(path) !== "1") continue;
         sysctls.write(path, "2");
-        this.#warnOnce(log, `Changed ${path} to 2 to keep the advertised IPv6 default route while forwarding`);
+        this.#warnOnce(log, `Changed ${path} to 2 to keep advertised IPv6 routes and addresses while forwarding`);
       }
     } catch (error) {
-      this.#warnOnce(log, `Failed to preserve advertised IPv6 default routes: ${messageOf(error)}`);
+      this.#warnOnce(log, `Failed to preserve advertised IPv6 routes: ${messageOf(error)}`);
     }
   }
 

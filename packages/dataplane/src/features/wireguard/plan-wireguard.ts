@@ -81,7 +81,7 @@ export function planRoutes(
         desired.set(destination, { ...shared, destination, device, scope: family === 4 ? "link" : "universe" });
   const deletes: RouteOperation[] = [];
   const writes: RouteOperation[] = [];
-  for (const route of actual) {
+  for (const route of actual.filter((each) => isTunnelRoute(each, device))) {
     const desiredRoute = desired.get(route.destination);
     if (desiredRoute !== undefined && isSameRoute(route, desiredRoute)) desired.delete(route.destination);
     else if (desiredRoute === undefined || family === 6 || (route.metric ?? 0) !== desiredRoute.metric)
@@ -108,24 +108,20 @@ export function wireguardRule(family: Family, priority: number, table: number, m
   return { family, priority, table, mark: { value: mark, mask: mark }, invert: true, protocol: OWN_PROTOCOL };
 }
 
-/**
- * Returns true if Bulrush wrote the routing rule, possibly with another table or mark: it has Bulrush's priority and
- * protocol, and matches only on the absence of a single mark bit.
- */
-function hasOwnForm(
-  { family, invert, mark, priority, protocol, source }: RoutingRule,
-  currentRule: RoutingRule,
-): boolean {
+/** Returns true if Bulrush or Felix wrote a route in WireGuard's table. `device` is the WireGuard device's index. */
+export function isTunnelRoute(route: Route, device: number | undefined): boolean {
+  return isOwnRoute(route) || route.type === "throw" || (device !== undefined && route.device === device);
+}
+
+/** Returns true if a rule matches only on the absence of a single mark bit, as those of Bulrush and Felix do. */
+export function isTunnelRule({ invert, mark, source }: RoutingRule): boolean {
   return (
-    family === currentRule.family &&
-    priority === currentRule.priority &&
     invert === true &&
     mark !== undefined &&
     mark.value === mark.mask &&
     mark.value !== 0 &&
     (mark.value & (mark.value - 1)) === 0 &&
-    source === undefined &&
-    protocol === OWN_PROTOCOL
+    source === undefined
   );
 }
 
@@ -147,7 +143,9 @@ interface WireguardLeftovers {
  * Finds Bulrush routing rules from a previous configuration: rules for a table that is neither current nor reserved.
  */
 export function planLeftovers(currentRule: RoutingRule, actual: readonly RoutingRule[]): WireguardLeftovers {
-  const ownedRules = actual.filter((rule) => hasOwnForm(rule, currentRule));
+  const ownedRules = actual.filter(
+    (rule) => isTunnelRule(rule) && rule.priority === currentRule.priority && rule.protocol === OWN_PROTOCOL,
+  );
   const rules = ownedRules.filter(({ table }) => table !== currentRule.table && !KERNEL_TABLES.has(table));
   return {
     rules,
@@ -161,7 +159,7 @@ export function isOwnRoute({ protocol }: Route): boolean {
 }
 
 /**
- * Plans the deletion of unexpected routing rules for `table`, then the addition of the desired rule if it is missing.
+ * Plans the deletion of outdated WireGuard rules for `table`, then the addition of the desired rule if it is missing.
  */
 export function planRules(
   desired: RoutingRule | undefined,
@@ -171,7 +169,7 @@ export function planRules(
   const operations: RouteOperation[] = [];
   let exists = desired === undefined;
   for (const rule of actual) {
-    if (rule.table !== table) continue;
+    if (rule.table !== table || !isTunnelRule(rule)) continue;
     if (desired !== undefined && !exists && isSameRule(rule, desired)) exists = true;
     else operations.push({ kind: "delete-rule", rule });
   }

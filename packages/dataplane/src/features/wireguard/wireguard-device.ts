@@ -22,6 +22,8 @@ import {
   hasPrivateKey,
   isOwnRoute,
   isSameRule,
+  isTunnelRoute,
+  isTunnelRule,
   wireguardRule,
   planDevice,
   planLeftovers,
@@ -199,6 +201,7 @@ export class WireguardDeviceManager implements Reconciler {
 
   #bringUp(sync: SyncState): void {
     const mtu = this.#mtu;
+    this.#checkTableIsFree(sync.access);
     const link = this.#find(sync.access) ?? this.#createDevice(sync, mtu);
     const connection = link === undefined ? undefined : this.#open(sync.context.kernel.wireguard);
     if (link === undefined || connection === undefined) {
@@ -214,6 +217,19 @@ export class WireguardDeviceManager implements Reconciler {
     this.#setDevice(sync, connection);
     write(sync, planAddresses(link.index, this.#hosts.ownAddress, sync.access.addresses(), this.#family));
     this.#setRouting(sync, link.index);
+  }
+
+  /** Throws if another program uses the table, because the new rule would send all traffic to that program's routes. */
+  #checkTableIsFree(access: RouteAccess): void {
+    const family = this.#family;
+    const table = this.#config.wireguardTables[family];
+    const rules = rulesOf(access, family).filter((rule) => rule.table === table);
+    // Once the rule exists, encryption continues whatever is added to the table.
+    if (rules.some(isTunnelRule)) return;
+    const device = this.#find(access)?.index;
+    if (rules.length === 0 && access.routes({ family, table }).every((route) => isTunnelRoute(route, device))) return;
+    this.#publicKey = "";
+    throw new Error(`Another program uses routing table ${table}; set RouteTableRanges to unused tables`);
   }
 
   get #mtu(): number {
@@ -313,7 +329,7 @@ export class WireguardDeviceManager implements Reconciler {
   #tearDown(sync: SyncState): void {
     this.#publicKey = "";
     const link = this.#find(sync.access);
-    this.#clearRouting(sync, link?.kind === "wireguard");
+    this.#clearRouting(sync, link?.kind === "wireguard" ? link.index : undefined);
     if (link?.kind === "wireguard") write(sync, [{ kind: "delete-link", link: link.index }]);
     this.stop();
   }
@@ -350,15 +366,15 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   /**
-   * Removes the WireGuard routing rule and flushes the WireGuard routing table. Does nothing unless an existing rule or
+   * Removes the WireGuard routing rule and the WireGuard routes of its table. Does nothing unless an existing rule or
    * the WireGuard device shows that the table belongs to Bulrush.
    */
-  #clearRouting(sync: SyncState, ownsTable = false): void {
+  #clearRouting(sync: SyncState, device?: number): void {
     const { access } = sync;
     const family = this.#family;
     const desiredRule = this.#desiredRule();
     const rules = rulesOf(access, family).filter((rule) => isOwnedRule(rule, desiredRule));
-    if (rules.length === 0 && !ownsTable) return;
+    if (rules.length === 0 && device === undefined) return;
     write(
       sync,
       rules.map((rule) => ({ kind: "delete-rule", rule })),
@@ -366,7 +382,10 @@ export class WireguardDeviceManager implements Reconciler {
     const { table } = desiredRule;
     write(
       sync,
-      access.routes({ family, table }).map((route) => ({ kind: "delete-route", route })),
+      access
+        .routes({ family, table })
+        .filter((route) => isTunnelRoute(route, device))
+        .map((route) => ({ kind: "delete-route", route })),
     );
   }
 

@@ -244,7 +244,7 @@ describe("WireguardDeviceManager", () => {
     assert.deepEqual(await inspect(), { now: [], repairs: [] });
     kernel.wireguard.change({ name: DEVICE, port: 1, mark: 0, replacePeers: true });
     kernel.routes.apply([{ kind: "delete-rule", rule: RULE }]);
-    kernel.routes.putRoute({ destination: "172.16.0.0/12", table: TABLE, device: 2 });
+    kernel.routes.putRoute({ destination: "172.16.0.0/12", table: TABLE, device: 2, protocol: 80 });
     const first = `device ${DEVICE} changed: port, mark, 1 of its peers, 1 of its routes, rule missing`;
     assert.deepEqual(await inspect(), { now: [first], repairs: [] });
     await kernel.advance(11_000);
@@ -293,19 +293,32 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("removes unknown rules and routes only for its own table", async () => {
-    const foreign = { family: 4, priority: 50, table: 7, mark: { value: 1, mask: 1 } } as const;
-    const unknown = { family: 4, priority: 50, table: TABLE, source: "10.0.0.0/8" } as const;
-    kernel.routes.apply([
-      { kind: "add-rule", rule: foreign },
-      { kind: "add-rule", rule: unknown },
-    ]);
-    kernel.routes.putRoute({ destination: "172.16.0.0/12", table: TABLE, device: 2 });
-    kernel.routes.putRoute({ destination: "172.16.0.0/12", table: 7, device: 2 });
+  const SOURCE_RULE = { family: 4, priority: 50, table: TABLE, source: "10.0.0.0/8" } as const;
+  const SOURCE_ROUTE = { destination: "0.0.0.0/0", table: TABLE, device: 2 } as const;
+  for (const operation of [
+    { kind: "add-rule", rule: SOURCE_RULE },
+    { kind: "replace-route", route: SOURCE_ROUTE },
+  ] as const)
+    it(`reports a table that another program uses, and leaves it unchanged (${operation.kind})`, async () => {
+      kernel.routes.apply([operation]);
+      const before = [rules(), table()];
+      await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
+      assert.deepEqual([rules(), table()], before);
+      assert.deepEqual(reportedKeys(), ["4 "]);
+      assert.match(JSON.stringify(kernel.status?.protection.problems), /routing table 1; set RouteTableRanges/);
+      await dataplane.stop();
+    });
+
+  it("keeps encrypting when another program starts to use its table, and leaves that program's entries", async () => {
     await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
-    assert.deepEqual(rules(), [foreign, RULE]);
-    assert.ok(!table().some((route) => route.startsWith("172.16")));
-    assert.equal(table(7).length, 1);
+    kernel.routes.apply([{ kind: "add-rule", rule: SOURCE_RULE }]);
+    kernel.routes.putRoute(SOURCE_ROUTE);
+    await kernel.advance(11_000);
+    assert.deepEqual(rules(), [RULE, SOURCE_RULE]);
+    assert.equal(table().filter((route) => route.includes(DEVICE)).length, 1);
+    await dataplane.stop();
+    await start({}, ...CLUSTER, ELM_KEY);
+    assert.deepEqual([rules(), table().length], [[SOURCE_RULE], 1]);
     await dataplane.stop();
   });
 
