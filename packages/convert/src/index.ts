@@ -32,6 +32,7 @@ export { DEFAULT_ALLOW_PROFILE, parseProfileName, profileName } from "./kubernet
 export { singleRulePolicy } from "./kubernetes/single-rule-policy.ts";
 export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
 export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";
+export { contestServices, type ServiceClaim } from "./ownership/service-owners.ts";
 export type { RollbackResource } from "./rollback/attach.ts";
 export {
   canRollBack,

@@ -173,3 +173,8 @@ export function canonicalAddress(text: string): string | undefined {
   const address = parseAddress(text);
   return address && formatAddress(address);
 }
+
+/** Returns the distinct valid addresses in canonical form. */
+export function canonicalAddresses(texts: readonly (string | undefined)[]): string[] {
+  return [...new Set(texts.flatMap((text) => canonicalAddress(text ?? "") ?? []))];
+}

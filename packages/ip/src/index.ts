@@ -3,6 +3,7 @@ export {
   addressBytes,
   addressFromBytes,
   canonicalAddress,
+  canonicalAddresses,
   compareAddresses,
   type Family,
   familyOf,

@@ -151,6 +151,7 @@ export {
   type NodeAddresses,
   nodeAddresses,
   podNetworkAddresses,
+  reportedAddresses,
   TUNNEL_KINDS,
   type TunnelKind,
 } from "./v3/node-addresses.ts";
@@ -168,6 +169,7 @@ export type {
 } from "./v3/policy.ts";
 export type { Resource, ResourceMetadata, ResourceOf, StringMap } from "./v3/resource.ts";
 export type { EntityRule, RuleSpec } from "./v3/rule.ts";
+export { ASSIGNED_USES, SERVICE_USES, serviceAddresses, type ServiceUse } from "./v3/service-addresses.ts";
 export { MAX_RESOURCE_NESTING, plainDataIssue } from "./validation/plain-data.ts";
 export { validateEnvelope, validateResource } from "./validation/validate-resource.ts";
 export { validateV1 } from "./validation/validate-v1.ts";

@@ -1,8 +1,8 @@
 import { minOf } from "@bulrush/base";
 import type { PodNetwork } from "@bulrush/calc";
 import { VXLAN_DEVICE } from "@bulrush/dataplane";
-import { compareAddresses, type Family, parseCidr } from "@bulrush/ip";
-import type { NodeResource } from "@bulrush/model";
+import { compareAddresses, type Family, formatAddress, parseCidr } from "@bulrush/ip";
+import { type NodeResource, reportedAddresses } from "@bulrush/model";
 import type { RouteConnection } from "@bulrush/netlink";
 
 /**
@@ -17,11 +17,10 @@ const MAIN_TABLE = 254;
  */
 export function detectNodeAddress(kernel: RouteConnection, node: NodeResource, family: Family): string | undefined {
   const local = kernel.addresses().filter(({ address }) => parseCidr(address)?.family === family);
-  for (const type of ["InternalIP", "ExternalIP"])
-    for (const reported of node.spec?.addresses ?? []) {
-      const match = reported.type === type && local.find(({ address }) => sameAddress(address, reported.address));
-      if (match) return match.address;
-    }
+  for (const reported of reportedAddresses(node, family)) {
+    const match = local.find(({ address }) => sameAddress(address, formatAddress(reported)));
+    if (match) return match.address;
+  }
   const defaults = kernel
     .routes({ family })
     .filter(({ destination, table = MAIN_TABLE }) => destination.endsWith("/0") && table === MAIN_TABLE)

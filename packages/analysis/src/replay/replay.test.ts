@@ -7,7 +7,7 @@ import { randomSpec } from "@bulrush/model/testing";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow } from "@bulrush/proto/testing";
 import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
-import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
+import { Explainer, selectedSlices, StoredServices } from "@bulrush/verdict";
 import { replayChange } from "./change-replay.ts";
 import { Replayer } from "./replayer.ts";
 
@@ -42,7 +42,7 @@ function flowOf(source: FlowPeer, destination: FlowPeer, fields: Partial<Recorde
 
 function stateOf(...resources: Resource[]) {
   const pods = [
-    ...selectablePods(convertResources(resources.filter(({ kind }) => kind === "Pod")).updates).values(),
+    ...new StoredServices(convertResources(resources.filter(({ kind }) => kind === "Pod")).updates).pods.values(),
   ].flat();
   const slices = resources.flatMap((each) =>
     each.kind === "Service" ? selectedSlices(each as ServiceResource, pods) : [],

@@ -11,7 +11,7 @@ import {
   type Update,
   validateResource,
 } from "@bulrush/model";
-import { isAssumedSlice, type SelectablePod, selectablePods, selectedSlices } from "@bulrush/verdict";
+import { isAssumedSlice, type SelectablePod, selectedSlices, StoredServices } from "@bulrush/verdict";
 import { objectAt } from "./object-at.ts";
 import type { RepositoryResource } from "./repository.ts";
 
@@ -21,7 +21,9 @@ export function withAssumedBackends(all: readonly RepositoryResource[]): Reposit
   const valid = (kind: string): RepositoryResource[] =>
     resources.filter(({ resource }) => resource.kind === kind && !validateResource(resource).some(isBlocking));
   const withSlices = new Set(valid("EndpointSlice").map(({ resource }) => serviceOfSlice(resource)));
-  const services = valid("Service").filter(({ resource }) => !withSlices.has(nameOf(resource)));
+  const services = valid("Service").filter(
+    ({ resource: { metadata } }) => !withSlices.has(`${metadata.namespace}/${metadata.name}`),
+  );
   if (services.length === 0) return resources;
   const pods = Map.groupBy(
     valid("Pod").flatMap(({ resource }) => selectablePod(resource as PodResource)),
@@ -62,48 +64,29 @@ function selectablePod(pod: PodResource): SelectablePod[] {
  * whose slices the change itself writes keeps them, and loses its assumed ones.
  */
 export function withUpdatedBackends(before: readonly Update[], after: readonly Update[]): Update[] {
-  const [old, next] = [servicesOf(before), servicesOf(after)];
+  const [old, next] = [new StoredServices(before), new StoredServices(after)];
+  const podAddresses = new Set([...old.pods.values()].flat().flatMap(({ addresses }) => addresses));
   const result = new Map(after.map((update) => [update.path, update]));
   const put = (slice: EndpointSliceResource): void => void result.set(updateOf(slice).path, updateOf(slice));
-  for (const name of new Set([...old.names, ...next.names])) {
-    const [slices, oldSlices] = [next.slicesOf(name), old.slicesOf(name)];
+  for (const name of new Set([...old.services.keys(), ...next.services.keys()])) {
+    const [slices, oldSlices] = [next.slices.get(name) ?? [], old.slices.get(name) ?? []];
     const isWritten = slices.some((slice) => !oldSlices.some((other) => sameValue(slice, other)));
     if (isWritten) for (const slice of slices.filter(isAssumedSlice)) result.delete(updateOf(slice).path);
     const selected = next.selectedBy(name);
-    const isSameSelector = sameValue(old.selectorOf(name), next.selectorOf(name));
+    const [oldSelector, selector] = [old, next].map(({ services }) => services.get(name)?.spec?.selector ?? {});
+    const isSameSelector = sameValue(oldSelector, selector);
     if (isWritten || (isSameSelector && sameValue(old.selectedBy(name), selected))) continue;
     for (const slice of slices) {
       // Host-network pods have no workload endpoints, so only the slices show that the selector matches them.
-      const endpoints = (slice.endpoints ?? []).filter(({ addresses }) => !addresses?.some(old.isPodAddress));
+      const endpoints = (slice.endpoints ?? []).filter(
+        ({ addresses }) => !addresses?.some((ip) => podAddresses.has(ip)),
+      );
       if (isSameSelector && endpoints.length > 0) put({ ...slice, endpoints });
       else result.delete(updateOf(slice).path);
     }
     for (const slice of selected) put(slice);
   }
   return [...result.values()];
-}
-
-function servicesOf(updates: readonly Update[]) {
-  const values = (kind: string): unknown[] =>
-    updates.flatMap(({ key, value }) => (key.type === "Resource" && key.kind === kind && value ? [value] : []));
-  const services = new Map((values("KubernetesService") as ServiceResource[]).map((each) => [nameOf(each), each]));
-  const slices = Map.groupBy(values("KubernetesEndpointSlice") as EndpointSliceResource[], serviceOfSlice);
-  const pods = selectablePods(updates);
-  const addresses = new Set([...pods.values()].flat().flatMap((pod) => pod.addresses));
-  return {
-    names: services.keys(),
-    isPodAddress: (address: string) => addresses.has(address),
-    slicesOf: (name: string) => slices.get(name) ?? [],
-    selectorOf: (name: string) => services.get(name)?.spec?.selector ?? {},
-    selectedBy(name: string) {
-      const service = services.get(name);
-      return service ? selectedSlices(service, pods.get(service.metadata.namespace ?? "") ?? []) : [];
-    },
-  };
-}
-
-function nameOf({ metadata }: Pick<ServiceResource, "metadata">): string {
-  return `${metadata.namespace}/${metadata.name}`;
 }
 
 function updateOf(slice: EndpointSliceResource): Update {

@@ -1,7 +1,13 @@
-import { canonicalAddress } from "@bulrush/ip";
-import { allNodeAddresses, type IPPool, type Key, type NodeResource, type ServiceResource } from "@bulrush/model";
+import {
+  allNodeAddresses,
+  ASSIGNED_USES,
+  type IPPool,
+  type Key,
+  type NodeResource,
+  serviceAddresses,
+  type ServiceResource,
+} from "@bulrush/model";
 import { podCidrsOf } from "../passthrough/node-metadata.ts";
-import { NO_NETS } from "../sets/nets.ts";
 import { selectorText } from "./service-backends.ts";
 
 /** The canonical addresses and networks that a Service, Node or IP pool uses. */
@@ -15,8 +21,10 @@ export interface Claims {
   readonly selector: string;
 }
 
+type Kind = Exclude<keyof Claims, "namespace" | "selector">;
+
 /** The kinds of claim. If an address has several, the first one wins. */
-export const PRECEDENCE = ["clusterIps", "loadBalancerIps", "nodeAddresses", "podNetworks"] as const;
+export const PRECEDENCE: readonly Kind[] = [...ASSIGNED_USES, "nodeAddresses", "podNetworks"];
 
 /** Returns the claims of a Service, Node or IP pool. Other keys have none. */
 export function claimsOf(key: Key, value: unknown): Claims | undefined {
@@ -27,17 +35,11 @@ export function claimsOf(key: Key, value: unknown): Claims | undefined {
   return key.kind === "KubernetesService" ? serviceClaims(key.namespace, value as ServiceResource) : undefined;
 }
 
-/**
- * Returns the addresses that the API server or a load balancer controller assigned to a Service, if any. `externalIPs`
- * and `loadBalancerIP` do not count, because the Service's author chooses them.
- */
-function serviceClaims(namespace: string, { spec, status }: ServiceResource): Claims | undefined {
-  const clusterIps = canonicalAddresses(spec?.clusterIPs?.length ? spec.clusterIPs : [spec?.clusterIP]);
-  // kube-proxy does not translate the address of a load balancer that acts as a proxy.
-  const ingress = status?.loadBalancer?.ingress?.filter(({ ipMode }) => ipMode !== "Proxy") ?? [];
-  const loadBalancerIps = canonicalAddresses(ingress.map(({ ip }) => ip));
+/** Returns the addresses that were assigned to a Service, if any. Those that its author chooses do not count. */
+function serviceClaims(namespace: string, service: ServiceResource): Claims | undefined {
+  const [clusterIps = [], loadBalancerIps = []] = ASSIGNED_USES.map((use) => serviceAddresses(service, use));
   if (clusterIps.length + loadBalancerIps.length === 0) return undefined;
-  return { clusterIps, loadBalancerIps, namespace, selector: selectorText(spec?.selector) };
+  return { clusterIps, loadBalancerIps, namespace, selector: selectorText(service.spec?.selector) };
 }
 
 function nodeClaims(node: NodeResource): Claims {
@@ -48,10 +50,4 @@ function nodeClaims(node: NodeResource): Claims {
 function poolClaims(cidr: string, { allowed_uses: uses, disabled }: IPPool): Claims | undefined {
   const isForPods = !disabled && (!uses?.length || uses.includes("Workload"));
   return isForPods ? { podNetworks: [cidr], namespace: "", selector: "" } : undefined;
-}
-
-/** Returns the distinct valid addresses in canonical form. */
-export function canonicalAddresses(texts: readonly (string | undefined)[]): readonly string[] {
-  const addresses = new Set(texts.flatMap((text) => canonicalAddress(text ?? "") ?? []));
-  return addresses.size === 0 ? NO_NETS : [...addresses];
 }

@@ -1,5 +1,5 @@
 import { setOrDelete } from "@bulrush/base";
-import { familyOf } from "@bulrush/ip";
+import { canonicalAddresses, familyOf } from "@bulrush/ip";
 import { formatKey, sameValue } from "@bulrush/model";
 import type { DataplaneProfile, DomainTarget, ResolversUpdate } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
@@ -7,7 +7,7 @@ import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { MemberIndex } from "../sets/member-index.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
-import { canonicalAddresses, type Claims, PRECEDENCE } from "./claims.ts";
+import { type Claims, PRECEDENCE } from "./claims.ts";
 import { PodAddresses } from "./pod-addresses.ts";
 import { mergeBackends, type Pods, ServiceBackends } from "./service-backends.ts";
 

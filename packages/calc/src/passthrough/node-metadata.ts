@@ -1,6 +1,13 @@
-import { canonicalCidr, cidrOf, formatAddress, formatCidr, parseAddress, parseCidr } from "@bulrush/ip";
-import { allNodeAddresses, NETWORKING_ANNOTATION, type NodeBgpSpec, type NodeResource } from "@bulrush/model";
+import { cidrOf, formatAddress, formatCidr, parseCidr } from "@bulrush/ip";
+import {
+  allNodeAddresses,
+  NETWORKING_ANNOTATION,
+  type NodeBgpSpec,
+  type NodeResource,
+  reportedAddresses,
+} from "@bulrush/model";
 import type { HostMetadataUpdate } from "@bulrush/proto";
+import { podNetworks } from "../routes/pod-cidr-pools.ts";
 
 /**
  * Converts a Node to a host metadata message. For each IP family, the address is the CIDR in the BGP spec (a bare IP
@@ -30,11 +37,9 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
   };
 }
 
-/** Returns the valid pod CIDRs. A resource's status reaches the graph unvalidated. */
+/** Returns the valid pod CIDRs. */
 export function podCidrsOf(node: NodeResource): string[] {
-  const cidrs: unknown = node.status?.podCIDRs;
-  if (!Array.isArray(cidrs)) return [];
-  return cidrs.flatMap((cidr: unknown) => (typeof cidr === "string" ? (canonicalCidr(cidr) ?? []) : []));
+  return podNetworks(node.status?.podCIDRs).map(({ cidr }) => cidr);
 }
 
 function isUnset(bgp: NodeBgpSpec): boolean {
@@ -48,11 +53,6 @@ function networkOf(text: string | undefined, family: 4 | 6): string | undefined 
 }
 
 function fallbackAddress(node: NodeResource, family: 4 | 6): string {
-  for (const type of ["InternalIP", "ExternalIP"])
-    for (const entry of node.spec?.addresses ?? []) {
-      if (entry.type !== type) continue;
-      const address = parseAddress(entry.address);
-      if (address?.family === family) return formatCidr(cidrOf(address));
-    }
-  return "";
+  const [address] = reportedAddresses(node, family);
+  return address === undefined ? "" : formatCidr(cidrOf(address));
 }

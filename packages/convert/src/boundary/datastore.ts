@@ -121,11 +121,11 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
     if (value && tooLarge) [value, found] = [placeholderOf(kind, value), [tooLarge, ...found]];
     const issues = boundedIssues(found.concat(converted.issues ?? []));
     const item = { kind, namespace, name, subject, value, issues };
-    if (usable?.kind === "EndpointSlice") return { ...item, readyNodes: readyNodesOf(usable) };
+    if (usable?.kind === "EndpointSlice") return { ...item, facts: { readyNodes: readyNodesOf(usable) } };
     if (usable?.kind === "Node" && isUnreachableNode(usable as KubernetesNodeResource))
-      return { ...item, isUnreachable: true };
+      return { ...item, facts: { isUnreachable: true } };
     const finalAddresses = usable?.kind === "Pod" ? finalAddressesOf(usable as PodResource) : undefined;
-    if (finalAddresses !== undefined) return { ...item, finalAddresses };
+    if (finalAddresses !== undefined) return { ...item, facts: { finalAddresses } };
     return attachRollback(item, resource, (previous) => toItem(previous, options));
   } catch (error) {
     const issues = [errorAt([], `Conversion failed: ${messageOf(error)}`)];

@@ -1,4 +1,4 @@
-import type { DatastoreKind, Issue, Resource } from "@bulrush/model";
+import type { DatastoreKind, Issue, Resource, Update } from "@bulrush/model";
 
 /** Identifies a datastore item. `namespace` is empty for cluster-scoped kinds. */
 export interface ItemKey {
@@ -24,12 +24,8 @@ export interface ConvertedItem extends ItemKey {
   readonly issues?: readonly Issue[];
   /** Set if `value` is an earlier, valid version from the same file. `issues` are those of the current version. */
   readonly isLastGood?: true;
-  /** The addresses in the status of a finished pod. It no longer has them, but they name its last flows. */
-  readonly finalAddresses?: readonly string[];
-  /** The nodes of an EndpointSlice's ready endpoints. They are not in `value`, so that readiness wakes no agent. */
-  readonly readyNodes?: readonly string[];
-  /** Set for a Node that Kubernetes has lost contact with. It is not in `value`, so that it wakes no agent. */
-  readonly isUnreachable?: true;
+  /** Facts that the item's updates carry. They are not in `value`, so that their changes wake no agent. */
+  readonly facts?: Pick<Update, "finalAddresses" | "isUnreachable" | "readyNodes">;
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
 }

@@ -12,7 +12,7 @@ import type { Problem } from "../item/problem.ts";
 import { Allocations } from "./allocations.ts";
 import { filterClaims, isRange, type Use } from "./claims.ts";
 import { conflictOf, isConflict } from "./conflicts.ts";
-import { type Claim, type Claimant, contest, type Decide, isGranted, type Nodes } from "./precedence.ts";
+import { type Claim, type Claimant, contest, type Decide, isGranted } from "./precedence.ts";
 import { cidrTries } from "./range-table.ts";
 
 /** Addresses are indexed in buckets of this many low bits, so that a change of a range finds the claims inside it. */
@@ -38,16 +38,10 @@ export class AddressOwnership {
   readonly #claims = new Map<string, readonly Claim[]>();
   readonly #buckets = cidrTries<Set<string>>();
   readonly #allocations = new Allocations();
-  readonly #liveNodes = new Set<string>();
-  readonly #nodes: Nodes = {
-    isLive: (node) => this.#liveNodes.has(node),
-    hasAllocations: (node) => this.#allocations.hasAllocations(node),
-  };
-  /** The addresses that several nodes claim. Only their outcomes depend on `#nodes`. */
-  readonly #contested = new Set<string>();
-  /** Set if the answers of `#nodes` may have changed during this batch. */
-  #haveNodesChanged = false;
+  /** The claims whose outcome is not "granted". Only where one has a rival does it matter which nodes are live. */
   readonly #conflicts = new Set<Claim>();
+  /** Set if a node's liveness, or the blocks of a node that is not live, changed during this batch. */
+  #haveNodesChanged = false;
   #conflictChanges = 0;
   /** Both sets are replaced, because `clear` allocates in the old generation once a set has been promoted. */
   #staleAddresses = new Set<string>();
@@ -70,9 +64,11 @@ export class AddressOwnership {
     if (this.#isDeferring) this.#settle(undefined, out);
     this.#isDeferring = false;
     // These can revisit many addresses, so they happen at most once per batch.
-    if (this.#allocations.closeVote()) this.#revisit(this.#claims.keys(), out);
-    else if (this.#haveNodesChanged) this.#revisit(this.#contested, out);
+    if (this.#allocations.closeVote()) this.#staleAddresses = new Set(this.#claims.keys());
+    if (this.#haveNodesChanged)
+      for (const { rival, text } of this.#conflicts) if (rival) this.#staleAddresses.add(text);
     this.#haveNodesChanged = false;
+    if (this.#staleAddresses.size > 0) this.#settle(undefined, out);
     return out;
   }
 
@@ -80,6 +76,7 @@ export class AddressOwnership {
   conflicts(max: number = Infinity): Problem[] {
     const isPod = ({ claimant }: Claim): number => Number(claimant.update.key.type === "WorkloadEndpoint");
     return [...this.#conflicts]
+      .filter(isConflict)
       .sort((a, b) => isPod(a) - isPod(b) || compareClaims(a, b))
       .slice(0, max)
       .map(conflictOf);
@@ -99,7 +96,8 @@ export class AddressOwnership {
       return;
     }
     if (old !== undefined) this.#staleClaimants.delete(old);
-    this.#haveNodesChanged ||= key.type === "Block";
+    if (key.type === "Block")
+      this.#haveNodesChanged ||= [old, next].some((each) => each && !this.#allocations.liveNodes.has(each.node));
     setOrDelete(this.#claimants, path, next);
     for (const claim of old?.claims ?? []) this.#remove(claim);
     for (const claim of next?.claims ?? []) this.#add(claim);
@@ -111,8 +109,8 @@ export class AddressOwnership {
   }
 
   #setLive(node: string, isLive: boolean): void {
-    this.#haveNodesChanged ||= isLive !== this.#liveNodes.has(node);
-    this.#liveNodes[isLive ? "add" : "delete"](node);
+    this.#haveNodesChanged ||= isLive !== this.#allocations.liveNodes.has(node);
+    this.#allocations.liveNodes[isLive ? "add" : "delete"](node);
   }
 
   #add(claim: Claim): void {
@@ -139,7 +137,6 @@ export class AddressOwnership {
     const { text } = claim;
     const others = this.#claims.get(text)?.filter((other) => other !== claim) ?? [];
     this.#isDeferring ||= others.length > MAX_EAGER_CLAIMS;
-    this.#contested.delete(text);
     if (others.length > 0) {
       this.#claims.set(text, others);
       this.#staleAddresses.add(text);
@@ -152,11 +149,6 @@ export class AddressOwnership {
     if (addresses?.delete(text) && addresses.size === 0) this.#buckets[bucket.family].delete(bucket);
   }
 
-  #revisit(addresses: Iterable<string>, out: Update[]): void {
-    this.#staleAddresses = new Set(addresses);
-    this.#settle(undefined, out);
-  }
-
   /** Updates the outcomes of the stale addresses, and appends the results around the update that caused them. */
   #settle(cause: Claimant | Update | undefined, out: Update[]): void {
     for (const range of this.#allocations.staleRanges.splice(0))
@@ -165,9 +157,8 @@ export class AddressOwnership {
     for (const address of this.#staleAddresses) {
       const claims = this.#claims.get(address) ?? [];
       this.#allocations.place(address, claims);
-      if (claims.some(({ claimant }) => claimant.node !== claims[0]?.claimant.node)) this.#contested.add(address);
       // Sorted claims make every replica name the same rival.
-      contest(claims.length > 1 ? claims.toSorted(compareClaims) : claims, this.#nodes, this.#decide);
+      contest(claims.length > 1 ? claims.toSorted(compareClaims) : claims, this.#allocations, this.#decide);
     }
     this.#staleAddresses = new Set();
     const gains: Update[] = [];
@@ -179,14 +170,13 @@ export class AddressOwnership {
   }
 
   readonly #decide: Decide = (claim, outcome, rival) => {
-    // The description of a conflict also depends on `allocatedTo`.
-    if (claim.outcome === outcome && claim.rival === rival && !this.#conflicts.has(claim)) return;
+    // Any other outcome may need a new description, which also depends on `allocatedTo`.
+    if (outcome === "granted" && claim.outcome === "granted") return;
     const [wasGranted, wasDisputed] = [isGranted(claim), isDisputed(claim)];
     claim.outcome = outcome;
     claim.rival = rival;
     if (isGranted(claim) !== wasGranted || isDisputed(claim) !== wasDisputed) this.#staleClaimants.add(claim.claimant);
-    if (isConflict(claim)) this.#conflicts.add(claim);
-    else if (!this.#conflicts.delete(claim)) return;
+    this.#conflicts[outcome === "granted" ? "delete" : "add"](claim);
     this.#conflictChanges++;
   };
 }

@@ -5,7 +5,8 @@ import { type Claim, type Decide, isGranted, isStatusOfPod, rowOf, type Surround
 import { cidrOfClaim, cidrTries, RangeTable } from "./range-table.ts";
 
 /**
- * Finds the node to which an address is allocated, from IP pools, IPAM blocks and pod CIDRs.
+ * Finds the node to which an address is allocated, from IP pools, IPAM blocks and pod CIDRs, and knows which nodes
+ * are live.
  *
  * Kubernetes assigns pod CIDRs even if the CNI plugin ignores them. Each node with pods therefore votes: for pod CIDRs
  * if all its pods are inside its own, and otherwise against.
@@ -15,6 +16,8 @@ import { cidrOfClaim, cidrTries, RangeTable } from "./range-table.ts";
 export class Allocations {
   /** The caller places the claims in these ranges again, and empties the list. */
   readonly staleRanges: Cidr[] = [];
+  /** The nodes whose Node exists and is not unreachable. The caller maintains it. */
+  readonly liveNodes: Set<string> = new Set();
   readonly #blocks = new RangeTable();
   readonly #podCidrs = new RangeTable();
   readonly #pools = cidrTries<true>();
@@ -68,7 +71,7 @@ export class Allocations {
     return this.#majority !== before;
   }
 
-  /** See `Nodes.hasAllocations`. */
+  /** See `Nodes` in precedence.ts. */
   hasAllocations(node: string): boolean {
     return this.#majority >= 0 || this.#blocksByNode.has(node);
   }

@@ -7,11 +7,11 @@ import { type Claim, type Claimant, isGranted, isInvalid } from "./precedence.ts
 /** The `code` of a problem that describes a conflict. */
 export const ADDRESS_CONFLICT = "address-conflict";
 
-/** Returns whether a claim's outcome is worth reporting, as opposed to normal in a healthy cluster. */
+/** Returns whether an outcome other than "granted" is worth reporting, as opposed to normal in a healthy cluster. */
 export function isConflict({ claimant, outcome, use }: Claim): boolean {
   const { type } = claimant.update.key;
   // These keys repeat the fields of a Node, which is reported itself.
-  if (outcome === "granted" || use === "gateway" || type === "HostConfig" || type === "Wireguard") return false;
+  if (use === "gateway" || type === "HostConfig" || type === "Wireguard") return false;
   // Nodes behind one NAT gateway have the same ExternalIP.
   if (use === "node-secondary" && outcome === "shared") return false;
   // An address can be reused before the kubelet has withdrawn it from the previous pod.

@@ -64,7 +64,10 @@ function claimOf(situation: Situation, node: string, createdAtMs = 0, text = "10
 }
 
 /** The nodes whose names start with "dead" are missing or unreachable. */
-const NODES: Nodes = { isLive: (node) => !node.startsWith("dead"), hasAllocations: (node) => node === "dead-router" };
+const NODES: Nodes = {
+  liveNodes: { has: (node) => !node.startsWith("dead") },
+  hasAllocations: (node) => node === "dead-router",
+};
 
 function outcomesOf(...claims: Claim[]): Outcome[] {
   contest(claims, NODES, (claim, outcome) => (claim.outcome = outcome));
@@ -76,7 +79,7 @@ const aloneOutcome = ({ use, allocation }: Situation): Outcome =>
 
 test("the documentation has the same table", () => {
   const page = readFileSync(new URL("../../../../docs/reference/address-ownership.md", import.meta.url), "utf8");
-  const documented = page.split("\n").filter((line) => /^\| \d+ \|/.test(line));
+  const documented = page.split("\n").filter((line) => /^\| \d+ \| `[a-z-]+`[^|]* \| (own|none|other)/.test(line));
   const conditions = { isInNodeSubnet: "In the nodes' subnet", isInUnmanagedPool: "In an IP pool without blocks" };
   const rows = PRECEDENCE.map(({ uses, allocatedTo, onlyIf, tie }, index) => {
     const claims = uses.map((use) => `\`${use}\``).join(", ");

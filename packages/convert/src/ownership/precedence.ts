@@ -47,8 +47,8 @@ export interface Surroundings {
 
 /** Facts about the nodes of claimants. */
 export interface Nodes {
-  /** Returns whether the Node exists, and Kubernetes does not call it unreachable. */
-  isLive(node: string): boolean;
+  /** The nodes whose Node exists, and that Kubernetes does not call unreachable. */
+  readonly liveNodes: Pick<ReadonlySet<string>, "has">;
   /** Returns whether the node's pods get allocated addresses: the node has a block, or pod CIDRs count. */
   hasAllocations(node: string): boolean;
 }
@@ -141,7 +141,7 @@ export function rowOf(claim: Claim, surroundings: Surroundings): Row | undefined
  */
 function yieldsToLivePod({ allocatedTo, claimant: { node }, use }: Claim, nodes: Nodes): boolean {
   // Where pods get allocated addresses, none has a node's by accident, and taking it would cut off that node's pods.
-  return allocatedTo === undefined && !nodes.isLive(node) && !(use === "node" && nodes.hasAllocations(node));
+  return allocatedTo === undefined && !nodes.liveNodes.has(node) && !(use === "node" && nodes.hasAllocations(node));
 }
 
 /** Decides all the claims to one address, whose rows must be current. Takes linear time. */
@@ -150,7 +150,7 @@ export function contest(claims: readonly Claim[], nodes: Nodes, decide: Decide):
   // Nearly every address has one claim, from the node that may have it.
   if (claims.length === 1 && only?.row !== undefined && allocationOf(only) !== "other") return decide(only, "granted");
   const pods = claims.filter(isStatusOfPod);
-  const hasLivePod = pods.some(({ claimant, row }) => row !== undefined && nodes.isLive(claimant.node));
+  const hasLivePod = pods.some(({ claimant, row }) => row !== undefined && nodes.liveNodes.has(claimant.node));
   const yields = (claim: Claim): boolean => hasLivePod && yieldsToLivePod(claim, nodes);
   // Some cloud providers list the addresses of a node's pods among its own.
   const podNodes = new Set(pods.map(({ claimant }) => claimant.node));

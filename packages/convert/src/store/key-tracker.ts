@@ -127,10 +127,7 @@ export class KeyTracker {
     const updates = this.#replace(id, pairs, revision, lifetimeOf(item) ?? rejectionOf(item, issues));
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
     this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
-    const { finalAddresses, isUnreachable, readyNodes } = item;
-    if (isUnreachable) return updates.map((update) => ({ ...update, isUnreachable }));
-    if (readyNodes !== undefined) return updates.map((update) => ({ ...update, readyNodes }));
-    return finalAddresses === undefined ? updates : updates.map((update) => ({ ...update, finalAddresses }));
+    return item.facts === undefined ? updates : updates.map((update) => ({ ...update, ...item.facts }));
   }
 
   readonly #owner: Owner = {

@@ -2,10 +2,10 @@
 import { formatList, isNonEmpty } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
-import { canonicalAddress, familyOf } from "@bulrush/ip";
-import { type EndpointSliceResource, serviceOfSlice, type ServiceResource, type Update } from "@bulrush/model";
+import { canonicalAddresses, familyOf } from "@bulrush/ip";
+import { serviceAddresses, type Update } from "@bulrush/model";
 import type { PolicyID } from "@bulrush/proto";
-import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
+import { Explainer, StoredServices } from "@bulrush/verdict";
 import { fail, type Finding, notChecked, orPass } from "./finding.ts";
 import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
 import { CHART_ENV, defaultLayers } from "./settings.ts";
@@ -40,13 +40,13 @@ export function checkDomainNames(
   const pods = [...workloadEndpoints.values()].flatMap(({ id, endpoint }) =>
     endpoint.tiers.some((tier) => tier.egress_policies.some(hasNames)) ? id.workload : [],
   );
-  const literals = addressesIn(settings.DNSTrustedServers);
+  const literals = canonicalAddresses(settings.DNSTrustedServers);
   const services = settings.DNSTrustedServers.filter((server) => server.startsWith(SERVICE_PREFIX)).map((server) =>
     readService(input.updates, server.slice(SERVICE_PREFIX.length)),
   );
   const trusted = [...literals, ...services.flatMap(({ addresses }) => addresses)];
   const cache = containers.find(({ container }) => container.name === "node-cache");
-  const cacheAddresses = addressesIn(/-localip[= ](\S+)/.exec(cache?.commandLine ?? "")?.[1]?.split(",") ?? []);
+  const cacheAddresses = canonicalAddresses(/-localip[= ](\S+)/.exec(cache?.commandLine ?? "")?.[1]?.split(",") ?? []);
   // Pods keep using the Service's address if the cache has taken it over.
   const cacheAddress = cacheAddresses.find((each) => trusted.includes(each)) ?? cacheAddresses[0];
   const nameservers = ownNameservers(input);
@@ -70,10 +70,6 @@ export function checkDomainNames(
   return orPass(findings, "The resolvers support rules with domain names. `preflight --node` checks a node's kernel");
 }
 
-function addressesIn(texts: readonly unknown[]): string[] {
-  return texts.flatMap((text) => canonicalAddress(String(text)) ?? []);
-}
-
 /** Returns the first nameserver, or "node" for those of the node, of each pod that does not use the cluster's resolver. */
 function ownNameservers({ resources }: PolicyInput): Map<string, string> {
   const servers = new Map<string, string>();
@@ -81,7 +77,7 @@ function ownNameservers({ resources }: PolicyInput): Map<string, string> {
     const { dnsPolicy, dnsConfig } = (kind === "Pod" && (spec as PodDns | undefined)) || {};
     const name = `${metadata.namespace}/${metadata.name}`;
     if (dnsPolicy === "Default") servers.set(name, "node");
-    if (dnsPolicy === "None") servers.set(name, addressesIn([dnsConfig?.nameservers?.[0]])[0] ?? "");
+    if (dnsPolicy === "None") servers.set(name, canonicalAddresses([String(dnsConfig?.nameservers?.[0])])[0] ?? "");
   }
   return servers;
 }
@@ -101,23 +97,14 @@ function hasDomainNames({ value }: Update): boolean {
 }
 
 function readService(updates: readonly Update[], name: string) {
-  const valuesOf = (kind: string): unknown[] =>
-    updates.flatMap(({ key, value }) => (key.type === "Resource" && key.kind === kind && value ? [value] : []));
-  const service = (valuesOf("KubernetesService") as ServiceResource[]).find(
-    ({ metadata }) => `${metadata.namespace}/${metadata.name}` === name,
-  );
-  const stored = (valuesOf("KubernetesEndpointSlice") as EndpointSliceResource[]).filter(
-    (slice) => serviceOfSlice(slice) === name,
-  );
-  const slices =
-    stored.length > 0 || !service
-      ? stored
-      : selectedSlices(service, selectablePods(updates).get(service.metadata.namespace ?? "") ?? []);
-  const { clusterIP = "", clusterIPs = [] } = service?.spec ?? {};
-  const addresses = addressesIn([clusterIP, ...clusterIPs]);
+  const stored = new StoredServices(updates);
+  const service = stored.services.get(name);
+  const slices = stored.slices.get(name) ?? stored.selectedBy(name);
+  const addresses = service === undefined ? [] : serviceAddresses(service, "clusterIps");
   const endpoints = slices.flatMap((slice) => {
     const port = slice.ports?.find(({ protocol }) => protocol === "UDP")?.port ?? 53;
-    return addressesIn((slice.endpoints ?? []).flatMap((each) => each.addresses)).map((address) => ({ address, port }));
+    const backends = canonicalAddresses((slice.endpoints ?? []).flatMap((each) => each.addresses));
+    return backends.map((address) => ({ address, port }));
   });
   return { name, addresses, endpoints };
 }

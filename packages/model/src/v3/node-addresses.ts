@@ -54,8 +54,8 @@ function parseNodeAddresses(node: NodeResource): NodeAddresses {
   const bgp4 = parseNetwork(spec.bgp?.ipv4Address, 4);
   const bgp6 = parseNetwork(spec.bgp?.ipv6Address, 6);
   const hasBgp = bgp4 !== undefined || bgp6 !== undefined;
-  const main4 = hasBgp ? bgp4 : fallbackAddress(node, 4);
-  const main6 = hasBgp ? bgp6 : fallbackAddress(node, 6);
+  const main4 = hasBgp ? bgp4 : reportedAddresses(node, 4)[0];
+  const main6 = hasBgp ? bgp6 : reportedAddresses(node, 6)[0];
   const hosts = new Map<string, Cidr>();
   const addHost = (address: Address | undefined): void => {
     if (address === undefined || isZero(address)) return;
@@ -115,13 +115,11 @@ function parseNetwork(text: string | undefined, family?: 4 | 6): Cidr | undefine
   return cidr === undefined || (family !== undefined && cidr.family !== family) ? undefined : cidr;
 }
 
-function fallbackAddress(node: NodeResource, family: 4 | 6): Cidr | undefined {
-  for (const type of ["InternalIP", "ExternalIP"])
-    for (const entry of node.spec?.addresses ?? []) {
-      const cidr = entry.type === type ? parseNetwork(entry.address, family) : undefined;
-      if (cidr !== undefined) return cidr;
-    }
-  return undefined;
+/** Returns the internal addresses of one IP family that a node reports, followed by the external ones. */
+export function reportedAddresses({ spec }: NodeResource, family: 4 | 6): Cidr[] {
+  return ["InternalIP", "ExternalIP"].flatMap((wanted) =>
+    (spec?.addresses ?? []).flatMap(({ address, type }) => (type === wanted && parseNetwork(address, family)) || []),
+  );
 }
 
 function isZero(address: Address): boolean {

@@ -13,6 +13,7 @@ const configuration = (spec: object) => ({
   spec,
 });
 const EXTERNAL = configuration({ serviceExternalIPs: ranges("192.0.2.0/24") });
+const LISTED = configuration({ serviceExternalIPs: ranges("192.0.2.1/32") });
 
 function service(namespace: string, spec: object, { year = 2020, ingress = "" } = {}) {
   return {
@@ -94,20 +95,31 @@ const cases: readonly [title: string, resources: Resource[], advertised: object,
     ["thief"],
   ],
   [
-    "an older Service of another namespace does not attract the traffic of an external IP",
-    [EXTERNAL, service("shop", VIP), slice("shop", "a"), ...thief(2010)],
-    {},
-    ["shop", "thief"],
+    "a Local Service keeps the route of its external IP when an older Service of another namespace lists it",
+    [LISTED, service("shop", VIP), slice("shop", "a"), ...thief(2010, { ...VIP, ...CLUSTER })],
+    { "192.0.2.1/32": { nodes: ["a"] } },
+    ["shop"],
   ],
   [
-    "a contested external IP keeps the route from every node that a Cluster Service needs",
-    [
-      configuration({ serviceExternalIPs: ranges("192.0.2.1/32") }),
-      service("shop", { ...VIP, ...CLUSTER }),
-      ...thief(2010),
-    ],
+    "Local Services of two namespaces both keep their nodes in the route of an external IP",
+    [LISTED, service("shop", VIP), slice("shop", "a"), ...thief(2010)],
+    { "192.0.2.1/32": { nodes: ["a", "z"] } },
+    ["shop"],
+  ],
+  [
+    "Cluster Services of two namespaces share an external IP without a warning",
+    [LISTED, service("shop", { ...VIP, ...CLUSTER }), ...thief(2010, { ...VIP, ...CLUSTER })],
     { "192.0.2.1/32": {} },
-    ["shop", "thief"],
+  ],
+  [
+    "Services of two namespaces share a load balancer's address",
+    [configuration(BALANCERS), ...balancer(), service("games", {}, { ingress: "192.0.2.1" }), slice("games", "b")],
+    { "192.0.2.1/32": { nodes: ["a", "b"] } },
+  ],
+  [
+    "a Service advertises its own load balancer's address as an external IP",
+    [EXTERNAL, ...balancer(VIP)],
+    { "192.0.2.1/32": { nodes: ["a"] } },
   ],
   [
     "nodes do not withdraw a cluster IP by claiming it",
@@ -118,22 +130,10 @@ const cases: readonly [title: string, resources: Resource[], advertised: object,
       node("y", "10.96.0.9"),
     ],
     { "10.96.0.4/32": { nodes: ["a"] } },
-    ["x"],
   ],
   [
-    "a node does not withdraw a load balancer's address by claiming it",
-    [configuration(BALANCERS), ...balancer(), node("x", "192.0.2.1"), node("y", "198.51.100.1")],
-    { "192.0.2.1/32": { nodes: ["a"] } },
-    ["x"],
-  ],
-  [
-    "a load balancer does not take a node's address in a subnet of nodes",
-    [
-      configuration({ serviceLoadBalancerIPs: ranges("192.0.2.1/32") }),
-      ...balancer(),
-      node("x", "192.0.2.1"),
-      node("y", "192.0.2.9"),
-    ],
+    "a load balancer that publishes a node's address gets no route for it",
+    [configuration({ serviceLoadBalancerIPs: ranges("192.0.2.1/32") }), ...balancer(), node("x", "192.0.2.1")],
     {},
     ["shop"],
   ],

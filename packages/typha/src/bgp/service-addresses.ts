@@ -1,21 +1,27 @@
 import { compareStrings, setOrDelete } from "@bulrush/base";
-import type { Problem } from "@bulrush/convert";
+import { contestServices, type Problem, type ServiceClaim } from "@bulrush/convert";
 import { type Cidr, CidrTrie, containsCidr, formatCidr, isHostCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import {
   type BGPConfigurationResource,
   type EndpointSliceResource,
   formatKey,
+  nodeAddresses,
   type NodeResource,
   sameValue,
+  serviceAddresses,
   serviceOfSlice,
   type ServiceResource,
+  type ServiceUse,
   type Update,
   type ValueOf,
 } from "@bulrush/model";
 
-/** The lists of advertised ranges, in order of precedence. Only external IPs are chosen by the Service's author. */
-const SOURCES = ["serviceClusterIPs", "serviceLoadBalancerIPs", "serviceExternalIPs"] as const;
-type Source = (typeof SOURCES)[number];
+/** The list of advertised ranges for each use of an address. */
+const RANGE_LISTS = [
+  ["clusterIps", "serviceClusterIPs"],
+  ["loadBalancerIps", "serviceLoadBalancerIPs"],
+  ["externalIps", "serviceExternalIPs"],
+] as const;
 
 /** Bounds the routes that one Service adds to every router. */
 const MAX_ADDRESSES_PER_SERVICE = 64;
@@ -27,20 +33,12 @@ interface Slice {
   readonly readyNodes: readonly string[];
 }
 
-/** A Service's use of an address in an advertised range. */
-interface Claim {
+/** A claim to an address in any advertised range. */
+interface Claim extends ServiceClaim {
   readonly id: string;
-  readonly service: ServiceResource;
-  readonly source: Source;
   readonly address: Cidr;
-  /** Whether a range names exactly this address, which no aggregate route then covers. */
-  readonly isListed: boolean;
-}
-
-interface NodeIndex {
-  readonly byPodCidr: Record<4 | 6, CidrTrie<string>>;
-  /** The addresses that nodes report, by `subnetOf`. */
-  readonly bySubnet: Map<string, { readonly name: string; readonly net: Cidr }[]>;
+  /** The ranges for this use that cover the address. Without one, the claim only keeps weaker claims out. */
+  readonly ranges: readonly Cidr[];
 }
 
 /**
@@ -55,16 +53,16 @@ export class ServiceAddresses {
   readonly #slices = new Map<string, Slice>();
   readonly #slicesOf = new Map<string, readonly Slice[]>();
   /** The addresses and pod CIDRs of each node. */
-  readonly #nodeNets = new Map<string, readonly string[]>();
+  readonly #nodeNets = new Map<string, readonly Cidr[]>();
   readonly #claimsOf = new Map<string, readonly Claim[]>();
   readonly #claimsTo = new Map<string, Set<Claim>>();
   readonly #advertised = new Map<string, ValueOf["ServiceAddress"]>();
   /** By address, or by Service. */
   readonly #problems = new Map<string, readonly Problem[]>();
-  #ranges: readonly { readonly source: Source; readonly range: Cidr }[] = [];
+  #ranges: readonly { readonly use: ServiceUse; readonly range: Cidr }[] = [];
   #aggregatesLoadBalancers = true;
-  /** An index of `#nodeNets`. Undefined while it is out of date within the advertised ranges. */
-  #nodeIndex: NodeIndex | undefined;
+  /** An index of `#nodeNets`. Undefined while it is out of date. */
+  #nodeIndex: Record<4 | 6, CidrTrie<string>> | undefined;
   #staleServices = new Set<string>();
 
   onUpdate({ key, path, value, readyNodes = [] }: Update): void {
@@ -78,7 +76,6 @@ export class ServiceAddresses {
 
   /** Returns the changes since the previous call. */
   flush(): Update[] {
-    if (this.#staleServices.size === 0) return [];
     const stale = new Set<string>();
     for (const id of this.#staleServices) {
       const [before, after] = [this.#claimsOf.get(id) ?? [], this.#findClaims(id)];
@@ -102,19 +99,15 @@ export class ServiceAddresses {
     });
   }
 
-  /** Returns up to 1,000 addresses that are refused to a Service or Node, as of the last `flush`. */
+  /** Returns up to 1,000 addresses that are refused to a Service, or contested, as of the last `flush`. */
   problems(): Problem[] {
     return [...this.#problems.values()].flat().slice(0, MAX_PROBLEMS);
-  }
-
-  #invalidate(id: string): void {
-    if (this.#ranges.length > 0) this.#staleServices.add(id);
   }
 
   #setService(id: string, service: ServiceResource | undefined): void {
     if (sameValue(this.#services.get(id), service)) return;
     setOrDelete(this.#services, id, service);
-    this.#invalidate(id);
+    this.#staleServices.add(id);
   }
 
   #setSlice(path: string, value: EndpointSliceResource | undefined, readyNodes: readonly string[]): void {
@@ -123,121 +116,75 @@ export class ServiceAddresses {
       const others = this.#slicesOf.get(old.service)?.filter((slice) => slice !== old);
       setOrDelete(this.#slicesOf, old.service, others?.length ? others : undefined);
       this.#slices.delete(path);
-      this.#invalidate(old.service);
+      this.#staleServices.add(old.service);
     }
     const service = value && serviceOfSlice(value);
     if (service === undefined || readyNodes.length === 0) return;
     const slice: Slice = { service, addressType: value?.addressType, readyNodes };
     this.#slices.set(path, slice);
     this.#slicesOf.set(service, [slice].concat(this.#slicesOf.get(service) ?? []));
-    this.#invalidate(service);
+    this.#staleServices.add(service);
   }
 
   #setNode(name: string, node: NodeResource | undefined): void {
-    const { addresses = [], bgp } = node?.spec ?? {};
-    const nets = [...addresses.map(({ address }) => address), bgp?.ipv4Address, bgp?.ipv6Address]
-      .flatMap((address) => address?.split("/", 1) ?? [])
-      .concat(node?.status?.podCIDRs ?? []);
-    const changed = new Set(nets).symmetricDifference(new Set(this.#nodeNets.get(name)));
-    setOrDelete(this.#nodeNets, name, node && nets);
-    const advertised = parseAll([...changed])
-      .map(subnetOf)
-      .filter((net) => this.#ranges.some(({ range }) => containsCidr(range, net) || containsCidr(net, range)));
-    if (advertised.length === 0) return;
+    const before = this.#nodeNets.get(name) ?? [];
+    const after = node === undefined ? [] : [...nodeAddresses(node).hosts, ...parseAll(node.status?.podCIDRs)];
+    if (sameValue(before, after)) return;
+    setOrDelete(this.#nodeNets, name, node && after);
     this.#nodeIndex = undefined;
+    const nets = [...before, ...after];
     for (const [id, claims] of this.#claimsOf)
-      if (claims.some(({ address }) => advertised.some((net) => containsCidr(net, address)))) this.#invalidate(id);
+      if (claims.some(({ address, use }) => use !== "clusterIps" && nets.some((net) => containsCidr(net, address))))
+        this.#staleServices.add(id);
   }
 
   #configure(configuration: BGPConfigurationResource | undefined): void {
     const spec = configuration?.spec ?? {};
     this.#aggregatesLoadBalancers = spec.serviceLoadBalancerAggregation !== "Disabled";
-    this.#ranges = SOURCES.flatMap((source) =>
-      parseAll(spec[source]?.map(({ cidr }) => cidr)).map((range) => ({ source, range })),
+    this.#ranges = RANGE_LISTS.flatMap(([use, list]) =>
+      parseAll(spec[list]?.map(({ cidr }) => cidr)).map((range) => ({ use, range })),
     );
-    this.#nodeIndex = undefined;
-    for (const id of this.#claimsOf.keys()) this.#staleServices.add(id);
-    for (const id of this.#services.keys()) this.#invalidate(id);
+    for (const id of this.#services.keys()) this.#staleServices.add(id);
   }
 
   #findClaims(id: string): Claim[] {
     this.#problems.delete(id);
     const service = this.#services.get(id);
-    const { clusterIP, clusterIPs = [clusterIP], externalIPs } = service?.spec ?? {};
-    const addresses = {
-      serviceClusterIPs: parseAll(clusterIPs),
-      serviceLoadBalancerIPs: parseAll(service?.status?.loadBalancer?.ingress?.map(({ ip }) => ip)),
-      serviceExternalIPs: parseAll(externalIPs),
-    };
+    if (service === undefined || this.#ranges.length === 0) return [];
     // kube-proxy ignores headless and ExternalName Services.
-    if (service === undefined || addresses.serviceClusterIPs.length === 0) return [];
-    const claims = SOURCES.flatMap((source) =>
-      addresses[source].filter(isHostCidr).flatMap((address) => {
+    if (serviceAddresses(service, "clusterIps").length === 0) return [];
+    const claims = RANGE_LISTS.flatMap(([use]) =>
+      parseAll(serviceAddresses(service, use)).flatMap((address) => {
         const covering = this.#ranges.filter(({ range }) => containsCidr(range, address));
-        const own = covering.filter((each) => each.source === source);
-        // An assigned address is defended in every range, but an external IP counts only in its own.
-        if ((source === "serviceExternalIPs" ? own : covering).length === 0) return [];
-        return { id, service, source, address, isListed: own.some(({ range }) => isHostCidr(range)) };
+        const ranges = covering.flatMap((each) => (each.use === use ? each.range : []));
+        return covering.length === 0 ? [] : { id, service, use, address, ranges };
       }),
     );
     if (claims.length > MAX_ADDRESSES_PER_SERVICE)
       this.#problems.set(id, [
-        refusal(service, `Only the first ${MAX_ADDRESSES_PER_SERVICE} addresses are advertised`),
+        warning(service, `Only the first ${MAX_ADDRESSES_PER_SERVICE} addresses are advertised`),
       ]);
     return claims.slice(0, MAX_ADDRESSES_PER_SERVICE);
   }
 
-  /** Returns the claims that may use an address, and records each conflict as a problem. */
+  /** Returns the advertised claims that own an address, and records each conflict as a problem. */
   #ownersOf(cidr: string): readonly Claim[] {
-    this.#problems.delete(cidr);
-    const claims = [...(this.#claimsTo.get(cidr) ?? [])].sort(compareClaims);
-    const [first] = claims;
-    if (first === undefined) return [];
-    const node = this.#nodeAt(first.address);
-    const rival = claims.find(({ service }) => service.metadata.namespace !== first.service.metadata.namespace);
-    const objectionTo = ({ service, source }: Claim): string | undefined => {
-      if (node && !node.yieldsTo.includes(source)) return `is claimed by node ${node.name}`;
-      const isForeign = (other: Claim) => other.service.metadata.namespace !== service.metadata.namespace;
-      // No object shows who had an external IP first: it can be added to a Service of any age.
-      if (rival && first.source === "serviceExternalIPs")
-        return `is also an external IP of Service ${(isForeign(first) ? first : rival).id}`;
-      // A load balancer controller may give one address to several namespaces.
-      const isShared = source === first.source && source === "serviceLoadBalancerIPs";
-      return isForeign(first) && !isShared ? `belongs to Service ${first.id}` : undefined;
-    };
-    const owners: Claim[] = [];
-    const problems: Problem[] = [];
-    for (const claim of claims.filter((each) => this.#isAdvertised(each))) {
-      const objection = objectionTo(claim);
-      // A route from every node favors none of the Services that list an external IP.
-      const isNeutral = !node && first.source === "serviceExternalIPs" && !isLocal(claim.service);
-      if (objection === undefined || isNeutral) owners.push(claim);
-      const effect = isNeutral ? "" : "; it is not advertised for this Service";
-      if (objection !== undefined) problems.push(refusal(claim.service, `${cidr} ${objection}${effect}`));
-    }
-    if (node && owners.length > 0) {
-      const message = `${cidr} is assigned to Service ${first.id}; the Node's claim does not withdraw its route`;
-      problems.push({ severity: "warning", kind: "Node", namespace: "", name: node.name, message });
-    }
-    if (problems.length > 0) this.#problems.set(cidr, problems);
-    return owners;
-  }
-
-  #isAdvertised({ source, address }: Claim): boolean {
-    return this.#ranges.some((each) => each.source === source && containsCidr(each.range, address));
-  }
-
-  /** Returns a node that claims an address, and the kinds of Service address that override its claim. */
-  #nodeAt(address: Cidr): { name: string; yieldsTo: readonly Source[] } | undefined {
+    const claims = [...(this.#claimsTo.get(cidr) ?? [])].sort((a, b) => compareStrings(a.id, b.id));
+    const address = claims[0]?.address;
     this.#nodeIndex ??= indexNodes(this.#nodeNets);
-    const podOwner = this.#nodeIndex.byPodCidr[address.family].lookup(address)?.[1];
-    if (podOwner !== undefined) return { name: podOwner, yieldsTo: [] };
-    const neighbors = this.#nodeIndex.bySubnet.get(formatCidr(subnetOf(address))) ?? [];
-    const name = neighbors.find(({ net }) => containsCidr(net, address))?.name;
-    if (name === undefined) return undefined;
-    // Some load balancers publish real node addresses. Another node in the subnet makes that plausible.
-    const isPlausible = neighbors.some((neighbor) => neighbor.name !== name);
-    return { name, yieldsTo: isPlausible ? ["serviceClusterIPs"] : ["serviceClusterIPs", "serviceLoadBalancerIPs"] };
+    const objectionTo = contestServices(claims, address && this.#nodeIndex[address.family].lookup(address)?.[1]);
+    const advertised = claims.filter(({ ranges }) => ranges.length > 0);
+    const owners = advertised.filter((claim) => objectionTo(claim) === undefined);
+    const problems = advertised.flatMap((claim) => {
+      const objection = objectionTo(claim);
+      return objection ? warning(claim.service, `${cidr} ${objection}; it is not advertised for this Service`) : [];
+    });
+    // Anyone can list an external IP, and a Local Service then changes the route for the others.
+    const local = owners.find(({ service, use }) => use === "externalIps" && isLocal(service));
+    const other = owners.find(({ service }) => service.metadata.namespace !== local?.service.metadata.namespace);
+    if (local && other) problems.push(warning(local.service, `${cidr} is also an address of Service ${other.id}`));
+    setOrDelete(this.#problems, cidr, problems.length > 0 ? problems : undefined);
+    return owners;
   }
 
   #advertisementOf(owners: readonly Claim[]): ValueOf["ServiceAddress"] | undefined {
@@ -246,11 +193,10 @@ export class ServiceAddresses {
     nodes.delete("");
     // Any node serves the Cluster policy, so a Local Service decides the nodes of a shared address.
     if (nodes.size > 0) return { nodes: [...nodes].sort(compareStrings) };
+    // No aggregate route covers an address that a range names exactly.
     const needsRoute = (claim: Claim): boolean =>
-      claim.isListed ||
-      (claim.source === "serviceLoadBalancerIPs" &&
-        !this.#aggregatesLoadBalancers &&
-        this.#readyNodesOf(claim).length > 0);
+      claim.ranges.some(isHostCidr) ||
+      (claim.use === "loadBalancerIps" && !this.#aggregatesLoadBalancers && this.#readyNodesOf(claim).length > 0);
     return owners.some((claim) => !local.includes(claim) && needsRoute(claim)) ? {} : undefined;
   }
 
@@ -269,23 +215,12 @@ function isLocal(service: ServiceResource): boolean {
   return service.spec?.externalTrafficPolicy === "Local";
 }
 
-/** Widens a CIDR to at least its /24 or /64. */
-function subnetOf(net: Cidr): Cidr {
-  return maskCidr({ ...net, prefixLength: Math.min(net.prefixLength, net.family === 4 ? 24 : 64) });
+function indexNodes(netsByNode: ReadonlyMap<string, readonly Cidr[]>): Record<4 | 6, CidrTrie<string>> {
+  const index = { 4: new CidrTrie<string>(), 6: new CidrTrie<string>() };
+  for (const [name, nets] of netsByNode) for (const net of nets) index[net.family].set(net, name);
+  return index;
 }
 
-function indexNodes(netsByNode: ReadonlyMap<string, readonly string[]>): NodeIndex {
-  const all = [...netsByNode].flatMap(([name, nets]) => parseAll(nets).map((net) => ({ name, net })));
-  const byPodCidr = { 4: new CidrTrie<string>(), 6: new CidrTrie<string>() };
-  for (const { name, net } of all) if (!isHostCidr(net)) byPodCidr[net.family].set(net, name);
-  const addresses = all.filter(({ net }) => isHostCidr(net));
-  return { byPodCidr, bySubnet: Map.groupBy(addresses, ({ net }) => formatCidr(subnetOf(net))) };
-}
-
-function compareClaims(a: Claim, b: Claim): number {
-  return SOURCES.indexOf(a.source) - SOURCES.indexOf(b.source) || compareStrings(a.id, b.id);
-}
-
-function refusal({ metadata: { namespace = "", name } }: ServiceResource, message: string): Problem {
+function warning({ metadata: { namespace = "", name } }: ServiceResource, message: string): Problem {
   return { severity: "warning", kind: "Service", namespace, name, message };
 }

@@ -57,8 +57,7 @@ export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainD
     evaluateFlow(state, { ...resolved, packet: { ...packet, source: address } }, details);
   const { address = packet.source, role, alternative } = nodeSource(state, resolved, details);
   const result = from(address);
-  const services = "address" in flow.destination && !destination.workload ? serviceNotes(state, packet) : [];
-  const notes = [...services, ...(result.notes ?? []), ...localAddressNotes(state, resolved, result, details)];
+  const notes = [...(result.notes ?? []), ...localAddressNotes(state, resolved, result, details)];
   if (dependsOnLookup(state, resolved, result, details))
     notes.push("egress is allowed if the source has resolved this address for a name that its rules allow");
   const other = alternative && from(alternative.address).verdict;
@@ -233,23 +232,6 @@ export function evaluateWorkload(
     ...(details.whatIf === true && evaluateWhatIfs(context, lists, result, details.replacedByStaged)),
     ...(unselected.length > 0 && { unselected }),
   };
-}
-
-/** Returns a note if the destination is a service IP, because workload policy applies after DNAT to a backend. */
-function serviceNotes(state: DataplaneState, packet: Packet): string[] {
-  if (packet.destination === undefined || state.services.size === 0) return [];
-  const text = formatAddress(packet.destination);
-  for (const { namespace, name, ...service } of state.services.values())
-    if (
-      service.cluster_ips.includes(text) ||
-      service.external_ips.includes(text) ||
-      service.loadbalancer_ingress_ips.includes(text) ||
-      service.loadbalancer_ip === text
-    )
-      return [
-        `${text} is an address of service ${namespace}/${name}: policy applies to the selected backend, not to the service IP`,
-      ];
-  return [];
 }
 
 function domainNotes({ domain }: Packet): string[] {

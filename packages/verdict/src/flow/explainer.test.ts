@@ -12,7 +12,7 @@ import {
   type State,
   update,
 } from "@bulrush/calc/testing";
-import type { Rule, ServiceResource, WorkloadEndpoint } from "@bulrush/model";
+import type { Rule, WorkloadEndpoint } from "@bulrush/model";
 import { Explainer } from "./explainer.ts";
 import type { FlowVerdict, Outcome, SideVerdict } from "./flow.ts";
 
@@ -196,22 +196,6 @@ test("Explainer applies updates and deletions", () => {
   explainer.update([update(denyPolicy.key, undefined)]);
   assert.deepEqual(explainer.explain(flow, true).ingress?.unselected, undefined);
   assert.equal(explainer.explain(flow).verdict, "allow");
-});
-
-test("Explainer adds a note when the destination is a service IP", () => {
-  const service: ServiceResource = {
-    apiVersion: "v1",
-    kind: "Service",
-    metadata: { name: "db", namespace: "shop" },
-    spec: { clusterIP: "10.96.0.1", clusterIPs: ["10.96.0.1"], ports: [] },
-  };
-  const explainer = new Explainer();
-  const key = { type: "Resource", kind: "KubernetesService", namespace: "shop", name: "db" } as const;
-  explainer.update([...PODS, { key, value: service }].map((kv) => update(kv.key, kv.value)));
-  const flow = { source: { workload: "shop/web" }, destination: { address: "10.96.0.1" }, protocol: "tcp", port: 80 };
-  assert.deepEqual(explainer.explain(flow).notes, [
-    "10.96.0.1 is an address of service shop/db: policy applies to the selected backend, not to the service IP",
-  ]);
 });
 
 test("Explainer omits what-if details unless `full` is set", () => {

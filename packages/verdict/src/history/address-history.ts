@@ -9,6 +9,8 @@ import {
   NAMESPACE_PROFILE_PREFIX,
   type ProfileResource,
   sameValue,
+  SERVICE_USES,
+  serviceAddresses,
   type ServiceResource,
   type SyncStatus,
   type Update,
@@ -27,6 +29,9 @@ const TRANSIT_MS = 1000;
 const STATUS_DELAY_MS = 20_000;
 /** A pod that has been starting for longer is stuck, and no lookup waits for it. */
 const POD_START_MS = 300_000;
+
+/** A flow is named after a Service only if kube-proxy translates its destination. */
+const TRANSLATED_USES = SERVICE_USES.filter((use) => use !== "requestedIps");
 
 /** The claim of a pod that has no trusted address yet. */
 const startingOn = (node: string): string => `starting ${node}`;
@@ -92,7 +97,7 @@ export class AddressHistory {
     }
     const ageMs = this.#clock.nowMs() - toMs;
     if (!this.#isInSync || ageMs < SETTLE_MS) return undefined;
-    if (lookup.service !== undefined) return this.#serviceAt(net, lookup);
+    if (lookup.service !== undefined) return this.#serviceAt(net.replace(/\/.*/, ""), lookup);
     if (pod !== undefined) return unknown;
 
     const mayWait = ageMs < STATUS_DELAY_MS;
@@ -183,7 +188,7 @@ export class AddressHistory {
     return new Set(this.#during(`node ${net}`, lookup).map(({ update }) => nodeOf(update)));
   }
 
-  #serviceAt(net: string, lookup: NameLookup): FlowName {
+  #serviceAt(address: string, lookup: NameLookup): FlowName {
     const { protocol, port } = lookup.service ?? {};
     const namesAt = (claim: string, field: "port" | "nodePort"): string[] =>
       this.#during(claim, lookup).flatMap(({ update }) => {
@@ -191,12 +196,9 @@ export class AddressHistory {
         const ports = spec?.ports?.filter((each) => (each.protocol ?? "TCP").toLowerCase() === protocol);
         return ports?.some((each) => each[field] === port) ? `${metadata.namespace}/${metadata.name}` : [];
       });
-    const candidates = [
-      namesAt(`service ${net}`, "port"),
-      namesAt(`node-port ${port}`, "nodePort"),
-      // A Service's author chooses its external IPs, so they come last.
-      namesAt(`external-ip ${net}`, "port"),
-    ];
+    const candidates = TRANSLATED_USES.map((use) =>
+      use === "nodePorts" ? namesAt(`${use} :${port}`, "nodePort") : namesAt(`${use} ${address}`, "port"),
+    );
     const [service, rival] = new Set(candidates.find(({ length }) => length > 0));
     return service === undefined || rival !== undefined ? {} : { service };
   }
@@ -224,21 +226,18 @@ function claimsIn(key: Key, value: unknown): readonly string[] {
     const nets = hasUnconfirmedAddresses(endpoint) && !hasEarlyAddresses(endpoint) ? [] : workloadNets(endpoint);
     return nets.length > 0 ? nets : [startingOn(key.hostname)];
   }
-  const tagged = (tag: string, ...lists: (readonly string[])[]): string[] =>
-    hostNets(...lists).map((net) => `${tag} ${net}`);
+  const atNode = (...lists: (readonly string[])[]): string[] => hostNets(...lists).map((net) => `node ${net}`);
   if (key.type === "HostEndpoint") {
     const { expected_ipv4_addrs, expected_ipv6_addrs } = value as HostEndpoint;
-    return tagged("node", expected_ipv4_addrs, expected_ipv6_addrs);
+    return atNode(expected_ipv4_addrs, expected_ipv6_addrs);
   }
   if (key.type === "Resource" && key.kind === "Profile") return [key.name];
-  const { nodeAddresses = [], podNetworks, clusterIps = [], loadBalancerIps = [] } = claimsOf(key, value) ?? {};
-  if (podNetworks !== undefined) return [...tagged("node", nodeAddresses), ...podNetworks.map((net) => `pods ${net}`)];
-  const { spec } = value as ServiceResource;
-  return [
-    ...tagged("service", clusterIps, loadBalancerIps),
-    ...tagged("external-ip", spec?.externalIPs ?? []),
-    ...(spec?.ports ?? []).flatMap(({ nodePort }) => (nodePort ? `node-port ${nodePort}` : [])),
-  ];
+  if (key.type === "Resource" && key.kind === "KubernetesService")
+    return TRANSLATED_USES.flatMap((use) =>
+      serviceAddresses(value as ServiceResource, use).map((at) => `${use} ${at}`),
+    );
+  const { nodeAddresses = [], podNetworks = [] } = claimsOf(key, value) ?? {};
+  return [...atNode(nodeAddresses), ...podNetworks.map((net) => `pods ${net}`)];
 }
 
 function nodeOf({ key }: Update): string {

@@ -1,10 +1,7 @@
 /** Where kube-proxy translates and masquerades (https://kubernetes.io/docs/reference/networking/virtual-ips/). */
-import type { ServiceResource } from "@bulrush/model";
+import type { ServiceResource, ServiceUse } from "@bulrush/model";
 import type { OriginalDestination } from "../flow/flow.ts";
 import type { ResolvedEnd } from "../flow/host-endpoints.ts";
-
-/** How a client addresses a Service. A load balancer IP is an external IP. */
-export type Frontend = "cluster-ip" | "external-ip" | "node-port";
 
 /**
  * Returns the ways in which a client's connection can reach a backend; none if a traffic policy rules the backend out.
@@ -14,19 +11,19 @@ export type Frontend = "cluster-ip" | "external-ip" | "node-port";
  */
 export function translations(
   { spec }: ServiceResource,
-  addressed: { readonly frontend: Frontend; readonly node?: string | undefined },
+  addressed: { readonly use: ServiceUse; readonly node?: string | undefined },
   client: ResolvedEnd | undefined,
   backend: ResolvedEnd,
   nodes: readonly string[],
 ): Pick<OriginalDestination, "node" | "masquerade" | "untracked">[] {
   const [own, backendNode] = [nodeOf(client), nodeOf(backend)];
   const isPod = client?.workload !== undefined;
-  const known = addressed.frontend === "node-port" ? addressed.node : (own ?? addressed.node);
+  const known = addressed.use === "nodePorts" ? addressed.node : (own ?? addressed.node);
   const node = known ?? backendNode;
-  if (addressed.frontend === "cluster-ip")
+  if (addressed.use === "clusterIps")
     return spec?.internalTrafficPolicy === "Local" && node !== backendNode ? [] : [{ node, masquerade: !isPod }];
   const isLocal = spec?.externalTrafficPolicy === "Local";
-  if (own !== undefined && own === node && !isPod && addressed.frontend === "external-ip") {
+  if (own !== undefined && own === node && !isPod && addressed.use !== "nodePorts") {
     const other = isLocal ? backendNode : (addressed.node ?? nodes.find((name) => name !== own));
     const hasOther = other !== undefined && other !== own;
     return [{ node, masquerade: true, ...(hasOther && { untracked: { node: other, masquerade: !isLocal } }) }];

@@ -2,6 +2,8 @@
 import {
   type EndpointSliceResource,
   SERVICE_NAME_LABEL,
+  serviceAddresses,
+  serviceOfSlice,
   type ServiceResource,
   type Update,
   type WorkloadEndpoint,
@@ -59,8 +61,35 @@ export function selectedSlices(service: ServiceResource, pods: readonly Selectab
   });
 }
 
-/** Returns the pods among the updates, by namespace. */
-export function selectablePods(updates: readonly Update[]): ReadonlyMap<string, readonly SelectablePod[]> {
+/** Indexes the Services among a datastore's updates, and their EndpointSlices, by the Service's `namespace/name`. */
+export class StoredServices {
+  readonly services: ReadonlyMap<string, ServiceResource>;
+  readonly slices: ReadonlyMap<string | undefined, readonly EndpointSliceResource[]>;
+  readonly #updates: readonly Update[];
+  #pods: ReadonlyMap<string, readonly SelectablePod[]> | undefined;
+
+  constructor(updates: readonly Update[]) {
+    const values = <T>(kind: string): T[] =>
+      updates.flatMap(({ key, value }) => (key.type === "Resource" && key.kind === kind && value ? [value as T] : []));
+    const services = values<ServiceResource>("KubernetesService");
+    this.services = new Map(services.map((each) => [`${each.metadata.namespace}/${each.metadata.name}`, each]));
+    this.slices = Map.groupBy(values<EndpointSliceResource>("KubernetesEndpointSlice"), serviceOfSlice);
+    this.#updates = updates;
+  }
+
+  /** The pods, by namespace. They are indexed on first use. */
+  get pods(): ReadonlyMap<string, readonly SelectablePod[]> {
+    return (this.#pods ??= selectablePods(this.#updates));
+  }
+
+  /** Returns the {@link selectedSlices} of a Service, or none if it does not exist. */
+  selectedBy(name: string): EndpointSliceResource[] {
+    const service = this.services.get(name);
+    return service ? selectedSlices(service, this.pods.get(service.metadata.namespace ?? "") ?? []) : [];
+  }
+}
+
+function selectablePods(updates: readonly Update[]): ReadonlyMap<string, readonly SelectablePod[]> {
   const pods = updates.flatMap(({ key, value }): SelectablePod[] => {
     if (key.type !== "WorkloadEndpoint" || value === undefined) return [];
     const { labels, ports, ipv4_nets, ipv6_nets } = value as WorkloadEndpoint;
@@ -71,14 +100,8 @@ export function selectablePods(updates: readonly Update[]): ReadonlyMap<string, 
   return Map.groupBy(pods, ({ namespace }) => namespace);
 }
 
-/** Returns a Service's cluster IPs. A headless Service has none, and so does a manifest that leaves them to the cluster. */
-export function clusterIPsOf({ spec }: ServiceResource): string[] {
-  const all = spec?.clusterIPs?.length ? spec.clusterIPs : [spec?.clusterIP ?? ""];
-  return all.filter((text) => text !== "" && text !== "None");
-}
-
 function servesFamilyOf(service: ServiceResource, address: string): boolean {
-  const clusterIPs = clusterIPsOf(service);
+  const clusterIPs = serviceAddresses(service, "clusterIps");
   return clusterIPs.length === 0 || clusterIPs.some((ip) => ip.includes(":") === address.includes(":"));
 }
 

@@ -96,6 +96,29 @@ function resolve(from: string, to: string, port: number | string, more: Partial<
   return paths.join(", ");
 }
 
+test("a port belongs to the Service with the strongest claim to its address, in any order", () => {
+  const ports = [{ port: 80 }, { port: 81 }];
+  const addresses = ["10.96.0.7", "203.0.113.2"];
+  const rivals = addresses.map((loadBalancerIP, i) =>
+    service(`copy-${i}`, { externalIPs: addresses, loadBalancerIP, ports }),
+  );
+  for (const kvs of [
+    [...rivals, ...CLUSTER],
+    [...CLUSTER, ...rivals],
+  ]) {
+    const all = new Services(
+      explainer.state,
+      ends,
+      kvs.map(({ key, value }) => update(key, value)),
+    );
+    for (const to of addresses) {
+      const targets = (port: number) => JSON.stringify(all.targetsOf({ from: "shop/web", to, protocol: "tcp", port }));
+      assert.match(targets(80), /"service":"shop\/db"/);
+      assert.match(targets(81), /shop\/copy-0/);
+    }
+  }
+});
+
 test("every name and cluster IP of a Service gives the verdict of its backend", () => {
   const names = [
     "db.shop.svc.cluster.local",

@@ -5,8 +5,10 @@ import {
   canonicalDomain,
   type EndpointSliceResource,
   matchesDomain,
-  serviceOfSlice,
+  SERVICE_USES,
+  serviceAddresses,
   type ServiceResource,
+  type ServiceUse,
   type Update,
 } from "@bulrush/model";
 import type { ServiceUpdate } from "@bulrush/proto";
@@ -14,8 +16,8 @@ import type { ResolvedEnd } from "../flow/host-endpoints.ts";
 import type { KnownEnds } from "../flow/known-ends.ts";
 import { endAddresses, protocolText, resolveEnd } from "../flow/packet.ts";
 import type { FlowText } from "../flow/parse-flow.ts";
-import { type Frontend, translations } from "./kube-proxy.ts";
-import { clusterIPsOf, isAssumedSlice, selectablePods, selectedSlices } from "./selected-slices.ts";
+import { translations } from "./kube-proxy.ts";
+import { isAssumedSlice, StoredServices } from "./selected-slices.ts";
 import { fullName, isClusterName, podRecordAddress, type ServiceName, serviceNames } from "./service-name.ts";
 
 /** The flows that a flow stands for, with the Service (`namespace/name`) that leads to them, or an error message. */
@@ -27,7 +29,7 @@ type ServicePort = NonNullable<NonNullable<ServiceResource["spec"]>["ports"]>[nu
 
 /** A flow's destination as a Service. `address` is absent if the flow gives a name. */
 interface Target extends ServiceName {
-  readonly frontend: Frontend;
+  readonly use: ServiceUse;
   readonly address?: string | undefined;
   /** The node that the destination address belongs to. */
   readonly node?: string | undefined;
@@ -43,10 +45,9 @@ export class Services {
   readonly #updates: readonly Update[] | undefined;
   readonly #isScoped: boolean;
   readonly #services: ReadonlyMap<string, ServiceResource>;
-  readonly #slices: ReadonlyMap<string | undefined, readonly EndpointSliceResource[]>;
-  /** The Services of each cluster IP, external IP and load balancer IP, and of each node port as `:PORT`. */
+  readonly #stored: StoredServices;
+  /** The Services at each address, and at each node port as `:PORT`. */
   readonly #frontends: ReadonlyMap<string, readonly (Target & { readonly key: string })[]>;
-  #pods: ReturnType<typeof selectablePods> | undefined;
 
   /**
    * @param updates The datastore's contents. An agent has none, so it recognizes a Service but cannot resolve it.
@@ -54,17 +55,12 @@ export class Services {
    */
   constructor(state: DataplaneState, ends: KnownEnds, updates?: readonly Update[], isScoped = false) {
     [this.#state, this.#ends, this.#updates, this.#isScoped] = [state, ends, updates, isScoped];
-    const values = (kind: string): unknown[] =>
-      (updates ?? []).flatMap(({ key, value }) =>
-        key.type === "Resource" && key.kind === kind && value ? [value] : [],
-      );
-    const services = updates
-      ? (values("KubernetesService") as ServiceResource[])
-      : [...state.services.values()].map(asResource);
-    this.#services = new Map(services.map((each) => [`${each.metadata.namespace}/${each.metadata.name}`, each]));
-    this.#slices = Map.groupBy(values("KubernetesEndpointSlice") as EndpointSliceResource[], serviceOfSlice);
+    this.#stored = new StoredServices(updates ?? []);
+    this.#services = updates ? this.#stored.services : new Map(state.services.values().map(asEntry));
     this.#frontends = Map.groupBy(
-      [...this.#services].flatMap(([name, each]) => frontendsOf(name, each)),
+      [...this.#services].flatMap(([service, each]) =>
+        SERVICE_USES.flatMap((use) => serviceAddresses(each, use).map((key) => ({ service, use, key }))),
+      ),
       ({ key }) => key,
     );
   }
@@ -100,13 +96,13 @@ export class Services {
       return {
         problem: `${flow.to} is the Service "${service}", whose backends the agent does not know; use --live, or name a backend`,
       };
-    const isLookedUp = target.frontend === "cluster-ip" && !target.address && !flow.to.startsWith("service:");
+    const isLookedUp = target.use === "clusterIps" && !target.address && !flow.to.startsWith("service:");
     const alias = isLookedUp && fullName(flow.to, service);
     const named = alias && this.#isInRule(alias) ? { ...flow, aliases: [flow.aliases ?? [], alias].flat() } : flow;
     if (resource.spec?.type !== "ExternalName") return this.#backendFlows(named, resource, target, source);
     if (depth >= MAX_ALIASES) return { problem: `Service "${service}" is an ExternalName that leads back to itself` };
     const name = canonicalDomain(resource.spec.externalName ?? "");
-    const port = portOf(resource, flow, "port")?.port ?? flow.port;
+    const port = portOf(resource, flow, target.use)?.port ?? flow.port;
     const targets = this.targetsOf({ ...named, port, to: parseAddress(name) ? name : `${name}.` }, depth + 1);
     return "problem" in targets ? targets : { service, note: `Service ${service} is an alias of ${name}`, ...targets };
   }
@@ -126,28 +122,28 @@ export class Services {
     const end = this.#services.size === 0 ? undefined : this.#resolve(to);
     if (end === undefined) return undefined;
     const [address, node] = [end.address && formatAddress(end.address), end.host?.name];
-    const byAddress = this.#frontends.get(address ?? "") ?? [];
-    const byNodePort = (node === undefined ? undefined : this.#frontends.get(`:${Number(flow.port)}`)) ?? [];
-    const found = [...byAddress, ...byNodePort].find(({ service, frontend }) =>
-      portOf(this.#services.get(service), flow, frontend === "node-port" ? "nodePort" : "port"),
-    );
+    const keys = [address ?? "", ...(node === undefined ? [] : [`:${Number(flow.port)}`])];
+    const claims = keys
+      .flatMap((key) => this.#frontends.get(key) ?? [])
+      .sort((a, b) => SERVICE_USES.indexOf(a.use) - SERVICE_USES.indexOf(b.use));
+    const found = claims.find(({ service, use }) => portOf(this.#services.get(service), flow, use));
     // An external IP can also be the address of a node or a pod, which receives the other ports.
-    const target = found ?? ((end.host ?? end.workload) ? undefined : byAddress[0]);
+    const target = found ?? ((end.host ?? end.workload) ? undefined : claims[0]);
     return target && { ...target, address, node };
   }
 
   #byName(to: string, source: ResolvedEnd | undefined): Target | undefined {
-    if (to.startsWith("service:")) return { service: to.slice("service:".length), frontend: "cluster-ip" };
+    if (to.startsWith("service:")) return { service: to.slice("service:".length), use: "clusterIps" };
     if (parseAddress(to) !== undefined) return undefined;
     const names = serviceNames(to, source?.workload?.id.workload.match(/^(.*)\//)?.[1]);
     const found = names.find(({ service }) => this.#services.has(service));
-    if (found !== undefined) return { ...found, frontend: "cluster-ip" };
+    if (found !== undefined) return { ...found, use: "clusterIps" };
     // Without such a Service, the name is external, unless it looks like a mistake and no rule expects it.
     const service = names.at(-1)?.service ?? canonicalDomain(to);
     const isInNamespace = to.split(".").length === 2 && this.#state.namespaces.has(service.split("/")[0] ?? "");
     const isInternal =
       canonicalDomain(to).endsWith(".cluster.local") || ((isClusterName(to) || isInNamespace) && !this.#isInRule(to));
-    return isInternal ? { service, frontend: "cluster-ip" } : undefined;
+    return isInternal ? { service, use: "clusterIps" } : undefined;
   }
 
   #isInRule(domain: string): boolean {
@@ -168,10 +164,10 @@ export class Services {
     const isDirect =
       hostname !== undefined || [resource.spec?.clusterIP, resource.spec?.clusterIPs?.[0]].includes("None");
     const keepsPort = isDirect && (flow.port === undefined || !Number.isNaN(Number(flow.port)));
-    const port = portOf(resource, flow, target.frontend === "node-port" ? "nodePort" : "port");
+    const port = portOf(resource, flow, target.use);
     if (port === undefined && !keepsPort) return { problem: noSuchPort(service, resource, flow) };
-    const stored = this.#slices.get(service);
-    const slices = stored ?? selectedSlices(resource, this.#podsIn(service));
+    const stored = this.#stored.slices.get(service);
+    const slices = stored ?? this.#stored.selectedBy(service);
     const all = slices.flatMap((slice) => {
       const number = keepsPort ? flow.port : targetPortOf(slice, port);
       if (number === undefined && !keepsPort) return [];
@@ -200,7 +196,7 @@ export class Services {
       const isOpened = isDirect ? !end.workload && !end.host : end.workload && resource.spec?.selector;
       if (!isOpened) delete direct.aliases;
       if (isDirect) return [direct];
-      const clientPort = target.frontend === "node-port" ? port?.nodePort : port?.port;
+      const clientPort = target.use === "nodePorts" ? port?.nodePort : port?.port;
       return translations(resource, target, source, end, nodes).map((translation) => ({
         ...direct,
         original: { address, port: clientPort, ...translation },
@@ -217,7 +213,7 @@ export class Services {
       notes.push(
         `Service ${service} has no EndpointSlice in the ${stored ? "manifests" : "datastore"}; the pods that it selects are assumed to be its backends`,
       );
-    if (target.frontend !== "cluster-ip" && nodes.length < 2 && resource.spec?.externalTrafficPolicy !== "Local")
+    if (target.use !== "clusterIps" && nodes.length < 2 && resource.spec?.externalTrafficPolicy !== "Local")
       notes.push(
         "The input has only one node; another node would masquerade the connection, so that policy sees that node as the source",
       );
@@ -238,41 +234,22 @@ export class Services {
   }
 
   #addressOf(resource: ServiceResource, { node }: Target, family: 4 | 6): string | undefined {
-    if (node === undefined) return clusterIPsOf(resource).find((ip) => parseAddress(ip)?.family === family);
+    if (node === undefined)
+      return serviceAddresses(resource, "clusterIps").find((ip) => parseAddress(ip)?.family === family);
     const address = endAddresses(this.#state, resolveEnd(this.#state, { host: node }))[family];
     return address && formatAddress(address);
-  }
-
-  #podsIn(name: string) {
-    this.#pods ??= selectablePods(this.#updates ?? []);
-    return this.#pods.get(name.split("/")[0] ?? "") ?? [];
   }
 
   /** Matches a backend's dashed address, the name of a StatefulSet's pod, or any ordinal if the pod is a stand-in. */
   #hasHostname(backend: ResolvedEnd | undefined, hostname: string): boolean {
     if (backend?.address && formatAddress(backend.address).replaceAll(/[.:]/g, "-") === hostname) return true;
     const id = backend?.workload?.id.workload ?? "";
-    const pod = this.#podsIn(id).find(({ namespace, name }) => `${namespace}/${name}` === id);
+    const pods = this.#stored.pods.get(id.split("/")[0] ?? "");
+    const pod = pods?.find(({ namespace, name }) => `${namespace}/${name}` === id);
     const podName = pod?.labels.get(POD_NAME_LABEL);
     if (podName === undefined || podName === pod?.name) return pod?.name === hostname;
     return podName.replace(/\d+$/, "") === hostname.replace(/\d+$/, "");
   }
-}
-
-function frontendsOf(service: string, resource: ServiceResource): (Target & { readonly key: string })[] {
-  const { spec, status } = resource;
-  const ingress = (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip);
-  const at = (frontend: Frontend, texts: readonly (string | undefined)[]) =>
-    texts
-      .flatMap((text) => parseAddress(text ?? "") ?? [])
-      .map((ip) => ({ service, frontend, key: formatAddress(ip) }));
-  return [
-    ...at("cluster-ip", clusterIPsOf(resource)),
-    ...at("external-ip", [...(spec?.externalIPs ?? []), ...ingress, spec?.loadBalancerIP]),
-    ...(spec?.ports ?? []).flatMap(({ nodePort }) =>
-      nodePort ? { service, frontend: "node-port" as const, key: `:${nodePort}` } : [],
-    ),
-  ];
 }
 
 function protocolOf({ protocol }: FlowText): string {
@@ -280,11 +257,8 @@ function protocolOf({ protocol }: FlowText): string {
   return (/^\d+$/.test(text) ? protocolText(Number(text)) : text).toUpperCase();
 }
 
-function portOf(
-  service: ServiceResource | undefined,
-  flow: FlowText,
-  field: "port" | "nodePort",
-): ServicePort | undefined {
+function portOf(service: ServiceResource | undefined, flow: FlowText, use: ServiceUse): ServicePort | undefined {
+  const field = use === "nodePorts" ? "nodePort" : "port";
   return service?.spec?.ports?.find(
     (port) =>
       (port.protocol || "TCP") === protocolOf(flow) &&
@@ -306,11 +280,14 @@ function noSuchPort(service: string, { spec }: ServiceResource, flow: FlowText):
   return `Service "${service}" has no port ${protocolOf(flow)} ${requested}; it has ${ports.join(", ") || "none"}`;
 }
 
-function asResource({ name, namespace, ...service }: ServiceUpdate): ServiceResource {
+function asEntry({ name, namespace, ...service }: ServiceUpdate): [string, ServiceResource] {
   const spec = {
     clusterIPs: service.cluster_ips,
-    externalIPs: [...service.external_ips, ...service.loadbalancer_ingress_ips, service.loadbalancer_ip],
+    externalIPs: service.external_ips,
+    loadBalancerIP: service.loadbalancer_ip,
     ports: service.ports.map(({ protocol, port, node_port }) => ({ protocol, port, nodePort: node_port })),
   };
-  return { apiVersion: "v1", kind: "Service", metadata: { name, namespace }, spec } as ServiceResource;
+  const status = { loadBalancer: { ingress: service.loadbalancer_ingress_ips.map((ip) => ({ ip })) } };
+  const resource = { apiVersion: "v1", kind: "Service", metadata: { name, namespace }, spec, status };
+  return [`${namespace}/${name}`, resource as ServiceResource];
 }

@@ -134,8 +134,7 @@ export class FileStore {
   #digestOf(item: Packed<ConvertedItem>): Digest {
     const cached = this.#digests.get(item);
     if (cached !== undefined) return cached;
-    const { packed, value, issues, isLastGood, readyNodes, isUnreachable } = item;
-    const text = JSON.stringify([packed ?? value ?? null, issues, isLastGood, readyNodes, isUnreachable]);
+    const text = JSON.stringify([item.packed ?? item.value ?? null, item.issues, item.isLastGood, item.facts]);
     const digest = { hash: hash("sha256", text, "base64"), bytes: text.length };
     this.#digests.set(item, digest);
     return digest;
