@@ -223,8 +223,8 @@ interface Spoof {
   build(payload: Buffer): Buffer;
 }
 
-/** Returns the friend's datagrams to the victim, directly and through each address of the victim's Service. */
-function friendsDatagrams({ hosts }: Testbed): Spoof[] {
+/** Returns the friend's datagrams to the victim: directly and, unless `isDirect`, through each address of its Service. */
+function friendsDatagrams({ hosts }: Testbed, isDirect = false): Spoof[] {
   return FAMILIES.flatMap((family, index) =>
     (
       [
@@ -233,10 +233,12 @@ function friendsDatagrams({ hosts }: Testbed): Spoof[] {
         [must(EXTERNAL_IPS[index], "an external IP"), PORT.eachOther],
         [hosts["node-1"].address(family), NODE_PORT],
       ] as const
-    ).map(([to, port]) => ({
-      name: `the friend's datagram to ${to} port ${port}`,
-      build: (payload: Buffer) => udpPacket(hosts.friend.address(family), to, port, payload),
-    })),
+    )
+      .slice(0, isDirect ? 1 : undefined)
+      .map(([to, port]) => ({
+        name: `the friend's datagram to ${to} port ${port}`,
+        build: (payload: Buffer) => udpPacket(hosts.friend.address(family), to, port, payload),
+      })),
   );
 }
 
@@ -317,7 +319,8 @@ export async function spoofFromOutside(testbed: Testbed): Promise<void> {
       testbed,
       hosts.outside,
       routers.map(({ uplink }) => uplink.address),
-      friendsDatagrams(testbed),
+      // Beside another overlay, only packets that are addressed to pods are checked.
+      friendsDatagrams(testbed, !node1.links.some(({ ifname }) => ifname === "vxlan.calico")),
     );
   const routeFriend = (verb: "add" | "del"): Promise<unknown> =>
     node1.shell(

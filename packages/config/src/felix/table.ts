@@ -236,7 +236,10 @@ const ENFORCEMENT = settings(
       default: "Insert",
       doc: "Where the rules of `IptablesAcceptRules` go in the INPUT and OUTPUT chains. In FORWARD, they are always appended.",
     },
-    DisableConntrackInvalidCheck: { type: bool(), doc: "Do not drop packets that conntrack considers invalid." },
+    DisableConntrackInvalidCheck: {
+      type: bool(),
+      doc: "Do not drop packets that conntrack considers invalid. They are dropped only at an endpoint that a policy selects.",
+    },
     WorkloadSourceSpoofing: {
       type: orNone(oneOf(["Disabled", "Any"]), "Disabled"),
       // Changing WorkloadSourceSpoofing needs a restart and a resync, because endpoints that the old value rejected are

@@ -97,6 +97,7 @@ function isAccepted(state: TunnelState, hop: Hop): boolean {
   const isListed = main.some((ip) => kernel.localAddresses.has(ip) && ip.includes(":") === (ipVersion === 6));
   const guarded = [...main, ...(own?.other_addrs ?? []), ...devices.map(({ local }) => local), ...groups];
   if (isListed && kernel.isNode(formatAddress(source))) return guarded.includes(formatAddress(destination));
-  // Nothing lists the peers of a device that uses a multicast group, or that has no peers outside a cluster.
-  return groups.length > 0 || (!own && devices.some(({ peers }) => peers.length === 0)) || isPeer(state, hop, source);
+  // Nothing lists the peers of a device that uses a multicast group, or of another program's device that has none.
+  const isOpen = devices.length > 0 && devices.every((each) => each.peers.length === 0 && !hasDevice(state, hop, each));
+  return groups.length > 0 || isOpen || isPeer(state, hop, source);
 }

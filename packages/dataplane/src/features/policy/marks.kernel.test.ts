@@ -4,6 +4,7 @@ import { kernelTests, waitFor } from "@bulrush/testkit";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { hostEndpoint, IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+import { ipv4Packet } from "../../testing/raw-packets.ts";
 
 const A = "10.65.0.2";
 const HOST = "192.168.7.1";
@@ -105,6 +106,21 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual(notices(), []);
     await dataplane.send(eth0({ pre_dnat_tiers: TIERS }));
     assert.deepEqual(notices(), ["MarkOverlap ip rule 100"]);
+  });
+
+  it("drops packets that conntrack considers invalid only where a policy applies", async () => {
+    await start();
+    lab.nft(`table ip foreign { counter invalid {}
+      chain out { type filter hook postrouting priority 0; ct state invalid counter name invalid; }
+    }`);
+    // An echo reply whose request took another path. Its checksum is that of eight zero bytes (RFC 792).
+    const passes = (): boolean => {
+      lab.sendIpv4("a", ipv4Packet(A, EXT, 1, Buffer.from("0000ffff00000000", "hex")));
+      return !lab.run("nft reset counter ip foreign invalid").includes("packets 0 ");
+    };
+    assert.equal(passes(), false);
+    await dataplane.send(pod([]));
+    assert.equal(passes(), true);
   });
 
   // At priority -400, the mark is set before all of Bulrush's chains, as with SO_MARK.

@@ -160,16 +160,18 @@ kernelTests(import.meta.filename, () => {
     await lab.start();
     await lab.expect([
       [elmPod, pod, 5000, "dropped"],
-      [elmPod, oak, 30_000, "dropped"],
+      // The overlay may not masquerade its pods' traffic to node ports, or through this node to other hosts.
+      [elmPod, oak, 30_000, "forwarded"],
+      [elmPod, "198.51.100.9", 5000, "forwarded"],
       [elmPod, oak, 5000, "delivered"],
       [outside, pod, 5000, "forwarded"],
       [pod, neighborPod, 5000, "forwarded"],
     ]);
     await lab.stop();
-    const pool = (cidr: string, vxlan_mode: string): ToDataplane => ({
+    const pool = (cidr: string, vxlan_mode: string, masquerade = false): ToDataplane => ({
       msg: "IPAMPoolUpdate",
       id: cidr,
-      pool: { cidr, masquerade: false, ipip_mode: "", vxlan_mode, allowed_uses: [] },
+      pool: { cidr, masquerade, ipip_mode: "", vxlan_mode, allowed_uses: [] },
     });
     const crossSubnetElm = { ...node("elm", elm, elm6, "10.65.1.0/24"), cross_subnet: true } as const;
     for (const message of [pool("10.65.0.0/24", ""), crossSubnetElm]) {
@@ -177,6 +179,9 @@ kernelTests(import.meta.filename, () => {
       await lab.expect([[elmPod, pod, 5000, "forwarded"]]);
       await lab.stop();
     }
+    await lab.start([...NODES, pool("10.65.0.0/16", "always", true)]);
+    await lab.expect([[elmPod, oak, 30_000, "dropped"]]);
+    await lab.stop();
     await lab.start([...NODES, pool("10.65.0.0/16", "always")]);
     await lab.expect([
       [elmPod, pod, 5000, "dropped"],
@@ -188,18 +193,24 @@ kernelTests(import.meta.filename, () => {
     lab.run("ip route del 10.65.1.0/24");
   });
 
-  it("delivers a pod's forged packet only with AllowVXLANPacketsFromWorkloads", async () => {
+  it("delivers a forged packet through a device without peers only with AllowVXLANPacketsFromWorkloads", async () => {
     lab.run("ip link add t0 address 02:00:00:00:00:01 up type vxlan id 1 dstport 8472");
     lab.run("ip addr add 10.244.0.0/32 dev t0");
     lab.run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.t0.rp_filter=0");
     const victim = await lab.openUdpSocket("b", neighborPod, 5000);
-    const forge = (text: string): Promise<void> => {
+    const forge = (text: string, from: string = pod, inner: string = elmPod): Promise<void> => {
       const udp = Buffer.from(`13881388000a0000${Buffer.from(text).toString("hex")}`, "hex");
       const headers = Buffer.from("0800000000000100 020000000001 020000000009 0800".replaceAll(" ", ""), "hex");
-      return sendDatagram(pod, 0, oak, 8472, Buffer.concat([headers, ipv4Packet(elmPod, neighborPod, 17, udp)]));
+      return sendDatagram(from, 0, oak, 8472, Buffer.concat([headers, ipv4Packet(inner, neighborPod, 17, udp)]));
     };
     await lab.start();
     await forge("no");
+    // A host outside the cluster can use the device, but not with the address of a pod or a node.
+    for (const inner of [elmPod, elm]) await forge("no", outside, inner);
+    await forge("hi", outside, stranger);
+    assert.equal(await victim.receive(), "hi");
+    await forge("ok", elm);
+    assert.equal(await victim.receive(), "ok");
     await lab.stop();
     await lab.start(NODES, { AllowVXLANPacketsFromWorkloads: "true" });
     await forge("ok");
@@ -208,7 +219,7 @@ kernelTests(import.meta.filename, () => {
       [pod, elm, 8472, "forwarded"],
       [pod, elm, 6081, "dropped"],
       [pod, elm, "ip 4", "dropped"],
-      [outside, oak, 8472, "dropped"],
+      [elmPod, oak, 8472, "dropped"],
     ]);
   });
 
@@ -312,7 +323,7 @@ kernelTests(import.meta.filename, () => {
         [outside6, oak6, 9002, "delivered"],
         [elm6, oak6, 9002, "dropped"],
         [elm, oak, 9003, "delivered"],
-        [outside, oak, 9003, messages.length > 0 ? "dropped" : "delivered"],
+        [outside, oak, 9003, "delivered"],
         ...[9000, 9001, 9002, 9003].map((port): Probe => [pod, oak, port, "dropped"]),
       ]);
       lab.run(`ip route add 10.99.0.0/24 encap ip id 1 dst ${outside} dev t3`);

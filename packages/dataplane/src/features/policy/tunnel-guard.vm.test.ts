@@ -51,7 +51,7 @@ kernelTests(
         [outside, oak, "ip 4", "delivered"],
         [stranger, oak, "ip 4", "dropped"],
         [elm, oak, 6635, "delivered"],
-        [outside, oak, 6635, "dropped"],
+        [outside, oak, 6635, "delivered"],
         [pod, oak, 6635, "dropped"],
       ]);
     });

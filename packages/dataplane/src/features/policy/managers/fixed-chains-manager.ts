@@ -11,7 +11,7 @@ import { fixedChains } from "../render/fixed-chains.ts";
 import { POOL_SETS } from "../render/nat-chains.ts";
 import { addressKey } from "../render/statements.ts";
 import { EMPTY_TOPOLOGY, type Topology } from "../render/topology.ts";
-import { SOURCE_CHECK, tunnelGuard } from "../render/tunnel-guard.ts";
+import { SOURCE_CHECKS, tunnelGuard } from "../render/tunnel-guard.ts";
 import { HOST_SETS, isOwnIpipAddress } from "../render/tunnel-rules.ts";
 import type { DscpManager } from "./dscp-manager.ts";
 import type { HostEndpointsManager } from "./host-endpoints-manager.ts";
@@ -217,17 +217,19 @@ export class FixedChainsManager implements Manager {
         ...hosts.flatMap(({ isCrossSubnet, podCidrs }) => (isCrossSubnet ? podCidrs : [])),
         ...pools.flatMap(({ cidr, ipip_mode, vxlan_mode }) => ((vxlan_mode || ipip_mode) === "always" ? [] : cidr)),
       ],
-      unmasqueradedCidrs: pools.flatMap(({ cidr, masquerade }) => (masquerade && !skipsNodes ? [] : cidr)),
+      masqueradedCidrs: pools.flatMap(({ cidr, masquerade }) => (masquerade && !skipsNodes ? cidr : [])),
     };
     const previous = this.#tunnelSets;
     this.#tunnelSets = [];
     for (const [family, table] of this.#tables) {
-      const { chains, sets, sourceCheck } = tunnelGuard(inputs, this.#config, this.#topology, family);
+      const { chains, sets } = tunnelGuard(inputs, this.#config, this.#topology, family);
       for (const name of previous) if (!sets.some((set) => set.name === name)) table.removeSet(name);
       for (const { elements, interval, name } of sets) table.replaceSet(name, addressKey(family), interval, elements);
-      for (const chain of chains) table.registerChain(chain.name, () => chain);
-      if (sourceCheck === undefined) table.unregisterBaseChain(SOURCE_CHECK);
-      else table.registerBaseChain(sourceCheck);
+      for (const { name } of Object.values(SOURCE_CHECKS))
+        if (!chains.some((chain) => chain.name === name)) table.unregisterBaseChain(name);
+      for (const chain of chains)
+        if (chain.base === undefined) table.registerChain(chain.name, () => chain);
+        else table.registerBaseChain(chain);
       for (const { name } of sets) this.#tunnelSets.push(name);
     }
   }

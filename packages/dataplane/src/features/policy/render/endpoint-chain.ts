@@ -115,11 +115,13 @@ export function renderEndpointChain(input: EndpointChainInput, config: Dataplane
 
 /**
  * Renders the rules that allow established and deny invalid packets. Untracked chains precede conntrack and get none.
+ * Asymmetric routes make packets invalid too, so those are denied only where a policy applies.
  */
-function conntrackRules({ kind, layer }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
+function conntrackRules({ kind, layer, tiers }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
   if (kind === "untracked") return [];
   const shared = getCommonRules(layer, config);
-  return config.DisableConntrackInvalidCheck ? [shared.established] : [shared.established, shared.invalid];
+  const checksInvalid = tiers.length > 0 && !config.DisableConntrackInvalidCheck;
+  return checksInvalid ? [shared.established, shared.invalid] : [shared.established];
 }
 
 /**

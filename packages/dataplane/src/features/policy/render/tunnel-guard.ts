@@ -57,11 +57,18 @@ const SETS = {
   hosts: "cali-tunnel-hosts",
   pods: "cali-tunnel-pod-cidrs",
   direct: "cali-tunnel-direct-cidrs",
-  unmasqueraded: "cali-tunnel-unmasq-cidrs",
+  masqueraded: "cali-tunnel-masq-cidrs",
 } as const;
 
-/** The base chain that drops pods' source addresses outside the tunnels. */
-export const SOURCE_CHECK: string = layered(LAYER, HOOK_CHAIN.prerouting);
+/** The base chains that check source addresses. Each exists only while the host needs it. */
+export const SOURCE_CHECKS = {
+  /** After DNAT. */
+  outside: { name: layered(LAYER, HOOK_CHAIN.prerouting), hook: "prerouting", priority: 0 },
+  /** After the chain that clears the marks of incoming packets. */
+  outer: { name: layered(LAYER, "INPUT-TUNNEL"), hook: "input", priority: 121 },
+  /** Before raw-PREROUTING clears the mark again. */
+  inner: { name: layered(LAYER, "PREROUTING-TUNNEL"), hook: "prerouting", priority: -305 },
+} as const;
 
 /** IPv4 and IPv6 multicast addresses, in canonical form. */
 const MULTICAST = /^(22[4-9]\.|23\d\.|ff[0-9a-f]{2}:)/;
@@ -81,15 +88,14 @@ export interface TunnelInputs {
   readonly podCidrs: readonly string[];
   /** The pod CIDRs and IP pools whose traffic is not always encapsulated. */
   readonly directCidrs: readonly string[];
-  /** The IP pools whose pods reach other nodes' addresses without masquerading. */
-  readonly unmasqueradedCidrs: readonly string[];
+  /** The IP pools whose traffic to other nodes' addresses the agent masquerades. */
+  readonly masqueradedCidrs: readonly string[];
 }
 
 /** The chains and address sets of one IP family. */
 export interface TunnelGuard {
+  /** Includes those of {@link SOURCE_CHECKS} that the host needs. */
   readonly chains: readonly ChainState[];
-  /** The base chain {@link SOURCE_CHECK}, if the host has a tunnel and pod CIDRs. */
-  readonly sourceCheck: ChainState | undefined;
   readonly sets: readonly { readonly name: string; readonly interval: boolean; readonly elements: readonly string[] }[];
 }
 
@@ -217,21 +223,62 @@ export function tunnelGuard(
   const pods = cidrSet(SETS.pods, inputs.podCidrs);
   const isBgp = config.NetworkingMode === "BGP";
   if (isBgp) chains.push(routingTransit(config, topology, family));
-  if (isBgp || local.length > 0) sets.push(pods);
-  if (local.length > 0)
-    sets.push(cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.unmasqueraded, inputs.unmasqueradedCidrs));
-  const checksSources = local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0;
-  return { chains, sourceCheck: checksSources ? sourceCheck(inputs.uplinks, external, family) : undefined, sets };
+  // The inner packet of a tunnel may be of the other IP family, so this depends on the devices of both.
+  const checksInner = inputs.devices.some(lacksPeers) && inputs.own !== undefined;
+  if (isBgp || checksInner || local.length > 0) sets.push(pods);
+  const trusted = [...fromWorkload, ...external.map((net) => [net])];
+  if (checksInner) chains.push(...innerSourceCheck(local.filter(isOpen), trusted, config, family));
+  if (local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0) {
+    sets.push(cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.masqueraded, inputs.masqueradedCidrs));
+    chains.push(sourceCheck(inputs.uplinks, external, family));
+  }
+  return { chains, sets };
+}
+
+function baseChain(check: keyof typeof SOURCE_CHECKS, rules: readonly RuleState[]): ChainState {
+  const { name, ...hook } = SOURCE_CHECKS[check];
+  return { name, base: { type: "filter", ...hook, policy: "accept" }, rules };
+}
+
+/**
+ * Renders the chains that keep a host outside the cluster from sending as a pod or a node through a device that accepts
+ * any host. The inner packet inherits the mark of the outer one.
+ */
+function innerSourceCheck(
+  open: readonly Endpoint[],
+  trusted: readonly Statement[][],
+  { marks }: DataplaneConfig,
+  family: Family,
+): ChainState[] {
+  const source = address("src", family);
+  return [
+    baseChain("outer", [
+      ...trusted.map((from) => rule(...from, verdict(RETURN))),
+      ...open.map(({ matches }) => rule(...matches, notInSet(source, SETS.nodes), setMark(marks.pass))),
+    ]),
+    baseChain(
+      "inner",
+      [SETS.pods, SETS.nodes].map((set) =>
+        commented(
+          "Drop cluster addresses from an outside host",
+          marked(marks.pass),
+          inSet(source, set),
+          ...dropAs("tunnel-not-peer"),
+        ),
+      ),
+    ),
+  ];
 }
 
 /**
  * Renders the chain that keeps other hosts from sending as a pod by going around the tunnel. It is the part of strict
- * reverse path filtering (RFC 3704) that an overlay cannot need. It runs after DNAT, so Services are no way around it.
+ * reverse path filtering (RFC 3704) that an overlay cannot need.
  */
 function sourceCheck(uplinks: readonly string[], external: readonly Statement[], family: Family): ChainState {
   const source = address("src", family);
   const pass = (...matches: readonly Statement[]): RuleState => rule(...matches, verdict(RETURN));
-  const rules = [
+  const mayKeepAddress = notInSet(source, SETS.masqueraded);
+  return baseChain("outside", [
     pass(notInSet(source, SETS.pods)),
     pass(match(meta("iifname"), "!=", { kind: "anonymous", elements: uplinks })),
     // The two directions of such traffic can take different paths.
@@ -239,11 +286,12 @@ function sourceCheck(uplinks: readonly string[], external: readonly Statement[],
     // Without masquerading, a pod reaches other nodes and their node ports directly, and gets replies through the tunnel.
     pass(inDirection("reply")),
     pass(equals(fibType("daddr"), "local")),
-    pass(destinationTranslated(), inSet(source, SETS.unmasqueraded)),
+    // Only the agent's own masquerading proves that no pod arrives here with its address. Another overlay's is unknown.
+    pass(mayKeepAddress, destinationTranslated()),
+    pass(mayKeepAddress, notInSet(address("dst", family), SETS.pods)),
     ...external.map((net) => pass(net)),
     commented("Drop pod addresses outside the tunnel", RPF_FAILED, ...dropAs("outside-source")),
-  ];
-  return { name: SOURCE_CHECK, base: { type: "filter", hook: "prerouting", priority: 0, policy: "accept" }, rules };
+  ]);
 }
 
 /** Merges the devices and the standard tunnels by protocol and port. Rules cannot tell the devices on one port apart. */
@@ -265,11 +313,8 @@ function endpointsOf(all: readonly TunnelDevice[], config: DataplaneConfig, fami
  * Returns the alternative matches for a packet from a peer of a local endpoint. A node's address proves the origin only
  * if that node drops what it would pass on, so it counts only for the ports and destinations that the node knows.
  */
-function senders(
-  { devices, isStandard, peers, peerSet }: Endpoint,
-  inputs: TunnelInputs,
-  family: Family,
-): Statement[][] {
+function senders(endpoint: Endpoint, inputs: TunnelInputs, family: Family): Statement[][] {
+  const { devices, isStandard, peers, peerSet } = endpoint;
   const source = address("src", family);
   const toOneOf = (addresses: readonly string[]): Statement[] => [
     match(address("dst", family), "==", { kind: "anonymous", elements: [...new Set(setElements(addresses, family))] }),
@@ -293,13 +338,19 @@ function senders(
   return [
     ...(peers.length > 0 ? fromDevicePeer(inSet(source, peerSet)) : []),
     ...(trustsNodes ? [[inSet(source, SETS.nodes), ...(isListed ? toOneOf(own) : [])]] : []),
-    ...(devices.some((device) => acceptsAnyHost(device, inputs)) ? fromDevicePeer(notInSet(source, SETS.pods)) : []),
+    ...(peers.some((peer) => MULTICAST.test(peer)) ? fromDevicePeer(notInSet(source, SETS.pods)) : []),
+    ...(isOpen(endpoint) ? [[notInSet(source, SETS.pods), notInSet(source, SETS.nodes)]] : []),
   ];
 }
 
-/** Returns true if nothing lists the device's peers: it uses a multicast group, or has no peers outside a cluster. */
-function acceptsAnyHost({ isOwn, peers }: TunnelDevice, { own }: TunnelInputs): boolean {
-  return peers.length === 0 ? own === undefined && isOwn !== true : peers.some((peer) => MULTICAST.test(peer));
+/** Returns true for another program's device whose peers nothing lists, such as the target of a traffic mirror. */
+function lacksPeers({ isOwn, peers }: TunnelDevice): boolean {
+  return peers.length === 0 && isOwn !== true;
+}
+
+/** Returns true if a local endpoint accepts any host outside the cluster, because its peers would be a guess. */
+function isOpen({ devices }: Endpoint): boolean {
+  return devices.every(lacksPeers);
 }
 
 function drop({ matches, traffic }: Endpoint, which: string, ...statements: readonly Statement[]): RuleState {
