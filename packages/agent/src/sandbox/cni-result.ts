@@ -18,7 +18,13 @@ const cacheFile = v.object({
   ),
   result: v.object({
     interfaces: v.nullish(
-      v.array(v.object({ name: v.string(), mac: v.optional(v.string(), ""), sandbox: v.optional(v.string(), "") })),
+      v.array(
+        v.object({
+          name: v.string(),
+          mac: v.fallback(v.pipe(v.string(), v.regex(/^([\da-f]{2}:){5}[\da-f]{2}$/i)), ""),
+          sandbox: v.optional(v.string(), ""),
+        }),
+      ),
       [],
     ),
     ips: v.array(v.object({ address: v.string(), interface: v.nullish(v.number()) })),

@@ -1,5 +1,5 @@
-import { compareStrings, setOrDelete } from "@bulrush/base";
-import { type Family, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
+import { compareStrings, must, setOrDelete } from "@bulrush/base";
+import { type Family, formatAddress, isHostCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { DataplaneWorkloadEndpoint, Sandbox, ToDataplane, WorkloadEndpointID } from "@bulrush/proto";
 import { isValidInterfaceName } from "../kernel/interface-names.ts";
@@ -49,6 +49,13 @@ export function allAddressesOf({ endpoint, otherVeths }: LocalWorkload): string[
 
 function interfacesOf({ endpoint, otherVeths }: LocalWorkload): string[] {
   return [endpoint.name, ...(otherVeths?.names ?? [])].filter(isValidInterfaceName);
+}
+
+/** Returns the IPv6 link-local address that the kernel derives from a bridged pod's MAC address (RFC 4291, appendix A). */
+export function linkLocalOf({ attachment }: BridgedWorkload): string {
+  const [first = "", b, c, d, e, f] = attachment.mac.split(":");
+  const text = `fe80::${(Number.parseInt(first, 16) ^ 2).toString(16)}${b}:${c}ff:fe${d}:${e}${f}`;
+  return formatAddress(must(parseAddress(text), "a link-local address"));
 }
 
 /** Returns the endpoint's CIDRs of one IP family to which this host may attract traffic. */

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { compareStrings, messageOf } from "@bulrush/base";
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
-import type { DataplaneHostEndpoint, DataplaneRule, TierInfo, ToDataplane } from "@bulrush/proto";
+import type { DataplaneHostEndpoint, TierInfo, ToDataplane } from "@bulrush/proto";
 import type { ProtectionProblem } from "../../api/protection.ts";
 import type { HostRole } from "../../core/host-role.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
@@ -12,13 +12,12 @@ import { transmits } from "../../kernel/uplinks.ts";
 import type { BootGuard } from "../policy/boot-guard.ts";
 import { interfacesOf } from "../policy/managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "../policy/managers/host-endpoints-manager.ts";
+import { decidesEveryPacket } from "../policy/unconditional-rule.ts";
 import { FORWARDING } from "../sysctls/host-sysctls.ts";
 
 /** Interval between reads of the forwarding sysctls, which a container engine sets when it starts. */
 const POLL_MS = 2000;
 const MAX_NAMED_INTERFACES = 8;
-/** The fields of a rule that are not match conditions. */
-const UNCONDITIONAL_FIELDS: ReadonlySet<string> = new Set(["action", "ip_version", "metadata", "rule_id"]);
 
 /**
  * Reports the host traffic that policy is meant to cover but does not.
@@ -163,11 +162,4 @@ export class HostCheck implements Reconciler {
       .map(({ name }) => name);
     return [...names.slice(0, MAX_NAMED_INTERFACES), '"*" for all'].join(", ");
   }
-}
-
-function decidesEveryPacket(rule: DataplaneRule): boolean {
-  const hasCondition = Object.entries(rule).some(
-    ([field, value]) => !UNCONDITIONAL_FIELDS.has(field) && value !== undefined && value.length !== 0,
-  );
-  return !hasCondition && rule.ip_version === "ANY" && (rule.action === "allow" || rule.action === "deny");
 }

@@ -12,7 +12,7 @@ import type {
   ToDataplane,
 } from "@bulrush/proto";
 import type { Host } from "../../core/reconciler.ts";
-import { addressesOf, type LocalWorkload } from "../../core/workload-endpoints.ts";
+import { addressesOf, linkLocalOf, type LocalWorkload } from "../../core/workload-endpoints.ts";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { layered } from "../policy/render/layer.ts";
@@ -80,6 +80,7 @@ export class EnforcedPolicy {
     for (const workload of endpoints.all())
       if (interfaces.get(workload.endpoint.name)?.up)
         for (const address of addressesOf(workload.endpoint)) byAddress.set(address, workload);
+    for (const pod of endpoints.bridged()) byAddress.set(linkLocalOf(pod), pod);
     const bridgeOf = (workload: LocalWorkload | undefined): string | undefined =>
       workload?.attachment?.kind === "bridged" ? workload.attachment.bridge : undefined;
     return {

@@ -6,7 +6,7 @@ import { kernelTests, waitFor } from "@bulrush/testkit";
 import { CniLab, SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
 import { assertPaths, cniPod, startCniDataplane } from "../../testing/cni-suite.ts";
 import type { KernelDataplane } from "../../testing/kernel-dataplane.ts";
-import { workloadRemove } from "../../testing/messages.ts";
+import { policy, policyId, rule, tier, workload, workloadRemove } from "../../testing/messages.ts";
 import { checksum, ipv4Packet } from "../../testing/raw-packets.ts";
 
 /** Padding that makes forged frames larger than all others, so that the victim pod can count them by length. */
@@ -104,6 +104,70 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(delivered("unknown", attacks(5)), []);
     });
 
+    /** Returns frames from the friend that are for a group, or for the link-local address of `receiver`. */
+    const onLink = (receiver: string): ReturnType<typeof attacks> => {
+      const linkLocal = (pod: string): string =>
+        must(/fe80:[^/]+/.exec(lab.run(`ip -n ${pod} -6 addr show dev eth0`))?.[0], "a link-local address");
+      return {
+        "IPv4 multicast": [udp4("10.65.0.2", "224.0.0.251"), "01:00:5e:00:00:fb"],
+        "a limited broadcast": [udp4("10.65.0.2", "255.255.255.255"), BROADCAST],
+        "a subnet broadcast": [udp4("10.65.0.2", "10.65.0.255"), BROADCAST],
+        "IPv6 multicast": [ipv6("fd65::2", "ff02::1", "11", UDP), "33:33:00:00:00:01"],
+        "link-local multicast": [ipv6(linkLocal("friend"), "ff02::1", "11", UDP), "33:33:00:00:00:01"],
+        "link-local unicast": [ipv6(linkLocal("friend"), linkLocal(receiver), "11", UDP)],
+      };
+    };
+
+    void test("exchanges multicast, broadcast and link-local traffic unless a policy selects one end", async () => {
+      const id = policyId("np/default/all");
+      const selected = (name: string, host: number, ingress: boolean, egress: boolean) =>
+        workload(name, {
+          ipv4_nets: [`10.65.0.${host}/32`],
+          ipv6_nets: [`fd65::${host}/128`],
+          profile_ids: ["open"],
+          tiers: [tier("default", ingress ? [id] : [], egress ? [id] : [])],
+        });
+      const frames = onLink("victim");
+      assert.deepEqual(delivered("friend", frames), [], "a profile restricts the receiver");
+      await dataplane.send(policy(id, [rule("allow")], [rule("allow")]));
+      for (const [sender, receiver, passes] of [
+        [true, false, false],
+        [false, true, false],
+        [false, false, true],
+      ] as const) {
+        // The other direction of each pod makes no difference.
+        await dataplane.send(selected("friend", 2, true, sender), selected("victim", 4, receiver, true));
+        assert.deepEqual(delivered("friend", frames), passes ? Object.keys(frames) : []);
+      }
+      for (const pod of ["attacker", "unknown"]) assert.deepEqual(delivered(pod, frames), [], `${pod} as the friend`);
+      assert.deepEqual(delivered("attacker", attacks(3)), ["an IPv4 broadcast", "an IPv6 multicast"]);
+      assert.deepEqual(delivered("unknown", attacks(5)), []);
+      await dataplane.send(...pods);
+    });
+
+    void test("leaves another bridge with the same addresses alone, but keeps them on it", async (t) => {
+      t.after(() => lab.run("ip link del br-nested"));
+      lab.run("ip link add br-nested up type bridge");
+      for (const [name, host, peer] of [
+        ["nested-a", 2, 4],
+        ["nested-b", 4, 2],
+      ] as const) {
+        lab.run(`ip netns add ${name}`);
+        lab.run(`ip link add veth0000000${host} master br-nested up type veth peer name eth0 netns ${name}`);
+        lab.run(`ip -n ${name} link set eth0 up`);
+        lab.run(`ip -n ${name} addr add 10.65.0.${host} peer 10.65.0.${peer} dev eth0`);
+      }
+      await lab.serve("nested-b", 81);
+      await waitFor("the bridge is seen", () => lab.run("nft list table ip calico").includes("br-nested"));
+      for (const value of [0, 1]) {
+        lab.run(`sysctl -qw net.bridge.bridge-nf-call-iptables=${value}`);
+        assert.equal(await lab.connect("nested-a", "10.65.0.4", 81), "connected");
+      }
+      const [{ address }] = JSON.parse(lab.run("ip -j link show br-nested")) as [{ address: string }];
+      lab.run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.br-nested.rp_filter=0");
+      assert.deepEqual(delivered("nested-a", { routed: [udp4("10.65.0.2", "10.65.0.4"), address] }), []);
+    });
+
     /** Sends frames from `pod` to the node, and returns the names of those that the node's protocols received. */
     const deliveredToNode = (pod: string, self: number): string[] => {
       const [{ address: gateway }] = JSON.parse(lab.run("ip -j link show cni0")) as [{ address: string }];
@@ -147,7 +211,13 @@ kernelTests(import.meta.filename, () => {
       await dataplane.stop();
       lab.attach("bridge", "late", 6);
       const [toNode, toVictim] = [deliveredToNode("late", 6), delivered("late", attacks(6))];
+      lab.run(
+        "ip netns exec late nft -f -",
+        "table netdev test { chain in { type filter hook ingress device eth0 priority 0; meta length > 500 counter; }; }",
+      );
+      delivered("friend", onLink("late"));
       dataplane = await startCniDataplane(...pods);
+      assert.match(lab.run("ip netns exec late nft list ruleset"), /packets 0 /, "it receives no multicast");
       assert.deepEqual(toNode, ["its own ARP", "a DHCP request"]);
       assert.deepEqual(toVictim, []);
     });

@@ -11,6 +11,8 @@ import { singleAddress } from "../routes/address-owners.ts";
 
 /** The AWS VPC CNI names a pod's veth like Calico does: a prefix and 11 hex digits of a hash of the pod's name. */
 const AWS_VETH = /^eni[0-9a-f]{11}$/;
+/** The names that start like those of the ptp CNI plugin's veths, but do not continue with 8 hex digits as they do. */
+const OTHER_VETH = /^veth(?![0-9a-f]{8}$)/;
 
 /** The parts of the main routing table that show where pods are. Devices are interface indexes. */
 export interface RouteSummary {
@@ -186,6 +188,14 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
       !links.isNamedWorkload(link) &&
       ((link.kind !== "veth" && link.kind !== "bridge") || isUplink(link) || routes.transit.has(link.index)),
   );
+  const isForeign = (link: Link): boolean => {
+    const bridge = links.bridgeOf(link);
+    if (bridge !== undefined) return !carriesPods.has(bridge);
+    if (carriesPods.has(link) || external.includes(link) || links.isNamedWorkload(link)) return false;
+    // An empty bridge may await its first pod, and a bridge with a way off the host would let that pod out.
+    const own = ports.filter(({ master }) => master === link.index);
+    return own.length > 0 ? own.every(({ kind }) => kind === "veth" || kind === "tun") : OTHER_VETH.test(link.name);
+  };
   const names = (subset: readonly Link[]): string[] => subset.map(({ name }) => name).sort();
   return {
     cidrs: withoutOverlaps([...ranges, ...endpointAddresses]),
@@ -197,5 +207,6 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
     gatewayMacs: [...new Set(bridges.flatMap(({ mac }) => mac ?? []))].sort(),
     podPorts: names(ports.filter(isPodPort)),
     otherPorts: names(ports.filter((port) => !isPodPort(port))),
+    foreign: names(links.all.filter(isForeign)),
   };
 }

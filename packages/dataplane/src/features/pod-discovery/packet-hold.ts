@@ -143,7 +143,12 @@ export class PacketHold implements Reconciler {
     const names = (indexes: Iterable<number>): string[] =>
       [...indexes].flatMap((index) => links.byIndex.get(index)?.name ?? []);
     const scope: HoldScope = {
-      openInterfaces: [...network.external, ...names(this.#flooding), ...names(open.map(({ index }) => index))],
+      openInterfaces: [
+        ...network.external,
+        ...network.foreign,
+        ...names(this.#flooding),
+        ...names(open.map(({ index }) => index)),
+      ],
       openAddresses: open.flatMap(({ addresses, isBridged }) => (isBridged ? addresses : [])),
       bridges: network.bridges,
       podInterfaces: network.interfaces,

@@ -1,16 +1,25 @@
 import { isDeepStrictEqual } from "node:util";
+import { isStaged } from "@bulrush/calc/id-text";
 import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
+import type { DataplaneProfile, ToDataplane } from "@bulrush/proto";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { BRIDGE_TABLE, PORT_SETS, renderBridgeTable } from "../render/bridge-chains.ts";
+import type { Direction } from "../render/names.ts";
 import { addressKey, setElements } from "../render/statements.ts";
 import type { Topology } from "../render/topology.ts";
 import { POD_SETS } from "../render/workload-match.ts";
+import { decidesEveryPacket } from "../unconditional-rule.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { Manager } from "./manager.ts";
 import { dropOnFailure } from "./render-guard.ts";
-import { describeWorkload, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
+import {
+  type BridgedWorkload,
+  describeWorkload,
+  linkLocalOf,
+  type WorkloadEndpoints,
+} from "../../../core/workload-endpoints.ts";
 
 /** The addresses and interface names that identify local pods whose interfaces lack a workload prefix. */
 export interface PodNetwork {
@@ -32,6 +41,11 @@ export interface PodNetwork {
   readonly podPorts: readonly string[];
   /** All other ports of the host's bridges, such as uplinks and Docker's. */
   readonly otherPorts: readonly string[];
+  /**
+   * Interfaces of other programs' local networks: bridges without pods, their ports, and veths that no CNI plugin would
+   * name so. Unlike an external interface, one may still get a pod, so a pod address cannot leave such a network.
+   */
+  readonly foreign: readonly string[];
 }
 
 const NO_POD_NETWORK: PodNetwork = {
@@ -44,6 +58,7 @@ const NO_POD_NETWORK: PodNetwork = {
   gatewayMacs: [],
   podPorts: [],
   otherPorts: [],
+  foreign: [],
 };
 
 type PodTopology = Pick<Topology, "discoveredPods" | "podBridges">;
@@ -54,6 +69,7 @@ export class PodNetworkManager implements Manager {
   readonly onTopologyChange: Listeners<PodTopology> = new Listeners();
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
+  readonly #profiles = new Map<string, DataplaneProfile>();
   #network = NO_POD_NETWORK;
   #bridgeChains: readonly ChainState[] = [];
   #isBridgeTableStale = false;
@@ -65,6 +81,24 @@ export class PodNetworkManager implements Manager {
     endpoints.onInterfaceChange.add(() => {
       this.#isBridgeTableStale = true;
     });
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (message.msg === "ActiveProfileUpdate") this.#profiles.set(message.id, message.profile);
+    else if (message.msg === "ActiveProfileRemove") this.#profiles.delete(message.id);
+    else return;
+    this.#isBridgeTableStale = true;
+  }
+
+  /** Returns true if no policy selects one direction of a pod's traffic, and its profiles allow every packet. */
+  #isOpen({ endpoint }: BridgedWorkload, direction: Direction): boolean {
+    const list = direction === "ingress" ? "inbound_rules" : "outbound_rules";
+    // A profile that is missing denies everything, and one without rules leaves the verdict to the next.
+    const first = endpoint.profile_ids
+      .map((id) => this.#profiles.get(id)?.[list])
+      .find((rules) => rules?.length !== 0)?.[0];
+    const isSelected = endpoint.tiers.some((tier) => !tier[`${direction}_policies`].every(isStaged));
+    return !isSelected && first?.action === "allow" && decidesEveryPacket(first);
   }
 
   get topology(): PodTopology {
@@ -97,6 +131,7 @@ export class PodNetworkManager implements Manager {
       table.replaceSet(POD_SETS.interfaces, "ifname", false, network.interfaces);
       table.replaceSet(POD_SETS.classified, "ifname", false, [...network.interfaces, ...network.external]);
       table.replaceSet(POD_SETS.bridges, "ifname", false, network.bridges);
+      table.replaceSet(POD_SETS.foreign, "ifname", false, network.foreign);
     }
     for (const family of [4, 6] as const) {
       const cidrs = this.#tables.has(family) ? setElements(network.cidrs, family) : [];
@@ -104,6 +139,7 @@ export class PodNetworkManager implements Manager {
     }
     this.bridgeTable.replaceSet(PORT_SETS.pods, "ifname", false, network.podPorts);
     this.bridgeTable.replaceSet(PORT_SETS.others, "ifname", false, network.otherPorts);
+    this.bridgeTable.replaceSet(PORT_SETS.foreign, "ifname", false, network.foreign);
     if (!isDeepStrictEqual(before, this.topology)) this.onTopologyChange.notify(this.topology);
   }
 
@@ -116,7 +152,9 @@ export class PodNetworkManager implements Manager {
     if (!this.#isBridgeTableStale) return;
     this.#isBridgeTableStale = false;
     const table = this.bridgeTable;
-    const { chains, maps, owners } = renderBridgeTable(this.#endpoints.bridged(), this.#network);
+    const pods = this.#endpoints.bridged();
+    this.#tables.get(6)?.replaceSet(POD_SETS.linkLocal, addressKey(6), false, pods.map(linkLocalOf));
+    const { chains, maps, owners } = renderBridgeTable(pods, this.#network, (pod, side) => this.#isOpen(pod, side));
     if (isDeepStrictEqual(chains, this.#bridgeChains)) return;
     const removed = new Map(this.#bridgeChains.map((chain) => [chain.name, chain]));
     for (const chain of chains) {

@@ -5,6 +5,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import {
   addressesOf,
   describeWorkload,
+  linkLocalOf,
   type LocalWorkload,
   type WorkloadEndpoints,
 } from "../../../core/workload-endpoints.ts";
@@ -169,6 +170,7 @@ export class WorkloadChainsManager implements Manager {
             addressesOf(endpoint, family).map((ip) => [ip, chainOf(endpoint.name)] as const),
           ),
         );
+        if (family === 6) for (const pod of bridged) byAddress.set(linkLocalOf(pod), chainOf(pod.endpoint.name));
         const { chain, maps } = workloadDispatch(dispatch, side, { byInterface, byAddress }, this.#config, family);
         table.registerChain(chain.name, () => chain);
         for (const map of maps) table.registerMap(map);

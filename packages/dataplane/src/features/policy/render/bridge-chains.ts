@@ -10,11 +10,14 @@
  * packets from an unclaimed pod address get as far as the IP hooks, which hold them for the pod (hold-table.ts) or drop
  * them.
  *
+ * Policy cannot name a pod by a multicast, broadcast or link-local address. Such traffic therefore passes only from a pod
+ * whose egress is open to a pod whose ingress is open. The ports of bridges without pods skip every rule.
+ *
  * Rules match `ether type` and not `meta protocol`, which looks through a VLAN tag. br_netfilter skips tagged frames,
  * so they must be dropped here.
  */
 import type { BaseChain, ChainState, PayloadField, RuleState, Statement, VerdictMapState } from "@bulrush/nftables";
-import { addressesOf, type BridgedWorkload } from "../../../core/workload-endpoints.ts";
+import { addressesOf, type BridgedWorkload, linkLocalOf } from "../../../core/workload-endpoints.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { type Direction, endpointChain } from "./names.ts";
@@ -35,7 +38,9 @@ import {
   meta,
   notInNet,
   notInSet,
+  outInterfaces,
   payload,
+  RETURN,
   verdict,
 } from "./statements.ts";
 
@@ -45,6 +50,8 @@ export const PORT_SETS = {
   /** The ports that lead to a pod, and those that are known not to. */
   pods: "cali-pod-ports",
   others: "cali-other-ports",
+  /** Includes the ports of the bridges that carry no pods. */
+  foreign: "cali-foreign-ports",
   /** Ports of unknown pods that sent more packets than can be held. */
   flooding: "cali-flooding-ports",
   /** The local pod addresses of each IP family that the IP hooks filter. */
@@ -59,6 +66,8 @@ export const BRIDGED_ICMPV6: readonly number[] = [130, 131, 132, 135, NEIGHBOR_A
 /** ICMPv6 types that only routers may send: MLD query, router advertisement and redirect. */
 const ROUTER_ICMPV6 = [130, 134, 137];
 const LINK_LOCAL = "fe80::/10";
+/** The IPv6 destinations that name no pod: link-local and multicast. */
+const ON_LINK = [LINK_LOCAL, "ff00::/8"];
 
 const LAYER = "filter";
 /** Hook priority NF_BR_PRI_FILTER_BRIDGED. br_netfilter runs later, at priority 0. */
@@ -67,6 +76,7 @@ const FROM_PORT = layered(LAYER, "cali-from-port");
 const TO_PORT = layered(LAYER, "cali-to-port");
 const FROM_UNKNOWN = "cali-from-unknown-port";
 const TO_UNKNOWN = "cali-to-unknown-port";
+const TO_OPEN = "cali-to-open-port";
 
 const IPV4 = equals(payload("ether type"), "ip");
 const IPV6 = equals(payload("ether type"), "ip6");
@@ -86,6 +96,7 @@ export const DHCP_REQUEST: readonly Statement[] = [
  * the bridge CNI plugin. Its bridge is unknown, because `meta ibrname` needs an optional kernel module.
  */
 const FROM_NEW_VETH = [inInterfaces("veth"), notInSet(meta("iifname"), PORT_SETS.others)];
+const TO_NEW_VETH = [outInterfaces("veth"), notInSet(meta("oifname"), PORT_SETS.others)];
 const ALLOW = [verdict(ACCEPT)];
 const FALSE_CLAIM = dropAs("address-claim");
 const ROUTER_MESSAGE = commented(
@@ -112,13 +123,18 @@ interface PodBridges {
   readonly allocation: readonly string[];
 }
 
-/** Renders the bridge-family nftables table, except for the sets in {@link PORT_SETS}. */
+/**
+ * Renders the bridge-family nftables table, except for the sets in {@link PORT_SETS}.
+ *
+ * @param isOpen Returns true if no policy or profile restricts one direction of a pod's traffic.
+ */
 export function renderBridgeTable(
   pods: readonly BridgedWorkload[],
   { allocation, bridges, gatewayMacs, gateways }: PodBridges,
+  isOpen: (pod: BridgedWorkload, direction: Direction) => boolean,
 ): BridgeRuleset {
   if (pods.length + bridges.length === 0) return { chains: [], owners: new Map(), maps: [] };
-  const addresses = pods.flatMap(({ endpoint }) => addressesOf(endpoint));
+  const addresses = pods.flatMap((pod) => [...addressesOf(pod.endpoint), linkLocalOf(pod)]);
   const macs = pods.map(({ attachment }) => attachment.mac);
   const portMap = (name: string, direction: Direction): VerdictMapState => ({
     name,
@@ -129,15 +145,17 @@ export function renderBridgeTable(
   const toPort = rule({ kind: "vmap", key: meta("oifname"), map: TO_PORT });
   const owners = new Map<ChainState, BridgedWorkload>();
   for (const pod of pods) {
-    for (const egress of portChains(pod, "egress", fromPodRules(pod))) owners.set(egress, pod);
-    for (const ingress of portChains(pod, "ingress", toPodRules(pod))) owners.set(ingress, pod);
+    for (const egress of portChains(pod, "egress", fromPodRules(pod, isOpen(pod, "egress")))) owners.set(egress, pod);
+    for (const ingress of portChains(pod, "ingress", toPodRules(pod, isOpen(pod, "ingress")))) owners.set(ingress, pod);
   }
+  const toUnknown = goto(layered(LAYER, TO_UNKNOWN));
   const fromUnknown = goto(layered(LAYER, FROM_UNKNOWN));
   return {
     // The chain of a pod's bridge port always ends in a verdict, so the rules after the verdict map lookup apply only
     // to ports without an endpoint.
     chains: [
       baseChain("prerouting", [
+        rule(inSet(meta("iifname"), PORT_SETS.foreign), ...ALLOW),
         ...denyClaims(gateways),
         fromPort,
         ...whenOneOf([], "ether saddr", macs, dropAs("spoofed-mac")),
@@ -153,16 +171,34 @@ export function renderBridgeTable(
       ]),
       baseChain("postrouting", [
         toPort,
-        rule(inSet(meta("oifname"), PORT_SETS.pods), goto(layered(LAYER, TO_UNKNOWN))),
+        rule(inSet(meta("oifname"), PORT_SETS.foreign), ...ALLOW),
+        rule(inSet(meta("oifname"), PORT_SETS.pods), toUnknown),
+        // The source shows that a new port is on a pod bridge.
+        ...whenOneOf(TO_NEW_VETH, "ether saddr", macs, [toUnknown]),
         ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), dropAs("bridge-destination")),
         ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), dropAs("bridge-destination")),
       ]),
       ...unknownPortChains(gatewayMacs, allocation),
+      openPortChain(pods.filter((pod) => !isOpen(pod, "egress")).map(({ attachment }) => attachment.mac)),
       ...owners.keys(),
     ],
     owners,
     maps: [portMap(FROM_PORT, "egress"), portMap(TO_PORT, "ingress")],
   };
+}
+
+/**
+ * Renders the chain that admits multicast, broadcast and link-local traffic to a pod whose ingress is open. The hook
+ * does not know the input port, so `restrictedMacs` names the senders whose egress is not open.
+ */
+function openPortChain(restrictedMacs: readonly string[]): ChainState {
+  return chain(LAYER, TO_OPEN, [
+    ...whenOneOf([], "ether saddr", restrictedMacs, [verdict(RETURN)]),
+    ROUTER_MESSAGE,
+    rule(IPV4, inNet(payload("ip daddr"), "224.0.0.0/4"), ...ALLOW),
+    rule(IPV4, equals(payload("ether daddr"), "ff:ff:ff:ff:ff:ff"), ...ALLOW),
+    ...ON_LINK.map((net) => rule(IPV6, inNet(payload("ip6 daddr"), net), ...ALLOW)),
+  ]);
 }
 
 /** Renders the chains of the ports whose pod is not known. Claims of other pods' addresses are already dropped. */
@@ -204,47 +240,43 @@ function udpPorts(source: number, destination: number): Statement[] {
   return [isProtocol("udp"), isPort("src", source), isPort("dst", destination)];
 }
 
-function fromPodRules({ attachment, endpoint }: BridgedWorkload): RuleState[] {
-  const podAddresses = addressesOf(endpoint);
-  const ipv6Rules = [
+function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
+  const podAddresses = addressesOf(pod.endpoint);
+  const linkLocal = linkLocalOf(pod);
+  return [
+    commented(
+      "Spoofed MAC address",
+      match(payload("ether saddr"), "!=", { kind: "value", value: pod.attachment.mac }),
+      ...dropAs("spoofed-mac"),
+    ),
+    ...whenOneOf([IPV4], "ip saddr", ipv4(podAddresses), ALLOW),
+    ...whenOneOf([ARP], "arp saddr ip", ipv4(podAddresses), ALLOW),
     ROUTER_MESSAGE,
     commented(
       "Advertisement of another address",
       ...ADVERTISEMENT,
-      match(payload("icmpv6 taddr"), "!=", {
-        kind: "anonymous",
-        elements: [...ipv6(podAddresses), linkLocalOf(attachment.mac)],
-      }),
+      match(payload("icmpv6 taddr"), "!=", { kind: "anonymous", elements: [...ipv6(podAddresses), linkLocal] }),
       ...FALSE_CLAIM,
     ),
     ...whenOneOf([IPV6], "ip6 saddr", ipv6(podAddresses), ALLOW),
     ...[LINK_LOCAL, "::/128"].map((source) =>
       rule(...NEIGHBOR_DISCOVERY, inNet(payload("ip6 saddr"), source), ...ALLOW),
     ),
-  ];
-  return [
-    commented(
-      "Spoofed MAC address",
-      match(payload("ether saddr"), "!=", { kind: "value", value: attachment.mac }),
-      ...dropAs("spoofed-mac"),
+    ...(isOpen ? ON_LINK : []).map((net) =>
+      rule(IPV6, equals(payload("ip6 saddr"), linkLocal), inNet(payload("ip6 daddr"), net), ...ALLOW),
     ),
-    ...whenOneOf([IPV4], "ip saddr", ipv4(podAddresses), ALLOW),
-    ...whenOneOf([ARP], "arp saddr ip", ipv4(podAddresses), ALLOW),
-    ...(ipv6(podAddresses).length > 0 ? ipv6Rules : []),
   ];
 }
 
-/**
- * Renders the rules that admit unicast, ARP and neighbor discovery to a bridged pod. Other broadcast and multicast is
- * dropped: it has no destination address by which to select the pod's policy.
- */
-function toPodRules({ endpoint }: BridgedWorkload): RuleState[] {
+/** Renders the rules that admit traffic to a bridged pod. */
+function toPodRules({ endpoint }: BridgedWorkload, isOpen: boolean): RuleState[] {
   const podAddresses = addressesOf(endpoint);
   return [
     ...whenOneOf([IPV4], "ip daddr", ipv4(podAddresses), ALLOW),
     ...whenOneOf([IPV6], "ip6 daddr", ipv6(podAddresses), ALLOW),
     rule(ARP, ...ALLOW),
     rule(...NEIGHBOR_DISCOVERY, ...ALLOW),
+    ...(isOpen ? [rule(jump(layered(LAYER, TO_OPEN)))] : []),
   ];
 }
 
@@ -297,12 +329,6 @@ function baseChain(hook: BaseChain["hook"], rules: readonly RuleState[]): ChainS
     ...chain(LAYER, HOOK_CHAIN[hook], rules),
     base: { type: "filter", hook, priority: PRIORITY, policy: "accept" },
   };
-}
-
-/** Returns the modified EUI-64 link-local address (RFC 4291, appendix A). */
-function linkLocalOf(mac: string): string {
-  const [first = "", b, c, d, e, f] = mac.split(":");
-  return `fe80::${(Number.parseInt(first, 16) ^ 2).toString(16)}${b}:${c}ff:fe${d}:${e}${f}`;
 }
 
 function ipv4(addresses: readonly string[]): string[] {

@@ -4,7 +4,7 @@ import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from 
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
-import { addressKey, goto, RETURN, verdict } from "./statements.ts";
+import { addressKey, equals, fibType, goto, inNet, RETURN, verdict } from "./statements.ts";
 import { deny } from "./verdicts.ts";
 import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
 
@@ -47,10 +47,16 @@ export function workloadDispatch(
 ): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
   const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
   const lookupBridged = rule(isPodBridge(side), { kind: "vmap", key: addressOn(side, family), map: bridged.name });
+  const groups =
+    family === 4
+      ? ["multicast", "broadcast"].map((type) => equals(fibType("daddr"), type))
+      : [inNet(addressOn("out", 6), "ff00::/8")];
+  // The bridge table decides which of its ports get a copy.
+  const toGroups = side === "out" ? groups.map((group) => rule(isPodBridge(side), group, verdict(RETURN))) : [];
   return {
     chain: chain("filter", name, [
       lookup("filter", name, side),
-      ...(byAddress.size > 0 ? [lookupBridged] : []),
+      ...(byAddress.size > 0 ? [lookupBridged, ...toGroups] : []),
       commented("Unknown interface", ...dropAs("unknown-pod", deny("filter", config))),
     ]),
     maps: [dispatchMap("filter", name, byInterface), bridged],

@@ -1,6 +1,6 @@
 import { pushAll } from "@bulrush/base";
 import { type Family, parseCidr } from "@bulrush/ip";
-import type { ChainState, RuleState } from "@bulrush/nftables";
+import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { BRIDGED_ICMPV6, DHCP_REQUEST } from "./bridge-chains.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
@@ -18,6 +18,7 @@ import {
   goto,
   icmpv6Types,
   inNet,
+  inSet,
   jump,
   marked,
   meta,
@@ -31,7 +32,7 @@ import { CHAIN, type Topology } from "./topology.ts";
 import { checkRoutingTransit, checkTunnelInput, checkTunnelTransit } from "./tunnel-guard.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
 import { allow, deny, denyImmediately, dropMarked, REJECT, rejectMarked } from "./verdicts.ts";
-import { isPodBridge, type PacketSide, workloadMatches } from "./workload-match.ts";
+import { isForeign, isPodBridge, type PacketSide, POD_SETS, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "filter";
 
@@ -53,8 +54,11 @@ export function inputChain(config: DataplaneConfig, topology: Topology, family: 
   if (topology.ipip && family === 4) pushAll(rules, ipipInput(config, sets));
   if (topology.vxlan[family]) pushAll(rules, vxlanInput(config, family, sets));
   pushAll(rules, wireguardInput(config, family));
-  for (const fromWorkload of workloadMatches("in", config, topology, family))
-    rules.push(rule(...fromWorkload, goto(layered(LAYER, CHAIN.workloadToHost))));
+  const fromWorkloads = workloadMatches("in", config, topology, family);
+  // On a bridge that pods share with other hosts, only the address identifies a pod.
+  if (topology.podBridges && family === 6)
+    fromWorkloads.push([isPodBridge("in"), inSet(address("src", 6), POD_SETS.linkLocal)]);
+  for (const from of fromWorkloads) rules.push(rule(...from, goto(layered(LAYER, CHAIN.workloadToHost))));
   if (topology.hostEndpoints)
     rules.push(
       rule(marked(accept), ...allow(LAYER, config)),
@@ -132,16 +136,21 @@ function transitRules(config: DataplaneConfig, topology: Topology, family: Famil
     ...workloadMatches(side, config, topology, family).map((match) => rule(...match, jumpTo(dispatch))),
     denyMarked,
   ];
-  const { adminDown, hostEndpoints, packetRates } = topology;
+  const { adminDown, discoveredPods, hostEndpoints, packetRates } = topology;
+  const toHost = (...matches: readonly Statement[]): RuleState[] =>
+    hostEndpoints ? [rule(...matches, jumpTo(CHAIN.toHostForward)), denyMarked] : [];
+  // With bridge-nf-call-iptables, the frames of every bridge come here. No pod takes part, whatever their addresses.
+  const foreign = [isForeign("in"), isForeign("out")];
   return [
     // Check for admin-down workloads and apply rate limits first, because every endpoint chain accepts established
     // flows.
     ...(adminDown ? [rule(jumpTo(CHAIN.adminDown)), denyMarked] : []),
     ...(packetRates ? [rule(jumpTo(CHAIN.packetRate))] : []),
     ...(hostEndpoints ? [rule(unmarked(config.marks.accept), jumpTo(CHAIN.fromHostForward)), denyMarked] : []),
+    ...(discoveredPods ? [...toHost(...foreign), rule(...foreign, verdict(RETURN))] : []),
     ...workloads("in", CHAIN.fromWorkload),
     ...workloads("out", CHAIN.toWorkload),
-    ...(hostEndpoints ? [rule(jumpTo(CHAIN.toHostForward)), denyMarked] : []),
+    ...toHost(),
   ];
 }
 

@@ -25,7 +25,7 @@ import {
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { vxlanUntracked } from "./tunnel-rules.ts";
-import { FROM_UNCLASSIFIED_VETH, isPodBridge, workloadMatches } from "./workload-match.ts";
+import { FROM_UNCLASSIFIED_VETH, isForeign, isPodBridge, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "raw";
 const FROM_WORKLOAD = "cali-from-wl";
@@ -78,6 +78,8 @@ export function rawPreroutingChain(
 export function rawFromWorkloadChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const toLoopback = inNet(address("dst", 4), "127.0.0.0/8");
   return chain(LAYER, FROM_WORKLOAD, [
+    // Another network may use the same addresses. The filter chains drop such packets if they leave it.
+    ...(topology.discoveredPods ? [rule(isForeign("in"), verdict(RETURN))] : []),
     // Workload interfaces have route_localnet set, which would expose the host's loopback services. This chain runs
     // before DNAT, so traffic that the host itself redirects to a loopback address is unaffected.
     ...(family === 4 ? [commented("Loopback destination", toLoopback, ...dropAs("loopback-destination"))] : []),

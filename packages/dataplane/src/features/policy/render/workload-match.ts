@@ -14,15 +14,19 @@ export const POD_SETS = {
   interfaces: "cali-pod-interfaces",
   classified: "cali-classified-interfaces",
   bridges: "cali-pod-bridges",
+  foreign: "cali-foreign-interfaces",
+  /** The IPv6 link-local addresses of bridged pods. */
+  linkLocal: "cali-pod-link-local",
 } as const;
 
 /**
  * Matches packets from an interface that is named like a veth of the ptp CNI plugin, but is not classified as a pod
- * interface or an external interface.
+ * interface, an external interface or a foreign one.
  */
 export const FROM_UNCLASSIFIED_VETH: readonly Statement[] = [
   match(meta("iifname"), "==", { kind: "prefix", prefix: "veth" }),
   notInSet(meta("iifname"), POD_SETS.classified),
+  notInSet(meta("iifname"), POD_SETS.foreign),
 ];
 
 export function interfaceOn(side: PacketSide): Operand {
@@ -35,6 +39,10 @@ export function addressOn(side: PacketSide, family: Family): Operand {
 
 export function isPodBridge(side: PacketSide): Statement {
   return inSet(interfaceOn(side), POD_SETS.bridges);
+}
+
+export function isForeign(side: PacketSide): Statement {
+  return inSet(interfaceOn(side), POD_SETS.foreign);
 }
 
 /**
