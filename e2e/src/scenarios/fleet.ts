@@ -164,7 +164,7 @@ async function checkWaitAndFlows(operator: Operator): Promise<void> {
     CLUSTER_WAIT,
   );
   progress(followed());
-  const [line = ""] = (await operator.run("flows", "--verdict", "deny", "-o", "ndjson")).split("\n");
+  const [line = ""] = (await operator.run("flows", "--verdict", "deny", "--port", "8080", "-o", "ndjson")).split("\n");
   const { node, source, destination, port } = JSON.parse(line) as RecordedFlow;
   assert.deepEqual([node, source.name, destination.name, port], ["node-1", "guest", "web", 8080]);
 }

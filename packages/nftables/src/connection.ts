@@ -34,8 +34,10 @@ export interface NftConnection {
   /**
    * Lists the rules of a table with their counters, chain by chain. This is cheaper than {@link readTable}. Returns an
    * empty list if the table does not exist. Throws `NFT_READ_FAILED` if the dump fails.
+   *
+   * @param chain Lists only this chain, at a cost that does not depend on the size of the ruleset.
    */
-  rules(family: TableFamily, name: string): CountedRule[];
+  rules(family: TableFamily, name: string, chain?: string): CountedRule[];
   /**
    * Lists the sets with timeouts of a table. Unlike {@link readTable}, this tolerates concurrent changes, which are
    * frequent for such sets: elements that are added or deleted during the call may or may not be listed. Returns an

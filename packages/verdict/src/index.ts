@@ -20,7 +20,6 @@ export { nodeEndsText } from "./flow/node-ends-text.ts";
 export { podsOfFlow } from "./flow/packet.ts";
 export { type Direction, ruleListOf } from "./flow/flow.ts";
 export { builtInDrop, builtInMatches, dropSettingsKey } from "./flow/built-in.ts";
-export { BUILT_IN_DROPS, type DropName } from "./flow/built-in-drops.ts";
 export { hostEndpointNode, hostEndpointsOf, isNodeAddress, type ResolvedEnd } from "./flow/host-endpoints.ts";
 export { evaluateHosts } from "./flow/host-path.ts";
 export { type MatchContext, matchRule } from "./flow/match-rule.ts";

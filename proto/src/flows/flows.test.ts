@@ -36,6 +36,7 @@ test("a replacement pod has the same key, and anything that policy can select on
     { domain: "example.com" },
     { decision: { ...ALLOW, rule: 1 } },
     { staged: DENY },
+    { decision: { ...ALLOW, builtIn: "spoofed-source" } },
   ];
   for (const change of changes) assert.notEqual(flowKey({ ...FLOW, ...change }), flowKey(FLOW), JSON.stringify(change));
 });
@@ -72,4 +73,10 @@ test("a connection that both ends recorded counts once, and a denial at either e
   assert.deepEqual(summary(FLOW, egress), [["allow", 3, 0]]);
   assert.deepEqual(summary(denial, { ...egress, answered: 0 }), [["deny", 0, 3]]);
   assert.deepEqual(summary(denial, FLOW, egress), [["allow", 2, 3]]);
+  // A stray packet says nothing about the connections that work.
+  const stray = { ...denial, decision: { ...DENY, builtIn: "conntrack-invalid" }, lastMs: 300 };
+  assert.deepEqual(summary(stray, FLOW), [
+    ["deny", 0, 3],
+    ["allow", 3, 0],
+  ]);
 });

@@ -31,7 +31,12 @@ export function peerKey(peer: FlowPeer): string {
 export function flowKey(flow: RecordedFlow): string {
   const { direction, ipVersion, protocol, port, icmp, service, domain, loggedBy } = flow;
   const packet = [ipVersion, protocol, port, icmp?.type, icmp?.code, service?.name ?? service?.address, service?.port];
-  const decisions = [flow.decision, flow.staged].map((each) => [each?.verdict, each?.tier, each?.policy, each?.rule]);
+  const decisions = [flow.decision, flow.staged].map((it) => [
+    it?.verdict,
+    it?.tier,
+    it?.builtIn ?? it?.policy,
+    it?.rule,
+  ]);
   const rest = JSON.stringify([direction, packet, domain, loggedBy, decisions, flow.unverified]);
   return peerKey(flow.source) + peerKey(flow.destination) + rest;
 }
@@ -72,7 +77,13 @@ export function matchesQuery(flow: RecordedFlow, query: FlowQuery): boolean {
   const { decision, staged, loggedBy } = flow;
   const ends = [flow.source, flow.destination];
   const change = staged && staged.verdict !== decision.verdict && `staged-${staged.verdict}`;
-  const policies = [loggedBy, decision.policy, decision.isolatedBy, staged?.policy, staged?.isolatedBy];
+  const policies = [
+    loggedBy,
+    decision.builtIn ?? decision.policy,
+    decision.isolatedBy,
+    staged?.policy,
+    staged?.isolatedBy,
+  ];
   return (
     flow.lastMs >= sinceMs &&
     flow.firstMs <= untilMs &&
@@ -99,11 +110,15 @@ export interface Connection {
   readonly denied: number;
 }
 
-/** Groups flows by the names of their ends, their protocol and their port. Latest first. */
+/**
+ * Groups flows by the names of their ends, their protocol and their port. Latest first. Each built-in drop is a group
+ * of its own, so that a stray packet does not show a working connection as denied.
+ */
 export function connectionsOf(all: readonly RecordedFlow[]): Connection[] {
   const groups = Map.groupBy(
     all.toSorted((a, b) => b.lastMs - a.lastMs),
-    ({ source, destination, protocol, port }) => [peerName(source), peerName(destination), protocol, port].join(" "),
+    ({ source, destination, protocol, port, decision }) =>
+      [peerName(source), peerName(destination), protocol, port, decision.builtIn].join(" "),
   );
   return [...groups.values()].flatMap((flows) => {
     const sides = ["egress", "ingress"].flatMap((side) => flows.find(({ direction }) => direction === side) ?? []);

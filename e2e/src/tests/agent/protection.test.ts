@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { execSync, spawnSync } from "node:child_process";
+import { execSync, spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { must } from "@bulrush/base";
@@ -92,6 +92,27 @@ labTests(import.meta.filename, () => {
       "Protection problem detected",
       "Protection problem resolved",
     ]);
+  });
+
+  test("built-in drops that persist appear in the metric, flows and status of a ready agent", options, async () => {
+    const { namespace } = must(session.cluster.network.pod("world/stranger-near"), "the pod");
+    const sender = `const socket = dgram.createSocket("udp4"); setInterval(() => socket.send("x", 53, "10.65.1.10"), 500); socket.bind(0, "10.65.1.99")`;
+    const child = namespace.run(() => {
+      execSync("ip address add 10.65.1.99/32 dev lo");
+      return spawn(process.execPath, ["-e", sender], { timeout: options.timeout });
+    });
+    try {
+      const slowly = { timeoutMs: 120_000, intervalMs: 5000 };
+      await waitFor("the warning", () => log().includes("PacketsDropped"), slowly);
+      assert.match(await metrics(), /^bulrush_agent_builtin_drops_total\{name="spoofed-source"\} [1-9]/m);
+      const status = /PacketsDropped.*spoofed-source.*10\.65\.1\.99 \(pod world\/stranger.*allowedSourcePrefixes/s;
+      await waitFor("status", () => assert.match(ctl("status", "--admin", ADMIN_URL).stdout, status));
+      const flow = /^world\/stranger\S* .* 53\/UDP .* deny .* built-in rule spoofed-source$/m;
+      await waitFor("the flow", () => assert.match(ctl("flows", "--admin", ADMIN_URL).stdout, flow), slowly);
+      await readiness(200);
+    } finally {
+      child.kill();
+    }
   });
 
   test("the agent reports a problem again after Typha restarts", options, async () => {

@@ -197,7 +197,7 @@ function defineTests(): void {
     );
     const dropped = (): number => {
       const rules = lab.shell(B, "nft list chain ip calico filter-cali-tunnel-input");
-      return Number(/packets (\d+).* drop comment "Drop IPIP packets that are not from a peer/.exec(rules)?.[1]);
+      return Number(/packets (\d+).* comment "Drop IPIP packets that are not from a peer/.exec(rules)?.[1]);
     };
     assert.equal(dropped(), 0);
     await mismatches(lab.prober, lab.probes(OUTSIDE, B.server, ALLOWED, false, ["UDP"]));

@@ -400,6 +400,7 @@ export class LiveDataplane implements DataplaneHandle {
       ...current,
       drift: addCounts(before.drift, current.drift),
       dnsReplies: addCounts(before.dnsReplies, current.dnsReplies),
+      drops: addCounts(before.drops, current.drops),
       messages: before.messages + current.messages,
       applies: before.applies + current.applies,
       applyFailures: before.applyFailures + current.applyFailures,

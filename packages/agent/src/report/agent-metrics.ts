@@ -10,6 +10,7 @@ import {
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
+import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
 import type { StateReport } from "../state/state-store.ts";
 
 /** Callbacks that record pipeline events in the agent's metrics. */
@@ -226,6 +227,10 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
       labels: ["result"],
     },
     () => REPLY_RESULTS.map((result) => [{ result }, read()?.dnsReplies[result] ?? 0]),
+  );
+  metrics.counterFamilyFrom(
+    { name: "bulrush_agent_builtin_drops_total", help: "Packets that built-in rules dropped", labels: ["name"] },
+    () => (Object.keys(BUILT_IN_DROPS) as DropName[]).map((name) => [{ name }, read()?.drops[name] ?? 0]),
   );
 }
 

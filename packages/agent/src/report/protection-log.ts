@@ -29,6 +29,11 @@ const NOTICE_LINES: Partial<Record<Problem["kind"], { level: "info" | "warn"; de
     detected: "Domain names are ignored",
     resolved: "Domain names are no longer ignored",
   },
+  PacketsDropped: {
+    level: "warn",
+    detected: "A built-in rule keeps dropping packets",
+    resolved: "The drops have ended",
+  },
   DegradedIdentity: {
     level: "info",
     detected: "Pod identity is degraded",

@@ -13,6 +13,14 @@ import {
 } from "@bulrush/proto";
 
 /** Most nodes have the same notices of these kinds, so each lists only a few. */
+const LISTED_KINDS = [
+  "StateNotSaved",
+  "PacketsDropped",
+  "AddressRefused",
+  "ConnectionsKept",
+  "DomainNamesIgnored",
+  "MarkOverlap",
+];
 const MAX_PER_KIND = 3;
 
 /**
@@ -53,8 +61,8 @@ function stateNotSaved(reason: string): NodeProblem {
 /** Selects the notices that fit in one frame with the rest of the report, BlockedPod first. */
 function noticesWithin(report: NodeReport, notices: readonly NodeProblem[]): NonNullable<NodeReport["notices"]> {
   const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
-  const others = ["StateNotSaved", "AddressRefused", "ConnectionsKept", "DomainNamesIgnored", "MarkOverlap"].flatMap(
-    (listedKind) => notices.filter(({ kind }) => kind === listedKind).slice(0, MAX_PER_KIND),
+  const others = LISTED_KINDS.flatMap((listedKind) =>
+    notices.filter(({ kind }) => kind === listedKind).slice(0, MAX_PER_KIND),
   );
   const listed = [
     ...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1 - others.length),

@@ -45,6 +45,7 @@ const PROTOCOLS: ReadonlySet<string> = new Set(Array.from({ length: 255 }, (_, i
 /** Why a flow has no rule. */
 const OMISSIONS = {
   denied: "No rule for connections that were denied, or that the current policies deny",
+  dropped: "No rule for packets that a built-in rule dropped, which no policy can allow",
   unanswered: "No rule for connections that got no reply. Add one if this is one-way UDP, such as metrics or logs",
   unknown: "No rule for addresses that may have been a pod's",
   untrusted: "No rule for flows that are incomplete, or whose node is not known to have run the workload",
@@ -132,7 +133,7 @@ function isTrusted({ unverified, source, destination, protocol, port = 0 }: Reco
 
 function omissionOf(flow: RecordedFlow, current: Replayer): keyof typeof OMISSIONS | undefined {
   const { source, destination, decision } = flow;
-  if (decision.verdict === "deny") return "denied";
+  if (decision.verdict === "deny") return decision.builtIn === undefined ? "denied" : "dropped";
   if (flow.answered === 0) return "unanswered";
   if (!isTrusted(flow)) return "untrusted";
   if (remoteEnd(flow).kind === "unknown") return "unknown";

@@ -38,7 +38,7 @@ export function ConnectionDetails({ connection }: { readonly connection: Connect
     latest.domain && `resolved from ${latest.domain}`,
     `last at ${formatTime(latest.lastMs)}`,
   ];
-  const isStoppedAtSource = status === "denied" && latest.direction === "egress";
+  const isStoppedAtSource = status === "denied" && latest.direction === "egress" && !latest.decision.builtIn;
   return (
     <>
       <p>

@@ -22,10 +22,11 @@ export function statusOf(connection: Connection): Status {
   return connection.answered === 0 ? "unanswered" : "allowed";
 }
 
-/** Returns true for successful DNS queries and connections from a pod's own node, which nearly every pod has. */
+/** Returns true for what nearly every pod has: successful DNS queries, connections from its own node, and late packets. */
 export function isRoutine(connection: Connection): boolean {
   const isDnsOrProbe = ({ port, service, source, direction, node }: RecordedFlow): boolean =>
     (service?.port ?? port) === 53 || (direction === "ingress" && source.kind === "node" && source.name === node);
+  if (connection.latest.decision.builtIn === "conntrack-invalid") return true;
   return statusOf(connection) === "allowed" && connection.flows.some(isDnsOrProbe);
 }
 
@@ -36,5 +37,5 @@ export function portText({ protocol, port }: RecordedFlow): string {
 
 /** Identifies a connection across polls. */
 export function connectionId({ latest }: Connection): string {
-  return `${peerName(latest.source)} ${peerName(latest.destination)} ${portText(latest)}`;
+  return `${peerName(latest.source)} ${peerName(latest.destination)} ${portText(latest)} ${latest.decision.builtIn ?? ""}`.trim();
 }

@@ -10,6 +10,11 @@ export interface FlowSource {
   readonly policy: string;
   /** Rule position, such as "rule 0", or the reason for a default deny: "end of tier" or "no profile". */
   readonly rule: string;
+  /** Set for a built-in drop. `rule` is then its name. */
+  readonly builtIn?: {
+    /** An address of the local pod that sent the packet, whatever source address the packet has. */
+    readonly sender: string | undefined;
+  };
 }
 
 /**

@@ -25,6 +25,7 @@ export const POD_NOTICE_KINDS = [
   "ConnectionsKept",
   "DomainNamesIgnored",
   "MarkOverlap",
+  "PacketsDropped",
 ] as const;
 
 /**
@@ -37,6 +38,7 @@ export const POD_NOTICE_KINDS = [
  * - `ConnectionsKept`: a recent recheck kept connections with an uncertain verdict. `subject` is the node.
  * - `DomainNamesIgnored`: domain name rules open nothing for a pod that uses an untrusted resolver, or a host endpoint.
  * - `MarkOverlap`: the routing rule of another program, which `subject` names, depends on the ruleset's mark bits.
+ * - `PacketsDropped`: a built-in rule, which `subject` names, keeps dropping the packets of a sender.
  */
 export type PodNotice = NodeProblem<(typeof POD_NOTICE_KINDS)[number]>;
 

@@ -1,4 +1,5 @@
 import type { PolicyID, WorkloadEndpointID } from "@bulrush/proto";
+import type { DropName } from "@bulrush/verdict/node";
 import type { PodNotice, Protection } from "./protection.ts";
 import type { ReplyResult } from "./resolution.ts";
 
@@ -51,6 +52,8 @@ export interface DataplaneCounters {
   uncertainFlows: number;
   /** Number of inspected DNS replies, by result. */
   dnsReplies: Partial<Record<ReplyResult, number>>;
+  /** Number of packets that built-in rules dropped, by name. */
+  drops: Partial<Record<DropName, number>>;
   /** Number of drifted kernel objects found after the initial sync, by kind. */
   drift: Record<DriftKind, number>;
   chains: { readonly ip: number; readonly ip6: number };
@@ -74,6 +77,7 @@ export function zeroCounters(): DataplaneCounters {
     routeWrites: 0,
     uncertainFlows: 0,
     dnsReplies: {},
+    drops: {},
     drift: { chain: 0, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 },
     chains: { ip: 0, ip6: 0 },
     rules: { ip: 0, ip6: 0 },

@@ -6,6 +6,7 @@ import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.
 import { HostCheck } from "../features/endpoint-status/host-check.ts";
 import { FlowLog } from "../features/flow-log/flow-log.ts";
 import { recordFirstInstall } from "../features/flow-recheck/first-install.ts";
+import { blocklistDrops } from "../features/flow-recheck/flow-blocklist.ts";
 import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
 import { ReleasedAddresses } from "../features/flow-recheck/released-addresses.ts";
 import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
@@ -19,9 +20,11 @@ import { Underlay } from "../features/overlay/underlay.ts";
 import { VxlanTunnel } from "../features/overlay/vxlan-tunnel.ts";
 import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
-import { BootGuard } from "../features/policy/boot-guard.ts";
+import { BOOT_TABLE, BootGuard } from "../features/policy/boot-guard.ts";
+import { DropWatch } from "../features/policy/drop-watch.ts";
 import { MarkCheck } from "../features/policy/mark-check.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
+import { dropChain } from "../features/policy/render/named-drop.ts";
 import { STARTUP_TABLE, TableRemoval } from "../features/policy/startup-block.ts";
 import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
@@ -60,6 +63,7 @@ export interface Step {
  *     pod-discovery, routes ──stale addresses──> released-addresses ──flows to judge──> flow-recheck
  *     underlay ──MTUs──> cluster-routes, vxlan, ipip, wireguard, mtu-file, tunnel-check
  *     flow-recheck ──enforced policy──> flow-log <──resolutions── domain-names
+ *     packet-hold ──dropped packets──> flow-log ──samples──> drop-watch
  *     host-role ──> host-sysctls, host-check
  *     vxlan, ipip ──devices──> checksum-offload
  *     vxlan, ipip, wireguard ──device faults──> tunnel-check
@@ -84,7 +88,13 @@ export function createReconcilers(
   );
   const released = new ReleasedAddresses(host, recheck);
   const pods = new PodAttachments(host, discovery, policy, released);
-  const hold = new PacketHold(host, policy.managers, () => pods.discovery);
+  const drops = new DropWatch(host, policy.managers, [
+    [{ family: "inet", name: STARTUP_TABLE }, dropChain("startup-block")],
+    [{ family: "inet", name: BOOT_TABLE }, dropChain("boot-guard")],
+    ...families.flatMap(blocklistDrops),
+  ]);
+  const onHoldDrop: FlowLog["onDrop"] = (name, packet) => flowLog?.onDrop(name, packet);
+  const hold = new PacketHold(host, policy.managers, () => pods.discovery, onHoldDrop);
   const tunnels = new TunnelDiscovery(discovery.listLinks, (devices) => policy.managers.setTunnelDevices(devices));
   const routes = new RoutesManager(host, released);
   const underlay = new Underlay(config, interfaces);
@@ -101,6 +111,7 @@ export function createReconcilers(
       replyTable: policy.managers.replyTable,
       copiesReplies: () => policy.programmer.isSupported(policy.managers.replyTable),
       domainNames,
+      drops,
       replacedByStaged,
       onFlows: (batch) => events.onFlows?.(batch),
     });
@@ -122,10 +133,12 @@ export function createReconcilers(
     { name: "address-purge", reconciler: { apply: (context) => released.purge(context) }, followsPeers: true },
     { name: "domain-names", reconciler: domainNames, followsPeers: true },
     { name: "flow-log-table", reconciler: { apply: () => flowLog?.updateTable() } },
+    { name: "drop-counts", reconciler: { apply: () => drops.count() } },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
     // rules are in place.
     { name: "policy", reconciler: policy, refresh: "nftables", followsPeers: true },
+    { name: "drop-watch", reconciler: drops },
     { name: "flow-log", reconciler: flowLog ?? {} },
     { name: "pod-report", reconciler: { apply: (context) => pods.report(context) } },
     {

@@ -6,9 +6,11 @@ import type { ObservedFlow } from "../api/flow-record.ts";
 import type { DataplaneHandle } from "../api/handle.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import type { Kernel } from "../kernel/kernel.ts";
+import { isOwnTable } from "../kernel/nftables/tables.ts";
 import { createDataplane } from "../loop/dataplane.ts";
 import type { DataplaneStatus } from "../api/status.ts";
 import { testConfig } from "./config.ts";
+import { assertNamedDrop } from "./named-drops.ts";
 
 /** A dataplane that runs in the test's thread and programs the test's network namespace. */
 export interface KernelDataplane {
@@ -26,6 +28,16 @@ export interface KernelDataplane {
 
 export function startKernelDataplane(settings: Readonly<Record<string, string>> = {}): KernelDataplane {
   const kernel = openHostKernel();
+  // Every kernel test thereby checks all tables that it makes the dataplane write.
+  const nft: Kernel["nft"] = {
+    ...kernel.nft,
+    run(transaction, options) {
+      for (const operation of transaction.operations)
+        if (operation.kind === "add-rule" && isOwnTable(operation.table.name))
+          assertNamedDrop(operation.table, operation.chain, operation.rule);
+      kernel.nft.run(transaction, options);
+    },
+  };
   const flows: ObservedFlow[] = [];
   const warnings: string[] = [];
   let status: DataplaneStatus | undefined;
@@ -34,7 +46,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
   const fatal = Promise.withResolvers<never>();
   const dataplane: DataplaneHandle = createDataplane({
     config: testConfig({ FlowLogsLocalReporter: "Enabled", ...settings }),
-    kernel,
+    kernel: { ...kernel, nft },
     clock: systemClock({ keepAlive: true }),
     random: testRandom,
     events: {

@@ -108,6 +108,9 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
         "the notice",
         () => dataplane.status()?.notices?.some(({ kind }) => kind === "BlockedPod") === true,
       );
+      assert.ok((dataplane.status()?.counters.drops["unknown-pod"] ?? 0) > 0);
+      const drop = { port: 53, decision: { builtIn: "unknown-pod" } };
+      await waitFor("the flow", () => assert.partialDeepStrictEqual(dataplane.flows, [drop]));
     });
 
     void test("cannot have a datagram released as that of the pod that starts next", async () => {

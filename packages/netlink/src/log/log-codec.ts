@@ -10,7 +10,7 @@ const NFULNL_MSG_PACKET = (4 << 8) | 0;
 const NFULNL_MSG_CONFIG = (4 << 8) | 1;
 
 /** NFLOG packet attributes (`enum nfulnl_attr_type`). */
-const NFULA = { PAYLOAD: 9, PREFIX: 10 } as const;
+const NFULA = { IFINDEX_INDEV: 4, IFINDEX_PHYSINDEV: 6, PAYLOAD: 9, PREFIX: 10 } as const;
 
 /** NFLOG config attributes (`enum nfulnl_attr_config`), bind command and copy mode. */
 const NFULA_CFG = { CMD: 1, MODE: 2, QTHRESH: 5 } as const;
@@ -42,5 +42,11 @@ export function decodeLogPacket(message: MessageReader): LogPacket | undefined {
   const bytes = attributes.find(NFULA.PAYLOAD)?.bytes();
   const headers = bytes && readHeaders(bytes);
   if (bytes === undefined || headers === undefined) return undefined;
-  return { bytes, prefix: attributes.find(NFULA.PREFIX)?.string() ?? "", ...headers };
+  const inputDevice = (attributes.find(NFULA.IFINDEX_PHYSINDEV) ?? attributes.find(NFULA.IFINDEX_INDEV))?.u32be();
+  return {
+    bytes,
+    prefix: attributes.find(NFULA.PREFIX)?.string() ?? "",
+    ...headers,
+    ...(inputDevice && { inputDevice }),
+  };
 }

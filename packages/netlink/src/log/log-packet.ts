@@ -4,6 +4,8 @@ export interface LogPacket {
   readonly prefix: string;
   /** The copied part of the IP packet. It shares the receive buffer, so it is valid only during the callback. */
   readonly bytes: Uint8Array;
+  /** Index of the interface or bridge port on which the packet arrived. Absent for a packet of the host itself. */
+  readonly inputDevice?: number;
   readonly source: string;
   readonly destination: string;
   /** IANA protocol number. For IPv6, the protocol that follows the extension headers. */

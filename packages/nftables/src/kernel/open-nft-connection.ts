@@ -113,7 +113,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     generation,
     run,
     readTable: (family, name, known) => read("table", { family, name }, () => readTable(family, name, known)),
-    rules: (family, name) => read("rules", { family, name }, (table) => listCountedRules(socket, table)),
+    rules: (family, name, chain) => read("rules", { family, name }, (table) => listCountedRules(socket, table, chain)),
     setElements: (family, name, set) => listSetElements(socket, { family, name }, set),
     timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
     tables: () => listTables(socket),

@@ -106,9 +106,9 @@ export function listTables(socket: NetlinkSocket): TableRef[] {
 }
 
 /** Lists the rules of a table with their counters. The list is empty if the table does not exist. */
-export function listCountedRules(socket: NetlinkSocket, table: TableRef): CountedRule[] {
+export function listCountedRules(socket: NetlinkSocket, table: TableRef, only?: string): CountedRule[] {
   const counted: CountedRule[] = [];
-  listRules(socket, table, listChains(socket, table), ({ chain, comment, expressions }) => {
+  listRules(socket, table, only ?? listChains(socket, table), ({ chain, comment, expressions }) => {
     counted.push(countedRule(chain, comment, expressions));
   });
   return counted;
@@ -134,22 +134,25 @@ function listChains(socket: NetlinkSocket, { family, name }: TableRef): DecodedC
  */
 const MAX_RULES_PER_DUMP = 20_000;
 
-/** Calls `onRule` for each rule of a table in order, chain by chain. */
+/** Calls `onRule` for each rule of a table, or of one named chain, in order, chain by chain. */
 function listRules(
   socket: NetlinkSocket,
   table: TableRef,
-  chains: readonly DecodedChain[],
+  chains: readonly DecodedChain[] | string,
   onRule: (rule: DecodedRule) => void,
 ): void {
-  let uses = 0;
-  for (const chain of chains) uses += chain.uses;
-  const names = uses <= MAX_RULES_PER_DUMP ? [""] : chains.filter((chain) => chain.uses > 0).map(({ name }) => name);
-  for (const chain of names) {
+  for (const chain of typeof chains === "string" ? [chains] : dumpsOf(chains)) {
     const ref = { table: table.name, chain };
     const attributes = (writer: MessageWriter): void => writeRuleRef(writer, ref);
     const rules = list(socket, "List rules", NFT_MSG.GETRULE, FAMILY_NUMBER[table.family], attributes, readRule);
     for (const rule of rules) if (rule.table === table.name) onRule(rule);
   }
+}
+
+/** Returns the chains to dump, where "" stands for the whole table. */
+function dumpsOf(chains: readonly DecodedChain[]): string[] {
+  const uses = chains.reduce((sum, chain) => sum + chain.uses, 0);
+  return uses <= MAX_RULES_PER_DUMP ? [""] : chains.filter((chain) => chain.uses > 0).map(({ name }) => name);
 }
 
 function countedRule(

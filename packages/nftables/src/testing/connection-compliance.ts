@@ -140,6 +140,11 @@ function readbackCompliance(open: () => NftConnection): void {
       { chain: "in" },
     ]);
     assert.deepEqual(nft.rules("ip6", "t"), []);
+    assert.deepEqual(
+      nft.rules("ip", "t", "a"),
+      rules.filter(({ chain }) => chain === "a"),
+    );
+    assert.deepEqual([nft.rules("ip", "t", "missing"), nft.rules("ip", "missing", "a")], [[], []]);
     nft.close();
   });
 

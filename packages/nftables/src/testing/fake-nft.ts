@@ -106,22 +106,24 @@ export class FakeNft implements NftConnection {
     return found?.kind === "set" ? setReadback(found).elements : new Set();
   }
 
-  rules(family: TableFamily, name: string): CountedRule[] {
+  rules(family: TableFamily, name: string, only?: string): CountedRule[] {
     const table = this.#tables.get(tableKey({ family, name }));
-    return [...(table?.chains ?? [])].flatMap(([chain, { rules }]) =>
-      rules.map(({ rule }): CountedRule => {
-        const verdicts = rule.statements.flatMap((statement) =>
-          statement.kind === "verdict" ? [statement.verdict] : [],
-        );
-        const target = verdicts.flatMap((verdict) => ("chain" in verdict ? [verdict.chain] : []))[0];
-        return {
-          chain,
-          ...(rule.comment === undefined ? {} : { comment: rule.comment }),
-          ...(target === undefined ? {} : { target }),
-          ...(rule.statements.some(({ kind }) => kind === "counter") ? { counter: { packets: 0n, bytes: 0n } } : {}),
-        };
-      }),
-    );
+    return [...(table?.chains ?? [])]
+      .filter(([chain]) => chain === (only ?? chain))
+      .flatMap(([chain, { rules }]) =>
+        rules.map(({ rule }): CountedRule => {
+          const verdicts = rule.statements.flatMap((statement) =>
+            statement.kind === "verdict" ? [statement.verdict] : [],
+          );
+          const target = verdicts.flatMap((verdict) => ("chain" in verdict ? [verdict.chain] : []))[0];
+          return {
+            chain,
+            ...(rule.comment === undefined ? {} : { comment: rule.comment }),
+            ...(target === undefined ? {} : { target }),
+            ...(rule.statements.some(({ kind }) => kind === "counter") ? { counter: { packets: 0n, bytes: 0n } } : {}),
+          };
+        }),
+      );
   }
 
   timeoutSets(family: TableFamily, name: string): SetReadback[] {

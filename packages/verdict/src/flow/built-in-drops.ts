@@ -4,22 +4,28 @@ interface BuiltInDropInfo {
   readonly drops: string;
   /** What to do if such drops persist. Absent if they also occur on a healthy node, or the operator asked for them. */
   readonly remedy?: string;
+  /** Set if the flow record leaves the packets out, because they show no failed connection or predate the record. */
+  readonly isUnrecorded?: true;
 }
 
 const TABLE = {
-  "startup-block": { drops: "new connections of pods until the agent has programmed policy" },
-  "boot-guard": { drops: "new connections of a host endpoint until the agent has programmed policy" },
+  "startup-block": { drops: "new connections of pods until the agent has programmed policy", isUnrecorded: true },
+  "boot-guard": {
+    drops: "new connections of a host endpoint until the agent has programmed policy",
+    isUnrecorded: true,
+  },
   "failed-rules": { drops: "packets of a policy, profile or endpoint whose rules could not be programmed" },
   "unknown-pod": { drops: "packets from or to a pod address or interface that has no endpoint" },
   "endpoint-down": { drops: "packets from or to an endpoint that is administratively down" },
   "unpublished-address": { drops: "packets between other nodes and a pod whose address they do not know yet" },
+  "hold-overflow": { drops: "packets of a starting pod beyond those that the agent holds", isUnrecorded: true },
   "conntrack-invalid": { drops: "packets that conntrack considers invalid" },
-  "revoked-connection": { drops: "packets of a connection that the agent has terminated" },
+  "revoked-connection": { drops: "packets of a connection that the agent has terminated", isUnrecorded: true },
   "dns-overload": { drops: "DNS packets above the rate at which the agent inspects them" },
   "spoofed-source": {
     drops: "packets from a pod with a source address that is not the pod's",
     remedy:
-      "If the pod routes for other addresses, list them in its annotation cni.projectcalico.org/allowedSourcePrefixes.",
+      "Masquerade in the pod, or set WorkloadSourceSpoofing to Any and list the sources in the pod annotation cni.projectcalico.org/allowedSourcePrefixes.",
   },
   "spoofed-mac": {
     drops: "frames on a pod bridge with a source MAC address that is not the sender's",
@@ -29,19 +35,30 @@ const TABLE = {
     drops: "packets, ARP and neighbor advertisements on a pod bridge that claim an address of another pod or host",
     remedy: "Remove the duplicate address, or stop the pod that announces it.",
   },
-  "router-message": { drops: "router advertisements, redirects and MLD queries from a bridged pod" },
-  "bridge-source": { drops: "frames from a bridged pod that do not have one of its addresses as their source" },
-  "bridge-destination": { drops: "frames on a pod bridge that would leave through a port that they are not for" },
-  "non-ip-frame": { drops: "frames from a new veth that are neither IP nor ARP" },
+  "router-message": { drops: "router advertisements, redirects and MLD queries from or to a bridged pod" },
+  "bridge-source": {
+    drops: "frames from a bridged pod that do not have one of its addresses as their source",
+    remedy: "If the pod routes for other addresses, masquerade them in the pod.",
+  },
+  "bridge-link-local": {
+    drops: "link-local packets from a bridged pod whose egress a policy selects",
+    isUnrecorded: true,
+  },
+  "bridge-destination": {
+    drops: "copies of frames to bridge ports that they are not for, and of multicast that a policy keeps from a pod",
+    isUnrecorded: true,
+  },
+  "non-ip-frame": { drops: "frames from a new veth that are neither IP nor ARP", isUnrecorded: true },
   "reserved-mac": { drops: "packets from a veth to a MAC address that bridges do not forward" },
   "loopback-destination": { drops: "packets from a pod to the node's loopback addresses" },
-  "arp-self-reply": { drops: "proxy ARP replies to a pod for its own address" },
+  "arp-self-reply": { drops: "proxy ARP replies to a pod for its own address", isUnrecorded: true },
   "outside-source": {
     drops: "packets with a pod's source address that arrive outside the tunnel",
-    remedy: "If the sender is a trusted router or host, add the source to ExternalNodesCIDRList.",
+    remedy: "Masquerade the traffic on the sending node, or add its source addresses to ExternalNodesCIDRList.",
   },
   "tunnel-not-peer": {
-    drops: "tunnel packets that are not from a peer of the tunnel, or arrive through DNAT",
+    drops:
+      "tunnel packets that are not from a peer, arrive through DNAT, or carry a cluster address from an outside host",
     remedy: "If the sender is a trusted host, add its address to ExternalNodesCIDRList.",
   },
   "tunnel-from-workload": {

@@ -3,6 +3,7 @@ import type { DataplaneState } from "@bulrush/calc";
 import { routingPorts } from "@bulrush/config";
 import { LINK_LOCAL_TYPES, standardTunnels } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
+import { BUILT_IN_DROPS } from "./built-in-drops.ts";
 import type { SideVerdict } from "./flow.ts";
 import type { Hop } from "./hops.ts";
 import { inNets } from "./net-list.ts";
@@ -141,12 +142,12 @@ export function routingDrop(
   const isRouting = routingPorts(settings, state.globalBgpConfig?.listen_port).some(
     ({ protocol, port }) => port === packet.port && protocolNumber(protocol) === packet.protocol,
   );
-  return isRouting && !isToPod() ? "BGP and BFD packets that leave the pod network" : undefined;
+  return isRouting && !isToPod() ? BUILT_IN_DROPS["routing-protocol"].drops : undefined;
 }
 
 function serviceLoop(state: DataplaneState, { from, to, packet, settings }: Hop): string | undefined {
   if (from === "host" || to !== "network" || settings.ServiceLoopPrevention === "Disabled") return undefined;
   return state.globalBgpConfig && inNets(serviceCidrs(state), packet.destination)
-    ? "packets to a Service CIDR that no Service translates"
+    ? BUILT_IN_DROPS["service-loop"].drops
     : undefined;
 }

@@ -15,6 +15,7 @@ import type { Packet } from "../flow/packet.ts";
 import { trafficOf, tunnelDrop, type TunnelState } from "../flow/tunnel-verdict.ts";
 import { findReplacedPolicies } from "../flow/what-if.ts";
 
+export { BUILT_IN_DROPS, type DropName } from "../flow/built-in-drops.ts";
 export { decidedBy } from "../flow/decided-by.ts";
 export type { TunnelDevice } from "../flow/kernel-tunnels.ts";
 export type { IpSetLookup } from "../flow/match-rule.ts";

@@ -76,6 +76,7 @@ function attributesOf(flow: RecordedFlow): Attributes {
     "bulrush.flow.direction": flow.direction,
     "bulrush.flow.verdict": flow.decision.verdict,
     "bulrush.flow.policy": flow.decision.policy,
+    "bulrush.flow.built_in": flow.decision.builtIn,
     "bulrush.flow.staged_verdict": flow.staged?.verdict,
     "bulrush.flow.count": flow.count,
     "bulrush.flow.answered": flow.answered,

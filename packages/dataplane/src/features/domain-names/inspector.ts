@@ -45,6 +45,8 @@ export interface Observation {
 
 /** The results of the replies since the last report. Supports structured cloning. */
 export interface Report {
+  /** The number of packets that were dropped because too many waited. */
+  dropped: number;
   /** Each with the key of its pod, and the elements that were written for it. */
   readonly observations: (Observation & { readonly pod: string; readonly written: readonly Element[] })[];
   readonly replies: Partial<Record<ReplyResult, number>>;
@@ -77,7 +79,7 @@ export class Inspector {
   readonly #scope: Scope;
   readonly #backlog = new FairQueue<{ readonly packet: QueuedPacket; readonly segment: Segment }>(BACKLOG_BYTES);
   #byAddress = new Map<string, PodState>();
-  #report: Report = { observations: [], replies: {} };
+  #report: Report = { observations: [], replies: {}, dropped: 0 };
   #nextTurn: NodeJS.Immediate | undefined;
   #updatedAtMs = -Infinity;
 
@@ -109,6 +111,8 @@ export class Inspector {
     if (segment === undefined || state === undefined) return packet.release("accept");
     const evicted = this.#backlog.push(state.pod.key, { packet, segment }, packet.bytes.length + PACKET_OVERHEAD_BYTES);
     for (const item of evicted) item.packet.release("drop");
+    this.#report.dropped += evicted.length;
+    if (evicted.length > 0) this.#onResult();
     this.#nextTurn ??= setImmediate(() => this.inspectBacklog(TURN_MS));
   }
 
@@ -129,7 +133,7 @@ export class Inspector {
 
   takeReport(): Report {
     const report = this.#report;
-    this.#report = { observations: [], replies: {} };
+    this.#report = { observations: [], replies: {}, dropped: 0 };
     for (const state of this.#byAddress.values()) state.unreported = 0;
     return report;
   }

@@ -100,7 +100,7 @@ export class FlowJudge {
     if (cached !== undefined) return cached.verdicts;
     const kind = answered > 0 ? "answered" : "other";
     const denial = typeof origin === "object" && origin.verdict === "deny" ? this.denialBy(origin) : undefined;
-    if (!this.hasTime(kind)) return denial && { decision: denial };
+    if (denial?.builtIn !== undefined || !this.hasTime(kind)) return denial && { decision: denial };
     const [startMs, nameLookups] = [clock.monotonicMs(), this.#nameLookups];
     const result = this.#evaluate(tally, denial);
     const text = JSON.stringify(result);
@@ -119,6 +119,8 @@ export class FlowJudge {
 
   /** Describes the rule that logged a packet, as far as its NFLOG prefix tells. */
   denialBy(source: FlowSource): FlowDecision {
+    if (source.builtIn)
+      return { ...ALLOWED, verdict: "deny", builtIn: source.rule, by: `built-in rule ${source.rule}` };
     const policy = loggedPolicyId(source.policy, this.#load().policyIds);
     const rule = { tier: source.tier, policy, rule: policy === "" ? null : Number(source.rule.slice("rule ".length)) };
     return { verdict: "deny", ...rule, by: decidedBy(rule) };

@@ -123,6 +123,50 @@ kernelTests(import.meta.filename, () => {
     );
   });
 
+  it("names built-in drops at their real sender, and counts them across rule changes", options, async (t) => {
+    const send = (from: string, sourcePort: number, port: number) => {
+      const header = Buffer.from([sourcePort >> 8, sourcePort, port >> 8, port, 0, 8, 0, 0]);
+      lab.sendIpv4("a", ipv4Packet(from, EXT, 17, header));
+    };
+    const services = (...service_cluster_cidrs: string[]): ToDataplane => ({
+      msg: "GlobalBGPConfigUpdate",
+      service_cluster_cidrs,
+      service_external_cidrs: [],
+      service_loadbalancer_cidrs: [],
+    });
+    // The counts of an earlier run stay in the kernel, and must not be added again.
+    await record(PODS, () => Promise.resolve(send(B, 40_000, 53)));
+    const dataplane = startKernelDataplane();
+    t.after(dataplane.stop);
+    await dataplane.send(...PODS, IN_SYNC);
+    send(B, 40_000, 53);
+    // These are more packets than are sampled.
+    const socket = udpSocket("a");
+    for (let i = 0; i < 200; i++) await new Promise((sent) => socket.send("x", 4789, HOST, sent));
+    socket.close();
+    await dataplane.send(services("192.168.7.2/31"));
+    for (const port of [50_000, 50_001]) send(A, 53, port);
+    // This deletes the chain that counted the last two packets.
+    await dataplane.send(services());
+    send(B, 40_000, 53);
+    await dataplane.send(OPEN);
+    const counts = { "spoofed-source": 2, "tunnel-from-workload": 200, "service-loop": 2 };
+    assert.partialDeepStrictEqual(dataplane.status()?.counters.drops, counts);
+    const describe = (flow: ObservedFlow) => [flow.decision.builtIn, flow.workload, flow.source, flow.port];
+    await waitFor(
+      "the flows",
+      () => {
+        const dropped = dataplane.flows.filter(({ decision }) => decision.verdict === "deny");
+        assert.deepEqual(Object.keys(totals(dropped, describe)).sort(), [
+          `service-loop default/a ${A}`,
+          `spoofed-source default/a ${B} 53`,
+          `tunnel-from-workload default/a ${A} 4789`,
+        ]);
+      },
+      { timeoutMs: 30_000 },
+    );
+  });
+
   it("counts connections that reuse the ports of one that the server closed or reset", options, async () => {
     const client = `(async () => { for (let i = 0; i < 6; i++) await new Promise((done) =>
       net.connect({ host: "${HOST}", port: 90, localPort: 5000 }).on("error", () => {}).on("close", done).resume().write("x"));

@@ -1,21 +1,26 @@
 import { canonicalAddress, familyOf } from "@bulrush/ip";
 import type { Flow, LogPacket } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
-import type { FlowBatch, ObservedFlow } from "../../api/flow-record.ts";
+import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
+import type { FlowBatch, FlowSource, ObservedFlow } from "../../api/flow-record.ts";
 import type { Host, Reconciler } from "../../core/reconciler.ts";
+import { addressesOf } from "../../core/workload-endpoints.ts";
 import type { FlowSockets } from "../../kernel/kernel.ts";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import type { DomainNames } from "../domain-names/domain-names.ts";
 import type { EnforcedPolicy } from "../flow-recheck/enforced-policy.ts";
+import type { DroppedPacket, DropWatch } from "../policy/drop-watch.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
 import { DeniedNames } from "./denied-names.ts";
 import { FlowCapture, type Source } from "./flow-capture.ts";
 import { ObservedNames } from "./observed-names.ts";
 import { REPLY_GROUP, ReplyTable } from "./reply-table.ts";
-import { packetKey, type Tally, toObservedFlow } from "./tally.ts";
+import { FIRST_EPHEMERAL_PORT, packetKey, type Tally, toObservedFlow } from "./tally.ts";
 
 /** The most DNS replies to read ahead for a verdict that depends on a name. */
 const READ_AHEAD = 100;
+/** The sources with which every interface configures itself: the unspecified and IPv6 link-local addresses. */
+const AUTOCONFIGURATION = /^(?:fe80:|::$|0\.0\.0\.0$)/;
 
 interface FlowLogOptions {
   readonly sockets: FlowSockets;
@@ -24,6 +29,7 @@ interface FlowLogOptions {
   /** Returns false if the kernel has rejected `replyTable`. */
   readonly copiesReplies: () => boolean;
   readonly domainNames: DomainNames;
+  readonly drops: DropWatch;
   readonly replacedByStaged: () => ReadonlySet<string>;
   readonly onFlows: (batch: FlowBatch) => void;
 }
@@ -32,6 +38,7 @@ interface FlowLogOptions {
 export class FlowLog implements Reconciler {
   readonly #host: Host;
   readonly #domainNames: DomainNames;
+  readonly #drops: DropWatch;
   readonly #capture: FlowCapture;
   readonly #table: ReplyTable;
   readonly #replies: Source;
@@ -46,6 +53,7 @@ export class FlowLog implements Reconciler {
     const { copiesReplies, domainNames, onFlows, policy, replacedByStaged, replyTable, sockets } = options;
     this.#host = host;
     this.#domainNames = domainNames;
+    this.#drops = options.drops;
     this.#table = new ReplyTable(replyTable);
     this.#deniedNames = new DeniedNames((pod, address) => domainNames.resolutionsOf(pod, address));
     const source = (name: string, groups: readonly number[], onPacket: (packet: LogPacket) => void): Source => ({
@@ -104,9 +112,31 @@ export class FlowLog implements Reconciler {
     this.#capture.stop();
   }
 
+  /** Records a packet of a built-in drop: at the local pod or host that sent it, or else at its destination. */
+  onDrop(name: DropName, packet: DroppedPacket): void {
+    const { endpoints, interfaces } = this.#host;
+    // The source address may be forged, so only the interface tells the sender.
+    const pod = endpoints.ownerOf(interfaces.byIndex(packet.inputDevice ?? 0)?.name ?? "");
+    if (AUTOCONFIGURATION.test(packet.source) && !(pod && name === "router-message")) return;
+    this.#drops.onSample(name, packet, pod?.id.workload);
+    const [sender] = pod ? addressesOf(pod.endpoint) : [];
+    const isFromHost = packet.inputDevice === undefined && this.#capture.pods.at(packet.destination) === undefined;
+    const direction = pod || isFromHost ? "egress" : "ingress";
+    const rule = { verdict: "deny", direction, tier: "", policy: "", rule: name, builtIn: { sender } } as const;
+    // A late packet from a server would make a flow for each port of its clients.
+    const { destinationPort = 0, sourcePort = 0, ...withoutPorts } = packet;
+    const isReply = destinationPort >= FIRST_EPHEMERAL_PORT && sourcePort < FIRST_EPHEMERAL_PORT;
+    this.#add(`${name} ${direction} ${sender}`, isReply ? withoutPorts : packet, rule);
+  }
+
   #onLogged(packet: LogPacket): void {
     const rule = parseFlowPrefix(packet.prefix);
     if (rule === undefined) return;
+    if (Object.hasOwn(BUILT_IN_DROPS, rule.rule)) this.onDrop(rule.rule as DropName, packet);
+    else this.#add(packet.prefix, packet, rule);
+  }
+
+  #add(ruleKey: string, packet: DroppedPacket, rule: FlowSource): void {
     const { destination, destinationPort, icmp, protocol, source, sourcePort = 0 } = packet;
     const hasPorts = destinationPort !== undefined;
     const original = { source, destination, ...(hasPorts && { sourcePort, destinationPort }), ...(icmp && { icmp }) };
@@ -114,7 +144,7 @@ export class FlowLog implements Reconciler {
     const flow: Flow = { family: familyOf(source), protocol, original, reply, status: 0, mark: 0, zone: 0 };
     // A packet that matches a Log rule is counted when it is allowed or denied.
     const count = rule.verdict === "deny" ? 1 : 0;
-    this.#capture.window.add(`${packet.prefix} ${packetKey(flow)}`, count, 0, () => flow, rule);
+    this.#capture.window.add(`${ruleKey} ${packetKey(flow)}`, count, 0, () => flow, rule);
   }
 
   /** The observed names also cover staged rules, and lookups that the DNS thread has yet to report. */
@@ -139,7 +169,7 @@ export class FlowLog implements Reconciler {
   #report(tally: Tally): ObservedFlow[] {
     const flow = toObservedFlow(tally);
     const { count, direction, origin, pod } = tally;
-    if (pod === undefined || direction === "ingress") return [flow];
+    if (pod === undefined || direction === "ingress" || flow.decision.builtIn) return [flow];
     const denied = this.#deniedNames.describe(flow, pod.workload.endpoint);
     if (denied !== undefined) return [{ ...flow, ...denied }];
     const opened = origin === "dump" ? 0 : count;

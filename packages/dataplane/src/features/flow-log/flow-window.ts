@@ -138,7 +138,7 @@ export class FlowWindow {
     const isLogged = typeof origin === "object";
     if (isLogged && origin.direction !== direction) return "remote";
     const address = addressAt(flow, direction);
-    const pod = pods.at(address);
+    const pod = pods.at((isLogged && origin.builtIn?.sender) || address);
     const peerAddress = addressAt(flow, OPPOSITE[direction]);
     const peer = pods.at(peerAddress);
     const isWaiting = pod === undefined && !isLogged && (peer !== undefined || this.#hostEnd(flow) !== direction);

@@ -29,7 +29,7 @@ export type Verdicts = Pick<ObservedFlow, "decision" | "staged">;
 /** The decision of a connection that was seen to be allowed, by a rule that is not known. */
 export const ALLOWED = { verdict: "allow", tier: "", policy: "", rule: null, by: "" } as const;
 export const FIRST_UNPRIVILEGED_PORT = 1024;
-const FIRST_EPHEMERAL_PORT = 32_768;
+export const FIRST_EPHEMERAL_PORT = 32_768;
 const UDP = 17;
 /** Conntrack reports the keys of this protocol as ports. */
 const GRE = 47;

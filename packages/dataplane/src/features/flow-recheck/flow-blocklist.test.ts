@@ -46,6 +46,8 @@ it("FlowBlocklist blocks both directions of a flow, by post-DNAT address, for on
   blocklist.write(nft, clocksAt(0));
   assert.deepEqual(elements(nft), BOTH_DIRECTIONS);
   assert.deepEqual([...(nft.readTable("ip", "calico-blocklist")?.chains.keys() ?? [])].sort(), [
+    "cali-drop-revoked-connection",
+    "cali-reject-revoked-connection",
     "forward",
     "input",
     "output",
@@ -63,7 +65,7 @@ it("FlowBlocklist keeps its base chains while packets are queued, and the next r
   const blocklist = new FlowBlocklist({ isQueueing: () => true });
   blocklist.add([TCP], 0);
   for (const ms of [0, MINUTE_MS]) blocklist.write(nft, clocksAt(ms));
-  assert.deepEqual([elements(nft), nft.readTable("ip", "calico-blocklist")?.chains.size], [[], 3]);
+  assert.deepEqual([elements(nft), nft.readTable("ip", "calico-blocklist")?.chains.size], [[], 5]);
   const next = new FlowBlocklist();
   next.adopt(nft, clocksAt(MINUTE_MS));
   next.write(nft, clocksAt(MINUTE_MS));

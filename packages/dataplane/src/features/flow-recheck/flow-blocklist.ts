@@ -1,7 +1,7 @@
 import type { Family } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
-import { dropAs } from "../policy/render/named-drop.ts";
+import { dropAs, type DropChain, dropChain } from "../policy/render/named-drop.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import { address, addressKey, COUNTER, equals, inSet, meta, newFlow, port } from "../policy/render/statements.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
@@ -28,6 +28,11 @@ const BATCH_ELEMENTS = 2000;
 /** Matches the rule comment that stores the blocklist's expiry time, in Unix milliseconds. */
 const EXPIRY_COMMENT = /^until (\d{1,15})$/;
 const TABLE_NAME = "calico-blocklist";
+const IS_TCP = equals(meta("l4proto"), "tcp");
+const DROP_CHAINS = [
+  dropChain("revoked-connection"),
+  dropChain("revoked-connection", "reject", [IS_TCP, COUNTER, { kind: "reject", with: "tcp-reset" }]),
+];
 const HOOKS = ["forward", "input"] as const;
 /** Name of an empty marker chain. While it exists, established flows still need to be rechecked against policy. */
 const RECHECK_MARKER_CHAIN = "recheck-pending";
@@ -222,6 +227,11 @@ export interface ClockReading {
   readonly unixMs: number;
 }
 
+/** Returns the chains that count the packets of blocked flows, each with its table. */
+export function blocklistDrops(family: Family): [TableRef, DropChain][] {
+  return DROP_CHAINS.map((chain) => [tableOf(family), chain]);
+}
+
 function tableOf(family: Family): TableRef {
   return { family: family === 4 ? "ip" : "ip6", name: TABLE_NAME };
 }
@@ -257,11 +267,11 @@ function replaceTable(
     },
     set.name,
   );
-  const reset = [
-    equals(meta("l4proto"), "tcp"),
-    isBlocked,
-    ...dropAs("revoked-connection", [COUNTER, { kind: "reject", with: "tcp-reset" }]),
-  ];
+  const reset = [IS_TCP, isBlocked, ...dropAs("revoked-connection", "reject")];
+  for (const { name, rules } of DROP_CHAINS) {
+    transaction.addChain(table, name).flushChain(table, name);
+    for (const rule of rules) transaction.addRule(table, name, rule);
+  }
   const comment = `until ${expiresAtMs}`;
   for (const hook of HOOKS)
     transaction

@@ -2,8 +2,10 @@ import { type CancelTimer, messageOf, minOf } from "@bulrush/base";
 import { areWithin } from "@bulrush/ip";
 import { type PacketQueue, type QueuedPacket, readHeaders } from "@bulrush/netlink";
 import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
+import type { DropName } from "@bulrush/verdict/node";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
+import type { DroppedPacket } from "../policy/drop-watch.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { withoutOverlaps } from "../policy/render/without-overlaps.ts";
 import { HOLD_QUEUE, type HoldScope, renderHoldTable } from "./hold-table.ts";
@@ -19,10 +21,9 @@ export const MAX_HOLD_MS = 3000;
 export const SETTLE_MS = { min: 100, max: 500 } as const;
 /** Maximum number of waiting packets per interface. The kernel also bounds their total. */
 export const MAX_HELD_PACKETS = 256;
-/** Enough for an IPv6 header. */
-const COPY_BYTES = 40;
+/** Enough for an IPv6 header and the ports. */
+const COPY_BYTES = 48;
 const RETRY_MS = 10_000;
-const DROP_NOW = { atMs: -Infinity, verdict: "drop" } as const;
 
 /** A pod whose rules are in. Times are monotonic. */
 interface Admission extends AttachedPod {
@@ -52,6 +53,7 @@ export class PacketHold implements Reconciler {
   readonly #host: Host;
   readonly #ruleset: Pick<RulesetManagers, "holdTable" | "pods">;
   readonly #discover: () => Discovery | undefined;
+  readonly #onDrop: (name: DropName, packet: DroppedPacket) => void;
   /** The metadata of each node, and the CIDR of each IP pool. */
   readonly #nodes = new Map<string, HostMetadataUpdate>();
   readonly #pools = new Map<string, string>();
@@ -69,8 +71,17 @@ export class PacketHold implements Reconciler {
   #timer: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
   #isApplying = false;
 
-  /** @param discover Returns the outcome of pod discovery, as the same object while it is unchanged. */
-  constructor(host: Host, ruleset: Pick<RulesetManagers, "holdTable" | "pods">, discover: () => Discovery | undefined) {
+  /**
+   * @param discover Returns the outcome of pod discovery, as the same object while it is unchanged.
+   * @param onDrop Called for each packet that is dropped after it has waited.
+   */
+  constructor(
+    host: Host,
+    ruleset: Pick<RulesetManagers, "holdTable" | "pods">,
+    discover: () => Discovery | undefined,
+    onDrop: (name: DropName, packet: DroppedPacket) => void,
+  ) {
+    this.#onDrop = onDrop;
     this.#host = host;
     this.#ruleset = ruleset;
     this.#discover = discover;
@@ -106,7 +117,7 @@ export class PacketHold implements Reconciler {
     this.#timer?.cancel();
     // Closing the queue drops its packets. Treat them like those that arrive while no agent runs.
     for (const held of [...this.#held.values()].flat())
-      held.packet.release(this.#isApplying ? "drop" : this.#planRelease(held).verdict);
+      held.packet.release(this.#isApplying || this.#planRelease(held).drop ? "drop" : "accept");
     this.#held.clear();
     const queue = this.#queue;
     this.#queue = undefined;
@@ -219,7 +230,7 @@ export class PacketHold implements Reconciler {
       this.#wakeAt(clock.monotonicMs());
       return;
     }
-    packet.release("drop");
+    this.#release(packet, "hold-overflow");
     // Opening a bridge would let all its pods skip the wait.
     const isShared = this.#discovery?.links.byIndex.get(index)?.kind === "bridge";
     if (!packet.isPrerouting || isShared || this.#admissions.has(index) || this.#flooding.has(index)) return;
@@ -234,8 +245,8 @@ export class PacketHold implements Reconciler {
     let nextMs = Infinity;
     for (const [index, held] of this.#held) {
       const waiting = held.filter((entry) => {
-        const { atMs, verdict } = this.#planRelease(entry);
-        if (atMs <= nowMs) entry.packet.release(verdict);
+        const { atMs, drop } = this.#planRelease(entry);
+        if (atMs <= nowMs) this.#release(entry.packet, drop);
         else nextMs = Math.min(nextMs, atMs);
         return atMs > nowMs;
       });
@@ -257,24 +268,37 @@ export class PacketHold implements Reconciler {
     this.#timer = { atMs, cancel };
   }
 
-  #planRelease({ arrivedAtMs, packet }: Held): { readonly atMs: number; readonly verdict: "accept" | "drop" } {
+  #release(packet: QueuedPacket, drop: DropName | undefined): void {
+    if (drop === undefined) return packet.release("accept");
+    const { drops } = this.#host.counters;
+    drops[drop] = (drops[drop] ?? 0) + 1;
+    const headers = drop === "hold-overflow" ? undefined : readHeaders(packet.bytes);
+    packet.release("drop");
+    if (headers) this.#onDrop(drop, { ...headers, inputDevice: packet.inputDevice });
+  }
+
+  /** Returns when the packet leaves the queue and, unless it is accepted, the name under which it is dropped. */
+  #planRelease({ arrivedAtMs, packet }: Held): { readonly atMs: number; readonly drop?: DropName } {
     const { destination = "", source = "" } = readHeaders(packet.bytes) ?? {};
-    const expiry = { atMs: arrivedAtMs + MAX_HOLD_MS, verdict: "drop" } as const;
+    const expiry = {
+      atMs: arrivedAtMs + MAX_HOLD_MS,
+      drop: packet.isPrerouting ? "unknown-pod" : "unpublished-address",
+    } as const;
     if (packet.isPrerouting) {
       const pod = this.#admissions.get(packet.inputDevice);
       if (pod === undefined) {
         const name = this.#discovery?.links.byIndex.get(packet.inputDevice)?.name ?? "";
-        return this.#discovery?.network.external.includes(name) ? { atMs: -Infinity, verdict: "accept" } : expiry;
+        return this.#discovery?.network.external.includes(name) ? { atMs: -Infinity } : expiry;
       }
       // The packet passed its bridge port before the port's addresses were known, and policy goes by its source.
       const isSpoofed = pod.isBridged && !pod.addresses.includes(source);
-      return isSpoofed ? DROP_NOW : { atMs: pod.holdUntilMs, verdict: "accept" };
+      return isSpoofed ? { atMs: -Infinity, drop: "spoofed-source" } : { atMs: pod.holdUntilMs };
     }
     const pod = this.#admissions
       .values()
       .find(({ addresses }) => addresses.includes(source) || addresses.includes(destination));
     // Policy has judged the packet already, so it must not be released for the next pod with the address.
-    if (pod === undefined || pod.sinceMs > arrivedAtMs) return DROP_NOW;
-    return pod.isPublished ? { atMs: pod.holdUntilMs, verdict: "accept" } : expiry;
+    if (pod === undefined || pod.sinceMs > arrivedAtMs) return { atMs: -Infinity, drop: "unknown-pod" };
+    return pod.isPublished ? { atMs: pod.holdUntilMs } : expiry;
   }
 }

@@ -26,16 +26,20 @@ async function boot(previous: FakeHost | undefined, hostname: string, ...message
 }
 
 const isGuarded = (host: FakeHost): boolean => host.nft.tables().some(({ name }) => name === GUARD.name);
-const drops = (host: FakeHost): Set<string> => new Set(host.files.read(FILE)?.match(/(?<=\t)[^\t]*drop$/gm));
+const drops = (host: FakeHost): Set<string> =>
+  new Set(host.files.read(FILE)?.match(/(?<=\t)[^\t]*goto cali-drop-boot-guard$/gm));
 
 describe("the boot guard", () => {
   const eth7 = hostEndpoint("a", { name: "eth7" });
 
   it("closes only the interfaces of host endpoints, and is deleted with the last one", async () => {
     const { host, send } = await boot(undefined, "web-1", eth7);
-    assert.deepEqual(drops(host), new Set(['iifname "eth7" counter drop', 'oifname "eth7" counter drop']));
+    assert.deepEqual(
+      drops(host),
+      new Set(['iifname "eth7" counter goto cali-drop-boot-guard', 'oifname "eth7" counter goto cali-drop-boot-guard']),
+    );
     await send(hostEndpoint("a", { name: "*" }));
-    assert.deepEqual(drops(host), new Set(["counter drop"]));
+    assert.deepEqual(drops(host), new Set(["counter goto cali-drop-boot-guard"]));
     await send({ msg: "HostEndpointRemove", id: "a" });
     assert.equal(host.files.read(FILE), undefined);
   });
@@ -59,6 +63,7 @@ describe("the boot guard", () => {
     await host.start({ StateDir: "/state", FelixHostname: "web-2" }).send([{ msg: "InSync" }]);
     await host.advance(200);
     assert.deepEqual([...(host.nft.readTable(GUARD.family, GUARD.name)?.chains.keys() ?? [])].sort(), [
+      "cali-drop-boot-guard",
       "forward",
       "input",
       "output",

@@ -8,11 +8,12 @@ import type { HostEndpointMatch } from "./managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "./managers/host-endpoints-manager.ts";
 import { failsafeChains } from "./render/failsafe-chains.ts";
 import { rule } from "./render/layer.ts";
-import { dropAs } from "./render/named-drop.ts";
+import { dropAs, dropChain } from "./render/named-drop.ts";
 import { ACCEPT, equals, established, meta, verdict } from "./render/statements.ts";
 import { TableRemoval } from "./startup-block.ts";
 
-const NAME = `${TABLE_NAME}-boot`;
+export const BOOT_TABLE: string = `${TABLE_NAME}-boot`;
+const DROP_CHAIN = dropChain("boot-guard");
 
 /** What the next run needs to know. It is the file's first line, as JSON in a comment. */
 interface Header {
@@ -38,7 +39,7 @@ export function bootGuardFile(stateDirectory: string): string {
 export class BootGuard implements Reconciler {
   readonly #host: Host;
   readonly #endpoints: HostEndpointsManager;
-  readonly #removal = new TableRemoval(NAME);
+  readonly #removal = new TableRemoval(BOOT_TABLE);
   /** The file's content, or undefined if there is no file. */
   #saved: string | undefined;
   /** The match that the file describes. */
@@ -68,7 +69,7 @@ export class BootGuard implements Reconciler {
       this.#endpoints.restoreMatch(new Map(interfaces));
       if (hostname === config.FelixHostname) return;
       // Without a reboot, the service manager has not loaded the guard, and the old name's rules are about to go.
-      kernel.nft.run(planTable(guardTable(header, config), kernel.nft.readTable("inet", NAME)));
+      kernel.nft.run(planTable(guardTable(header, config), kernel.nft.readTable("inet", BOOT_TABLE)));
       this.#otherHostname = hostname;
       log("warn", "The host's name has changed; keeping the boot guard until a host endpoint has the new name", {
         previous: hostname,
@@ -122,14 +123,14 @@ function guardTable({ interfaces, hasWildcard }: Header, config: DataplaneConfig
     ["output", local("oifname", 1)],
     ["forward", [...drop("iifname"), ...drop("oifname")]],
   ] as const;
-  const chains = new Map<string, ChainState>();
+  const chains = new Map<string, ChainState>([[DROP_CHAIN.name, DROP_CHAIN]]);
   for (const [hook, rules] of hooks)
     chains.set(hook, {
       name: hook,
       base: { type: "filter", hook, priority: 0, policy: "accept" },
       rules: [rule(established(), verdict(ACCEPT)), ...rules.map((statements) => rule(...statements))],
     });
-  return { family: "inet", name: NAME, chains, sets: new Map(), maps: new Map() };
+  return { family: "inet", name: BOOT_TABLE, chains, sets: new Map(), maps: new Map() };
 }
 
 function renderBootGuard({ byInterface, wildcard }: HostEndpointMatch, config: DataplaneConfig): string {
@@ -141,8 +142,8 @@ function renderBootGuard({ byInterface, wildcard }: HostEndpointMatch, config: D
   return [
     `# ${JSON.stringify(header)}`,
     // Replace the table if an earlier attempt to start has loaded it.
-    `add table inet ${NAME}`,
-    `delete table inet ${NAME}`,
+    `add table inet ${BOOT_TABLE}`,
+    `delete table inet ${BOOT_TABLE}`,
     formatRuleset(guardTable(header, config)),
   ].join("\n");
 }

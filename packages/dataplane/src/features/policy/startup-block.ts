@@ -2,7 +2,7 @@ import { type ChainState, type NftConnection, planTable, type Statement, Transac
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import { secondVethCidrs } from "../../kernel/interface-names.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
-import { dropAs } from "./render/named-drop.ts";
+import { dropAs, dropChain } from "./render/named-drop.ts";
 import {
   ACCEPT,
   address,
@@ -18,6 +18,7 @@ import {
 } from "./render/statements.ts";
 
 export const STARTUP_TABLE: string = `${TABLE_NAME}-startup`;
+const DROP_CHAIN = dropChain("startup-block");
 const TABLE = { family: "inet", name: STARTUP_TABLE } as const;
 /** Neighbor solicitation and advertisement (RFC 4861), which established IPv6 connections need. */
 const NEIGHBOR_DISCOVERY = [135, 136];
@@ -53,7 +54,8 @@ export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs
       rules: [...accept, ...drops].map((statements) => ({ statements })),
     },
   ];
-  const chains = new Map([
+  const chains = new Map<string, ChainState>([
+    [DROP_CHAIN.name, DROP_CHAIN],
     chain("input", drop("src")),
     chain("forward", [...drop("src"), ...drop("dst")]),
     // IPVS relays packets past the forward hook. Unlike the host's own packets, they have an input interface.

@@ -125,6 +125,11 @@ export class DesiredTable {
     if (this.#isLive(key) && this.guardMissingChain(name) !== undefined) this.#stale.add(key);
   }
 
+  /** Returns true if the chain is reachable from a base chain. */
+  isLiveChain(name: string): boolean {
+    return this.#isLive(chainKey(name));
+  }
+
   get failures(): Iterable<ChainFailure> {
     return this.#failures.values();
   }

@@ -12,7 +12,7 @@ import { dropOnFailure } from "./render-guard.ts";
 import { RulesetManagers } from "./ruleset-managers.ts";
 
 const BAD = policyId("np/default/bad");
-const FALLBACK = 'counter drop comment "Failed to render rules"';
+const FALLBACK = 'counter goto cali-drop-failed-rules comment "Failed to render rules"';
 const VICTIM = workload("b", { profile_ids: ["kns.default"], tiers: [tier("default", [BAD])] });
 
 describe("guarded chains", () => {
@@ -79,7 +79,9 @@ describe("guarded chains", () => {
     it(`drops only the traffic of an object with ${fault}, reports it, and recovers`, () => {
       const { render, reported } = setUp();
       const before = render(...INITIAL_MESSAGES, valid, VICTIM, good);
-      const changed = [...render(bad)].filter(([name, rules]) => !isDeepStrictEqual(rules, before.get(name)));
+      const changed = [...render(bad)].filter(
+        ([name, rules]) => !name.endsWith("cali-drop-failed-rules") && !isDeepStrictEqual(rules, before.get(name)),
+      );
       assert.deepEqual(
         changed.map(([, rules]) => rules),
         [[FALLBACK], [FALLBACK]],

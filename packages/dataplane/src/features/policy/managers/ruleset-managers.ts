@@ -3,6 +3,7 @@ import type { Host } from "../../../core/reconciler.ts";
 import { type ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
+import { type DropChain, dropChains } from "../render/named-drop.ts";
 import { defineDomainSet } from "../render/rule/domain-match.ts";
 import { ArpManager } from "./arp-manager.ts";
 import { DscpManager } from "./dscp-manager.ts";
@@ -40,6 +41,8 @@ export class RulesetManagers implements Manager {
   readonly holdTable: DesiredTable = new DesiredTable("inet", "calico-hold", { onDemand: true });
   /** The table that copies DNS replies. The flow log fills it. */
   readonly replyTable: DesiredTable = new DesiredTable("inet", "calico-flows", { onDemand: true });
+  /** The chains of the built-in drops, which every table can use. */
+  readonly dropChains: readonly DropChain[];
   readonly #arp: ArpManager;
   readonly #fixed: FixedChainsManager;
   readonly #managers: readonly Manager[];
@@ -52,6 +55,9 @@ export class RulesetManagers implements Manager {
     );
     this.#arp = new ArpManager(endpoints);
     this.pods = new PodNetworkManager(this.tables, endpoints);
+    this.dropChains = dropChains(config);
+    for (const table of this.allTables)
+      for (const chain of this.dropChains) table.registerChain(chain.name, () => chain);
     const groups = new PolicyGroups(config, this.tables);
     this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups, this.pods);
     const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups);

@@ -95,7 +95,7 @@ export class WorkloadChainsManager implements Manager {
       if (down) this.#adminDown.add(name);
     }
     if (!changed) return;
-    const chain = adminDownChain([...this.#adminDown].sort(compareStrings), this.#config);
+    const chain = adminDownChain([...this.#adminDown].sort(compareStrings));
     for (const table of this.#tables.values()) table.registerChain(chain.name, () => chain);
     if (before > 0 !== this.#adminDown.size > 0) this.onAdminDownChange.notify(this.#adminDown.size > 0);
   }
@@ -171,7 +171,7 @@ export class WorkloadChainsManager implements Manager {
           ),
         );
         if (family === 6) for (const pod of bridged) byAddress.set(linkLocalOf(pod), chainOf(pod.endpoint.name));
-        const { chain, maps } = workloadDispatch(dispatch, side, { byInterface, byAddress }, this.#config, family);
+        const { chain, maps } = workloadDispatch(dispatch, side, { byInterface, byAddress }, family);
         table.registerChain(chain.name, () => chain);
         for (const map of maps) table.registerMap(map);
       }

@@ -265,6 +265,7 @@ function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
     ...(isOpen ? ON_LINK : []).map((net) =>
       rule(IPV6, equals(payload("ip6 saddr"), linkLocal), inNet(payload("ip6 daddr"), net), ...ALLOW),
     ),
+    rule(IPV6, inNet(payload("ip6 saddr"), LINK_LOCAL), ...dropAs("bridge-link-local")),
   ];
 }
 

@@ -1,11 +1,9 @@
 import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
-import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { addressKey, equals, fibType, goto, inNet, RETURN, verdict } from "./statements.ts";
-import { deny } from "./verdicts.ts";
 import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
 
 /** A dispatch chain and its verdict map. They have the same name. */
@@ -42,7 +40,6 @@ export function workloadDispatch(
   name: string,
   side: PacketSide,
   { byAddress, byInterface }: WorkloadChains,
-  config: DataplaneConfig,
   family: Family,
 ): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
   const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
@@ -57,7 +54,7 @@ export function workloadDispatch(
     chain: chain("filter", name, [
       lookup("filter", name, side),
       ...(byAddress.size > 0 ? [lookupBridged, ...toGroups] : []),
-      commented("Unknown interface", ...dropAs("unknown-pod", deny("filter", config))),
+      commented("Unknown interface", ...dropAs("unknown-pod", "deny")),
     ]),
     maps: [dispatchMap("filter", name, byInterface), bridged],
   };

@@ -79,7 +79,7 @@ function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
     jumpTo: memoize(MAX_CACHED_JUMPS, (name: string) => rule(jump(name))),
     jumpIfUndecided: memoize(MAX_CACHED_JUMPS, (name: string) => rule(unmarked(accept + pass), jump(name))),
     established: rule(established(), ...allow(layer, config)),
-    invalid: rule(invalid(), ...dropAs("conntrack-invalid", deny(layer, config))),
+    invalid: rule(invalid(), ...dropAs("conntrack-invalid", layer === "filter" ? "deny" : "drop")),
     clearVerdict: rule(clearMark(accept + pass)),
     untrackAccepted: rule(marked(accept), { kind: "notrack" }),
     returnAccepted: rule(marked(accept), verdict(RETURN)),
@@ -96,7 +96,7 @@ function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
 export function renderEndpointChain(input: EndpointChainInput, config: DataplaneConfig): ChainState {
   if (!input.adminUp)
     return chain(input.layer, input.name, [
-      commented("Endpoint admin down", ...dropAs("endpoint-down", deny(input.layer, config))),
+      commented("Endpoint admin down", ...dropAs("endpoint-down", input.layer === "filter" ? "deny" : "drop")),
     ]);
   const jumpIf = (target: string | undefined): RuleState[] =>
     target === undefined ? [] : [rule(jump(layered(input.layer, target)))];

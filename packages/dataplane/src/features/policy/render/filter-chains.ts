@@ -31,7 +31,7 @@ import {
 import { CHAIN, type Topology } from "./topology.ts";
 import { checkRoutingTransit, checkTunnelInput, checkTunnelTransit } from "./tunnel-guard.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
-import { allow, deny, denyImmediately, dropMarked, REJECT, rejectMarked } from "./verdicts.ts";
+import { allow, dropMarked, rejectMarked } from "./verdicts.ts";
 import { isForeign, isPodBridge, type PacketSide, POD_SETS, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "filter";
@@ -86,7 +86,7 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
   if (config.NftablesFilterAllowAction === "RETURN") rules.push(rule(established(), COUNTER, verdict(RETURN)));
   const action =
     config.DefaultEndpointToHostAction === "DROP"
-      ? dropAs("workload-to-host", denyImmediately(config))
+      ? dropAs("workload-to-host", "refuse")
       : [COUNTER, verdict(config.DefaultEndpointToHostAction === "ACCEPT" ? ACCEPT : RETURN)];
   rules.push(commented("Configured DefaultEndpointToHostAction", ...action));
   return chain(LAYER, CHAIN.workloadToHost, rules);
@@ -155,10 +155,10 @@ function transitRules(config: DataplaneConfig, topology: Topology, family: Famil
 }
 
 /** Renders the chain that denies all traffic to and from admin-down workloads. */
-export function adminDownChain(interfaces: readonly string[], config: DataplaneConfig): ChainState {
+export function adminDownChain(interfaces: readonly string[]): ChainState {
   const denyRules = (name: string): RuleState[] =>
     (["iifname", "oifname"] as const).map((side) =>
-      commented("Endpoint admin down", equals(meta(side), name), ...dropAs("endpoint-down", deny(LAYER, config))),
+      commented("Endpoint admin down", equals(meta(side), name), ...dropAs("endpoint-down", "deny")),
     );
   return chain(LAYER, CHAIN.adminDown, interfaces.flatMap(denyRules));
 }
@@ -203,7 +203,7 @@ export function outputChain(config: DataplaneConfig, topology: Topology, family:
  * loop.
  */
 export function cidrBlockChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  const action = dropAs("service-loop", config.ServiceLoopPrevention === "Reject" ? [COUNTER, REJECT] : undefined);
+  const action = dropAs("service-loop", config.ServiceLoopPrevention === "Reject" ? "reject" : "drop");
   const cidrs = config.ServiceLoopPrevention === "Disabled" ? [] : topology.serviceCidrs;
   return chain(
     LAYER,

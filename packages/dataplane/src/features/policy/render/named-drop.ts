@@ -1,12 +1,55 @@
-import type { Statement } from "@bulrush/nftables";
-import type { DropName } from "@bulrush/verdict";
-import { COUNTER, DROP, verdict } from "./statements.ts";
+/**
+ * Every drop that is not a policy's verdict ends in a chain that has the drop's name, one per table:
+ *
+ *     any rule: ... counter goto ──> cali-drop-NAME: sample to the flow log, count, drop
+ *
+ * The chain's counter outlives changes to the rules that lead to it, and is read without listing the table. Accepted
+ * packets never get there.
+ */
+import type { ChainState, Statement } from "@bulrush/nftables";
+import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { flowLogRules } from "./flow-log-rule.ts";
+import { rule } from "./layer.ts";
+import { COUNTER, DROP, goto, RETURN, verdict } from "./statements.ts";
+import { deny, denyImmediately, REJECT } from "./verdicts.ts";
 
 /**
- * Returns the statements that end the rule of a built-in drop. Every drop that is not a policy's verdict uses it.
- *
- * @param action The statements that stop the packet, if it is not simply dropped, such as those of `deny()`.
+ * How the packet is stopped. `deny` and `refuse` follow `NftablesFilterDenyAction`, as {@link deny} in filter and
+ * {@link denyImmediately} do. `reset` asks `cali-reject` for a TCP reset, by the drop mark without the accept mark.
  */
-export function dropAs(_name: DropName, action: readonly Statement[] = [COUNTER, verdict(DROP)]): readonly Statement[] {
-  return action;
+type Action = "drop" | "reject" | "deny" | "refuse" | "reset";
+
+/** The chain in which a built-in drop ends. Its last rule has the counter. */
+export interface DropChain extends ChainState {
+  readonly drop: DropName;
+}
+
+/** Returns the statements that end the rule of a built-in drop. Its table needs the matching {@link DropChain}. */
+export function dropAs(name: DropName, action: Action = "drop"): Statement[] {
+  return [COUNTER, goto(`cali-${action}-${name}`)];
+}
+
+/** Renders a chain that does not sample packets, for a table that is written without the dataplane's settings. */
+export function dropChain(drop: DropName, action: Action = "drop", end = [COUNTER, verdict(DROP)]): DropChain {
+  return { drop, name: `cali-${action}-${drop}`, rules: [rule(...end)] };
+}
+
+/** Renders the chains of all names and actions. A `DesiredTable` programs only those that its rules use. */
+export function dropChains(config: DataplaneConfig): DropChain[] {
+  const { accept, drop: mark } = config.marks;
+  const ends: Record<Action, Statement[]> = {
+    drop: [COUNTER, verdict(DROP)],
+    reject: [COUNTER, REJECT],
+    deny: deny("filter", config),
+    refuse: denyImmediately(config),
+    reset: [COUNTER, { kind: "set-mark", mask: accept + mark, value: mark }, verdict(RETURN)],
+  };
+  return (Object.keys(BUILT_IN_DROPS) as DropName[]).flatMap((drop) => {
+    const source = { verdict: "deny", direction: "ingress", tier: "", policy: "", rule: drop } as const;
+    const sample = BUILT_IN_DROPS[drop].isUnrecorded ? [] : flowLogRules([], source, config);
+    return (Object.keys(ends) as Action[])
+      .map((action) => dropChain(drop, action, ends[action]))
+      .map((chain) => ({ ...chain, rules: [...sample, ...chain.rules] }));
+  });
 }

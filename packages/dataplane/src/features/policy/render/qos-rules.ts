@@ -1,11 +1,10 @@
-import type { ChainState, Statement } from "@bulrush/nftables";
+import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { connectionLimitChain, type Direction } from "./names.ts";
-import { clearMark, COUNTER, equals, marked, meta, RETURN, setMark, verdict } from "./statements.ts";
-import { deny } from "./verdicts.ts";
+import { clearMark, equals, marked, meta, setMark } from "./statements.ts";
 
 const LAYER = "filter";
 
@@ -46,9 +45,7 @@ export function renderConnectionLimit(
   connections: number,
   config: DataplaneConfig,
 ): ChainState {
-  const { accept, drop, scratch0 } = config.marks;
-  // The drop mark without the accept mark requests a reset from `cali-reject`.
-  const reset: Statement = { kind: "set-mark", mask: accept + drop, value: drop };
+  const { scratch0 } = config.marks;
   return chain(LAYER, connectionLimitChain(direction, interfaceName), [
     rule(clearMark(scratch0)),
     rule({ kind: "connlimit", count: connections, over: true }, setMark(scratch0)),
@@ -56,8 +53,8 @@ export function renderConnectionLimit(
       "Connection limit",
       marked(scratch0),
       equals(meta("l4proto"), "tcp"),
-      ...dropAs("connection-limit", [COUNTER, reset, verdict(RETURN)]),
+      ...dropAs("connection-limit", "reset"),
     ),
-    commented("Connection limit", marked(scratch0), ...dropAs("connection-limit", deny(LAYER, config))),
+    commented("Connection limit", marked(scratch0), ...dropAs("connection-limit", "deny")),
   ]);
 }

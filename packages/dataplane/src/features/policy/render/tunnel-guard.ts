@@ -42,7 +42,6 @@ import {
   verdict,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
-import { denyImmediately } from "./verdicts.ts";
 import { withoutOverlaps } from "./without-overlaps.ts";
 import { workloadMatches } from "./workload-match.ts";
 
@@ -161,7 +160,7 @@ export function tunnelGuard(
   );
   const notFromPeer = goto(layered(LAYER, NOT_FROM_PEER));
   // Only the input chains can reject, because the postrouting hook also uses the transit chains.
-  const deny = denyImmediately(config);
+  const deny = "refuse";
   const nodes = setElements(inputs.nodes, family);
   // A node's resolver or masquerade can pick a standard port as the source port of a request.
   const passReplies = endpoints

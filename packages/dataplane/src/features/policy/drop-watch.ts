@@ -1,0 +1,130 @@
+import { joinHostPort, messageOf, putRecent } from "@bulrush/base";
+import type { LogPacket } from "@bulrush/netlink";
+import type { TableRef } from "@bulrush/nftables";
+import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
+import type { PodNotice } from "../../api/protection.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { repeat } from "../../core/repeat.ts";
+import type { RulesetManagers } from "./managers/ruleset-managers.ts";
+import type { DropChain } from "./render/named-drop.ts";
+
+const POLL_MS = 5000;
+/**
+ * The drops of one name and sender persist once there have been `samples` of them over `spanMs`, with no pause of
+ * `pauseMs`. Without samples the senders are unknown, so it takes more `polls` that found a higher count.
+ */
+const PERSISTENCE = { spanMs: 30_000, pauseMs: 70_000, samples: 5, polls: 12 } as const;
+const MAX_SERIES = 1024;
+
+/** The headers and input interface of a packet that a built-in rule dropped. */
+export type DroppedPacket = Omit<LogPacket, "bytes" | "prefix">;
+
+/** The drops of one name and sender since their last pause. Times are monotonic. */
+interface Series {
+  readonly notice: PodNotice;
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly count: number;
+}
+
+/**
+ * Adds the kernel's counts of built-in drops to `counters.drops`, and reports the drops that persist and have a remedy.
+ *
+ * Persistence is judged per sender, because the brief drops of many starting pods, or of many port scanners, also add
+ * up to a steady rate.
+ */
+export class DropWatch implements Reconciler {
+  readonly #host: Host;
+  readonly #ruleset: RulesetManagers;
+  /** Every chain that has been in use, with the last value of its counter. */
+  readonly #chains = new Map<string, { readonly table: TableRef; readonly chain: DropChain; packets: number }>();
+  readonly #series = new Map<string, Series>();
+  /** One notice for each name that persists. */
+  #notices: PodNotice[] = [];
+  #hasApplied = false;
+
+  /** @param others The chains of the tables that are not among those of `ruleset`. */
+  constructor(host: Host, ruleset: RulesetManagers, others: readonly (readonly [TableRef, DropChain])[]) {
+    this.#host = host;
+    this.#ruleset = ruleset;
+    for (const [table, chain] of others) this.#watch(table, chain, 0);
+  }
+
+  start(): void {
+    const poll = (): void => {
+      this.count();
+      this.#assess();
+    };
+    repeat(this.#host.clock, this.#host.signal, () => POLL_MS, poll);
+  }
+
+  /** Must run after the rules are written, and before the startup block and the boot guard are removed. */
+  apply(context: ApplyContext): void {
+    // The chains of the first ruleset may hold the counts of an earlier run, so their first value adds nothing.
+    const packets = this.#hasApplied ? 0 : Number.NaN;
+    for (const table of this.#ruleset.allTables)
+      for (const chain of this.#ruleset.dropChains)
+        if (table.isLiveChain(chain.name)) this.#watch(table, chain, packets);
+    if (!this.#hasApplied) this.count();
+    this.#hasApplied = true;
+    context.notices.push(...this.#notices);
+  }
+
+  /** Reads the counters. Also call it before the rules are written, because a deleted chain loses its count. */
+  count(): void {
+    const { config, counters, kernel, log } = this.#host;
+    try {
+      for (const watched of this.#chains.values()) {
+        const { chain, packets: before, table } = watched;
+        watched.packets = Number(kernel.nft.rules(table.family, table.name, chain.name).at(-1)?.counter?.packets ?? 0);
+        // A lower value means that the chain was created anew.
+        const added = watched.packets - (watched.packets < before ? 0 : before);
+        if (!(added > 0)) continue;
+        counters.drops[chain.drop] = (counters.drops[chain.drop] ?? 0) + added;
+        if (!config.packetLog) this.#note(chain.drop, "", "");
+      }
+    } catch (error) {
+      log("debug", "Failed to read the counters of built-in drops", { error: messageOf(error) });
+    }
+  }
+
+  /** Notes a sampled packet. `pod` is the local pod that sent it, as `namespace/name`. */
+  onSample(
+    name: DropName,
+    { source, destination, destinationPort: port }: DroppedPacket,
+    pod: string | undefined,
+  ): void {
+    const to = port === undefined ? destination : joinHostPort(destination, port);
+    this.#note(name, pod ?? source, `, such as from ${source}${pod === undefined ? "" : ` (pod ${pod})`} to ${to}`);
+  }
+
+  #watch(table: TableRef, chain: DropChain, packets: number): void {
+    const key = `${table.family} ${table.name} ${chain.name}`;
+    if (!this.#chains.has(key)) this.#chains.set(key, { table, chain, packets });
+  }
+
+  #note(name: DropName, sender: string, example: string): void {
+    const { drops, remedy } = BUILT_IN_DROPS[name];
+    if (remedy === undefined) return;
+    const nowMs = this.#host.clock.monotonicMs();
+    const message = `The built-in rule ${name} keeps dropping ${drops}${example}`;
+    const notice = { kind: "PacketsDropped", subject: name, message, remedy } as const;
+    const series = this.#series.get(`${name} ${sender}`) ?? { notice, firstMs: nowMs, lastMs: nowMs, count: 0 };
+    putRecent(this.#series, `${name} ${sender}`, { ...series, lastMs: nowMs, count: series.count + 1 }, MAX_SERIES);
+  }
+
+  #assess(): void {
+    const { clock, config, requestApply } = this.#host;
+    const { pauseMs, polls, samples, spanMs } = PERSISTENCE;
+    const byName = new Map<string, PodNotice>();
+    for (const [key, { count, firstMs, lastMs, notice }] of this.#series)
+      if (clock.monotonicMs() - lastMs >= pauseMs) this.#series.delete(key);
+      else if (lastMs - firstMs >= spanMs && count >= (config.packetLog ? samples : polls))
+        if (!byName.has(notice.subject) || this.#notices.includes(notice))
+          // Keeping the reported sender while it lasts keeps the node's report from changing with every packet.
+          byName.set(notice.subject, notice);
+    const previous = this.#notices;
+    this.#notices = [...byName.values()];
+    if (new Set(previous).symmetricDifference(new Set(this.#notices)).size > 0) requestApply();
+  }
+}
