@@ -7,7 +7,7 @@
  *     drops what it would pass on to a node's        marks packets from a peer            drops packets of workloads, DNATed
  *     tunnel port, after DNAT and before SNAT        to an address that senders guard     packets and unmarked packets
  */
-import { must } from "@bulrush/base";
+import { must, pushAll } from "@bulrush/base";
 import { routingPorts } from "@bulrush/config";
 import type { Family } from "@bulrush/ip";
 import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
@@ -226,7 +226,7 @@ export function tunnelGuard(
   const checksInner = inputs.devices.some(lacksPeers) && inputs.own !== undefined;
   if (isBgp || checksInner || local.length > 0) sets.push(pods);
   const trusted = [...fromWorkload, ...external.map((net) => [net])];
-  if (checksInner) chains.push(...innerSourceCheck(local.filter(isOpen), trusted, config, family));
+  if (checksInner) pushAll(chains, innerSourceCheck(local.filter(isOpen), trusted, config, family));
   if (local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0) {
     sets.push(cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.masqueraded, inputs.masqueradedCidrs));
     chains.push(sourceCheck(inputs.uplinks, external, family));
