@@ -45,3 +45,19 @@ test("an IPPool with the same CIDR replaces the implicit pool while it exists", 
   pools.setPool(CIDR, undefined);
   assert.equal(emitted.get(CIDR)?.masquerade, true);
 });
+
+test("a wider IPPool decides the outgoing NAT of a pod CIDR, unless it is disabled", () => {
+  const [pools, emitted] = setUp(SETTINGS);
+  pools.setNode("a", node("10.244.1.0"));
+  const implicit = must(emitted.get(CIDR), "implicit pool");
+  for (const [cidr, disabled, masquerade] of [
+    ["10.244.0.0/16", false, false],
+    ["10.244.0.0/16", true, true],
+    ["10.245.0.0/16", false, true],
+  ] as const) {
+    pools.setPool(cidr, { ...implicit, cidr, disabled, vxlan_mode: "", masquerade: false });
+    assert.deepEqual(emitted.get(CIDR), { ...implicit, masquerade });
+    pools.setPool(cidr, undefined);
+    assert.deepEqual(emitted.get(CIDR), implicit);
+  }
+});

@@ -1,5 +1,5 @@
 import { addCount, setOrDelete } from "@bulrush/base";
-import { formatAddress, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
+import { containsCidr, formatAddress, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import { type IPPool, NETWORKING_ANNOTATION, type NodeResource, sameValue } from "@bulrush/model";
 
 /** Settings shared by all pools that are derived from pod CIDRs. */
@@ -7,7 +7,8 @@ export type PodCidrPoolSettings = Pick<IPPool, "vxlan_mode" | "masquerade">;
 
 /**
  * Merges the datastore's IP pools with one implicit pool per pod CIDR, so that users need not specify the cluster
- * CIDR. An IPPool with exactly the same CIDR replaces the implicit pool.
+ * CIDR. An IPPool with exactly the same CIDR replaces the implicit pool. A wider one decides its outgoing NAT,
+ * unless it is disabled: such a pool only exempts destinations from NAT.
  *
  * A pod CIDR counts only once its node has joined the network by publishing the CIDR's network address as its VXLAN
  * address, or by announcing the mode BGP. Until then another CNI may own the routes to that CIDR.
@@ -34,7 +35,7 @@ export class PodCidrPools {
 
   setPool(cidr: string, pool: IPPool | undefined): void {
     setOrDelete(this.#explicit, cidr, pool);
-    this.#emit(cidr);
+    for (const each of new Set([cidr, ...this.#nodeCounts.keys()])) if (covers(cidr, each)) this.#emit(each);
   }
 
   setNode(name: string, node: NodeResource | undefined): void {
@@ -55,8 +56,15 @@ export class PodCidrPools {
 
   #emit(cidr: string): void {
     const settings = this.#nodeCounts.has(cidr) ? this.#settings : undefined;
-    this.#onPool(cidr, this.#explicit.get(cidr) ?? (settings && { ...POOL_DEFAULTS, ...settings, cidr }));
+    const wider = settings && [...this.#explicit].filter(([text, { disabled }]) => !disabled && covers(text, cidr));
+    const nat = wider?.length ? { masquerade: wider.some(([, pool]) => pool.masquerade) } : {};
+    this.#onPool(cidr, this.#explicit.get(cidr) ?? (settings && { ...POOL_DEFAULTS, ...settings, ...nat, cidr }));
   }
+}
+
+function covers(outer: string, inner: string): boolean {
+  const [a, b] = [parseCidr(outer), parseCidr(inner)];
+  return outer === inner || (a !== undefined && b !== undefined && containsCidr(a, b));
 }
 
 const POOL_DEFAULTS = {
