@@ -12,7 +12,6 @@ Start BIRD with bulrush-bird. It keeps routing when this process stops.
 Environment:
   FELIX_FELIXHOSTNAME, FELIX_TYPHA*   The node's name and the connection to Typha, as for bulrush-agent.
   FELIX_TYPHAK8SNAMESPACE             Also the namespace of the Secrets that hold passwords.
-  FELIX_STATEDIR                      The agent's state, which lists the servers that it must reach.
   FELIX_HEALTH*                       The health server. Default: localhost:9089.
   FELIX_PROMETHEUSMETRICS*            The metrics server. Default: disabled, port 9088.
   FELIX_LOGSEVERITYSCREEN             The log level.

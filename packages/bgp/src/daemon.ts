@@ -16,7 +16,7 @@ import {
   silentLogger,
   startMetrics,
 } from "@bulrush/service";
-import { observeServers, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
+import { typhaDiscovery, typhaTls } from "@bulrush/sync-client";
 import { Bird } from "./bird/bird.ts";
 import type { Context } from "./context.ts";
 import { Controller } from "./controller.ts";
@@ -63,7 +63,7 @@ export function runDaemon(env: Env): Promise<number> {
   const connection = {
     ...context,
     ...(tls !== undefined && { tls }),
-    servers: observeServers(servers, (listed) => controller.onServers(listed)),
+    servers,
     hostname: node,
     nodeName: node,
     info: BGP_INFO,
@@ -77,13 +77,11 @@ export function runDaemon(env: Env): Promise<number> {
 
   const bird = new Bird(directory);
   const router = new Router(bird, logger);
-  const file = join(directory, "passwords.json");
-  const secrets = new Secrets({ ...context, namespace: config.TyphaK8sNamespace, file, onChange });
+  const secrets = new Secrets({ ...context, namespace: config.TyphaK8sNamespace, onChange });
   const statusWriter = new NodeStatusWriter(context, bird);
   const problems = (): string[] => [router, secrets, statusWriter, controller].flatMap((part) => part.problems());
   const health = new HealthAggregator(clock);
-  const sessionsFile = join(directory, "sessions.json");
-  const parts = { stream, router, secrets, problems, health, sessionsFile, stateDirectory: config.StateDir };
+  const parts = { stream, router, secrets, problems, health, stateFile: join(directory, "state.json") };
   const controller: Controller = new Controller({ ...context, ...parts });
 
   if (config.HealthEnabled) serveHealth({ health, host: config.HealthHost, port: config.HealthPort, clock, logger });

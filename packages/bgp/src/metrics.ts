@@ -15,12 +15,13 @@ export function bgpMetrics(router: Router, client: SyncClient, problems: () => r
   metrics.gaugeFamilyFrom(
     {
       name: "bulrush_bgp_session_routes",
-      help: "Routes accepted from or advertised to a peer",
+      help: "Routes accepted or refused from a peer, or advertised to it",
       labels: ["peer", "type", "direction"],
     },
     function* () {
       for (const [labels, session] of sessions())
-        for (const direction of ["imported", "exported"] as const) yield [{ ...labels, direction }, session[direction]];
+        for (const direction of ["imported", "refused", "exported"] as const)
+          yield [{ ...labels, direction }, session[direction]];
     },
   );
   metrics.counterFamilyFrom(

@@ -23,11 +23,11 @@ export class Readiness {
     if (state === undefined) return "BIRD to answer";
     if (this.#run === undefined || !isSameProcess(state, this.#run.first)) this.#run = { first: state, sinceMs: nowMs };
     const run = this.#run;
-    if (state.isRecovering) return "graceful restart recovery";
     if (run.convergedAtMs === undefined) {
       const down = state.sessions.filter((session) => !isEstablished(session));
       const lost = down.find(({ name }) => this.established.has(name));
       if (lost) return `the session with ${lost.address}, which was established before the restart`;
+      if (state.isRecovering) return "graceful restart recovery";
       const isIsolated = down.length === state.sessions.length;
       if (down[0] && (isIsolated || nowMs - run.sinceMs < SESSION_WAIT_MS))
         return `the session with ${down[0].address}`;

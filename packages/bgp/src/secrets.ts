@@ -1,9 +1,9 @@
-import { isDeepStrictEqual } from "node:util";
 import { Backoff, hasCode, messageOf, sleep } from "@bulrush/base";
 import { listAll, openWatch } from "@bulrush/kube";
 import type { JsonObject } from "@bulrush/model";
+import type { PasswordLookup } from "./config/resources.ts";
 import type { Context } from "./context.ts";
-import { fieldsOf, readFields, writeFields } from "./json.ts";
+import { fieldsOf } from "./json.ts";
 
 /** How long the first read of a Secret may delay a new configuration. */
 const FIRST_READ_MS = 2000;
@@ -18,57 +18,40 @@ interface Secret {
 
 interface SecretsOptions extends Context {
   readonly namespace: string;
-  /** Holds the passwords in use, so that a restart without the API server does not end their sessions. */
-  readonly file: string;
   readonly onChange: () => void;
 }
 
-/** Watches each Secret whose passwords are in use. A Secret that cannot be read keeps its last known passwords. */
+/** Watches each Secret whose passwords are in use. */
 export class Secrets {
   readonly #options: SecretsOptions;
   readonly #watched = new Map<string, Secret>();
-  /** Values in base64 by `SECRET/KEY`. */
-  #saved: JsonObject;
 
   constructor(options: SecretsOptions) {
     this.#options = options;
-    this.#saved = readFields(options.file);
   }
 
   /**
    * Calls `use` with a password lookup, and from then on watches exactly the Secrets that it asked for. Returns its
-   * result, or undefined if a Secret is about to arrive. Rejects if the passwords cannot be saved.
-   * A result without text leaves BIRD's configuration in place, so it also keeps that configuration's passwords.
+   * result, or undefined if a Secret is about to arrive.
+   * A result without text leaves BIRD's configuration in place, so it also keeps that configuration's watches.
    */
-  async track<T extends { readonly text: string | undefined }>(
-    use: (password: (name: string, key: string) => string | undefined) => T,
-  ): Promise<T | undefined> {
-    const { clock, file } = this.#options;
+  track<T extends { readonly text: string | undefined }>(use: (password: PasswordLookup) => T): T | undefined {
+    const { clock } = this.#options;
     const unused = new Map(this.#watched);
-    const used: Record<string, string> = {};
     const awaited = new Set<string>();
     const result = use((name, key) => {
       unused.delete(name);
       const { data, error, sinceMs } = this.#watched.get(name) ?? this.#start(name);
-      const value = data === undefined ? this.#saved[`${name}/${key}`] : data[key];
-      if (typeof value === "string") {
-        used[`${name}/${key}`] = value;
-        return Buffer.from(value, "base64").toString();
-      }
+      const value = data?.[key];
       if ((data ?? error) === undefined && clock.monotonicMs() - sinceMs < FIRST_READ_MS) awaited.add(name);
-      return undefined;
+      return typeof value === "string" ? Buffer.from(value, "base64").toString() : undefined;
     });
     if (result.text === undefined) return result;
     for (const [name, { stop }] of unused) {
       stop.abort();
       this.#watched.delete(name);
     }
-    if (awaited.size > 0) return undefined;
-    if (!isDeepStrictEqual(used, this.#saved)) {
-      await writeFields(file, used);
-      this.#saved = used;
-    }
-    return result;
+    return awaited.size > 0 ? undefined : result;
   }
 
   problems(): string[] {

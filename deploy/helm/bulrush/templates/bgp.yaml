@@ -48,8 +48,6 @@ spec:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
             - {name: run, mountPath: /run/bulrush/bgp}
-            # The agent records there the addresses of Typha and the API servers, which no route may capture.
-            - {name: state, mountPath: /var/lib/bulrush, readOnly: true}
         - name: bird
           image: {{ include "bulrush.image" (list . "bulrush-bgp") }}
           command: [bulrush-bird]
@@ -66,8 +64,6 @@ spec:
         # The configuration outlives the pod, so that the next pod routes even while Typha is down.
         - name: run
           hostPath: {path: /run/bulrush/bgp, type: DirectoryOrCreate}
-        - name: state
-          hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
         - name: no-token
           emptyDir: {}
 {{- end }}

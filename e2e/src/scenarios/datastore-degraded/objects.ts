@@ -136,12 +136,6 @@ export function calicoCases(apiVersion: string): readonly KindCase[] {
       { serviceClusterIPs: [{ cidr: "no net" }] },
     ),
     kindCase(
-      "BGPPeer",
-      (name) => `${v3}/bgppeers/${name}`,
-      (n) => ({ peerIP: `192.0.2.${n % 250}`, asNumber: 64_512 }),
-      { peerIP: 5 },
-    ),
-    kindCase(
       "IPAMBlock",
       (name, spec) => `/calico/ipam/v2/assignment/ipv4/block/${dashed(name, spec)}`,
       block,

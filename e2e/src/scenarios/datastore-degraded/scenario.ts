@@ -12,8 +12,8 @@ import { retryUntilServed, loadPermissiveCrds, put } from "./crds.ts";
 import { calicoCases, NAMESPACE, KUBERNETES_CASES, REJECTED_BY_API_SERVER, type KindCase } from "./objects.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 
-/** Resource kinds that the felix syncer does not watch. */
-const NON_FELIX_KINDS = ["BGPFilter", "BlockAffinity", "CalicoNodeStatus"] as const;
+/** Resource kinds that the felix syncer does not watch, or whose spec it passes through. */
+const OTHER_KINDS = ["BGPFilter", "BGPPeer", "BlockAffinity", "CalicoNodeStatus"] as const;
 
 /**
  * Runs a Typha process with the shipped RBAC role against a degraded cluster.
@@ -75,7 +75,7 @@ async function startBrokenCluster(group: string, choices: Choices): Promise<Brok
   const crds = await loadPermissiveCrds(admin, group.split("/")[0] ?? "");
   const install = (kind: string): Promise<KubeObject> => admin.create(crds.get(kind) ?? assert.fail(kind));
   for (const { kind } of [...required, forbidden, ...readable]) await install(kind);
-  for (const kind of NON_FELIX_KINDS) await install(kind);
+  for (const kind of OTHER_KINDS) await install(kind);
   for (const crd of (await loadPermissiveCrds(admin, "policy.networking.k8s.io")).values()) await admin.create(crd);
   await admin.createNamespace(NAMESPACE);
   await admin.create({ apiVersion: "v1", kind: "Node", metadata: { name: "n1" } });

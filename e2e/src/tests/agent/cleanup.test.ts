@@ -221,8 +221,7 @@ labTests(import.meta.filename, () => {
   test("removes only its own files from BULRUSH_BGP_DIR", TIMEOUT, async () => {
     const directory = "/run/custom-bgp";
     mkdirSync(directory);
-    for (const name of ["bird.conf", "passwords.json", "passwords.json.new", "other"])
-      writeFileSync(join(directory, name), "");
+    for (const name of ["bird.conf", "state.json", "state.json.new", "other"]) writeFileSync(join(directory, name), "");
     await cleanup(0, { FELIX_NETWORKINGMODE: "BGP", BULRUSH_BGP_DIR: directory });
     assert.deepEqual(readdirSync(directory), ["other"]);
   });

@@ -14,7 +14,6 @@ import { CRDS, REPOSITORY } from "../../harness/paths.ts";
 import { Program } from "../../harness/program.ts";
 
 const CONFIG = "/run/bulrush/bgp/bird.conf";
-const SERVERS = '{"servers": [{"address": "203.0.113.9", "kind": "host"}]}';
 const sh = (script: string): string => execFileSync("sh", ["-ec", script], { encoding: "utf8" });
 const get = async (port: number, path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
 const isReady = async () => (await fetch("http://127.0.0.1:9089/readiness")).ok;
@@ -36,7 +35,8 @@ const routerConfig = (password: string) => `
   router id 192.0.2.254; log stderr all;
   protocol device {}
   protocol kernel { ipv4 { export where source = RTS_BGP; }; }
-  protocol static { ipv4; route 198.51.100.0/24 blackhole; route 203.0.113.9/32 blackhole; }
+  protocol static { ipv4; route 198.51.100.0/24 blackhole; route 203.0.113.9/32 blackhole;
+    route 10.65.1.7/32 blackhole; }
   protocol bgp { local as 65000; neighbor 192.0.2.1 as 64512; password "${password}"; passive; error wait time 1, 1;
     graceful restart; ipv4 { import all; export all; }; }`;
 
@@ -76,7 +76,6 @@ kernelTests(import.meta.filename, () => {
       USE_POD_CIDR: "true",
       FELIX_FELIXHOSTNAME: "a",
       FELIX_TYPHAADDR: "127.0.0.1:5473",
-      FELIX_STATEDIR: directory,
       FELIX_LOGSEVERITYSCREEN: "debug",
       FELIX_PROMETHEUSMETRICSENABLED: "true",
     };
@@ -106,11 +105,8 @@ kernelTests(import.meta.filename, () => {
       );
     });
 
-    await t.test("drops a route to one of the agent's servers", async () => {
-      assert.match(sh("ip route"), /203.0.113.9/);
-      writeFileSync(join(directory, "servers.json"), SERVERS);
-      await until(() => assert.doesNotMatch(sh("ip route"), /203.0.113.9/));
-      writeFileSync(join(directory, "servers.json"), "{");
+    await t.test("counts the routes that it refuses", async () => {
+      await untilMatch(() => get(9088, "/metrics"), /routes{peer="192.0.2.254",type="GlobalPeer",direction="refused"} 1/);
     });
 
     await t.test("answers only this node's CalicoNodeStatus, with the requested classes", async () => {
@@ -129,21 +125,26 @@ kernelTests(import.meta.filename, () => {
       assert.equal((await kube.admin.get(other))["status"], undefined);
     });
 
-    await t.test("follows the deletion and rotation of a Secret", async () => {
+    await t.test("keeps the password of a deleted Secret, also after a restart", async () => {
+      const before = readFileSync(CONFIG, "utf8");
       await kube.admin.delete(secret(""));
-      await untilMatch(advertised, /^$/);
-      await untilMatch(report, /BGPPeer router[^\]]*Secret/);
+      await untilMatch(report, /Secret bgp[^\]]*last working version/);
+      await daemon.stop();
+      daemon = startDaemon();
+      await untilMatch(() => get(9088, "/metrics"), /reconfigurations_total{result="applied"} [1-9]/);
+      assert.equal(readFileSync(CONFIG, "utf8"), before);
+      assert.match(advertised(), /10.65.1.0/);
+    });
+
+    await t.test("follows the rotation of a Secret", async () => {
       await kube.admin.create(secret("hunter-wrong"));
       await untilMatch(() => readFileSync(CONFIG, "utf8"), /hunter-wrong/);
       writeFileSync("/run/router.conf", routerConfig("hunter-2"));
       router.child.kill("SIGHUP");
       await kube.admin.replace(secret("hunter-2"));
+      await untilMatch(() => readFileSync("/run/bulrush/bgp/state.json", "utf8"), /hunter-2/);
+      await untilMatch(report, /"source":"BGPPeer router","state":"Established"/);
       await untilMatch(advertised, /10.65.1.0/);
-    });
-
-    await t.test("keeps protecting a server after the agent's file became unreadable", () => {
-      assert.match(readFileSync(CONFIG, "utf8"), /203.0.113.9/);
-      writeFileSync(join(directory, "servers.json"), SERVERS);
     });
 
     await t.test("keeps routes and passwords through a restart without the API server", async () => {

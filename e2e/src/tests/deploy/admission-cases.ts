@@ -260,21 +260,30 @@ export const AGENT_CASES: readonly Case[] = [
 
 const KUBELET: User = { username: "system:node:n1", grants: NODE_GRANTS };
 
-export const BGP_ROLE_CASES: readonly Case[] = ["RouteReflectorClusterID", "ASNumber", "labels"].flatMap(
-  (name): Case[] => {
-    const key = `${CALICO}/${name}`;
-    const refusal = /may not change its own annotations/;
-    return [
-      [KUBELET, create(node("n1", { [key]: "1" })), refusal],
-      [KUBELET, patch(node("n1"), annotate(key, "1")), refusal],
-      [KUBELET, patchStatus(node("n1", { [key]: "1" }), annotate(key, "10")), refusal],
-      [KUBELET, patch(node("n1", { [key]: "1" }), annotate(key, null)), refusal],
-      [AGENT, patchStatus(node("n1"), annotate(key, "1")), /only the annotations/],
-      [KUBELET, patch(node("n1", { [key]: "1" }), annotate(`${key}2`, "1"))],
-      [{ ...KUBELET, username: "system:node-admin" }, patch(node("n1"), annotate(key, "1"))],
-    ];
-  },
-);
+const BGP_ANNOTATION_CASES = ["RouteReflectorClusterID", "ASNumber", "labels"].flatMap((name): Case[] => {
+  const key = `${CALICO}/${name}`;
+  const refusal = /may not change its own annotations/;
+  return [
+    [KUBELET, create(node("n1", { [key]: "1" })), refusal],
+    [KUBELET, patch(node("n1"), annotate(key, "1")), refusal],
+    [KUBELET, patchStatus(node("n1", { [key]: "1" }), annotate(key, "10")), refusal],
+    [KUBELET, patch(node("n1", { [key]: "1" }), annotate(key, null)), refusal],
+    [AGENT, patchStatus(node("n1"), annotate(key, "1")), /only the annotations/],
+    [KUBELET, patch(node("n1", { [key]: "1" }), annotate(`${key}2`, "1"))],
+    [{ ...KUBELET, username: "system:node-admin" }, patch(node("n1"), annotate(key, "1"))],
+  ];
+});
+
+const POD_CIDR = { spec: { podCIDR: "192.0.2.0/24", podCIDRs: ["192.0.2.0/24"] } };
+
+export const BGP_ROLE_CASES: readonly Case[] = [
+  ...BGP_ANNOTATION_CASES,
+  [KUBELET, create({ ...node("n1"), ...POD_CIDR }), /may not choose its own pod CIDRs/],
+  [KUBELET, patch(node("n1"), POD_CIDR), /may not choose its own pod CIDRs/],
+  [KUBELET, create(node("n1"))],
+  [KUBELET, patchStatus({ ...node("n1"), ...POD_CIDR }, annotate("note", "b"))],
+  [{ ...KUBELET, username: "system:node-admin" }, patch(node("n1"), POD_CIDR)],
+];
 
 /** Tries each case. `attempt` returns the message of a refusal, or undefined if the write is admitted. */
 export async function checkCases(

@@ -44,7 +44,7 @@ const DATASTORE_TIMEOUT_MS = 30_000;
 const BGP_DIRECTORY = "/run/bulrush/bgp";
 /** The files that bulrush-bgp and bulrush-bird create in their directory. */
 const BGP_FILES = [
-  ...["bird.conf", "passwords.json", "sessions.json"].flatMap((name) => [name, temporaryPath(name)]),
+  ...["bird.conf", "state.json"].flatMap((name) => [name, temporaryPath(name)]),
   "bird.ctl",
   "started",
 ];

@@ -11,6 +11,7 @@ export interface BirdSession {
   readonly error: string;
   /** Numbers of routes. */
   readonly imported: number;
+  readonly refused: number;
   readonly exported: number;
 }
 
@@ -58,6 +59,7 @@ export function parseState(statusLines: readonly string[], protocolLines: readon
       since: since.trim(),
       error: state === "Established" ? "" : field(block, /^ +Last error: +(.*)/m),
       imported: total(block, /^ +Routes: +(\d+) imported/gm),
+      refused: total(block, /^ +Routes:.* (\d+) filtered/gm),
       exported: total(block, /^ +Routes:.* (\d+) exported/gm),
     });
   }

@@ -10,15 +10,26 @@ import {
   formatCidr,
   isHostCidr,
   outermostCidrs,
-  subtractCidrs,
 } from "@bulrush/ip";
-import { nodeAddresses, type NodeResource, parseAsNumber, parsePeerAddress } from "@bulrush/model";
-import { networksOf, readSettings, type Resources, type Settings } from "./resources.ts";
+import {
+  type BGPPeerResource,
+  nodeAddresses,
+  type NodeResource,
+  parseAsNumber,
+  parsePeerAddress,
+} from "@bulrush/model";
+import {
+  networksOf,
+  type PasswordLookup,
+  readPassword,
+  readSettings,
+  type Resources,
+  type Settings,
+} from "./resources.ts";
+import type { Versions } from "./versions.ts";
 
 export const BGP_PORT = 179;
 const DEFAULT_AS = 64_512;
-/** Bounds the prefixes into which a pod CIDR is split. */
-const MAX_HOLES = 8;
 const NOT_ROUTABLE = networksOf([
   "0.0.0.0/8",
   "127.0.0.0/8",
@@ -40,8 +51,8 @@ export interface Node {
   readonly port: number;
   /** Set on a route reflector. */
   readonly clusterId: string | undefined;
-  readonly advertisesServices: boolean;
-  /** The pod CIDRs, without the addresses of others. */
+  advertisesServices: boolean;
+  /** The pod CIDRs that are routed. */
   pods: readonly Cidr[];
   /** The addresses of Services with `externalTrafficPolicy: Local` and an endpoint on this node. */
   readonly localServices: Cidr[];
@@ -50,10 +61,9 @@ export interface Node {
 /** The inputs that come from the host instead of the stream. */
 export interface Host {
   readonly node: string;
-  /** The addresses of Typha and the API servers. */
-  readonly protectedAddresses: readonly string[];
-  /** The CIDRs of the host's interfaces. A Node names its subnet only once its agent has started. */
-  readonly subnets: readonly string[];
+  /** An interface for each CIDR on the host. A Node names its subnet only once its agent has started. */
+  readonly subnets: ReadonlyMap<string, string>;
+  readonly password: PasswordLookup;
 }
 
 export interface Cluster {
@@ -63,8 +73,6 @@ export interface Cluster {
   readonly self: Node;
   /** Reflectors come first, so that another Node with a reflector's address does not take its session. */
   readonly nodes: readonly Node[];
-  /** Typha and the API servers. */
-  readonly servers: readonly Cidr[];
   readonly serviceRanges: readonly Cidr[];
   /** The Service prefixes that every node advertises. */
   readonly sharedServices: readonly Cidr[];
@@ -83,65 +91,75 @@ export function inFamily(cidrs: readonly Cidr[], family: Family): Cidr[] {
 }
 
 /** Returns the cluster as one node sees it, or undefined, with a problem, if that node cannot be configured. */
-export function readCluster(
-  resources: Resources,
-  { node: name, protectedAddresses, subnets }: Host,
-  problems: Set<string>,
-): Cluster | undefined {
-  for (const other of resources.configurations.keys())
-    if (other !== "default" && !other.startsWith("node."))
-      problems.add(`BGPConfiguration ${other} is ignored; name it "default" or "node.NAME"`);
-  const defaults = readSettings(resources, "default", problems);
-  const overrides = readSettings(resources, `node.${name}`, problems);
+export function readCluster(resources: Resources, host: Host, versions: Versions): Cluster | undefined {
+  const { problems } = versions;
+  const settingsOf = readConfigurations(resources, host, versions);
+  const [defaults, overrides] = [settingsOf.get("default"), settingsOf.get(`node.${host.node}`)];
   if (defaults === undefined || overrides === undefined) return undefined;
 
+  // Without its sessions, a node whose Node was deleted might lose the routes that it needs to register again.
+  const own = resources.nodes.get(host.node) ?? (versions.previous["Node"] as NodeResource | undefined);
+  versions.working["Node"] = own;
   const byName = new Map<string, Node>();
-  for (const [each, resource] of resources.nodes) {
-    // Each node reports the problems of its own BGPConfiguration.
-    byName.set(each, readNode(each, resource, { ...defaults, ...readSettings(resources, `node.${each}`, new Set()) }));
-  }
-  const self = byName.get(name);
+  for (const [name, resource] of own ? new Map(resources.nodes).set(host.node, own) : [])
+    byName.set(name, readNode(name, resource, { ...defaults, ...settingsOf.get(`node.${name}`) }));
+  const self = byName.get(host.node);
   if (!self?.addresses.length) {
     problems.add(self ? "The Node has no usable address" : "The Node does not exist");
     return undefined;
   }
-  if (self.pods.length === 0) problems.add("The Node has no pod CIDR to advertise; IPAM blocks are not supported");
+  if (!resources.nodes.has(host.node)) {
+    problems.add("The Node does not exist, so its pod CIDRs and Services are not advertised");
+    self.pods = [];
+    self.advertisesServices = false;
+  } else if (self.pods.length === 0)
+    problems.add("The Node has no pod CIDR to advertise; IPAM blocks are not supported");
   for (const { family } of self.pods)
     if (inFamily(self.addresses, family).length === 0)
       problems.add(`The Node has an IPv${family} pod CIDR but no IPv${family} address`);
 
-  const attached = [...self.subnets, ...networksOf(subnets).filter(isRoutable)];
+  const attached = [...self.subnets, ...networksOf([...host.subnets.keys()]).filter(isRoutable)];
   self.subnets = self.addresses.flatMap(({ family }) => outermostCidrs(inFamily(attached, family)));
-  const servers = networksOf(protectedAddresses);
   const nodes = [...byName.values()].sort((a, b) => Number(!a.clusterId) - Number(!b.clusterId));
   const routers = [...resources.peers.values()].flatMap(
-    ({ spec }) => parsePeerAddress(spec?.peerIP ?? "")?.address ?? [],
+    ({ spec }) => parsePeerAddress(String(spec?.peerIP))?.address ?? [],
   );
-  const hosts = { 4: new CidrTrie<true>(), 6: new CidrTrie<true>() };
-  for (const host of [...servers, ...routers.map(cidrOf), ...nodes.flatMap(({ addresses }) => addresses)])
-    hosts[host.family].set(host, true);
-  for (const node of nodes)
-    node.pods = node.pods.flatMap((cidr) => withoutHosts(node, cidr, hosts[cidr.family], problems));
+  refuseCapturingPods(self, nodes, routers, problems);
 
   const rangesOf = (list: Settings["serviceClusterIPs"]) => networksOf((list ?? []).map(({ cidr }) => cidr));
   const internal = rangesOf(defaults.serviceClusterIPs);
   const external = [defaults.serviceExternalIPs, defaults.serviceLoadBalancerIPs].flatMap(rangesOf);
   // A single address is advertised only while a Service has it.
-  const sharedServices = [
-    ...internal,
-    ...external.flatMap((cidr) => (isHostCidr(cidr) ? [] : subtractCidrs(cidr, servers))),
-  ];
+  const sharedServices = [...internal, ...external.filter((cidr) => !isHostCidr(cidr))];
   // Typha decides between a Service and a Node, which may have claimed the address falsely.
-  const reserved = new Set([...servers, ...routers.map(cidrOf)].map(formatCidr));
+  const reserved = new Set(routers.map(cidrOf).map(formatCidr));
   for (const [text, service] of resources.serviceAddresses) {
     const [cidr] = networksOf([text]);
     if (cidr === undefined || reserved.has(formatCidr(cidr)))
-      problems.add(`Service address ${text} belongs to a server or BGP peer; it is not advertised`);
+      problems.add(`Service address ${text} belongs to a BGP peer; it is not advertised`);
     else if (service.nodes) for (const each of service.nodes) byName.get(each)?.localServices.push(cidr);
     else sharedServices.push(cidr);
   }
   const settings = { ...defaults, ...overrides };
-  return { resources, settings, self, nodes, servers, serviceRanges: [...internal, ...external], sharedServices };
+  return { resources, settings, self, nodes, serviceRanges: [...internal, ...external], sharedServices };
+}
+
+/** Returns the settings of each BGPConfiguration, or undefined for one that must not be guessed. */
+function readConfigurations(resources: Resources, host: Host, versions: Versions): Map<string, Settings | undefined> {
+  const faultOf = ({ bindMode, nodeMeshPassword, nodeToNodeMeshEnabled }: Settings): string | undefined => {
+    const isUnbound = (version: unknown) => (version as BGPPeerResource).spec?.sourceAddress === "None";
+    if (bindMode === "NodeIP" && Object.values(versions.previous).some(isUnbound))
+      return "spec.bindMode NodeIP conflicts with a BGPPeer's sourceAddress None";
+    return nodeToNodeMeshEnabled === false ? undefined : readPassword(nodeMeshPassword, host.password, versions).fault;
+  };
+  const settings = new Map<string, Settings | undefined>();
+  // An absent BGPConfiguration is a working version too.
+  for (const name of new Set(["default", `node.${host.node}`, ...resources.configurations.keys()])) {
+    if (name === "default" || name.startsWith("node."))
+      settings.set(name, readSettings(resources, name, versions, faultOf));
+    else versions.problems.add(`BGPConfiguration ${name} is ignored; name it "default" or "node.NAME"`);
+  }
+  return settings;
 }
 
 function readNode(name: string, resource: NodeResource, settings: Settings): Node {
@@ -162,14 +180,22 @@ function readNode(name: string, resource: NodeResource, settings: Settings): Nod
   };
 }
 
-/** Splits a pod CIDR around hosts. Refusing all of it would let a node cut off another by claiming one address. */
-function withoutHosts(node: Node, cidr: Cidr, hosts: CidrTrie<true>, problems: Set<string>): Cidr[] {
-  const holes = Array.from(hosts.descendants(cidr).take(MAX_HOLES + 1), ([host]) => host);
-  if (holes.length === 0) return [cidr];
-  const isRefused = holes.length > MAX_HOLES;
-  problems.add(
-    `Node ${node.name}: pod CIDR ${formatCidr(cidr)} covers a node, server or BGP peer (${holes.map(formatCidr).join(", ")}); ` +
-      (isRefused ? "it is not routed" : "only the rest is routed"),
-  );
-  return isRefused ? [] : subtractCidrs(cidr, holes);
+/**
+ * Removes the pod CIDRs that overlap the nodes' network. One Node's address is no proof of that, unless it is on the
+ * subnet of `self`: a node could otherwise cut off another by claiming an address in its pod CIDR.
+ */
+function refuseCapturingPods(self: Node, nodes: readonly Node[], routers: Address[], problems: Set<string>): void {
+  const links = self.subnets.filter((subnet) => self.addresses.some((own) => containsAddress(subnet, own)));
+  const isNeighbor = (address: Address) => links.some((subnet) => containsAddress(subnet, address));
+  const hosts = { 4: new CidrTrie<true>(), 6: new CidrTrie<true>() };
+  for (const host of [...routers.filter(isNeighbor), ...nodes.flatMap(({ addresses }) => addresses)])
+    hosts[host.family].set(cidrOf(host), true);
+  for (const node of nodes)
+    node.pods = node.pods.filter((cidr) => {
+      const [first, second] = hosts[cidr.family].descendants(cidr).map(([host]) => host);
+      if (first === undefined || !(second || isNeighbor(first))) return true;
+      const conflict = `covers the node or BGP peer ${formatCidr(first)}`;
+      problems.add(`Node ${node.name}: pod CIDR ${formatCidr(cidr)} ${conflict}; it is not routed`);
+      return false;
+    });
 }

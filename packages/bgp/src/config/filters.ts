@@ -2,24 +2,19 @@
 import { hash } from "node:crypto";
 import { type Cidr, formatCidr, maxPrefixLength } from "@bulrush/ip";
 import { type BGPFilterRule, parseAsNumber } from "@bulrush/model";
-import { networksOf, type Resources } from "./resources.ts";
+import { networksOf } from "./resources.ts";
 import type { Session } from "./sessions.ts";
 import { addCommunity, block, communityOf, localPreference } from "./syntax.ts";
 
 /** Defines each function once, however many sessions call it. */
 export class Filters {
   readonly definitions: Map<string, string> = new Map();
-  readonly #filters: Resources["filters"];
-
-  constructor(filters: Resources["filters"]) {
-    this.#filters = filters;
-  }
 
   /** Returns the calls that apply a session's filters. They return true if no rule matches. */
-  calls({ spec, address, as, localAs }: Session, direction: "import" | "export"): string[] {
+  calls({ filters, address, as, localAs }: Session, direction: "import" | "export"): string[] {
     const field = `${direction}V${address.family}` as const;
-    return (spec.filters ?? []).flatMap((name) => {
-      const rules = this.#filters.get(name)?.spec?.[field] ?? [];
+    return filters.flatMap(({ metadata: { name }, spec }) => {
+      const rules = spec?.[field] ?? [];
       if (rules.length === 0) return [];
       // A symbol has at most 64 characters.
       const symbol = `${field}_${name.replaceAll(/\W/g, "_").slice(0, 32)}_${hash("sha256", name).slice(0, 16)}`;

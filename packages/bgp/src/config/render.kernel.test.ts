@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { must } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import { type Check, kernelTests, waitFor } from "@bulrush/testkit";
-import { API_SERVER, kv, node, PASSWORD, renderFor, resource } from "../testing/resources.ts";
+import { kv, node, PASSWORD, renderFor, resource } from "../testing/resources.ts";
 
 const sh = (script: string) => execSync(`set -e; ${script}`, { encoding: "utf8", timeout: 20_000 });
 const birdc = (id: number, command: string) => sh(`birdc -s /run/${id}.ctl '${command}'`);
@@ -32,25 +32,23 @@ function speaker(id: number, as: number, hosts: number[], routes: string[]): str
   return `router id 192.0.2.${id}; log stderr all; protocol device {} ${families.join("\n")}`;
 }
 
-const CAPTURING = [
+/** Routes that no peer may send: the pod CIDR of the client, parts of pod CIDRs and of its subnet, and a Service. */
+const REFUSED = [
   "10.65.1.0/24",
   "10.65.1.7/32",
-  "10.65.2.0/24",
   "10.65.2.0/25",
   "10.65.4.128/25",
   "fd65:1::/64",
-  "fd65:2::/64",
   "fd65:2::/65",
   "192.0.2.2/32",
   "192.0.2.0/25",
   "2001:db8::2/128",
-  "198.18.0.4/31",
   "10.96.0.1/32",
-  `${API_SERVER}/32`,
-  "0.0.0.0/1",
-  "0.0.0.0/0",
-  "::/0",
 ];
+/** Routes that only a router may send. They cover a node, a server or everything. */
+const OUTSIDE = ["198.18.0.4/31", "100.64.0.1/32", "0.0.0.0/1", "0.0.0.0/0", "::/0"];
+/** The reflector's pod CIDRs, for which a router's route loses to the owner's. */
+const CAPTURING = [...REFUSED, ...OUTSIDE, "10.65.2.0/24", "fd65:2::/64"];
 const HOSTILE = speaker(
   3,
   64_512,
@@ -63,9 +61,9 @@ const ROUTER = speaker(
   [1],
   [
     ...CAPTURING,
-    "10.65.5.0/24 192.0.2.3",
     "fd65:5::/64 2001:db8::77",
     "9.9.9.0/24 192.0.2.3",
+    "203.0.113.0/24",
     "10.65.4.0/24 198.18.0.4",
     "fd65:4::/64",
     "198.18.0.0/24",
@@ -88,6 +86,7 @@ const CLUSTER = [
     prefixAdvertisements: [{ cidr: "10.96.0.0/16", communities: ["1:2:3"] }],
   }),
   kv({ type: "ServiceAddress", cidr: "10.96.0.3/32" }, { nodes: ["n3"] }),
+  kv({ type: "IPPool", cidr: "10.64.0.0/14" }, {}),
   kv({ type: "IPPool", cidr: "fd65:1::/64" }, { disableBGPExport: true }),
   resource("BGPPeer", "reflectors", { peerSelector: "has(rr)", password: PASSWORD }),
   resource("BGPPeer", "router", { ...routerSpec, peerIP: "192.0.2.9" }),
@@ -130,7 +129,13 @@ const CLIENT_ROUTES = [
   "fd65:4::/64 via 2001:db8::9",
   "198.18.0.0/24 via 192.0.2.9",
   "172.16.0.0/16 via 192.0.2.9",
-  // The host has no IPv6 default route of its own.
+  "198.18.0.4/31 via 192.0.2.9",
+  "100.64.0.1 via 192.0.2.9",
+  "0.0.0.0/1 via 192.0.2.9",
+  "9.9.9.0/24 via 192.0.2.3",
+  "fd65:5::/64 via 2001:db8::77",
+  // The host's own default route is a backup, unlike its route to 203.0.113.0/24.
+  "default via 192.0.2.9",
   "default via 2001:db8::9",
 ];
 const rendered = (id: number, updates: Update[]) => must(renderFor(id, updates, "pw").text, "a configuration");
@@ -147,7 +152,8 @@ kernelTests(import.meta.filename, () => {
     })) {
       sh(`ip netns add h${id}; ip link add to${id} up master fabric type veth peer eth0 netns h${id}
         ip -n h${id} addr add 192.0.2.${id}/24 dev eth0; ip -n h${id} addr add 2001:db8::${id}/64 dev eth0 nodad
-        ip -n h${id} link set eth0 up; ip -n h${id} route add default via 192.0.2.254 metric 20000`);
+        ip -n h${id} link set eth0 up; ip -n h${id} route add default via 192.0.2.254 metric 20000
+        ip -n h${id} route add 203.0.113.0/24 via 192.0.2.254`);
       writeFileSync(`/run/${id}.conf`, text);
       const bird = spawn("nsenter", [
         `--net=/run/netns/h${id}`,
@@ -180,9 +186,19 @@ kernelTests(import.meta.filename, () => {
         "fd65:3::/64 via 2001:db8::3",
       ]);
       await until(() => assert.match(birdc(1, "show route protocol peer_192_0_2_2"), /10.65.3.0/));
+      const refused =
+        birdc(1, "show route filtered protocol peer_192_0_2_9") +
+        birdc(1, "show route filtered protocol peer_2001_db8__9");
+      for (const prefix of REFUSED) assert(refused.includes(prefix), `${prefix} is not shown as refused`);
     });
 
-    await t.test("advertise pods and Services through filters, with communities", async () => {
+    await t.test("advertise pods, Services and own addresses in a pool through filters, with communities", async () => {
+      sh(`echo 'addr add 10.66.0.1/32 dev eth0
+        route add 10.66.0.2 dev eth0
+        route add 10.66.0.3 via 192.0.2.254
+        addr add 10.66.1.1/24 dev eth0
+        route add 10.65.1.9 dev eth0
+        addr add 10.68.0.1/32 dev eth0' | ip -n h1 -batch -`);
       const received = () =>
         birdc(9, "show route where source = RTS_BGP")
           .match(/^\S+\/\d+/gm)
@@ -191,6 +207,8 @@ kernelTests(import.meta.filename, () => {
         assert.deepEqual(received(), [
           "10.65.1.0/24",
           "10.65.2.0/24",
+          "10.66.0.1/32",
+          "10.66.0.2/32",
           "10.96.0.0/16",
           "10.96.0.3/32",
           "fd65:2::/64",
@@ -199,6 +217,13 @@ kernelTests(import.meta.filename, () => {
       );
       assert.match(birdc(9, "show route 10.65.1.0/24 all"), /as_path: 64512 7 8\n.*community: \(4,5\)/s);
       assert.match(birdc(9, "show route 10.96.0.3/32 all"), /next_hop: 192.0.2.3\n.*med: 1\n.*\(1, 2, 3\)/s);
+    });
+
+    await t.test("keep an IPv6 subnet after one of its addresses is removed", async () => {
+      const isDirect = () => birdc(1, "show route protocol direct6").includes("2001:db8::/64");
+      sh("ip -n h1 addr add 2001:db8::90/64 dev eth0 nodad; ip -n h1 addr del 2001:db8::90/64 dev eth0");
+      await until(() => !isDirect());
+      assert.match(birdc(1, "show route table host6 for 2001:db8::2"), /2001:db8::\/64.*dev eth0/s);
     });
 
     await t.test("protect a new node's range without resetting a session", async () => {
@@ -223,7 +248,13 @@ kernelTests(import.meta.filename, () => {
     });
 
     const byAddress = resource("BGPPeer", "a", { peerIP: "192.0.2.3", asNumber: 64_512, password: PASSWORD });
-    const offered = ["10.96.0.3/32", "10.96.0.5/32 192.0.2.5", "10.96.0.6/32 192.0.2.77", "10.65.5.0/24 192.0.2.77"];
+    const offered = [
+      "8.8.8.0/24",
+      "10.96.0.3/32",
+      "10.96.0.5/32 192.0.2.5",
+      "10.96.0.6/32 192.0.2.77",
+      "10.65.5.0/24 192.0.2.77",
+    ];
     const untilAccepted = async (updates: Update[], prefixes: string[]) => {
       writeFileSync("/run/1.conf", rendered(1, updates));
       writeFileSync("/run/3.conf", speaker(3, 64_512, [1, 2], offered));
@@ -232,15 +263,25 @@ kernelTests(import.meta.filename, () => {
       await until(() => assert.deepEqual(accepted()?.sort(), prefixes));
     };
 
-    await t.test("accept a reflector's Service route only if it leads to a node", () =>
+    await t.test("accept from a reflector only pod CIDRs, and Services that lead to a node", () =>
       untilAccepted(
         [...CLUSTER.with(2, node(3, { routeReflectorClusterID: "1.0.0.1" })), byAddress],
         ["10.65.5.0/24", "10.96.0.3/32", "10.96.0.5/32"],
       ),
     );
 
+    await t.test("accept a reflector's route to an outside network if a BGPFilter does", () =>
+      untilAccepted(
+        [
+          ...CLUSTER.with(2, node(3, { routeReflectorClusterID: "1.0.0.1" })),
+          resource("BGPPeer", "a", { peerIP: "192.0.2.3", asNumber: 64_512, password: PASSWORD, filters: ["f"] }),
+        ],
+        ["10.65.5.0/24", "10.96.0.3/32", "10.96.0.5/32", "8.8.8.0/24"],
+      ),
+    );
+
     await t.test("accept only its own Services from a node that peerIP names", () =>
-      untilAccepted([...CLUSTER, byAddress], ["10.96.0.3/32"]),
+      untilAccepted([...CLUSTER, byAddress], ["10.96.0.3/32", "8.8.8.0/24"]),
     );
   });
 });

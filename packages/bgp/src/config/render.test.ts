@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { must } from "@bulrush/base";
 import { isBlocking, type Update, validateResource } from "@bulrush/model";
 import { assertGolden, Choices, tempDirectory, testRandom } from "@bulrush/testkit";
-import { API_SERVER, kv, node, PASSWORD, renderFor, resource } from "../testing/resources.ts";
+import { kv, node, PASSWORD, renderFor, resource } from "../testing/resources.ts";
 
 const file = join(tempDirectory(), "bird.conf");
 function parsed(text: string | undefined): string {
@@ -84,6 +84,7 @@ const EVERYTHING = [
       },
     ],
   }),
+  kv({ type: "IPPool", cidr: "10.64.0.0/14" }, {}),
   kv({ type: "IPPool", cidr: "10.66.0.0/16" }, { disableBGPExport: true }),
   kv({ type: "ServiceAddress", cidr: "10.96.0.9/32" }, { nodes: ["n2"] }),
 ];
@@ -121,15 +122,16 @@ test("reverses a peering with a node's address and AS, unless it is manual", () 
 test("names an unusable peer, and changes nothing else", () => {
   const base = [...PAIR, resource("BGPFilter", "typo", { importV4: [{ action: "Accept", cdir: "10.0.0.0/8" }] })];
   const cases: [object, RegExp, string?][] = [
-    [{ password: MISSING }, /key missing of Secret bgp/],
+    [{ password: MISSING }, /Key missing of Secret bgp/],
     [{ password: {} }, /secretKeyRef/],
     [{ pasword: PASSWORD }, /pasword/],
     [{ filters: ["absent"] }, /BGPFilter absent/],
     [{ filters: ["typo"] }, /BGPFilter typo.*cdir/],
+    [{ nodeSelector: "has(" }, /nodeSelector/],
+    [{ peerIP: 5 }, /peerIP/],
     [{ asNumber: 0 }, /asNumber/],
     [{ maxRestartTime: "2h" }, /maxRestartTime/],
     [{ peerIP: "fe80::1" }, /link-local/],
-    [{ peerIP: API_SERVER, reachableBy: "192.0.2.9" }, /reroute/],
     [{ localWorkloadSelector: "all()" }, /not supported/],
     ...['hunter"', "hunter\n", "hunter\\", "hunter".repeat(14), ""].map((secret): [object, RegExp, string] => [
       { password: PASSWORD },
@@ -152,14 +154,78 @@ test("names a BFD peer that is too distant for sourceAddress None", () => {
   assert.deepEqual(problemsOf("192.0.2.9"), []);
 });
 
-test("falls back from an unusable peering only to one that is as strict", () => {
-  const withPeer = (spec: object) => peersOf(1, [...PAIR, peer("p", { peerSelector: "all()", ...spec })]);
-  assert.deepEqual(withPeer({ ttlSecurity: "x" }), ["2 mesh"]);
-  assert.deepEqual(withPeer({ password: MISSING }), []);
-  assert.deepEqual(withPeer({ filters: ["absent"] }), []);
+test("keeps the last working version of an unusable resource, and applies other changes", () => {
+  const FILTER = { exportV4: [{ action: "Reject", cidr: "172.16.0.0/12", matchOperator: "In" }] };
+  const PEER = { nodeSelector: "all()", peerSelector: "has(rr)", filters: ["f"], password: PASSWORD };
+  const SETTINGS = { asNumber: 64_600, nodeMeshPassword: PASSWORD };
+  const good = {
+    filter: [resource("BGPFilter", "f", FILTER)],
+    peer: [peer("p", PEER)],
+    router: [peer("r", { ...ROUTER, sourceAddress: "None" })],
+    settings: [configuration(SETTINGS)],
+    nodes: [node(1, {}, { rr: "" }), node(2), node(3)],
+  };
+  const cases: [Partial<typeof good>, RegExp, (string | null)?][] = [
+    [{ filter: [] }, /^BGPFilter f: does not exist/],
+    [{ filter: [resource("BGPFilter", "f", { exportV4: [{ action: "Drop" }] })] }, /^BGPFilter f: .*action/],
+    [{ peer: [peer("p", { ...PEER, filters: ["g"] })] }, /^BGPPeer p: BGPFilter g/],
+    [{ peer: [peer("p", { ...PEER, peerSelector: "has(" })] }, /^BGPPeer p: .*peerSelector/],
+    [{ peer: [peer("p", { ...PEER, nodeSelector: "has(x)", password: MISSING })] }, /^BGPPeer p: Key missing/],
+    [{ settings: [configuration({ ...SETTINGS, asNumber: "x" })] }, /^BGPConfiguration default: .*asNumber/],
+    [{ settings: [configuration({ nodeMeshPassword: MISSING })] }, /^BGPConfiguration default: Key missing/],
+    [{ settings: [configuration({ ...SETTINGS, bindMode: "NodeIP" })] }, /^BGPConfiguration default: .*bindMode/],
+    [{}, /^Key good of Secret bgp: cannot be read/, null],
+    [{}, /^Key good of Secret bgp: .*newline/, "hunter\n"],
+  ];
+  const additions = [node(4), peer("new", { ...ROUTER, peerIP: "192.0.2.253" })];
+  for (const id of [1, 2])
+    for (const [edit, problem, secret] of cases) {
+      const [before, edited] = [Object.values(good).flat(), Object.values({ ...good, ...edit }).flat()];
+      const first = renderFor(id, edited, secret, renderFor(id, before));
+      const second = renderFor(id, [...edited, ...additions], secret, first);
+      assert.equal(second.text, renderFor(id, [...before, ...additions]).text);
+      assert.equal(second.problems.length, 1);
+      assert.match(second.problems.join(), new RegExp(`${problem.source}.*last working version`));
+      assert.doesNotMatch(second.problems.join(), /hunter/);
+    }
+});
+
+test("forgets a deleted BGPPeer with its filter and password, and one that moves to another node", () => {
+  const spec = { ...ROUTER, filters: ["f"], password: PASSWORD };
+  const base = [...PAIR, resource("BGPFilter", "f", {})];
+  const before = renderFor(1, [...base, peer("r", spec)]);
+  for (const updates of [base, [...base, peer("r", { ...spec, node: "n2" })]])
+    assert.deepEqual(renderFor(1, updates, undefined, renderFor(1, updates, undefined, before)), renderFor(1, base));
+});
+
+test("leaves the mesh alone if a new resource is unusable, and starts none without its password", () => {
+  const before = renderFor(1, PAIR);
+  for (const added of [peer("p", { peerSelector: "all()", filters: ["f"] }), configuration({ asNumber: "x" })])
+    assert.equal(renderFor(1, [...PAIR, added], undefined, before).text, before.text);
   assert.deepEqual(peersOf(1, [...PAIR, configuration({ nodeMeshPassword: MISSING }), peer("r", ROUTER)]), [
     "254 BGPPeer r",
   ]);
+});
+
+test("takes the BFD ports only if a session uses BFD", () => {
+  const hasBfd = (metadata: object) =>
+    renderFor(1, [...PAIR, resource("BGPPeer", "r", ROUTER, metadata)]).text?.includes("protocol bfd");
+  assert.deepEqual([hasBfd({}), hasBfd(BFD)], [false, true]);
+});
+
+test("waits for a router after a restart as long as the router waits for the node", () => {
+  const waitOf = (...peers: Update[]) => renderFor(1, [...PAIR, ...peers]).text?.match(/restart wait (\d+)/)?.[1];
+  assert.deepEqual(
+    [waitOf(), waitOf(peer("r", ROUTER)), waitOf(peer("r", { ...ROUTER, maxRestartTime: "5m" }))],
+    ["10", "120", "300"],
+  );
+});
+
+test("gives a node without an IPv4 address a unicast router ID", () => {
+  for (let id = 1; id <= 60; id++) {
+    const first = Number(renderFor(id, [node(id, { ipv4Address: "" })]).text?.match(/router id (\d+)/)?.[1]);
+    assert(first > 0 && first < 224 && first !== 127, `n${id}: ${first}`);
+  }
 });
 
 test("renders nothing from an invalid critical setting, except for other nodes", () => {
@@ -183,12 +249,6 @@ test("reports a BGPPeer that takes a session from the mesh without its password"
   const problemsOf = (spec: object) => renderFor(1, [...mesh, peer("p", { peerSelector: "all()", ...spec })]).problems;
   assert.match(problemsOf({}).join(), /BGPConfiguration default: .*password.*BGPPeer p/);
   assert.deepEqual(problemsOf({ password: PASSWORD }), []);
-});
-
-test("splits a pod CIDR around a server", () => {
-  const { text = "", problems } = renderFor(1, [node(1, {}, {}, ["100.64.0.0/30"])]);
-  assert.deepEqual(text.match(/\S+(?= blackhole)/g), ["100.64.0.0/32", "100.64.0.2/31"]);
-  assert.match(problems.join(), /Node n1: pod CIDR 100.64.0.0\/30 covers/);
 });
 
 test("advertises no Service from an excluded node", () => {

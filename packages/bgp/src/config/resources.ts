@@ -14,6 +14,7 @@ import {
   validateResource,
   type ValueOf,
 } from "@bulrush/model";
+import type { Choice, Versions } from "./versions.ts";
 
 /** Maps are keyed by name. Everything is sorted, so that the order of updates does not change the configuration. */
 export interface Resources {
@@ -23,6 +24,7 @@ export interface Resources {
   readonly filters: Map<string, BGPFilterResource>;
   /** Keyed by CIDR. */
   readonly serviceAddresses: Map<string, ValueOf["ServiceAddress"]>;
+  readonly pools: string[];
   readonly unexportedPools: string[];
 }
 
@@ -33,6 +35,7 @@ export function readResources(updates: readonly Update[]): Resources {
     peers: new Map(),
     filters: new Map(),
     serviceAddresses: new Map(),
+    pools: [],
     unexportedPools: [],
   };
   const byKind: Record<string, Map<string, unknown>> = {
@@ -45,7 +48,8 @@ export function readResources(updates: readonly Update[]): Resources {
     if (value === undefined) continue;
     if (key.type === "Resource") byKind[key.kind]?.set(key.name, value);
     if (key.type === "ServiceAddress") resources.serviceAddresses.set(key.cidr, value as ValueOf["ServiceAddress"]);
-    if (key.type === "IPPool" && (value as IPPool).disableBGPExport) resources.unexportedPools.push(key.cidr);
+    if (key.type === "IPPool")
+      resources[(value as IPPool).disableBGPExport ? "unexportedPools" : "pools"].push(key.cidr);
   }
   return resources;
 }
@@ -56,9 +60,34 @@ export function networksOf(texts: readonly unknown[]): Cidr[] {
 }
 
 /** Returns the errors of a spec. Until it has none, its fields may hold values of any type. */
-export function errorsOf(kind: string, spec: Resource["spec"]): Issue[] {
+function errorsOf(kind: string, spec: Resource["spec"]): Issue[] {
   const issues = validateResource({ apiVersion: CALICO_V3, kind, metadata: { name: "default" }, spec: spec ?? {} });
   return issues.filter(({ severity }) => severity === "error");
+}
+
+/** Describes the first error of a spec, or returns undefined if it is valid. */
+export function firstError(kind: string, spec: Resource["spec"]): string | undefined {
+  return errorsOf(kind, spec).map(formatIssue)[0];
+}
+
+/** TCP MD5 keys have at most 80 bytes, and BIRD 2.0 cannot escape a quote. */
+const PASSWORD = /^(?:(?!["\\])[ -~]){1,80}$/;
+
+export type PasswordLookup = (secret: string, key: string) => string | undefined;
+
+/** Returns the password that a valid reference names. Without a reference, there is no password and no fault. */
+export function readPassword(
+  reference: Settings["nodeMeshPassword"],
+  lookup: PasswordLookup,
+  versions: Versions,
+): Choice<string | undefined> {
+  if (!reference) return { value: undefined };
+  const { name = "", key = "" } = reference.secretKeyRef ?? {};
+  return versions.choose(`Key ${key} of Secret ${name}`, lookup(name, key), (password) => {
+    if (password === undefined) return "cannot be read";
+    if (PASSWORD.test(password)) return undefined;
+    return "must have 1 to 80 printable ASCII characters, and no double quote, backslash or newline";
+  });
 }
 
 export type Settings = NonNullable<BGPConfigurationResource["spec"]>;
@@ -76,16 +105,22 @@ const CRITICAL_FIELDS = new Set([
 ]);
 
 /**
- * Returns the usable fields of the BGPConfiguration `name`, with community names replaced by their values. Returns
- * undefined if a critical field is invalid.
+ * Returns the last working version of the BGPConfiguration `name`, with community names replaced by their values.
+ * Without one, it returns the valid fields, or undefined if a critical field is invalid.
+ *
+ * @param faultOf Checks what valid settings refer to.
  */
-export function readSettings(resources: Resources, name: string, problems: Set<string>): Settings | undefined {
-  const spec = resources.configurations.get(name)?.spec;
-  if (!spec) return {};
-  const report = (message: string) => problems.add(`BGPConfiguration ${name}: ${message}`);
+export function readSettings(
+  resources: Resources,
+  name: string,
+  versions: Versions,
+  faultOf: (settings: Settings) => string | undefined,
+): Settings | undefined {
+  const subject = `BGPConfiguration ${name}`;
+  const spec = resources.configurations.get(name)?.spec ?? {};
   const fields = new Map(Object.entries(spec).filter(([, value]) => value !== null));
   const ignore = (field: string, reason: string): void => {
-    if (fields.delete(field)) report(`spec.${field} ${reason}; it is ignored`);
+    if (fields.delete(field)) versions.problems.add(`${subject}: spec.${field} ${reason}; it is ignored`);
   };
   for (const field of fields.keys()) {
     if (name !== "default" && !NODE_FIELDS.has(field)) ignore(field, 'belongs in the BGPConfiguration "default"');
@@ -94,17 +129,21 @@ export function readSettings(resources: Resources, name: string, problems: Set<s
   if (!["", "Enabled", "EnabledNoEncapOnly"].includes(spec.programClusterRoutes ?? ""))
     ignore("programClusterRoutes", "cannot turn off BIRD's routes in this mode");
 
-  for (const issue of errorsOf("BGPConfiguration", Object.fromEntries(fields))) {
-    const field = issue.path[1];
-    if (typeof field !== "string" || CRITICAL_FIELDS.has(field)) {
-      report(`${formatIssue(issue)}; BIRD's configuration is not updated`);
-      return undefined;
+  const current: Settings = Object.fromEntries(fields);
+  const { value, fault } = versions.choose(
+    subject,
+    current,
+    (each) => firstError("BGPConfiguration", each) ?? faultOf(each),
+  );
+  if (fault !== undefined) {
+    versions.problems.add(fault);
+    for (const field of errorsOf("BGPConfiguration", current).map(({ path }) => path[1])) {
+      if (typeof field !== "string" || CRITICAL_FIELDS.has(field)) return undefined;
+      // Typha has already dropped the Service ranges that cannot be read.
+      if (!field.startsWith("service")) fields.delete(field);
     }
-    report(formatIssue(issue));
-    // Typha has already dropped the Service ranges that cannot be read.
-    if (!field.startsWith("service")) fields.delete(field);
   }
-  const settings: Settings = Object.fromEntries(fields);
+  const settings: Settings = value ?? Object.fromEntries(fields);
   const values = new Map(settings.communities?.map((community) => [community.name, community.value]));
   const prefixAdvertisements = settings.prefixAdvertisements?.map((advertisement) => ({
     ...advertisement,

@@ -1,28 +1,40 @@
 /**
- * The built-in import and export rules, which docs/reference/bgp.md specifies.
+ * The built-in import and export rules, which docs/reference/bgp.md specifies. testdata/ shows their output.
  *
- * BIRD exchanges a session's routes again when its filter changes. Only the import filter of relays therefore depends
- * on the list of nodes; other filters recognize a route by the preference that it got on import.
+ * A session's filter is one expression, because BIRD 2.0 takes quadratic time to parse many blocks. It chains functions
+ * with `&&`, so a route passes if each returns true, or if a BGPFilter on the way accepts it. `&&` and `||` have the same
+ * precedence in BIRD.
  *
- * BIRD 2.0 takes quadratic time to parse many blocks that use a keyword which no enclosing block has used. A session's
- * filter is therefore one expression: a chain of functions that accept, reject or return true.
+ * BIRD exchanges a session's routes again when its filter changes. Only the import filters of routers and reflectors
+ * therefore depend on the list of nodes; other filters recognize a route by the preference that it got on import.
  */
-import { type Cidr, type Family, formatAddress, formatCidr, maxPrefixLength } from "@bulrush/ip";
-import { type Cluster, inFamily, isOnSubnet, type Node } from "./cluster.ts";
+import { type Cidr, type Family, formatAddress, maxPrefixLength } from "@bulrush/ip";
+import { type Cluster, inFamily, type Node } from "./cluster.ts";
 import type { Filters } from "./filters.ts";
 import { networksOf } from "./resources.ts";
 import type { Session } from "./sessions.ts";
 import { addCommunity, block, isIn, localPreference, netIs, netWithin } from "./syntax.ts";
 
-/** Of two routes to a prefix, the higher preference wins, whatever their BGP attributes. Other BGP routes have 100. */
-export const PREFERENCES: readonly string[] = [
+/**
+ * Definitions for both IP families. Of two routes to a prefix, the higher preference wins, whatever their BGP attributes.
+ * Only routes with the same preference share traffic. Other BGP routes have 100.
+ */
+export const SHARED_DEFINITIONS: readonly string[] = [
   "define HOST_ROUTE = 110;",
   "define SERVICE = 120;",
+  // A pod CIDR whose next hop is a router or another node.
   "define PODS_VIA_RELAY = 130;",
+  // A router says that the next hop is the owner.
   "define PODS_VIA_OWNER = 140;",
+  // The owner itself, or a reflector, says so.
+  "define PODS_FROM_OWNER = 150;",
+  "function rank(int value) { preference = value; return true; }",
+  "function is_via_peer() { return bgp_next_hop = from; }",
+  // A router that also hears from the owner then prefers the owner.
+  "function defer_to_owner() { if source = RTS_BGP then bgp_med = 1; return true; }",
 ];
 
-/** Renders the filters of one IP family. */
+/** Renders the filters of one IP family, whose number ends the name of each function. */
 export class RoutePolicy {
   /** The kernel metric of BIRD's routes, and the priority that the node advertises. */
   readonly priority: number;
@@ -44,50 +56,33 @@ export class RoutePolicy {
 
   /** Returns the functions that the filters of `sessions` call. */
   functions(sessions: readonly Session[]): string[] {
-    const { resources, settings, sharedServices } = this.#cluster;
-    const family = this.#family;
-    const communities = (settings.prefixAdvertisements ?? []).flatMap((entry) =>
-      this.#only(networksOf([entry.cidr])).map((cidr) =>
-        block(`if ${netWithin([cidr])} then`, (entry.communities ?? []).map(addCommunity)),
-      ),
-    );
     return [
-      block(`function is_shared_service${family}()`, [`return ${netIs(this.#only(sharedServices))};`]),
-      block(`function guard_node${family}(bool is_its_pods; bool is_its_service)`, [
-        "if bgp_next_hop != from then reject;",
-        "if is_its_pods then preference = PODS_VIA_OWNER;",
-        "else if is_its_service then preference = SERVICE;",
-        "else reject;",
-        "return true;",
-      ]),
-      ...(sessions.some(({ isRelay }) => isRelay) ? this.#relayGuard() : []),
-      block(`function prepare${family}(bool is_ebgp)`, [
-        `if source != RTS_BGP then bgp_local_pref = ${localPreference(this.priority)};`,
-        // A router that also hears from the owner then prefers the owner.
-        "else if is_ebgp then bgp_med = 1;",
-        "return true;",
-      ]),
-      block(`function advertise${family}(bool is_relayed)`, [
-        `if ${netWithin(this.#only(networksOf(resources.unexportedPools)))} then reject;`,
-        ...communities,
-        `if is_relayed || proto = "pods${family}" || proto = "services${family}" then accept;`,
-        "reject;",
-      ]),
+      this.#function("is_shared_service", `return ${netIs(this.#only(this.#cluster.sharedServices))};`),
+      ...(sessions.some(({ isRelay }) => isRelay) ? this.#relayFunctions() : []),
+      ...this.#exportFunctions(),
     ];
   }
 
-  /** The guard comes first, so that no BGPFilter can accept what it refuses. */
+  /** The built-in rules come first, so that no BGPFilter can accept what they refuse. */
   importFilter(session: Session): string {
-    return [this.#guard(session), ...this.#filters.calls(session, "import")].join(" && ");
+    const filters = this.#filters.calls(session, "import");
+    // A reflector is a node, so a route to an outside network needs a BGPFilter that accepts it.
+    if (session.node?.clusterId)
+      return [`import_from_reflector${this.#family}()`, ...filters, "preference >= SERVICE"].join(" && ");
+    const rule = session.node ? this.#importFromNode(session) : `import_from_router${this.#family}()`;
+    return [rule, ...filters].join(" && ");
   }
 
   exportFilter(session: Session): string {
     // Another node accepts the routes of third parties only from a reflector.
     const relays = session.node === undefined || this.#cluster.self.clusterId !== undefined;
+    const isOwn = `is_own${this.#family}()`;
     return [
-      `prepare${this.#family}(${session.as !== session.localAs})`,
+      `set_priority${this.#family}()`,
+      ...(session.as === session.localAs ? [] : ["defer_to_owner()"]),
       ...this.#filters.calls(session, "export"),
-      `advertise${this.#family}(${relays && `source = RTS_BGP && ${relayCondition(session)}`})`,
+      relays ? `(${isOwn} || (source = RTS_BGP && ${relayCondition(session)}))` : isOwn,
+      `advertise${this.#family}()`,
     ].join(" && ");
   }
 
@@ -95,21 +90,30 @@ export class RoutePolicy {
     return inFamily(cidrs, this.#family);
   }
 
-  #guard({ address, isRelay, node: peer }: Session): string {
-    // Checking a reflector's Service routes again would cost every client a route refresh whenever an endpoint moves.
-    if (peer?.clusterId) return `guard_relay${this.#family}(true, leads_to_node${this.#family}())`;
-    if (peer === undefined) return `guard_relay${this.#family}(false, false)`;
+  #within(cidrs: readonly Cidr[]): string {
+    return netWithin(this.#only(cidrs));
+  }
+
+  #function(name: string, ...statements: string[]): string {
+    return block(`function ${name}${this.#family}()`, statements);
+  }
+
+  /**
+   * Accepts a node's own pod CIDRs and Services. A node that `peerIP` names may send what a router may, because the
+   * address could be a router's that the Node claims falsely.
+   */
+  #importFromNode({ address, isRelay }: Session): string {
+    const family = this.#family;
     const holders = this.#holders.get(formatAddress(address)) ?? [];
     const pods = netIs(this.#only(holders.flatMap((node) => node.pods)));
     const local = netIs(this.#only(holders.flatMap((node) => node.localServices)));
-    const services =
-      holders.some((node) => node.advertisesServices) && `is_shared_service${this.#family}() || ${local}`;
-    return isRelay
-      ? `guard_relay${this.#family}(false, bgp_next_hop = from && (${services}))`
-      : `guard_node${this.#family}(${pods}, ${services})`;
+    const services = holders.some((node) => node.advertisesServices) && `is_shared_service${family}() || ${local}`;
+    const own = `is_via_peer() && ((${pods} && rank(PODS_FROM_OWNER)) || ((${services}) && rank(SERVICE)))`;
+    const hasKnownHop = `is_outside${family}() || is_via_peer() || bgp_next_hop = owner${family}()`;
+    return isRelay ? `((${own}) || ((${hasKnownHop}) && import_from_router${family}()))` : own;
   }
 
-  #relayGuard(): string[] {
+  #relayFunctions(): string[] {
     const { nodes, self, serviceRanges } = this.#cluster;
     const family = this.#family;
     const podsOf = (some: readonly Node[]) => this.#only(some.flatMap(({ pods }) => pods));
@@ -118,58 +122,59 @@ export class RoutePolicy {
         (cidr) => `${formatAddress(cidr)} : if net.len = ${cidr.prefixLength} then return ${address};`,
       ),
     );
-    const noOwner = family === 4 ? "0.0.0.0" : "::";
+    const nobody = family === 4 ? "0.0.0.0" : "::";
+    const [owner, isViaNode, isOutside] = ["owner", "is_via_node", "is_outside"].map((name) => `${name}${family}()`);
     return [
-      block(`function owner${family}()`, [
-        // This line uses the keywords of the cases first.
-        `if net.len = 0 then return ${noOwner};`,
-        owners.length > 0 && block("case net.ip", owners),
-        `return ${noOwner};`,
-      ]),
-      block(`function leads_to_node${family}()`, [`return ${isIn("bgp_next_hop", [...this.#holders.keys()])};`]),
-      block(`function guard_relay${family}(bool is_reflector; bool is_valid_service)`, [
-        block(`if owner${family}() = bgp_next_hop && bgp_next_hop != ${noOwner} then`, [
-          "preference = PODS_VIA_OWNER;",
-          "return true;",
+      // The address of the other node whose whole pod CIDR the route is. Parsing is fast only if the first line has
+      // used the keywords of the cases.
+      this.#function(
+        "owner",
+        `if net.len = 0 then return ${nobody};`,
+        owners.length > 0 ? block("case net.ip", owners) : "",
+        `return ${nobody};`,
+      ),
+      this.#function("is_via_node", `return ${isIn("bgp_next_hop", [...this.#holders.keys()])};`),
+      this.#function("is_outside", `return !(${this.#within([...podsOf(nodes), ...serviceRanges, ...self.subnets])});`),
+      this.#function(
+        "import_from_router",
+        `if ${owner} = ${nobody} then return ${isOutside};`,
+        // A Node lists one address, but the switch of its second link knows it by another.
+        `if bgp_next_hop = ${owner} || !(is_via_peer() || ${isViaNode}) then return rank(PODS_VIA_OWNER);`,
+        "return rank(PODS_VIA_RELAY);",
+      ),
+      this.#function(
+        "import_from_reflector",
+        block(`if ${owner} != ${nobody} then`, [
+          `if bgp_next_hop = ${owner} then return rank(PODS_FROM_OWNER);`,
+          `return (is_via_peer() || !${isViaNode}) && rank(PODS_VIA_RELAY);`,
         ]),
-        block(`if owner${family}() = ${noOwner} then`, [
-          `if ${netWithin(podsOf(nodes))} then reject;`,
-          block(`if ${netWithin(this.#only(serviceRanges))} then`, [
-            "if !is_valid_service then reject;",
-            "preference = SERVICE;",
-            "return true;",
-          ]),
-          `if ${isIn("net", this.#capturingPatterns())} then reject;`,
-        ]),
-        block("else", [
-          "preference = PODS_VIA_RELAY;",
-          // A router's third-party next hop can be right only on the way to another AS.
-          `if bgp_next_hop != from && !is_reflector && !(${netIs(podsOf(nodes.filter(({ as }) => as !== self.as)))}) then reject;`,
-        ]),
-        `if bgp_next_hop != from && leads_to_node${family}() then reject;`,
-        "return true;",
-      ]),
+        // Checking which node has the Service would cost every client a route refresh whenever an endpoint moves.
+        `if ${this.#within(serviceRanges)} then return ${isViaNode} && rank(SERVICE);`,
+        `return ${isOutside} && (is_via_peer() || !${isViaNode});`,
+      ),
     ];
   }
 
-  /** Returns patterns for the prefixes that would divert traffic to a server or node. */
-  #capturingPatterns(): string[] {
-    const { nodes, self, servers } = this.#cluster;
-    const bits = maxPrefixLength(this.#family);
-    const covering = (hosts: readonly Cidr[], longerThan: number) =>
-      this.#only(hosts)
-        .filter((host) => !isOnSubnet(self, host))
-        .map((host) => `${formatCidr(host)}{${Math.min(longerThan + 1, bits)},${bits}}`);
-    // Routers advertise the subnets of other racks. A node must not block wider routes by claiming a wide subnet.
-    const widestSubnet = this.#family === 4 ? 24 : 64;
-    return [
-      // A shorter prefix loses to the connected route.
-      ...this.#only(self.subnets).map((subnet) => `${formatCidr(subnet)}+`),
-      // A default route loses to the host's own.
-      ...covering(servers, 0),
-      ...nodes.flatMap(({ addresses, subnets }) =>
-        covering(addresses, Math.max(widestSubnet, this.#only(subnets)[0]?.prefixLength ?? 0)),
+  #exportFunctions(): string[] {
+    const { resources, self, settings } = this.#cluster;
+    const family = this.#family;
+    const communities = (settings.prefixAdvertisements ?? []).flatMap((entry) =>
+      this.#only(networksOf([entry.cidr])).map((cidr) =>
+        block(`if ${netWithin([cidr])} then`, (entry.communities ?? []).map(addCommunity)),
       ),
+    );
+    const priority = localPreference(this.priority);
+    return [
+      this.#function("set_priority", `if source != RTS_BGP then bgp_local_pref = ${priority};`, "return true;"),
+      this.#function(
+        "is_own",
+        `if proto = "pods${family}" || proto = "services${family}" then return true;`,
+        // A single address in an IPPool is the node's if an interface has it or leads to it, as for a virtual address.
+        `if net.len != ${maxPrefixLength(family)} || !(${this.#within(networksOf(resources.pools))}) then return false;`,
+        `if ${this.#within(self.pods)} then return false;`,
+        `return source = RTS_DEVICE || (source = RTS_INHERIT && gw = :: && !(${this.#within(self.subnets)}));`,
+      ),
+      this.#function("advertise", ...communities, `return !(${this.#within(networksOf(resources.unexportedPools))});`),
     ];
   }
 }
@@ -188,5 +193,5 @@ function relayCondition(session: Session): string {
   const isAdjacent = "dest = RTD_UNICAST && gw = bgp_next_hop";
   // BIRD keeps a next hop that is on the link of a single-hop peer.
   const services = mode === "Auto" && session.isDirect ? " || preference = SERVICE" : "";
-  return `${isAdjacent} && (preference = PODS_VIA_OWNER${services})`;
+  return `${isAdjacent} && (preference >= PODS_VIA_OWNER${services})`;
 }

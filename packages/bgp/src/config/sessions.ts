@@ -1,16 +1,20 @@
 /** Decides which sessions a node has. */
-import { type Address, compareAddresses, containsAddress, formatAddress, parseAddress } from "@bulrush/ip";
-import { type BGPPeerResource, formatIssue, parseAsNumber, parsePeerAddress, type Resource } from "@bulrush/model";
+import { type Address, compareAddresses, formatAddress, parseAddress } from "@bulrush/ip";
+import {
+  type BGPFilterResource,
+  type BGPPeerResource,
+  parseAsNumber,
+  parsePeerAddress,
+  type Resource,
+} from "@bulrush/model";
 import { parseSelector } from "@bulrush/selector";
 import { BGP_PORT, type Cluster, inFamily, isOnSubnet, isRoutable, type Node } from "./cluster.ts";
-import { errorsOf } from "./resources.ts";
+import { firstError, type PasswordLookup, readPassword } from "./resources.ts";
+import type { Choice, Versions } from "./versions.ts";
 
 const BFD_ANNOTATION = "bulrush.io/bfd";
-/** TCP MD5 keys have at most 80 bytes, and BIRD 2.0 cannot escape a quote. */
-const PASSWORD = /^(?:(?!["\\])[ -~]){1,80}$/;
 
 type PeerSpec = NonNullable<BGPPeerResource["spec"]>;
-export type PasswordLookup = (secret: string, key: string) => string | undefined;
 
 /** A BGPPeer in one direction, or the mesh. */
 interface Peering {
@@ -33,6 +37,8 @@ export interface Session extends Remote, Pick<Peering, "source" | "type" | "spec
   readonly name: string;
   readonly localAs: number;
   readonly password: string | undefined;
+  /** The BGPFilters of `spec.filters`. */
+  readonly filters: readonly BGPFilterResource[];
   readonly hasBfd: boolean;
   /** Whether the session is single-hop. Routers use another BFD port for such a session. */
   readonly isDirect: boolean;
@@ -44,35 +50,29 @@ export interface Session extends Remote, Pick<Peering, "source" | "type" | "spec
 }
 
 /** Returns at most one session per address. Looks up only the passwords of this node's peerings. */
-export function planSessions(cluster: Cluster, lookup: PasswordLookup, problems: Set<string>): Session[] {
+export function planSessions(cluster: Cluster, lookup: PasswordLookup, versions: Versions): Session[] {
   const { self } = cluster;
   const sessions = new Map<string, Session>();
-  const preferred = new Map<string, Peering>();
-  for (const peering of peeringsOf(cluster, problems)) {
-    const { source, type, spec, resource } = peering;
-    const remotes = peering.remotes.filter(({ address }) => !hasAddress(self, address));
-    if (remotes.length === 0) continue;
+  for (const { source, type, spec, resource, remotes } of peeringsOf(cluster, lookup, versions)) {
     const report = (message: string) =>
-      problems.add(`${type === "NodeMesh" ? "BGPConfiguration default" : source}: ${message}`);
-    const invalid = specFault(cluster, spec) ?? addressFault(cluster, spec);
-    const { password, fault } = invalid === undefined ? readPassword(spec, lookup) : { fault: invalid };
-    if (fault !== undefined) report(`${fault}; its sessions are disabled`);
+      versions.problems.add(`${type === "NodeMesh" ? "BGPConfiguration default" : source}: ${message}`);
+    // Only the mesh can still have a fault, which its BGPConfiguration has reported.
+    const { value: password, fault } = readPassword(spec.password, lookup, versions);
+    if (fault !== undefined) continue;
+    const filters = (spec.filters ?? []).flatMap((name) => readFilter(cluster, name, versions).value ?? []);
     const bfd = resource?.metadata.annotations?.[BFD_ANNOTATION] ?? "false";
     const hasBfd = bfd === "true";
     if (!hasBfd && bfd !== "false") report(`the annotation ${BFD_ANNOTATION} must be "true" or "false"`);
 
     // This holds at both ends of a reversed peering, and no Node can change it by claiming a router's address.
     const isByAddress = type !== "NodeMesh" && !spec.peerSelector;
-    for (const remote of remotes) {
+    for (const remote of remotes.filter(({ address }) => !hasAddress(self, address))) {
       const name = `peer_${formatAddress(remote.address).replaceAll(/[.:]/g, "_")}`;
-      const first = preferred.get(name) ?? peering;
-      preferred.set(name, first);
-      if (fault !== undefined) continue;
       const existing = sessions.get(name);
       // An explicit BGPPeer is the usual way to override a reverse peering.
       if (existing && (type === "NodeMesh" || spec === resource?.spec) && !isAsStrict(existing.spec, spec))
         report(`its password or filters are not used where ${existing.source} has the same peer`);
-      if (existing || !isAsStrict(spec, first.spec)) continue;
+      if (existing) continue;
       // BIRD leaves a single-hop session idle, with no error, if the peer is on none of the node's subnets.
       const isAdjacent = isOnSubnet(self, remote.address) && (spec.ttlSecurity ?? 0) <= 1;
       if (hasBfd && spec.sourceAddress === "None" && !isOnSubnet(self, remote.address))
@@ -84,6 +84,7 @@ export function planSessions(cluster: Cluster, lookup: PasswordLookup, problems:
         type,
         spec,
         password,
+        filters,
         hasBfd,
         localAs: parseAsNumber(spec.localASNumber ?? "") ?? self.as,
         // BIRD has no multihop BFD without a source address.
@@ -99,14 +100,15 @@ function hasAddress(node: Node, address: Address): boolean {
   return node.addresses.some((own) => compareAddresses(own, address) === 0);
 }
 
-/** Returns whether `spec` has a password if `other` has one, and all of its filters. `other` may be invalid. */
+/** Returns whether `spec` has a password if `other` has one, and all of its filters. */
 function isAsStrict(spec: PeerSpec, other: PeerSpec): boolean {
   if (other.password && !spec.password) return false;
-  return [other.filters ?? []].flat().every((name) => spec.filters?.includes(name));
+  return (other.filters ?? []).every((name) => spec.filters?.includes(name));
 }
 
-/** Returns this node's peerings in order of precedence. Typha has validated the fields that are read here. */
-function peeringsOf({ nodes, self, settings, resources }: Cluster, problems: Set<string>): Peering[] {
+/** Returns this node's peerings in order of precedence. */
+function peeringsOf(cluster: Cluster, lookup: PasswordLookup, versions: Versions): Peering[] {
+  const { nodes, self, settings, resources } = cluster;
   const remotesOf = (selects: (node: Node) => boolean): Remote[] =>
     nodes
       .filter((node) => selects(node) && node.labels.get("kubernetes.io/os") !== "windows")
@@ -114,22 +116,9 @@ function peeringsOf({ nodes, self, settings, resources }: Cluster, problems: Set
       .filter(({ address }) => inFamily(self.addresses, address.family).length > 0);
   const forward: Peering[] = [];
   const implied: Peering[] = [];
-  for (const [name, resource] of resources.peers) {
+  for (const [source, resource] of usablePeers(cluster, lookup, versions)) {
     const spec = resource.spec ?? {};
-    const source = `BGPPeer ${name}`;
-    const target = parsePeerAddress(spec.peerIP ?? "");
-    if (spec.localWorkloadSelector || !(target || spec.peerSelector)) {
-      const reason = spec.localWorkloadSelector
-        ? "spec.localWorkloadSelector is not supported"
-        : "it needs spec.peerIP or spec.peerSelector";
-      problems.add(`${source} is ignored: ${reason}`);
-      continue;
-    }
-    const as = parseAsNumber(spec.asNumber ?? "");
-    const isLocal = spec.node ? (node: Node) => node.name === spec.node : matcher(spec.nodeSelector);
-    const isRemote = target
-      ? (node: Node) => node.as === as && hasAddress(node, target.address) && (target.port ?? node.port) === node.port
-      : matcher(spec.peerSelector);
+    const { target, as, isLocal, isRemote } = endsOf(spec);
     if (isLocal(self)) {
       const node = target && nodes.find(isRemote);
       const remotes = target ? [{ port: node?.port ?? BGP_PORT, ...target, as, node }] : remotesOf(isRemote);
@@ -144,7 +133,7 @@ function peeringsOf({ nodes, self, settings, resources }: Cluster, problems: Set
     if (isRemote(self) && spec.reversePeering !== "Manual") {
       // These fields describe the other end.
       const reversed = { ...spec, peerIP: "", reachableBy: "", ...(target && { localASNumber: 0 }) };
-      const claimedAs = errorsOf("BGPPeer", spec).length === 0 && parseAsNumber(spec.localASNumber ?? "");
+      const claimedAs = parseAsNumber(spec.localASNumber ?? "");
       const remotes = remotesOf(isLocal)
         .filter(({ address }) => !target || address.family === target.address.family)
         .map((remote) => (claimedAs ? { ...remote, as: claimedAs } : remote));
@@ -165,47 +154,70 @@ function peeringsOf({ nodes, self, settings, resources }: Cluster, problems: Set
   return [...forward.sort((a, b) => rank(a) - rank(b)), ...implied];
 }
 
+/** Returns the BGPPeers that apply to this node, each in its last working version and after its subject. */
+function usablePeers(cluster: Cluster, lookup: PasswordLookup, versions: Versions): [string, BGPPeerResource][] {
+  const applies = ({ spec }: BGPPeerResource): boolean => {
+    const { isLocal, isRemote } = endsOf(spec ?? {});
+    return isLocal(cluster.self) || (isRemote(cluster.self) && spec?.reversePeering !== "Manual");
+  };
+  return [...cluster.resources.peers].flatMap(([name, current]): [string, BGPPeerResource][] => {
+    const subject = `BGPPeer ${name}`;
+    // A node that an unusable edit leaves out keeps the old version too, because its peers do.
+    if (!(subject in versions.previous || firstError("BGPPeer", current.spec) || applies(current))) return [];
+    const { value, fault } = versions.choose(subject, current, (peer) => {
+      const spec = peer.spec ?? {};
+      return (
+        firstError("BGPPeer", spec) ??
+        specFault(spec) ??
+        spec.filters?.map((filter) => readFilter(cluster, filter, versions).fault).find(Boolean) ??
+        readPassword(spec.password, lookup, versions).fault ??
+        (applies(peer) ? nodeFault(cluster, spec) : undefined)
+      );
+    });
+    if (fault !== undefined) versions.problems.add(`${fault}; the BGPPeer is ignored`);
+    else if (applies(value)) return [[subject, value]];
+    delete versions.working[subject];
+    return [];
+  });
+}
+
+/** Reads which nodes are at each end of a valid BGPPeer. */
+function endsOf(spec: PeerSpec) {
+  const target = parsePeerAddress(spec.peerIP ?? "");
+  const as = parseAsNumber(spec.asNumber ?? "");
+  const isLocal = spec.node ? (node: Node) => node.name === spec.node : matcher(spec.nodeSelector);
+  const isRemote = target
+    ? (node: Node) => node.as === as && hasAddress(node, target.address) && (target.port ?? node.port) === node.port
+    : matcher(spec.peerSelector);
+  return { target, as, isLocal, isRemote };
+}
+
 function matcher(text: string | undefined): (node: Node) => boolean {
   const selector = parseSelector(text || "all()");
   return ({ labels }) => selector.evaluate(labels);
 }
 
-function specFault({ resources, settings }: Cluster, spec: PeerSpec): string | undefined {
-  const [error] = errorsOf("BGPPeer", spec);
-  if (error) return formatIssue(error);
-  for (const name of spec.filters ?? []) {
-    const filter = resources.filters.get(name);
-    if (filter === undefined) return `BGPFilter ${name} does not exist`;
-    const [filterError] = errorsOf("BGPFilter", filter.spec);
-    if (filterError) return `BGPFilter ${name}: ${formatIssue(filterError)}`;
-  }
-  if (spec.sourceAddress === "None" && settings.bindMode === "NodeIP")
-    return "spec.sourceAddress None conflicts with the bindMode NodeIP";
+function readFilter({ resources }: Cluster, name: string, versions: Versions): Choice<BGPFilterResource | undefined> {
+  return versions.choose(`BGPFilter ${name}`, resources.filters.get(name), (filter) =>
+    filter ? firstError("BGPFilter", filter.spec) : "does not exist",
+  );
+}
+
+function specFault(spec: PeerSpec): string | undefined {
+  if (spec.localWorkloadSelector) return "spec.localWorkloadSelector is not supported";
+  const addresses = [parsePeerAddress(spec.peerIP ?? "")?.address, parseAddress(spec.reachableBy ?? "")];
+  if (addresses.some((address) => address && !isRoutable(address)))
+    return "loopback, multicast, unspecified and IPv6 link-local addresses are not supported";
   if (spec.peerIP) return spec.asNumber ? undefined : "spec.peerIP needs spec.asNumber";
+  if (!spec.peerSelector) return "it needs spec.peerIP or spec.peerSelector";
   if (spec.localASNumber) return "spec.localASNumber needs spec.peerIP";
   return spec.reachableBy ? "spec.reachableBy needs spec.peerIP" : undefined;
 }
 
-function addressFault({ self, servers }: Cluster, spec: PeerSpec): string | undefined {
-  const address = parsePeerAddress(spec.peerIP ?? "")?.address;
-  if (address === undefined) return undefined;
-  const gateway = parseAddress(spec.reachableBy ?? "");
-  if (!isRoutable(address) || (gateway && !isRoutable(gateway)))
-    return "loopback, multicast, unspecified and IPv6 link-local addresses are not supported";
-  if (gateway && servers.some((server) => containsAddress(server, address)))
-    return "spec.reachableBy would reroute Typha or the API server";
-  return inFamily(self.addresses, address.family).length > 0
-    ? undefined
-    : `the Node has no IPv${address.family} address`;
-}
-
-function readPassword(spec: PeerSpec, lookup: PasswordLookup): { password?: string; fault?: string } {
-  if (!spec.password) return {};
-  const { name = "", key = "" } = spec.password.secretKeyRef ?? {};
-  const password = lookup(name, key);
-  if (password === undefined) return { fault: `cannot read key ${key} of Secret ${name}` };
-  if (PASSWORD.test(password)) return { password };
-  return {
-    fault: `key ${key} of Secret ${name} must have 1 to 80 printable ASCII characters, and no double quote, backslash or newline`,
-  };
+/** Returns why this node cannot use a valid BGPPeer. */
+function nodeFault({ self, settings }: Cluster, spec: PeerSpec): string | undefined {
+  const family = parsePeerAddress(spec.peerIP ?? "")?.address.family;
+  if (family && inFamily(self.addresses, family).length === 0) return `the Node has no IPv${family} address`;
+  const isUnbound = spec.sourceAddress === "None" && settings.bindMode === "NodeIP";
+  return isUnbound ? "spec.sourceAddress None conflicts with the bindMode NodeIP" : undefined;
 }

@@ -1,8 +1,15 @@
 /** Builds KVs of the `bgp` stream. */
-import { CALICO_V3, formatKey, type Key, type ResourceKind, type Update, type Value } from "@bulrush/model";
+import {
+  CALICO_V3,
+  formatKey,
+  type JsonObject,
+  type Key,
+  type ResourceKind,
+  type Update,
+  type Value,
+} from "@bulrush/model";
 import { render, type Rendered } from "../config/render.ts";
 
-export const API_SERVER = "100.64.0.1";
 export const PASSWORD = { secretKeyRef: { name: "bgp", key: "good" } };
 
 export function kv(key: Key, value: object): Update {
@@ -31,7 +38,15 @@ export function node(
   return resource("Node", `n${id}`, spec, { labels }, { podCIDRs });
 }
 
-export function renderFor(id: number, updates: readonly Update[], secret = "hunter; }#"): Rendered {
-  const password = (_: string, key: string) => (key === "good" ? secret : undefined);
-  return render({ node: `n${id}`, updates, protectedAddresses: [API_SERVER], subnets: [], password });
+/** Renders for node nID. Every Secret has the key `good`, unless `secret` is null. `after` is the previous rendering. */
+export function renderFor(
+  id: number,
+  updates: readonly Update[],
+  secret: string | null = "hunter; }#",
+  after?: Rendered,
+): Rendered {
+  const password = (_: string, key: string) => (key === "good" ? (secret ?? undefined) : undefined);
+  const subnets = new Map([["2001:db8::/64", "eth0"]]);
+  const working = JSON.parse(JSON.stringify(after?.working ?? {})) as JsonObject;
+  return render({ node: `n${id}`, updates, subnets, password, working });
 }

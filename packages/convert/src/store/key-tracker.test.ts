@@ -164,7 +164,6 @@ const DELETION_CASES: readonly (readonly [DatastoreKind, string, string, Resourc
     { spec: { node: "n", interfaceName: "cali1", ipNetworks: ["10.0.0.1/32"] } },
     { spec: { node: "n", interfaceName: "cali1", ipNetworks: ["10.0.0.0/24"] } },
   ],
-  ["BGPPeer", "b", "", { spec: { peerIP: "10.0.0.1" } }, { spec: { peerIP: "x" } }],
   ["CalicoNodeStatus", "c", "", { spec: { node: "n" } }, UNPARSABLE],
 ];
 

@@ -1,6 +1,6 @@
 /**
- * BGP resources. An invalid field that only `bulrush-bgp` reads is passed through, so that it can fail closed. The
- * checks here also keep strings from injecting BIRD configuration.
+ * BGP resources. An invalid field that only `bulrush-bgp` reads is passed through, so that it can keep the
+ * last working version. The checks here also keep strings from injecting BIRD configuration.
  */
 import { parseDurationNs } from "@bulrush/base";
 import { type Address, type Family, parseAddress, parseCidr } from "@bulrush/ip";
@@ -177,23 +177,21 @@ export const bgpPeerSpec = tolerantObject(
     peerSelector: selector,
     localWorkloadSelector: selector,
     reachableBy: string(orEmpty(address), openApi({ maxLength: 45, pattern: "^[0-9A-Fa-f.:]*$" })),
-    ...passThroughFields({
-      keepOriginalNextHop: boolean,
-      nextHopMode: oneOf("Auto", "Self", "Keep"),
-      password,
-      sourceAddress: oneOf("UseNodeIP", "None", ""),
-      maxRestartTime: restartTime,
-      // The hold time is three times as long, and has 16 bits.
-      keepaliveTime: durationUpTo(21_845),
-      numAllowedLocalASNumbers: refine(
-        integer(),
-        expect<number>("0 to 255", (count) => count >= 0 && count <= 255),
-      ),
-      ttlSecurity: integer(0, 255),
-      filters: list(string()),
-      reversePeering: oneOf("Auto", "Manual"),
-      localASNumber: asNumber,
-    }),
+    keepOriginalNextHop: boolean,
+    nextHopMode: oneOf("Auto", "Self", "Keep"),
+    password,
+    sourceAddress: oneOf("UseNodeIP", "None", ""),
+    maxRestartTime: restartTime,
+    // The hold time is three times as long, and has 16 bits.
+    keepaliveTime: durationUpTo(21_845),
+    numAllowedLocalASNumbers: refine(
+      integer(),
+      expect<number>("0 to 255", (count) => count >= 0 && count <= 255),
+    ),
+    ttlSecurity: integer(0, 255),
+    filters: list(string()),
+    reversePeering: oneOf("Auto", "Manual"),
+    localASNumber: asNumber,
   },
   exclusive("node", "nodeSelector"),
   exclusive("peerSelector", "peerIP"),

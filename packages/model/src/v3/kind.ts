@@ -144,7 +144,7 @@ const DECLARATIONS = declare({
   },
   BGPPeer: {
     plural: "bgppeers",
-    spec: bgpPeerSpec,
+    spec: passThrough(bgpPeerSpec),
     crd: {
       description: "A BGP peer of the selected nodes.",
       shortNames: ["bgpp"],

@@ -36,9 +36,8 @@ test("an enforceable error does not hide a blocking one", () => {
   assert.deepEqual(blockingPaths(withRule({ source: { notNets: ["10.0.0.1/0"] } })), [
     "spec.ingress[0].source.notNets[0]",
   ]);
-  assert.deepEqual(blockingPaths(buildResource("BGPPeer", { ttlSecurity: "x", node: "n", nodeSelector: "all()" })), [
-    "spec.nodeSelector",
-  ]);
+  const spec = { listenPort: "x", serviceClusterIPs: [{ cidr: "x" }] };
+  assert.deepEqual(blockingPaths(buildResource("BGPConfiguration", spec)), ["spec.serviceClusterIPs[0].cidr"]);
 });
 
 test("reports a list or Map in place of an object as a blocking error", () => {

@@ -42,4 +42,9 @@ spec:
         (oldObject == null ? '' : oldObject.metadata.?annotations[?key].orValue('')))
       message: A node may not change its own annotations projectcalico.org/RouteReflectorClusterID, ASNumber and labels
       reason: Forbidden
+    # Every node routes a pod CIDR to its Node, whatever addresses it covers.
+    - expression: >-
+        object.?spec.?podCIDRs.orValue([]) == (oldObject == null ? [] : oldObject.?spec.?podCIDRs.orValue([]))
+      message: A node may not choose its own pod CIDRs; kube-controller-manager assigns them
+      reason: Forbidden
 {{- end }}
