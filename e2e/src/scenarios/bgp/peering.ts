@@ -37,8 +37,8 @@ export async function expectTopology(cluster: Cluster, router: Router, topology:
   }
 }
 
-/** The router advertises the addresses of a pod, the nodes and the API server. No node may use these routes. */
-export async function refuseCapturingRoutes(cluster: Cluster, router: Router): Promise<void> {
+/** The router advertises a pod's address and parts of the nodes' subnet, which the nodes refuse, and outside addresses. */
+export async function expectRouterRoutes(cluster: Cluster, router: Router): Promise<void> {
   progress("Advertising the cluster's own addresses from the router");
   const nodes = cluster.nodes.flatMap(({ addresses }) => addresses);
   const owned = [CONTROL_PLANE[0], ...nodes, ...(await podAddresses(cluster, "web-2"))];

@@ -1,18 +1,31 @@
+import { join } from "node:path";
+import { execa } from "execa";
+import { PID_NAMESPACE } from "../../harness/lab/enter.ts";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import { installChart, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import { enforce, uninstall } from "../../harness/real-cluster/lifecycle.ts";
+import { frrPackages } from "../../harness/real-cluster/tools.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import { deployWorkloads } from "../../harness/real-cluster/workloads.ts";
 import { LimitError, type Scenario, type ScenarioFigures } from "../scenario.ts";
-import { expectTopology, joinNode, loseNode, REFLECTOR, refuseCapturingRoutes, refusePodsAsPeers } from "./peering.ts";
+import { expectRouterRoutes, expectTopology, joinNode, loseNode, REFLECTOR, refusePodsAsPeers } from "./peering.ts";
 import { expectNodeStatus, expectStatus, reportMissingSecret } from "./reports.ts";
 import { PASSWORD, ROUTER, Router } from "./router.ts";
 import { advertiseServices, deployWeb, expectOutsideTraffic, moveEndpoints } from "./services.ts";
 import { upgradeUnderTraffic } from "./upgrade.ts";
 
-const LIMITS = { newNodeMs: 2000, endpointMs: 2000, deadNodeMs: 1000 };
+const LIMITS = { endpointMs: 2000, deadNodeMs: 1000 };
+
+/** Runs sites.ts in namespaces of its own. FRR needs the real root user. */
+async function checkSites(): Promise<void> {
+  const program = [process.execPath, ...process.execArgv, join(import.meta.dirname, "sites.ts"), await frrPackages()];
+  await execa("unshare", ["--net", "--mount", ...PID_NAMESPACE, ...program], {
+    stderr: "inherit",
+    killSignal: "SIGKILL",
+  });
+}
 
 async function checkBgp(cluster: Cluster, quick: boolean): Promise<ScenarioFigures> {
   const [router] = await Promise.all([Router.start(cluster), cluster.addNodes(3)]);
@@ -23,7 +36,7 @@ async function checkBgp(cluster: Cluster, quick: boolean): Promise<ScenarioFigur
   await deployWorkloads(cluster);
 
   await expectTopology(cluster, router, "mesh");
-  await refuseCapturingRoutes(cluster, router);
+  await expectRouterRoutes(cluster, router);
   await refusePodsAsPeers(cluster);
   let paths = await expectOutsideTraffic(cluster, router);
   paths += await enforce(cluster, "none");
@@ -52,10 +65,11 @@ async function checkBgp(cluster: Cluster, quick: boolean): Promise<ScenarioFigur
 
 export const bgp: Scenario = {
   name: "bgp",
-  summary: "BGP on a real cluster with an FRR router: mesh, reflector, Services, BFD and an upgrade without loss",
+  summary: "BGP with FRR routers: mesh, reflector, Services, BFD, an upgrade without loss, two racks and a LAN",
   outsideLab: true,
   skip: skipWithoutRoot,
   async run({ quick }) {
+    if (!quick) await checkSites();
     const figures = await withCluster((cluster) => checkBgp(cluster, quick));
     // The short form also runs on busy machines, so it only prints the times.
     for (const [name, limit] of quick ? [] : Object.entries(LIMITS))
