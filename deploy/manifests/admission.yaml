@@ -2368,8 +2368,8 @@ spec:
   validations:
     - expression: size(variables.changedReports) == 0 || variables.mayReport || variables.mayAssign
       messageExpression: >-
-        'Only the CNI plugin may set or change these annotations: ' + variables.changedReports.join(', ') + '. ' +
-        (oldObject == null ? 'Remove them from metadata.annotations of the new pod. For kubectl debug --copy-to, pass --profile=general and omit --keep-annotations' : 'Keep their stored values')
+        'Only the CNI plugin may change the annotation ' + variables.changedReports[0] + (oldObject != null ? '. Keep its stored value' :
+        '. Remove ' + variables.changedReports.join(', ') + ' from metadata.annotations of the new pod. For kubectl debug --copy-to, pass --profile=general and omit --keep-annotations')
       reason: Forbidden
     - expression: >-
         size(variables.changedRequests) == 0 ||

@@ -43,9 +43,9 @@ old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue
 {{- end }}
 
 {{/*
-The remedy for a pod that was copied with address annotations. The argument is their pronoun. kubectl's "legacy" profile
+Completes "Remove ANNOTATIONS" for a pod that was copied with its address annotations. kubectl's "legacy" profile
 copies the annotations whatever --keep-annotations says.
 */}}
 {{- define "bulrush.admission.copyRemedy" -}}
-Remove {{ . }} from metadata.annotations of the new pod. For kubectl debug --copy-to, pass --profile=general and omit --keep-annotations
+from metadata.annotations of the new pod. For kubectl debug --copy-to, pass --profile=general and omit --keep-annotations
 {{- end }}

@@ -45,7 +45,7 @@ spec:
         request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:bulrush-agent'
       messageExpression: >-
         'Only the Bulrush agent may set, change or remove the annotation bulrush.io/pod-ips. ' +
-        (oldObject == null ? '{{ include "bulrush.admission.copyRemedy" "it" }}' : 'Keep its stored value')
+        (oldObject == null ? 'Remove it {{ include "bulrush.admission.copyRemedy" . }}' : 'Keep its stored value')
       reason: Forbidden
     - expression: >-
         !variables.isConfined ||

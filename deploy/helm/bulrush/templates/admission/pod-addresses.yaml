@@ -38,8 +38,8 @@ spec:
   validations:
     - expression: size(variables.changedReports) == 0 || variables.mayReport || variables.mayAssign
       messageExpression: >-
-        'Only the CNI plugin may set or change these annotations: ' + variables.changedReports.join(', ') + '. ' +
-        (oldObject == null ? '{{ include "bulrush.admission.copyRemedy" "them" }}' : 'Keep their stored values')
+        'Only the CNI plugin may change the annotation ' + variables.changedReports[0] + (oldObject != null ? '. Keep its stored value' :
+        '. Remove ' + variables.changedReports.join(', ') + ' {{ include "bulrush.admission.copyRemedy" . }}')
       reason: Forbidden
     - expression: >-
         size(variables.changedRequests) == 0 ||
