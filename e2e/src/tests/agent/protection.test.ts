@@ -108,7 +108,9 @@ labTests(import.meta.filename, () => {
       const status = /PacketsDropped.*spoofed-source.*10\.65\.1\.99 \(pod world\/stranger.*allowedSourcePrefixes/s;
       await waitFor("status", () => assert.match(ctl("status", "--admin", ADMIN_URL).stdout, status));
       const flow = /^world\/stranger\S* .* 53\/UDP .* deny .* built-in rule spoofed-source$/m;
-      await waitFor("the flow", () => assert.match(ctl("flows", "--admin", ADMIN_URL).stdout, flow), slowly);
+      const flows = () =>
+        ctl("flows", "-n", "world", "--policy", "spoofed-source", "--admin", ADMIN_URL).output.join("");
+      await waitFor("the flow", () => assert.match(flows(), flow), slowly);
       await readiness(200);
     } finally {
       child.kill();
