@@ -17,6 +17,7 @@ import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
 import { migration } from "./migration/scenario.ts";
 import { mistakes } from "./mistakes/scenario.ts";
+import { neighbors } from "./neighbors/scenario.ts";
 import { noHarm } from "./no-harm/scenario.ts";
 import { operations } from "./operations.ts";
 import { oracleKernel } from "./oracle-kernel.ts";
@@ -57,6 +58,7 @@ export const SCENARIOS: readonly Scenario[] = [
   soak,
   realCluster,
   noHarm,
+  neighbors,
   hostileNode,
   mistakes,
   adopt,

@@ -15,7 +15,7 @@ export interface ScenarioOptions {
   readonly steps?: number;
   /** Duration of a time-limited scenario, ignored in quick runs. Each scenario has its own default. */
   readonly minutes?: number;
-  /** Limits the distributions scenario to these stages, guides to these pages, or robustness to these faults. */
+  /** Limits a scenario to these of its stages, pages, setups or faults. */
   readonly only?: readonly string[];
   /** Limits a real-cluster scenario to one pod network. */
   readonly network?: Network;

@@ -7,8 +7,10 @@ import { test } from "node:test";
 import { runCli } from "@bulrush/ctl/testing";
 import { FELIX_TABLE } from "@bulrush/config";
 import { DATASTORE_ERROR_CODES } from "@bulrush/datastore/testing";
+import { assertGolden } from "@bulrush/testkit";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import { REPOSITORY } from "../harness/paths.ts";
+import { supportPage } from "../scenarios/neighbors/support-page.ts";
 import { SCENARIOS } from "../scenarios/registry.ts";
 
 const PAGES = [
@@ -38,6 +40,10 @@ function readAnchors(file: string): ReadonlySet<string> {
     ),
   );
 }
+
+test("the support table of other software equals the setups of the neighbors scenario", () => {
+  assertGolden(join(REPOSITORY, "docs/reference/neighbors.md"), supportPage());
+});
 
 test("the index links to every page", () => {
   const index = readText("docs/README.md");

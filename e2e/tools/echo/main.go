@@ -1,6 +1,7 @@
-// The application of the adopt scenario. A TARGET is tcp/HOST:PORT or udp/HOST:PORT, with an optional /SOURCE_ADDRESS.
+// The application of the adopt and neighbors scenarios. A TARGET is tcp/HOST:PORT or udp/HOST:PORT, with an optional
+// /SOURCE_ADDRESS. With group/HOST:PORT, any host may answer the datagram, as for multicast and broadcast.
 //
-//	echo serve PORT...          Echo on each port, over TCP and UDP.
+//	echo serve [HOST:]PORT...   Echo on each port, over TCP and UDP. If HOST is a multicast group, join it.
 //	echo call TIMEOUT TARGET... Call all targets at once. Print "open", "timeout" or the error of each, in order.
 //	echo hold TARGET            Connect and print the outcome. When standard input ends, use the connection again.
 package main
@@ -41,8 +42,33 @@ func serveUDP(socket net.PacketConn) {
 	}
 }
 
+func serve(address string) {
+	if !strings.Contains(address, ":") {
+		address = ":" + address
+	}
+	if group := must(net.ResolveUDPAddr("udp", address)); group.IP.IsMulticast() {
+		go serveUDP(must(net.ListenMulticastUDP("udp", nil, group)))
+		return
+	}
+	go serveUDP(must(net.ListenPacket("udp", address)))
+	go serveTCP(must(net.Listen("tcp", address)))
+}
+
+// A socket that writes to a group and reads from anyone.
+type groupConn struct {
+	*net.UDPConn
+	group *net.UDPAddr
+}
+
+func (connection groupConn) Write(data []byte) (int, error) {
+	return connection.WriteTo(data, connection.group)
+}
+
 func dial(target string, timeout time.Duration) (net.Conn, error) {
 	parts := strings.Split(target, "/")
+	if parts[0] == "group" {
+		return groupConn{must(net.ListenUDP("udp", nil)), must(net.ResolveUDPAddr("udp", parts[1]))}, nil
+	}
 	// Without keep-alive probes, a held connection is silent.
 	dialer := net.Dialer{Timeout: timeout, KeepAlive: -1}
 	if len(parts) > 2 {
@@ -84,9 +110,8 @@ func report(err error) {
 func main() {
 	switch args := os.Args[1:]; {
 	case len(args) > 0 && args[0] == "serve":
-		for _, port := range args[1:] {
-			go serveUDP(must(net.ListenPacket("udp", ":"+port)))
-			go serveTCP(must(net.Listen("tcp", ":"+port)))
+		for _, address := range args[1:] {
+			serve(address)
 		}
 		time.Sleep(24 * time.Hour)
 	case len(args) > 1 && args[0] == "call":
@@ -106,6 +131,6 @@ func main() {
 		io.Copy(io.Discard, os.Stdin)
 		report(exchange(connection, time.Minute))
 	default:
-		log.Fatal("Usage: echo serve PORT... | echo call TIMEOUT TARGET... | echo hold TARGET")
+		log.Fatal("Usage: echo serve [HOST:]PORT... | echo call TIMEOUT TARGET... | echo hold TARGET")
 	}
 }

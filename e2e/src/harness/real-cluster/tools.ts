@@ -1,5 +1,5 @@
 /** Third-party programs for the real cluster. Each function installs into the cache on first use. */
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { execa } from "execa";
 import { goEnvironment, kubeBinaries, TOOLS_DIRECTORY } from "../kube/binaries.ts";
@@ -128,6 +128,23 @@ function unpackedDebianPackages(name: string, packages: readonly string[]): Prom
   return cached(name, packages, (directory) => unpackDebianPackages(directory, packages));
 }
 
+/**
+ * Returns the root directory of these Debian packages and all their dependencies, unpacked, with every program and
+ * library below `usr`. No installation script has run. Needs root.
+ */
+export function debianPackageTree(name: string, packages: readonly string[]): Promise<string> {
+  return cached(name, packages, async (cwd) => {
+    // Resolve as if nothing were installed, so that the result does not depend on the machine's packages.
+    const options = ["--print-uris", "-qq", "--no-install-recommends", "-o", "Dir::State::status=/dev/null"];
+    const { stdout } = await withLock("apt", async () => {
+      await install`apt-get update -qq`;
+      return install`apt-get install ${options} -o Dir::Cache::archives=${cwd} ${packages}`;
+    });
+    await unpackDebianPackages(cwd, stdout.match(/(?<=' )[^_]+/g) ?? []);
+    await install({ cwd })`cp --archive --link --force bin lib sbin usr`;
+  });
+}
+
 /** Downloads Debian packages, without their dependencies, and unpacks them into the empty directory `cwd`. */
 export async function unpackDebianPackages(cwd: string, packages: readonly string[]): Promise<void> {
   await withLock("apt", async () => {
@@ -206,6 +223,24 @@ export async function otlpReceiverBinary(): Promise<string> {
   const build = (GOBIN: string) =>
     install({ cwd, env: { ...goEnvironment(), GOBIN } })`go install -trimpath ${"-ldflags=-s -w"} .`;
   return join(await cached("otlp-receiver", sources, build), "otlp-receiver");
+}
+
+/** Features of tailscaled that no test uses. Leaving them out shortens the build, and `logtail` would upload logs. */
+const TAILSCALE_OMITTED = `ace acme appconnectors aws bird capture clientupdate cloud completion conn25 dbus debug
+  debugeventbus debugportmapper doctor drive flashappliance gro identityfederation kube
+  logtail netlog netstack networkmanager oauthkey portlist portmapper qrcodes relayserver
+  resolved serve ssh systray taildrop tap tpm webclient`;
+
+/** Builds `tailscaled`, `tailscale` and the control server in e2e/tools/tailnet, and returns their directory. */
+export function tailscalePrograms(): Promise<string> {
+  const cwd = join(TOOLS_DIRECTORY, "tailnet");
+  const sources = readdirSync(cwd).map((file) => readFileSync(join(cwd, file)));
+  const tags = ["ts_include_cli", ...TAILSCALE_OMITTED.split(/\s+/).map((feature) => `ts_omit_${feature}`)].join();
+  return cached("tailscale", [...sources, tags], async (directory) => {
+    const go = install({ cwd, env: goEnvironment() });
+    await go`go build -trimpath ${"-ldflags=-s -w"} -tags=${tags} -o ${directory}/ . tailscale.com/cmd/tailscaled`;
+    symlinkSync("tailscaled", join(directory, "tailscale"));
+  });
 }
 
 /** Returns the path of the static program in e2e/tools/echo. */
