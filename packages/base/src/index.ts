@@ -1,6 +1,6 @@
 export { abortable } from "./abortable.ts";
 export { isNonEmpty, maxOf, minOf, pushAll } from "./arrays.ts";
-export { addCount, getOrInsert, setOrDelete } from "./maps.ts";
+export { addCount, addMember, getOrInsert, removeMember, setOrDelete } from "./maps.ts";
 export { assert, AssertionError, must, unreachable } from "./assert.ts";
 export { Backoff } from "./backoff.ts";
 export { BoundedQueue } from "./bounded-queue.ts";

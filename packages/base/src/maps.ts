@@ -21,3 +21,16 @@ export function getOrInsert<K, V>(
   if (value === undefined) map.set(key, (value = create()));
   return value;
 }
+
+/** Adds `member` to the set stored under `key`, and returns the set's new size. */
+export function addMember<K, V>(sets: Map<K, Set<V>>, key: K, member: V): number {
+  return getOrInsert(sets, key, () => new Set()).add(member).size;
+}
+
+/** Removes `member` from the set stored under `key`, and deletes the set if it is empty. Returns the set's new size. */
+export function removeMember<K, V>(sets: Map<K, Set<V>>, key: K, member: V): number {
+  const set = sets.get(key);
+  set?.delete(member);
+  if (set?.size === 0) sets.delete(key);
+  return set?.size ?? 0;
+}

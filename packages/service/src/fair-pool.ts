@@ -1,3 +1,5 @@
+import { addMember, removeMember } from "@bulrush/base";
+
 /**
  * Shares a fixed number of connection slots between peers. One peer may use every slot, as a load test or a NAT gateway
  * does, but the peer with the most slots is the first to lose one. `add` and `offer` return the item that is left
@@ -36,10 +38,9 @@ export class FairPool<Item> {
    */
   add(peer: string, item: Item): Item | undefined {
     this.delete(item);
-    const items = this.#itemsOf.get(peer) ?? new Set();
-    this.#itemsOf.set(peer, items.add(item));
+    const count = addMember(this.#itemsOf, peer, item);
     this.#peerOf.set(item, peer);
-    this.#recount(peer, items.size - 1, items.size);
+    this.#recount(peer, count - 1, count);
     if (this.size <= this.capacity) return undefined;
     const [largest = peer] = this.#peersByCount.get(this.#highestCount) ?? [];
     const candidates = this.#itemsOf.get(largest) ?? new Set<Item>();
@@ -79,15 +80,7 @@ export class FairPool<Item> {
 
   #recount(peer: string, before: number, after: number): void {
     removeMember(this.#peersByCount, before, peer);
-    if (after > 0) this.#peersByCount.set(after, (this.#peersByCount.get(after) ?? new Set<string>()).add(peer));
+    if (after > 0) addMember(this.#peersByCount, after, peer);
     if (after > this.#highestCount || !this.#peersByCount.has(this.#highestCount)) this.#highestCount = after;
   }
-}
-
-/** Removes `member` from the set stored under `key`, and deletes the set if it is empty. Returns the set's new size. */
-function removeMember<K, V>(sets: Map<K, Set<V>>, key: K, member: V): number {
-  const set = sets.get(key);
-  set?.delete(member);
-  if (set?.size === 0) sets.delete(key);
-  return set?.size ?? 0;
 }

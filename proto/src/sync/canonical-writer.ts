@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, getOrInsert } from "@bulrush/base";
 
 /** Type tags. Each encoded item starts with its tag. */
 const NIL = 0;
@@ -97,11 +97,7 @@ export class CanonicalWriter {
   /** Returns the keys sorted. Results are cached because values of the same kind usually have the same key order. */
   #sortKeys(keys: readonly string[]): readonly string[] {
     if (isSorted(keys)) return keys;
-    let orders = this.#orders.get(keys.length);
-    if (orders === undefined) {
-      orders = [];
-      this.#orders.set(keys.length, orders);
-    }
+    const orders = getOrInsert(this.#orders, keys.length, () => []);
     for (const order of orders) if (areEqual(order.keys, keys)) return order.sorted;
     const sorted = keys.toSorted(compareStrings);
     if (orders.length === MAX_ORDERS) orders.shift();

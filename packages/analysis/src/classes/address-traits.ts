@@ -72,14 +72,10 @@ export class AddressTraits {
     if (cidr === undefined) return;
     if (isHostCidr(cidr)) {
       const name = formatAddress(cidr);
-      const traits = this.#exact.get(name);
-      if (traits === undefined) this.#exact.set(name, [trait]);
-      else traits.push(trait);
+      getOrInsert(this.#exact, name, () => []).push(trait);
       return;
     }
     const [trie, network] = [this.#networks[cidr.family], maskCidr(cidr)];
-    const traits = trie.get(network);
-    if (traits === undefined) trie.set(network, [trait]);
-    else traits.push(trait);
+    getOrInsert(trie, network, () => []).push(trait);
   }
 }

@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { addCount, compareStrings } from "@bulrush/base";
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import type { Address } from "@bulrush/ip";
 import type { DataplaneHostEndpoint, TierInfo } from "@bulrush/proto";
@@ -64,8 +64,7 @@ function versionsOf(
       const { workload } = endpoint.resolved;
       if (workload !== undefined && !byState.every((endpoints) => endpoints.has(endpoint.id))) {
         const owner = explainer.ownerOf(workload.id);
-        ordinals.set(owner, (ordinals.get(owner) ?? 0) + 1);
-        key = `${owner} ${ordinals.get(owner)}`;
+        key = `${owner} ${addCount(ordinals, owner, 1)}`;
       }
       const row = rows.get(key) ?? explainers.map(() => undefined);
       rows.set(key, row.with(i, endpoint));

@@ -1,4 +1,4 @@
-import { compareStrings, must } from "@bulrush/base";
+import { compareStrings, getOrInsert, must } from "@bulrush/base";
 import { type Family, isHostCidr, parseCidr } from "@bulrush/ip";
 import { canonicalDomain, matchesDomain } from "@bulrush/model";
 import { AddressTraits } from "../classes/address-traits.ts";
@@ -202,9 +202,7 @@ function indexBy(groups: readonly Group[], keysOf: (group: Group) => Iterable<st
   const index = new Map<string, Group[]>();
   for (const group of groups)
     for (const key of keysOf(group)) {
-      const list = index.get(key);
-      if (list === undefined) index.set(key, [group]);
-      else list.push(group);
+      getOrInsert(index, key, () => []).push(group);
     }
   return index;
 }

@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { type Direction, ruleListOf } from "@bulrush/verdict";
 import { type Traffic, unionOf } from "../classes/traffic-set.ts";
@@ -56,8 +57,7 @@ export function withPossiblePeers(known: Connectivity, input: Input, options: Co
         for (const subject of rank === 0 ? subjects : []) {
           peers.set(name, { id: name, kind: "possible" }).set(subject.id, peers.get(subject.id) ?? subject);
           const [from, to] = direction === "egress" ? [subject.id, name] : [name, subject.id];
-          const row = rows.get(`${from}\n${to}`) ?? { from, to, traffic: [], family: found.family };
-          rows.set(`${from}\n${to}`, row);
+          const row = getOrInsert(rows, `${from}\n${to}`, () => ({ from, to, traffic: [], family: found.family }));
           row.traffic.push(found.traffic);
         }
       }

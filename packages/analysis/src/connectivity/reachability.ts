@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import { ipSetsOfRule } from "@bulrush/calc/references";
 import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
@@ -163,8 +164,7 @@ export class Reachability {
     const { state } = this.#explainer;
     const settings = this.#explainer.settingsOf(node);
     const sideKey = `${from} ${dropSettingsKey(settings)}`;
-    let side = this.#builtInSides.get(sideKey);
-    if (side === undefined) this.#builtInSides.set(sideKey, (side = sideOf(builtInMatches(state, [settings]))));
+    const side = getOrInsert(this.#builtInSides, sideKey, () => sideOf(builtInMatches(state, [settings])));
     const key = peer.address ? `${this.#nodeAddresses.has(formatAddress(peer.address))}${peerKey(side, peer)}` : "";
     let allowed = side.allowed.get(key);
     if (allowed === undefined) {
@@ -228,11 +228,8 @@ export class Reachability {
   }
 
   #intersect(a: TrafficSet, b: TrafficSet): TrafficSet {
-    let results = this.#intersections.get(a);
-    if (results === undefined) this.#intersections.set(a, (results = new Map()));
-    let result = results.get(b);
-    if (result === undefined) results.set(b, (result = this.#intern(intersectionOf(a, b))));
-    return result;
+    const results = getOrInsert(this.#intersections, a, () => new Map());
+    return getOrInsert(results, b, () => this.#intern(intersectionOf(a, b)));
   }
 
   #intern(set: TrafficSet): TrafficSet {

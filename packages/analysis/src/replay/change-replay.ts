@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import { isStaged } from "@bulrush/calc";
 import { sameValue, type Update } from "@bulrush/model";
 import { type FlowPeer, localEnd, peerKey, peerName, type RecordedFlow } from "@bulrush/proto/flows";
@@ -72,9 +73,7 @@ export class ChangeReplay {
     for (const flow of [...all.filter(({ answered }) => answered > 0), ...all.filter(({ answered }) => !answered)]) {
       if (flow.decision.verdict !== "allow") continue;
       const key = connectionKey(peerName(flow.source), flow);
-      const flows = this.#connections.get(key) ?? [];
-      flows.push(flow);
-      this.#connections.set(key, flows);
+      getOrInsert(this.#connections, key, () => []).push(flow);
       yield;
     }
     for (const flows of this.#connections.values()) {

@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import type { Key, KeyType, Update, ValueOf } from "@bulrush/model";
 
 type KeyOf<T extends KeyType> = Extract<Key, { readonly type: T }>;
@@ -11,10 +12,9 @@ export class Dispatcher {
   readonly #handlers = new Map<KeyType, Handler[]>();
 
   on<T extends KeyType>(type: T, handler: (key: KeyOf<T>, value: ValueOf[T] | undefined, path: string) => void): void {
-    const list = this.#handlers.get(type) ?? [];
+    const list = getOrInsert(this.#handlers, type, () => []);
     // The casts are safe because handlers are selected by key type.
     list.push((update) => handler(update.key as KeyOf<T>, update.value as ValueOf[T] | undefined, update.path));
-    this.#handlers.set(type, list);
   }
 
   dispatch(update: Update): void {

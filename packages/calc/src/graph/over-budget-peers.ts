@@ -1,3 +1,4 @@
+import { setOrDelete } from "@bulrush/base";
 import {
   type LabelMap,
   NAMESPACE_PROFILE_PREFIX,
@@ -63,8 +64,7 @@ export class OverBudgetPeers {
     } else if (key.type === "Resource" && key.kind === "Profile" && key.name.startsWith(NAMESPACE_PROFILE_PREFIX)) {
       const labels = (value as ProfileResource | undefined)?.spec?.labelsToApply;
       const namespace = key.name.slice(NAMESPACE_PROFILE_PREFIX.length);
-      if (labels) this.#namespaceLabels.set(namespace, labels);
-      else this.#namespaceLabels.delete(namespace);
+      setOrDelete(this.#namespaceLabels, namespace, labels ?? undefined);
       if (this.#setLabels.has(namespace)) this.#dirty.add(namespace);
     }
     this.#next(update);

@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import type { IndexedSelector, RequiredTerm } from "./indexed.ts";
 import type { LabelKey } from "./label-set.ts";
 
@@ -36,8 +37,7 @@ export class SelectorIndex<S extends IndexedSelector> {
       this.unindexed.push(selector);
       return;
     }
-    let bucket = this.#keys.get(best.key);
-    if (bucket === undefined) this.#keys.set(best.key, (bucket = { byValue: new Map(), present: [] }));
+    const bucket = getOrInsert(this.#keys, best.key, () => ({ byValue: new Map(), present: [] }));
     if (best.values === undefined) bucket.present.push(selector);
     else
       for (const value of best.values) {

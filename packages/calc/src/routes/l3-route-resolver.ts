@@ -1,4 +1,4 @@
-import { compareStrings, setOrDelete } from "@bulrush/base";
+import { compareStrings, getOrInsert, setOrDelete } from "@bulrush/base";
 import { type Cidr, CidrTrie, containsAddress, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import {
   type Block,
@@ -237,9 +237,7 @@ export class L3RouteResolver {
 
   #infoAt(cidr: Cidr): RouteInfo {
     const trie = this.#tries[cidr.family];
-    let info = trie.get(cidr);
-    if (info === undefined) trie.set(cidr, (info = new RouteInfo(cidr)));
-    return info;
+    return getOrInsert(trie, cidr, () => new RouteInfo(cidr));
   }
 
   #prune(info: RouteInfo): void {

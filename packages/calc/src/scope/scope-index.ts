@@ -1,4 +1,4 @@
-import { must, setOrDelete } from "@bulrush/base";
+import { addMember, must, removeMember, setOrDelete } from "@bulrush/base";
 import {
   formatKey,
   type Key,
@@ -211,10 +211,8 @@ export class ScopeIndex {
 
   #retag(path: string, oldTags: readonly string[], tags: readonly string[]): void {
     for (const tag of new Set([...tags, ...oldTags])) {
-      const paths = this.#pathsByTag.get(tag) ?? new Set();
-      if (tags.includes(tag)) paths.add(path);
-      else paths.delete(path);
-      setOrDelete(this.#pathsByTag, tag, paths.size === 0 ? undefined : paths);
+      if (tags.includes(tag)) addMember(this.#pathsByTag, tag, path);
+      else removeMember(this.#pathsByTag, tag, path);
       const topic = this.#topics.find(tag);
       if (topic === undefined) continue;
       if (tags.includes(tag)) this.#include(topic, path);

@@ -1,4 +1,4 @@
-import { assert } from "@bulrush/base";
+import { assert, getOrInsert } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ActiveIpSet, MemberListener } from "../sets/active-ip-set.ts";
 import { sortedKeys } from "./pending-table.ts";
@@ -77,8 +77,7 @@ export class PendingIpSets implements MemberListener {
       this.#sent.has(id) && !this.#removed.has(id),
       () => `Cannot update member ${member}: IP set ${id} is not known`,
     );
-    let delta = this.#deltas.get(id);
-    if (delta === undefined) this.#deltas.set(id, (delta = { added: new Set(), removed: new Set() }));
+    const delta = getOrInsert(this.#deltas, id, () => ({ added: new Set(), removed: new Set() }));
     const undo = add ? delta.removed : delta.added;
     if (!undo.delete(member)) (add ? delta.added : delta.removed).add(member);
   }

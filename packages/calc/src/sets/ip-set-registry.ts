@@ -1,4 +1,4 @@
-import { assert } from "@bulrush/base";
+import { assert, getOrInsert } from "@bulrush/base";
 import type { PendingIpSets } from "../sequencer/pending-ip-sets.ts";
 import { ActiveIpSet } from "./active-ip-set.ts";
 import type { IpSetSpec } from "./ip-set-spec.ts";
@@ -36,8 +36,7 @@ export class IpSetRegistry {
   }
 
   retain(spec: IpSetSpec): void {
-    let entry = this.#entries.get(spec.id);
-    if (entry === undefined) this.#entries.set(spec.id, (entry = { spec, count: 0, set: undefined }));
+    const entry = getOrInsert(this.#entries, spec.id, () => ({ spec, count: 0, set: undefined }));
     if (entry.count++ === 0) this.#dirty.add(entry);
   }
 

@@ -1,4 +1,4 @@
-import { assert, setOrDelete } from "@bulrush/base";
+import { addMember, assert, removeMember, setOrDelete } from "@bulrush/base";
 import { cidrOf, formatAddress, formatCidr, parseAddress } from "@bulrush/ip";
 import {
   type EndpointSliceResource,
@@ -83,9 +83,7 @@ export class ServiceIndex {
   }
 
   removeSet(set: ActiveIpSet): void {
-    const sets = this.#sets.get(serviceOf(set));
-    sets?.delete(set);
-    if (sets?.size === 0) this.#sets.delete(serviceOf(set));
+    removeMember(this.#sets, serviceOf(set), set);
   }
 
   /**
@@ -141,9 +139,8 @@ export class ServiceIndex {
       cost: 0,
       oversized: [],
     };
-    const slices = namespace.services.get(slice.service) ?? new Set();
-    if (sign > 0) namespace.services.set(slice.service, slices.add(slice));
-    else if (slices.delete(slice) && slices.size === 0) namespace.services.delete(slice.service);
+    if (sign > 0) addMember(namespace.services, slice.service, slice);
+    else removeMember(namespace.services, slice.service, slice);
     namespace.cost += sign * sliceCost(slice);
     this.#namespaces.set(slice.namespace, namespace);
     this.#dirtyNamespaces.set(slice.namespace, namespace);

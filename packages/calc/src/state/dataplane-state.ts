@@ -1,4 +1,4 @@
-import { assert, must, setOrDelete, unreachable } from "@bulrush/base";
+import { addMember, assert, getOrInsert, must, removeMember, setOrDelete, unreachable } from "@bulrush/base";
 import type {
   ConfigUpdate,
   DataplaneHostEndpoint,
@@ -102,8 +102,7 @@ export class DataplaneState {
         this.config = message;
         return;
       case "IPSetUpdate": {
-        let set = this.ipSets.get(message.id);
-        if (set === undefined) this.ipSets.set(message.id, (set = new IpSetMembers(message.id, message.type)));
+        const set = getOrInsert(this.ipSets, message.id, () => new IpSetMembers(message.id, message.type));
         set.replace(message.type, message.members);
         assert(set.members.size === message.members.length, () => `IP set ${message.id} has a duplicate member`);
         return;
@@ -300,9 +299,6 @@ function remove(map: Map<string, unknown>, id: string, kind: string): void {
 }
 
 function updateIndex(index: Map<string, Set<string>>, key: string, text: string, add: boolean): void {
-  const ids = index.get(key) ?? new Set();
-  if (add) ids.add(text);
-  else ids.delete(text);
-  if (ids.size === 0) index.delete(key);
-  else index.set(key, ids);
+  if (add) addMember(index, key, text);
+  else removeMember(index, key, text);
 }

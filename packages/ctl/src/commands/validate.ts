@@ -1,4 +1,4 @@
-import { nearestName, pluralize, printable } from "@bulrush/base";
+import { addCount, nearestName, pluralize, printable } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import { removedSettingWarnings } from "@bulrush/datastore";
 import { ALL_WARNING_CODES } from "@bulrush/analysis/lint";
@@ -107,9 +107,7 @@ function withoutRepeats(problems: readonly Problem[]): readonly Problem[] {
   const counts = new Map<string, number>();
   const shown = problems.filter(({ severity, code }) => {
     if (severity === "error" || code === undefined) return true;
-    const count = (counts.get(code) ?? 0) + 1;
-    counts.set(code, count);
-    return count <= MAX_REPEATS;
+    return addCount(counts, code, 1) <= MAX_REPEATS;
   });
   for (const [code, count] of counts)
     if (count > MAX_REPEATS)

@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, must, Throttle } from "@bulrush/base";
+import { type CancelTimer, type Clock, getOrInsert, must, Throttle } from "@bulrush/base";
 import type { ItemKey } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
 import type { DatastoreLogger } from "../api/logger.ts";
@@ -150,12 +150,10 @@ export class FairQueue {
     if (this.#sweepThrottle.take(nowMs) === 0)
       for (const [name, account] of this.#accounts)
         if (name !== namespace && account.lanes.size === 0 && this.#hasCredit(account)) this.#accounts.delete(name);
-    let account = this.#accounts.get(namespace);
-    if (account === undefined) {
+    return getOrInsert(this.#accounts, namespace, () => {
       const throttle = new Throttle(nowMs, BURST_COST, 1000 / COST_PER_SECOND, BURST_COST);
-      this.#accounts.set(namespace, (account = { throttle, lanes: new Map(), bytes: 0 }));
-    }
-    return account;
+      return { throttle, lanes: new Map(), bytes: 0 };
+    });
   }
 
   #hasCredit({ throttle }: Account): boolean {

@@ -1,4 +1,4 @@
-import { getOrInsert } from "@bulrush/base";
+import { addMember, getOrInsert, removeMember } from "@bulrush/base";
 import { type Hello, SHADOW_AGENT_INFO } from "@bulrush/proto";
 
 /** A session, identified by the fields of its hello message. */
@@ -35,8 +35,8 @@ export class ClientRegistry<Session extends RegisteredSession> {
     if (hello === undefined) return { duplicates: [], superseded: [] };
     const name = nameOf(session);
     const others = [...(this.#byName.get(name) ?? [])];
-    getOrCreateSet(this.#byName, name).add(session);
-    getOrCreateSet(this.#byType, hello.syncer).add(session);
+    addMember(this.#byName, name, session);
+    addMember(this.#byType, hello.syncer, session);
     this.#updateDuplicates(name);
     return {
       duplicates: others.filter((other) => other.hello?.clientId !== hello.clientId),
@@ -47,15 +47,14 @@ export class ClientRegistry<Session extends RegisteredSession> {
   /** Unregisters a session. Does nothing if it is not registered. */
   remove(session: Session): void {
     const name = nameOf(session);
-    const sameName = this.#byName.get(name);
-    if (sameName?.delete(session) !== true) return;
-    if (sameName.size === 0) this.#byName.delete(name);
+    if (this.#byName.get(name)?.has(session) !== true) return;
+    removeMember(this.#byName, name, session);
     if (session.hello !== undefined) this.#byType.get(session.hello.syncer)?.delete(session);
     this.#updateDuplicates(name);
   }
 
   ofType(type: Hello["syncer"]): ReadonlySet<Session> {
-    return getOrCreateSet(this.#byType, type);
+    return getOrInsert(this.#byType, type, () => new Set());
   }
 
   all(): readonly Session[] {
@@ -76,8 +75,4 @@ export class ClientRegistry<Session extends RegisteredSession> {
 
 function nameOf({ hello }: RegisteredSession): string {
   return `${hello?.syncer ?? ""}${hello?.info === SHADOW_AGENT_INFO ? "/shadow" : ""} ${hello?.hostname ?? ""}`;
-}
-
-function getOrCreateSet<K, V>(map: Map<K, Set<V>>, key: K): Set<V> {
-  return getOrInsert(map, key, () => new Set());
 }

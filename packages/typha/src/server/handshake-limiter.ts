@@ -1,4 +1,4 @@
-import type { CancelTimer, Clock } from "@bulrush/base";
+import { addMember, type CancelTimer, type Clock, removeMember } from "@bulrush/base";
 import { FairPool } from "@bulrush/service";
 
 /** Maximum number of concurrent handshakes. Each blocks the event loop for about 1 ms. */
@@ -51,7 +51,7 @@ export class HandshakeLimiter {
    */
   enqueue(peer: string, start: () => void, evict: () => void): HandshakePermit {
     const entry: Entry = { state: "waiting", peer, start, evict, cancelTimer: () => {} };
-    this.#waiting.set(peer, (this.#waiting.get(peer) ?? new Set<Entry>()).add(entry));
+    addMember(this.#waiting, peer, entry);
     const evicted = this.#unfinished.add(peer, entry);
     if (evicted !== undefined) {
       this.#end(evicted);
@@ -86,8 +86,7 @@ export class HandshakeLimiter {
     const wasRunning = entry.state === "running";
     entry.state = "done";
     this.#unfinished.delete(entry);
-    const queue = this.#waiting.get(entry.peer);
-    if (queue?.delete(entry) === true && queue.size === 0) this.#waiting.delete(entry.peer);
+    removeMember(this.#waiting, entry.peer, entry);
     if (!wasRunning) return;
     this.#running--;
     this.#startQueued();

@@ -1,3 +1,4 @@
+import { addMember, removeMember } from "@bulrush/base";
 import { matchesDomain } from "@bulrush/model";
 import type { ClosedReason, Resolution } from "../../api/resolution.ts";
 import type { DomainSet, Element } from "./domain-set.ts";
@@ -76,7 +77,7 @@ export class PodResolutions {
     const expiresAtMs = Math.max(learned.expiresAtMs, known?.expiresAtMs ?? 0);
     const blank = { isExpired: false, wasOpen: false, closed: "name-not-allowed", elements: [] } as const;
     const entry: Entry = known ?? { key, names, address, refusal, ...(lists && { lists }), expiresAtMs, ...blank };
-    if (known === undefined) this.#byAddress.set(address, (this.#byAddress.get(address) ?? new Set()).add(entry));
+    if (known === undefined) addMember(this.#byAddress, address, entry);
     [entry.expiresAtMs, entry.isExpired] = [expiresAtMs, false];
     this.#place(entry, this.#outcomeOf(entry));
     for (const element of entry.elements) this.#write(element, nowMs);
@@ -214,8 +215,7 @@ export class PodResolutions {
     if (from.entries.delete(entry.key)) from.weight -= weightOf(entry);
     for (const element of previous) this.#holders.get(element)?.delete(entry);
     [entry.elements, entry.closed] = typeof outcome === "object" ? [outcome, undefined] : [[], outcome];
-    for (const element of entry.elements)
-      this.#holders.set(element, (this.#holders.get(element) ?? new Set()).add(entry));
+    for (const element of entry.elements) addMember(this.#holders, element, entry);
     for (const element of previous)
       if (this.#holders.get(element)?.size === 0 && this.#holders.delete(element)) this.#set.write(element, 0);
     if (outcome === undefined) return;
@@ -231,8 +231,7 @@ export class PodResolutions {
 
   #remove(entry: Entry): void {
     this.#place(entry, undefined);
-    const others = this.#byAddress.get(entry.address);
-    if (others?.delete(entry) && others.size === 0) this.#byAddress.delete(entry.address);
+    removeMember(this.#byAddress, entry.address, entry);
   }
 
   /** Expired entries go first, so that they never displace a live address. They are sought at most once a second. */

@@ -1,4 +1,4 @@
-import { setOrDelete } from "@bulrush/base";
+import { getOrInsert, setOrDelete } from "@bulrush/base";
 import { type Address, CidrTrie, type Family, familyOf, parseAddress, parseCidr } from "@bulrush/ip";
 import { matchesDomain, patternsMatching } from "@bulrush/model";
 import type { DomainTarget } from "@bulrush/proto";
@@ -73,8 +73,7 @@ export class Scope {
     [this.#listsByPattern, this.#infixes] = [new Map(), new Map()];
     for (const { id, patterns } of lists) {
       for (const pattern of patterns) {
-        const ids = this.#listsByPattern.get(pattern) ?? [];
-        if (ids.push(id) === 1) this.#listsByPattern.set(pattern, ids);
+        getOrInsert(this.#listsByPattern, pattern, () => []).push(id);
       }
       const infixes = patterns.filter((pattern) => pattern.indexOf("*") > 0);
       if (infixes.length > 0) this.#infixes.set(id, infixes);

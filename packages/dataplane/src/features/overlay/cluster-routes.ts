@@ -1,4 +1,4 @@
-import { unreachable } from "@bulrush/base";
+import { addMember, removeMember, unreachable } from "@bulrush/base";
 import { type Family, familyOf, parseCidr } from "@bulrush/ip";
 import type { Route } from "@bulrush/netlink";
 import type { Encapsulation, RouteUpdate, ToDataplane } from "@bulrush/proto";
@@ -137,8 +137,7 @@ export class ClusterRoutes implements Reconciler {
 
   #addRoute(route: RouteUpdate): void {
     this.#routes.set(route.dst, route);
-    const nets = this.#byNode.get(route.dst_node_name) ?? new Set();
-    this.#byNode.set(route.dst_node_name, nets.add(route.dst));
+    addMember(this.#byNode, route.dst_node_name, route.dst);
     this.#dirty.add(route.dst);
     if (!route.types.includes("LOCAL_HOST") || route.dst_node_ip === "") return;
     this.#nodeAddresses.set(familyOf(route.dst), route.dst_node_ip);
@@ -149,9 +148,7 @@ export class ClusterRoutes implements Reconciler {
     const route = this.#routes.get(dst);
     if (route === undefined) return;
     this.#routes.delete(dst);
-    const nets = this.#byNode.get(route.dst_node_name);
-    nets?.delete(dst);
-    if (nets?.size === 0) this.#byNode.delete(route.dst_node_name);
+    removeMember(this.#byNode, route.dst_node_name, dst);
     this.#dirty.add(dst);
   }
 

@@ -67,9 +67,7 @@ export class RouteCandidates {
     this.#metrics.add(target.metric);
     const candidate: Candidate = { routeClass, interfaceName, target };
     const classes = getOrInsert(this.#bySource, interfaceName, () => new Map());
-    let candidates = classes.get(routeClass);
-    if (candidates === undefined) classes.set(routeClass, (candidates = new Map()));
-    candidates.set(key, candidate);
+    getOrInsert(classes, routeClass, () => new Map()).set(key, candidate);
     const others = this.#byKey.get(key);
     if (others === undefined) this.#byKey.set(key, [candidate]);
     else {

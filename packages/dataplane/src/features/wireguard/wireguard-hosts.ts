@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import { canonicalCidr, type Family } from "@bulrush/ip";
 import type { RouteType, RouteUpdate, ToDataplane } from "@bulrush/proto";
 
@@ -107,9 +108,7 @@ export class WireguardHosts {
     const isKeyPublished = ownKey !== "" && this.publishedKey === ownKey;
     const networks = new Map<string, string[]>();
     for (const [network, host] of this.#routes) {
-      const existing = networks.get(host);
-      if (existing === undefined) networks.set(host, [network]);
-      else existing.push(network);
+      getOrInsert(networks, host, () => []).push(network);
     }
     // Configure peers even before this node sees its own public key in the datastore. A peer may see the key earlier
     // and start sending encrypted traffic.

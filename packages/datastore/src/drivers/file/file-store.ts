@@ -62,8 +62,7 @@ export class FileStore {
     const startRevision = this.#revision;
     for (const { item, source } of items) {
       const id = idOf(item);
-      let itemsById = next.get(item.kind);
-      if (itemsById === undefined) next.set(item.kind, (itemsById = new Map()));
+      const itemsById = getOrInsert(next, item.kind, () => new Map());
       const existing = this.#items.get(item.kind)?.get(id);
       const digest = this.#digestOf(item);
       if (existing?.digest.hash === digest.hash) {

@@ -1,3 +1,4 @@
+import { addMember, removeMember } from "@bulrush/base";
 import { type ManifestResource, type Problem, type ResourceId, resourceIdOf } from "@bulrush/convert";
 import pMap from "p-map";
 import type { StoredListRequest } from "../../../api/writer.ts";
@@ -83,12 +84,8 @@ export class DirectoryIndex {
 
   /** Removes a file from the index. */
   #invalidate(path: string): void {
-    for (const { resource } of this.#parsed.get(path)?.resources ?? []) {
-      const key = keyOf(resourceIdOf(resource));
-      const paths = this.#pathsByResource.get(key);
-      paths?.delete(path);
-      if (paths?.size === 0) this.#pathsByResource.delete(key);
-    }
+    for (const { resource } of this.#parsed.get(path)?.resources ?? [])
+      removeMember(this.#pathsByResource, keyOf(resourceIdOf(resource)), path);
     this.#cachedChars -= this.#unparsed.get(path)?.length ?? 0;
     this.#unparsed.delete(path);
     this.#parsed.delete(path);
@@ -168,12 +165,7 @@ export class DirectoryIndex {
   #setParsed(path: string, parsed: ParsedManifest): void {
     this.#parsed.set(path, parsed);
     if (parsed.problems.length > 0) this.#pathsWithProblems.add(path);
-    for (const { resource } of parsed.resources) {
-      const key = keyOf(resourceIdOf(resource));
-      const paths = this.#pathsByResource.get(key);
-      if (paths === undefined) this.#pathsByResource.set(key, new Set([path]));
-      else paths.add(path);
-    }
+    for (const { resource } of parsed.resources) addMember(this.#pathsByResource, keyOf(resourceIdOf(resource)), path);
   }
 }
 
