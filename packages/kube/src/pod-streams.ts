@@ -7,6 +7,7 @@ import { on } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { Duplex } from "node:stream";
 import { type ClientOptions, WebSocket } from "ws";
+import { tryParseJson } from "@bulrush/base";
 import { KubeError, networkError, statusError } from "./errors.ts";
 import type { KubeTransport } from "./transport.ts";
 
@@ -110,7 +111,7 @@ export async function execInPod(transport: KubeTransport, request: ExecRequest):
 }
 
 function exitCodeOf(op: string, data: Buffer): number {
-  const { status, message, details } = Object(parseJson(data.toString())) as ExecStatus;
+  const { status, message, details } = Object(tryParseJson(data.toString())) as ExecStatus;
   if (status === "Success") return 0;
   const code = Number(details?.causes?.find(({ reason }) => reason === "ExitCode")?.message);
   if (code > 0) return code;
@@ -159,14 +160,5 @@ async function refusal(op: string, response: IncomingMessage): Promise<KubeError
   let text = "";
   for await (const chunk of response.setEncoding("utf8") as AsyncIterable<string>)
     if ((text += chunk).length > MAX_ERROR_LENGTH) break;
-  return statusError(op, response.statusCode ?? 0, parseJson(text));
-}
-
-/** Returns the parsed value, or the text itself if it is not JSON. */
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
+  return statusError(op, response.statusCode ?? 0, tryParseJson(text) ?? text);
 }

@@ -1,3 +1,4 @@
+import { compareCodePoints } from "@bulrush/base";
 import { SelectorError } from "./errors.ts";
 
 /** Selector operators. They are numeric so that the evaluator's switch can compile to a jump table. */
@@ -107,23 +108,6 @@ function checkValue(value: string): string {
   if (value.includes('"') && value.includes("'"))
     throw unwritable(`value ${value.slice(0, 40)}`, "only one kind of quote");
   return value;
-}
-
-/** Compares strings by code point, which matches UTF-8 byte order. */
-function compareCodePoints(a: string, b: string): number {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) {
-    let x = a.charCodeAt(i);
-    let y = b.charCodeAt(i);
-    if (x === y) continue;
-    // Surrogates encode the highest code points but sort below U+E000 as code units, so swap the two ranges.
-    if (x >= 0xd800 && y >= 0xd800) {
-      x = x >= 0xe000 ? x - 0x2000 : x + 0x2000;
-      y = y >= 0xe000 ? y - 0x2000 : y + 0x2000;
-    }
-    return x - y;
-  }
-  return a.length - b.length;
 }
 
 /** Creates the syntax tree node for `has(label)`. The caller must have validated the label. */

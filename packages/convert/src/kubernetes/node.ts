@@ -1,3 +1,4 @@
+import { tryParseJson } from "@bulrush/base";
 import { formatAddress, isHostCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import {
   CALICO_V3,
@@ -13,7 +14,6 @@ import {
   warningAt,
 } from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
-import { tryParseJson } from "../item/json.ts";
 import { derivedMetadata } from "../item/resource.ts";
 
 export const PREFIX = "projectcalico.org/";

@@ -1,4 +1,4 @@
-import type { Writable } from "@bulrush/base";
+import { tryParseJson, type Writable } from "@bulrush/base";
 import { canonicalCidr, type Cidr, formatCidr, parseCidr, isHostCidr } from "@bulrush/ip";
 import {
   CALICO_V3,
@@ -18,7 +18,6 @@ import {
   type WorkloadEndpointResource,
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
-import { tryParseJson } from "../item/json.ts";
 import { qosControlsOf } from "./qos.ts";
 import { formatWorkloadName, workloadInterfaceName } from "./workload-name.ts";
 

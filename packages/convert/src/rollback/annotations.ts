@@ -1,4 +1,5 @@
 /** Reads and writes the annotations of a change that reverts itself. See docs/how-to/confirm-changes.md. */
+import { tryParseJson } from "@bulrush/base";
 import {
   applyDefaults,
   errorAt,
@@ -15,7 +16,6 @@ import {
   sameValue,
   warningAt,
 } from "@bulrush/model";
-import { tryParseJson } from "../item/json.ts";
 
 const DEADLINE_PATH: FieldPath = ["metadata", "annotations", ROLLBACK_ANNOTATIONS.deadline];
 export const PREVIOUS_PATH: FieldPath = ["metadata", "annotations", ROLLBACK_ANNOTATIONS.previous];

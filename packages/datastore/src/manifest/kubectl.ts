@@ -1,10 +1,9 @@
 /** Finds files and objects as `kubectl apply --recursive` does. A directory datastore has its own rules. */
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
-import { messageOf, pushAll } from "@bulrush/base";
+import { compareCodePoints, messageOf, pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import { isObject } from "@bulrush/model";
-import { compareBytes } from "./compare-bytes.ts";
 import { asDatastoreError } from "./list-files.ts";
 import { failedManifest } from "./read-file.ts";
 
@@ -29,7 +28,7 @@ export async function walkDirectory(root: string): Promise<DirectoryWalk> {
   const problems: Problem[] = [];
   const walk = async (directory: string): Promise<void> => {
     const entries = await fs.readdir(directory, { withFileTypes: true });
-    for (const entry of entries.sort((a, b) => compareBytes(a.name, b.name))) {
+    for (const entry of entries.sort((a, b) => compareCodePoints(a.name, b.name))) {
       if (entry.name === ".git") continue;
       const path = join(directory, entry.name);
       const target = entry.isSymbolicLink() ? await fs.stat(path).catch(() => undefined) : entry;

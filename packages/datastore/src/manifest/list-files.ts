@@ -1,10 +1,9 @@
 import { type BigIntStats, promises as fs } from "node:fs";
 import { join } from "node:path";
-import { hasCode, messageOf } from "@bulrush/base";
+import { compareCodePoints, hasCode, messageOf } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import pMap from "p-map";
 import { DatastoreError } from "../api/errors.ts";
-import { compareBytes } from "./compare-bytes.ts";
 
 /** Maximum concurrent file system calls. Concurrent calls use half the CPU time of sequential calls. */
 export const FILE_CONCURRENCY = 32;
@@ -59,7 +58,7 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
     if (visited.has(identity)) return;
     visited.add(identity);
     directories.set(absolute, identity);
-    const names = (await fs.readdir(absolute)).filter((name) => !name.startsWith(".")).sort(compareBytes);
+    const names = (await fs.readdir(absolute)).filter((name) => !name.startsWith(".")).sort(compareCodePoints);
     const statOf = (name: string) =>
       fs.stat(join(absolute, name), { bigint: true }).catch((error: unknown) => ({ error }));
     const stats = await pMap(names, statOf, { concurrency: FILE_CONCURRENCY });
@@ -88,7 +87,7 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
   } catch (error) {
     throw asDatastoreError(root, error);
   }
-  files.sort((a, b) => compareBytes(a.path, b.path));
+  files.sort((a, b) => compareCodePoints(a.path, b.path));
   for (const { path } of files.splice(maxFiles)) report(path, `More than ${maxFiles} files`, "ignored");
   return { files, directories, inaccessible, problems };
 }

@@ -1,8 +1,7 @@
 import { type BigIntStats, promises as fs } from "node:fs";
 import { basename, dirname, relative } from "node:path";
-import { hasCode } from "@bulrush/base";
+import { compareCodePoints, hasCode } from "@bulrush/base";
 import pMap from "p-map";
-import { compareBytes } from "./compare-bytes.ts";
 import { FILE_CONCURRENCY, type ManifestFile, type DirectoryListing, isManifestName, stampOf } from "./list-files.ts";
 
 /**
@@ -49,6 +48,6 @@ export async function refreshListing(
   if (!isComplete) return undefined;
   const files = [...filesByPath.values()];
   // The file list is already sorted by path unless files were added.
-  if (added.length > 0) files.sort((a, b) => compareBytes(a.path, b.path));
+  if (added.length > 0) files.sort((a, b) => compareCodePoints(a.path, b.path));
   return { ...listing, files };
 }

@@ -1,6 +1,6 @@
 /** Decides admission requests. See docs/reference/admission.md#validating-webhook. */
 import { lint, readSubmitted } from "@bulrush/analysis/lint";
-import { printable, pushAll, truncate } from "@bulrush/base";
+import { printable, pushAll, truncate, tryParseJson } from "@bulrush/base";
 import {
   type Budget,
   BudgetLedger,
@@ -162,12 +162,8 @@ function droppedFields(object: Submitted, oldObject: Submitted | null | undefine
   const text = object.metadata.annotations?.[LAST_APPLIED];
   const isNew = text !== undefined && text !== oldObject?.metadata.annotations?.[LAST_APPLIED];
   if (object["apiVersion"] !== "networking.k8s.io/v1" || !isNew) return [];
-  let applied: unknown;
-  try {
-    applied = JSON.parse(text);
-  } catch {
-    return [];
-  }
+  const applied = tryParseJson(text);
+  if (applied === undefined) return [];
   return validateResource(applied, 100)
     .filter(({ message }) => /^(?:Unknown field|This field does not belong)/.test(message))
     .map((issue) => ({ ...issue, message: `${issue.message} (in the annotation ${LAST_APPLIED})` }));

@@ -1,5 +1,5 @@
+import { compareCodePoints } from "@bulrush/base";
 import type { ManifestResource, Problem } from "@bulrush/convert";
-import { compareBytes } from "../../manifest/compare-bytes.ts";
 import type { ManifestFile } from "../../manifest/list-files.ts";
 import type { ParsedManifest } from "../../manifest/parse.ts";
 
@@ -139,7 +139,7 @@ export class ManifestFiles {
   }
 
   #sorted(): readonly FileState[] {
-    this.#sortedPaths ??= [...this.#states.keys()].sort(compareBytes);
+    this.#sortedPaths ??= [...this.#states.keys()].sort(compareCodePoints);
     return this.#sortedPaths.map((path) => this.#states.get(path) as FileState);
   }
 }

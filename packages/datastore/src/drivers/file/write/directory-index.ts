@@ -1,8 +1,7 @@
-import { addMember, removeMember } from "@bulrush/base";
+import { addMember, compareCodePoints, removeMember } from "@bulrush/base";
 import { type ManifestResource, type Problem, type ResourceId, resourceIdOf } from "@bulrush/convert";
 import pMap from "p-map";
 import type { StoredListRequest } from "../../../api/writer.ts";
-import { compareBytes } from "../../../manifest/compare-bytes.ts";
 import { FILE_CONCURRENCY, type ManifestFile, listManifestFiles } from "../../../manifest/list-files.ts";
 import { EMPTY_MANIFEST, type ParsedManifest, parseManifest } from "../../../manifest/parse.ts";
 import { readManifestFile } from "../../../manifest/read-file.ts";
@@ -190,7 +189,7 @@ function keyOf({ apiVersion, kind, namespace, name }: ResourceId): string {
 
 function sortPaths(paths: Iterable<string>): readonly string[] {
   const list = [...paths];
-  return list.length < 2 ? list : list.sort(compareBytes);
+  return list.length < 2 ? list : list.sort(compareCodePoints);
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Decides what a manifest file contains after a write. A resource is replaced as a whole; no YAML is edited. */
+import { tryParseJson } from "@bulrush/base";
 import { identityOf } from "@bulrush/convert";
 import { formatYaml } from "@bulrush/kube/yaml";
 import type { Resource } from "@bulrush/model";
@@ -26,7 +27,7 @@ export function withDocumentReplaced(text: string, resource: Resource): string |
   const isOwnDocument = (document: string): boolean =>
     hasOneObject(document) &&
     parseManifest(document, "").resources.some((entry) => identityOf(entry.resource) === identityOf(resource));
-  const json = parseJson(text);
+  const json = tryParseJson(text) as object | undefined;
   if (json === undefined) {
     const documents = text.split(/^(?=---\s)/m);
     const index = documents.findIndex(isOwnDocument);
@@ -37,12 +38,4 @@ export function withDocumentReplaced(text: string, resource: Resource): string |
   const index = (items ?? [json]).findIndex((item) => isOwnDocument(JSON.stringify(item)));
   if (index < 0) return undefined;
   return `${JSON.stringify(items ? { ...json, items: items.with(index, resource) } : resource, undefined, 2)}\n`;
-}
-
-function parseJson(text: string): object | undefined {
-  try {
-    return JSON.parse(text) as object;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,6 +1,6 @@
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
-import { hasCode } from "@bulrush/base";
+import { hasCode, tryParseJson } from "@bulrush/base";
 import { isObject } from "@bulrush/model";
 
 /** Identifies the process that holds a lock, in enough detail to check whether it is still running. */
@@ -31,23 +31,19 @@ export function currentOwner(token: string): LockOwner {
 
 /** Parses the contents of a lock file. Returns undefined if they are malformed. */
 export function parseOwner(text: string): LockOwner | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    if (!isObject(value)) return undefined;
-    const { pid, startTime, bootId, host, pidNamespace: namespace, token } = value;
-    if (typeof pid !== "number" || typeof token !== "string") return undefined;
-    const asString = (field: unknown): string => (typeof field === "string" ? field : "");
-    return {
-      pid,
-      startTime: asString(startTime),
-      bootId: asString(bootId),
-      host: asString(host),
-      pidNamespace: asString(namespace),
-      token,
-    };
-  } catch {
-    return undefined;
-  }
+  const value = tryParseJson(text);
+  if (!isObject(value)) return undefined;
+  const { pid, startTime, bootId, host, pidNamespace: namespace, token } = value;
+  if (typeof pid !== "number" || typeof token !== "string") return undefined;
+  const asString = (field: unknown): string => (typeof field === "string" ? field : "");
+  return {
+    pid,
+    startTime: asString(startTime),
+    bootId: asString(bootId),
+    host: asString(host),
+    pidNamespace: asString(namespace),
+    token,
+  };
 }
 
 /**

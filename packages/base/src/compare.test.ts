@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { compareBytes } from "./compare-bytes.ts";
+import { compareCodePoints } from "./compare.ts";
 
-test("compareBytes() matches UTF-8 byte order", () => {
+test("compareCodePoints() matches UTF-8 byte order", () => {
   // Include characters whose UTF-16 order differs from their UTF-8 order.
   const text = fc.oneof(
     fc.string({ unit: "grapheme", maxLength: 8 }),
@@ -15,7 +15,7 @@ test("compareBytes() matches UTF-8 byte order", () => {
   fc.assert(
     fc.property(text, text, (a, b) => {
       const want = Math.sign(Buffer.compare(Buffer.from(a), Buffer.from(b)));
-      assert.equal(Math.sign(compareBytes(a, b)), want);
+      assert.equal(Math.sign(compareCodePoints(a, b)), want);
     }),
   );
 });

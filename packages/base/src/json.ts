@@ -1,4 +1,4 @@
-/** Parses the JSON of an annotation. Returns undefined if it is malformed. */
+/** Parses JSON text. Returns undefined if it is malformed. */
 export function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
