@@ -13,15 +13,13 @@ export interface Reply {
 /** GET handlers by exact path. A handler that throws produces a 500 response. */
 export type Routes = Readonly<Record<string, (query: URLSearchParams) => Reply | Promise<Reply>>>;
 
-/** Turns routes into a request listener. */
-export type Router = (routes: Routes, logger: Logger) => RequestListener;
-
 export function textReply(status: number, body: string): Reply {
   return { status, contentType: "text/plain; charset=utf-8", body };
 }
 
 /**
- * A minimal HTTP router for the agent, which runs on every node and therefore avoids a web framework to save memory.
+ * Routes health probes, metric scrapes and the agent's admin socket. The agent runs on every node and therefore avoids a
+ * web framework to save memory.
  */
 export function simpleRouter(routes: Routes, logger: Logger): RequestListener {
   async function dispatch(request: IncomingMessage): Promise<Reply> {

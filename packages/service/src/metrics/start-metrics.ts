@@ -2,7 +2,7 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import type { Clock } from "@bulrush/base";
 import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { liveServer } from "../http/live-server.ts";
-import { type Reply, type Router, simpleRouter } from "../http/router.ts";
+import { type Reply, simpleRouter } from "../http/router.ts";
 import { serveHttp, type TcpAddress } from "../http/server.ts";
 import type { ClientAuthMode, HttpTlsOptions } from "../http/tls.ts";
 import type { Logger } from "../log/logger.ts";
@@ -31,16 +31,12 @@ interface MetricsServer {
 
 interface MetricsDependencies {
   readonly metrics: Metrics;
-  readonly router?: Router;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /** Serves `metrics` and the process metrics at `/metrics` while the settings enable it. */
-export function startMetrics(
-  initial: MetricsSettings,
-  { metrics, router = simpleRouter, clock, logger }: MetricsDependencies,
-): MetricsServer {
+export function startMetrics(initial: MetricsSettings, { metrics, clock, logger }: MetricsDependencies): MetricsServer {
   const runtime = createRuntimeRegistry();
   let settings = initial;
 
@@ -66,7 +62,13 @@ export function startMetrics(
 
   const server = liveServer<(TcpAddress & { tls: HttpTlsOptions | undefined }) | undefined>((endpoint) => {
     if (endpoint === undefined) return undefined;
-    return serveHttp({ ...endpoint, name: "metrics", handler: router({ "/metrics": scrape }, logger), clock, logger });
+    return serveHttp({
+      ...endpoint,
+      name: "metrics",
+      handler: simpleRouter({ "/metrics": scrape }, logger),
+      clock,
+      logger,
+    });
   });
 
   function update(next: MetricsSettings): void {

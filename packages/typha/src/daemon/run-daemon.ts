@@ -22,7 +22,6 @@ import {
 import { LIVE_SETTINGS } from "../config/live-limits.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { createTypha } from "../create-typha.ts";
-import { fastifyRouter } from "../server/http-app.ts";
 import { writeHeapProfileOnSignal } from "./heap-profile.ts";
 import { DEFAULT_CONFIG_FILE, watchTimeouts } from "../config/load-typha-config.ts";
 import { datastoreConfig, readSettings, servicesConfig } from "./read-settings.ts";
@@ -72,7 +71,6 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
       health,
       host: config.HealthHost,
       port: config.HealthPort,
-      router: fastifyRouter,
       clock,
       logger: earlyLogger,
     });
@@ -109,7 +107,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   const profiling = { path: config.DebugMemoryProfilePath, clock, logger, signals: process };
   shutdown.onStop("heap profile", writeHeapProfileOnSignal(profiling));
   const metrics = createMetrics();
-  const metricsServer = startMetrics(config, { metrics, router: fastifyRouter, clock, logger });
+  const metricsServer = startMetrics(config, { metrics, clock, logger });
   shutdown.onStop("metrics server", () => metricsServer.close());
   metrics.gaugeFrom(
     { name: "typha_logs_dropped", help: "Log lines dropped because an output was blocked" },

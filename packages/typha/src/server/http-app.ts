@@ -6,9 +6,8 @@ import fastify, {
   type FastifyTypeProvider,
 } from "fastify";
 import * as v from "valibot";
-import { must } from "@bulrush/base";
-import { type Infer, ROUTES } from "@bulrush/proto/admin";
-import type { Logger, Routes } from "@bulrush/service";
+import { type Infer } from "@bulrush/proto/admin";
+import type { Logger } from "@bulrush/service";
 
 interface ValibotTypes extends FastifyTypeProvider {
   readonly validator: Infer<this["schema"]>;
@@ -18,7 +17,7 @@ interface ValibotTypes extends FastifyTypeProvider {
 export type HttpApp = FastifyInstance<Server, IncomingMessage, ServerResponse, FastifyBaseLogger, ValibotTypes>;
 
 /**
- * Creates a fastify app for entries of {@link ROUTES}. Their schemas check requests at run time and responses at
+ * Creates a fastify app for entries of `ROUTES`. Their schemas check requests at run time and responses at
  * compile time. Errors have the body `{error: message}`.
  */
 export function createHttpApp(logger: Logger): HttpApp {
@@ -48,18 +47,4 @@ export function httpError(statusCode: number, message: string): Error {
 export function requestListener(app: HttpApp): RequestListener {
   const ready = app.ready();
   return (request, response) => void ready.then(() => app.routing(request, response));
-}
-
-/** Serves the health and metrics routes that Typha shares with the agent. */
-export function fastifyRouter(routes: Routes, logger: Logger): RequestListener {
-  const app = createHttpApp(logger);
-  for (const [path, handle] of Object.entries(routes)) {
-    const route = Object.values(ROUTES).find(({ url }) => url === path);
-    const schema: object = must(route, `the schema of ${path}`).schema;
-    app.get(path, { schema }, async (request, reply) => {
-      const { status, contentType, body } = await handle(new URL(request.url, "http://localhost").searchParams);
-      return reply.code(status).type(contentType).header("cache-control", "no-store").send(body);
-    });
-  }
-  return requestListener(app);
 }
