@@ -35,8 +35,8 @@ export interface LabeledOptions<Label extends string> extends MetricOptions {
 }
 
 export interface BucketOptions {
-  /** Ascending upper bounds of the histogram buckets, in the metric's unit. Defaults to 0.005 to 10 seconds. */
-  readonly buckets?: readonly number[];
+  /** Ascending upper bounds of the histogram buckets, in the metric's unit. */
+  readonly buckets: readonly number[];
 }
 
 /** The label values and current value of one series. */

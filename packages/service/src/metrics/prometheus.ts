@@ -6,10 +6,8 @@ import {
   Summary as PromSummary,
 } from "prom-client";
 import { assert } from "@bulrush/base";
-import type { BucketOptions, Family, Gauge, LabeledOptions, MetricOptions, Metrics, Sample } from "./metrics.ts";
+import type { Family, Gauge, LabeledOptions, MetricOptions, Metrics, Sample } from "./metrics.ts";
 
-/** The default histogram buckets of the Prometheus Go client, which Calico uses. */
-const DEFAULT_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 /** Summaries compute quantiles over a sliding 10-minute window that advances every 2 minutes. */
 const SUMMARY = { percentiles: [0.5, 0.9, 0.99], maxAgeSeconds: 600, ageBuckets: 5, pruneAgedBuckets: false };
 
@@ -24,24 +22,13 @@ export function createMetrics(): Metrics {
     ...common(options),
     labelNames: [...options.labels],
   });
-  const buckets = (options: BucketOptions) => ({ buckets: [...(options.buckets ?? DEFAULT_BUCKETS)] });
 
-  return {
+  const metrics: Metrics = {
     counter: (options) => new PromCounter(common(options)),
     counterFamily: (options) => family(new PromCounter(labeled(options)), (child) => child),
-    counterFrom(options, read) {
-      const metric: PromCounter = new PromCounter({
-        ...common(options),
-        collect: () => {
-          metric.reset();
-          metric.inc(read());
-        },
-      });
-    },
+    counterFrom: (options, read) => metrics.counterFamilyFrom({ ...options, labels: [] }, () => [[{}, read()]]),
     gauge: (options) => gauge(new PromGauge(common(options))),
-    gaugeFrom(options, read) {
-      const metric: PromGauge = new PromGauge({ ...common(options), collect: () => metric.set(read()) });
-    },
+    gaugeFrom: (options, read) => metrics.gaugeFamilyFrom({ ...options, labels: [] }, () => [[{}, read()]]),
     gaugeFamily: (options) => family(new PromGauge(labeled(options)), gauge),
     counterFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>) {
       const metric: PromCounter<L> = new PromCounter<L>({
@@ -64,9 +51,10 @@ export function createMetrics(): Metrics {
     summary: (options) => new PromSummary({ ...common(options), ...SUMMARY }),
     summaryFamily: (options) => family(new PromSummary({ ...labeled(options), ...SUMMARY }), (child) => child),
     histogramFamily: (options) =>
-      family(new PromHistogram({ ...labeled(options), ...buckets(options) }), (child) => child),
+      family(new PromHistogram({ ...labeled(options), buckets: [...options.buckets] }), (child) => child),
     text: () => registry.metrics(),
   };
+  return metrics;
 }
 
 function gauge(metric: { set(value: number): void; inc(by: number): void }): Gauge {
