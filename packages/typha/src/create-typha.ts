@@ -79,35 +79,21 @@ type Lifecycle =
 export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha {
   const stopping = new AbortController();
   const adminListening = Promise.withResolvers<AddressInfo | undefined>();
-  const {
-    datastore,
-    pipelines,
-    felix,
-    server,
-    listener,
-    balancer,
-    service,
-    history,
-    fleet,
-    flows,
-    health,
-    views,
-    auth,
-    limits,
-  } = wire(config, deps, stopping.signal);
+  const parts = wire(config, deps, stopping.signal);
+  const { datastore, listener, balancer, history, fleet, flows, health, auth, limits } = parts;
   let lifecycle: Lifecycle = { name: "created" };
   let webhook: Promise<HttpServerHandle> | undefined;
 
   /** Loads the webhook on demand, so that a Typha without it does not pay for the lint checks. */
   async function startWebhook(): Promise<HttpServerHandle> {
     const { serveWebhook } = await import("./webhook/webhook-server.ts");
-    return serveWebhook({ ...deps, config, pipeline: felix, flows: flows.access });
+    return serveWebhook({ ...deps, config, pipeline: parts.felix, flows: flows.access });
   }
 
   function serveAdmin(): HttpServerHandle | undefined {
     if (config.AdminPort === 0) return undefined;
     return serveAdminApi({
-      ...views,
+      ...parts.views,
       state: () => fleet.local.state(),
       fleet: fleet.fleet,
       flows: flows.routes,
@@ -125,12 +111,12 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     stopping.abort(new Error("Typha is stopping"));
     health.report();
     listener.close();
-    await server.drain();
-    server.close();
+    await parts.server.drain();
+    parts.server.close();
     history.stop();
     balancer?.stop();
-    await service.close();
-    for (const pipeline of pipelines) await pipeline.stop();
+    await parts.service.close();
+    for (const pipeline of parts.pipelines) await pipeline.stop();
     await datastore.close();
     await admin?.close();
     await (await webhook)?.close();
@@ -330,20 +316,5 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     streams: () => server.sessions().length,
   });
 
-  return {
-    datastore,
-    pipelines,
-    felix,
-    server,
-    listener,
-    balancer,
-    service,
-    history,
-    fleet,
-    flows,
-    health,
-    views,
-    auth,
-    limits,
-  };
+  return { ...components, felix, listener, service, history, fleet, flows, health, views, auth };
 }
