@@ -1,10 +1,10 @@
-import { CodedError } from "@bulrush/base";
+import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 
 /** All error codes of this package. Codes are never reused. */
 export const NETLINK_ERROR_CODES = {
   /** A system call failed: socket, bind, setsockopt, setns, open. */
   syscall: "NETLINK_SYSCALL",
-  /** The kernel rejected a request. See the error's `errno`, `extAck` and `offset` for the cause. */
+  /** The kernel rejected a request. See the error's `errno` and `data` for the cause. */
   refused: "NETLINK_REFUSED",
   /** The receive buffer overflowed (ENOBUFS). Responses or events were lost, but the socket remains usable. */
   overrun: "NETLINK_OVERRUN",
@@ -27,21 +27,13 @@ export const NETLINK_ERROR_CODES = {
 /** A netlink error code. See {@link NETLINK_ERROR_CODES} for descriptions. */
 export type NetlinkErrorCode = (typeof NETLINK_ERROR_CODES)[keyof typeof NETLINK_ERROR_CODES];
 
-export interface NetlinkErrorOptions {
+interface NetlinkErrorOptions extends CodedErrorOptions {
   readonly code: NetlinkErrorCode;
   /** The operation that failed, such as "Add route". */
   readonly op: string;
   /** Positive errno value, or 0 if unknown. */
   readonly errno?: number;
   readonly errnoName?: string;
-  /** The kernel's error message from the extended acknowledgment (NLMSGERR_ATTR_MSG). */
-  readonly extAck?: string;
-  /** Byte offset of the offending attribute in the request (NLMSGERR_ATTR_OFFS). */
-  readonly offset?: number;
-  /** Sequence number of the rejected request. */
-  readonly seq?: number;
-  readonly cause?: unknown;
-  readonly data?: Readonly<Record<string, unknown>>;
 }
 
 /** A failed netlink operation. Match on `code`, or use {@link hasErrno} or {@link isNotFound}. */
@@ -51,30 +43,12 @@ export class NetlinkError extends CodedError {
   readonly errno: number;
   /** Symbolic errno name such as "ENOENT", or empty if the error has no errno. */
   readonly errnoName: string;
-  /** The kernel's error message from the extended acknowledgment, if any. */
-  readonly extAck: string | undefined;
-  /** Byte offset of the offending attribute in the request. */
-  readonly offset: number | undefined;
-  /** Sequence number of the rejected request. */
-  readonly seq: number | undefined;
 
   constructor(message: string, options: NetlinkErrorOptions) {
-    super(message, {
-      code: options.code,
-      op: options.op,
-      ...(options.cause === undefined ? {} : { cause: options.cause }),
-      data: {
-        ...options.data,
-        ...(options.errnoName === undefined ? {} : { errno: options.errnoName }),
-        ...(options.extAck === undefined ? {} : { extAck: options.extAck }),
-        ...(options.offset === undefined ? {} : { offset: options.offset }),
-      },
-    });
+    const { data, errnoName } = options;
+    super(message, { ...options, data: { ...data, ...(errnoName !== undefined && { errno: errnoName }) } });
     this.errno = options.errno ?? 0;
-    this.errnoName = options.errnoName ?? "";
-    this.extAck = options.extAck;
-    this.offset = options.offset;
-    this.seq = options.seq;
+    this.errnoName = errnoName ?? "";
   }
 }
 

@@ -1,4 +1,4 @@
-import { CodedError } from "@bulrush/base";
+import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 
 /** Every code that this package throws. Codes are never reused. */
 export const NFT_ERROR_CODES = {
@@ -36,12 +36,10 @@ export interface NftFailure {
 }
 
 /** Options for {@link NftError}. `op` names the attempted operation, such as "Run transaction". */
-export interface NftErrorOptions {
+export interface NftErrorOptions extends CodedErrorOptions {
   readonly code: NftErrorCode;
   readonly op: string;
   readonly failures?: readonly NftFailure[];
-  readonly cause?: unknown;
-  readonly data?: Readonly<Record<string, unknown>>;
 }
 
 /** Thrown when encoding, applying or reading nftables state fails. */
@@ -51,13 +49,9 @@ export class NftError extends CodedError {
   readonly failures: readonly NftFailure[];
 
   constructor(message: string, options: NftErrorOptions) {
-    super(message, {
-      code: options.code,
-      op: options.op,
-      ...(options.cause === undefined ? {} : { cause: options.cause }),
-      data: { ...options.data, ...(options.failures === undefined ? {} : { failures: options.failures }) },
-    });
-    this.failures = options.failures ?? [];
+    const { data, failures } = options;
+    super(message, { ...options, data: { ...data, ...(failures && { failures }) } });
+    this.failures = failures ?? [];
   }
 }
 

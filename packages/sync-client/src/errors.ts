@@ -1,4 +1,4 @@
-import { CodedError } from "@bulrush/base";
+import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 
 /** Describes each {@link SyncClientError} code. Codes are never reused with another meaning. */
 export const SYNC_CLIENT_ERROR_CODES = {
@@ -29,11 +29,7 @@ export class SyncClientError extends CodedError {
   override readonly name = "SyncClientError";
   declare readonly code: SyncClientErrorCode;
 
-  constructor(
-    code: SyncClientErrorCode,
-    message: string,
-    options: { readonly cause?: unknown; readonly data?: Readonly<Record<string, unknown>> } = {},
-  ) {
+  constructor(code: SyncClientErrorCode, message: string, options: Pick<CodedErrorOptions, "cause" | "data"> = {}) {
     super(message, { code, op: "Sync from server", ...options });
   }
 }

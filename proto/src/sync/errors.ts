@@ -1,4 +1,4 @@
-import { CodedError } from "@bulrush/base";
+import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 
 /** Describes each {@link ProtoError} code. Codes are never reused with another meaning. */
 export const PROTO_ERROR_CODES = {
@@ -21,11 +21,7 @@ export class ProtoError extends CodedError {
   override readonly name = "ProtoError";
   declare readonly code: ProtoErrorCode;
 
-  constructor(
-    code: ProtoErrorCode,
-    message: string,
-    options: { readonly cause?: unknown; readonly data?: Readonly<Record<string, unknown>> } = {},
-  ) {
+  constructor(code: ProtoErrorCode, message: string, options: Pick<CodedErrorOptions, "cause" | "data"> = {}) {
     super(message, { code, op: "Decode sync message", ...options });
   }
 }

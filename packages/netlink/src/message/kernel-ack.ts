@@ -37,16 +37,8 @@ export function decodeKernelAck(message: MessageReader): KernelAck {
 }
 
 /** Converts a negative acknowledgment into a NETLINK_REFUSED error. */
-export function errorFromAck(op: string, ack: KernelAck): NetlinkError {
-  const name = errnoName(ack.errno);
-  const reason = ack.extAck === undefined ? name : `${name}: ${ack.extAck}`;
-  return new NetlinkError(`${op} refused: ${reason}`, {
-    code: NETLINK_ERROR_CODES.refused,
-    op,
-    errno: ack.errno,
-    errnoName: name,
-    seq: ack.seq,
-    ...(ack.extAck === undefined ? {} : { extAck: ack.extAck }),
-    ...(ack.offset === undefined ? {} : { offset: ack.offset }),
-  });
+export function errorFromAck(op: string, { seq: _, errno, ...data }: KernelAck): NetlinkError {
+  const name = errnoName(errno);
+  const message = `${op} refused: ${data.extAck === undefined ? name : `${name}: ${data.extAck}`}`;
+  return new NetlinkError(message, { code: NETLINK_ERROR_CODES.refused, op, errno, errnoName: name, data });
 }

@@ -292,7 +292,7 @@ kernelTests(import.meta.filename, () => {
           [999, "NETLINK_REFUSED", "ESRCH"],
         ],
       );
-      assert.match(failures[1]?.error.extAck ?? "", /invalid gateway/);
+      assert.match(failures[1]?.error.message ?? "", /invalid gateway/);
       assert.equal(connection.routes({ protocol: 3 }).length, 997);
       assert.ok(isNotFound(failures[2]?.error));
     });
