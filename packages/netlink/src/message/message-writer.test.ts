@@ -10,7 +10,7 @@ function writeAll(writer: MessageWriter): void {
   writer.u16be(4);
   writer.u16(5);
   writer.u32(6);
-  writer.u32be(7);
+  writer.raw(Uint8Array.of(0, 0, 0, 7));
   writer.raw(Uint8Array.of(8, 9, 10, 11));
   writer.attrBytes(1, new Uint8Array());
   writer.attrU8(2, 12);

@@ -101,11 +101,6 @@ export class MessageWriter {
     this.#view.setUint32(offset, value, true);
   }
 
-  u32be(value: number): void {
-    const offset = this.#allocate(4);
-    this.#view.setUint32(offset, value, false);
-  }
-
   raw(bytes: Uint8Array): void {
     const offset = this.#allocate(bytes.length);
     this.#bytes.set(bytes, offset);

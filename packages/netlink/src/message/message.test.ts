@@ -99,7 +99,7 @@ const WRITER_CASES: readonly WriterCase[] = [
       w.u16be(0x0304);
       w.u16(0);
       w.u32(5);
-      w.u32be(5);
+      w.raw(Uint8Array.of(0, 0, 0, 5));
     },
     bytes: "20000000 34120500 07000000 00000000 01020403 03040000 05000000 00000005",
   },

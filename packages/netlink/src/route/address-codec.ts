@@ -8,7 +8,7 @@ import { addressBytes } from "@bulrush/ip";
 
 /** Interface address attributes and flags (linux/if_addr.h). */
 const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8, TARGET_NETNSID: 10 } as const;
-const IFA_F = { NODAD: 0x02, NOPREFIXROUTE: 0x200 } as const;
+const IFA_F_NODAD = 0x02;
 
 /** Encodes the `struct ifaddrmsg` of an address dump request. */
 export function writeAddressFilter(writer: MessageWriter, family: number, device: number, namespaceId?: number): void {
@@ -31,9 +31,7 @@ export function writeAddress(writer: MessageWriter, address: InterfaceAddress): 
   const bytes = addressBytes(cidr);
   writer.attrBytes(IFA.LOCAL, bytes);
   writer.attrBytes(IFA.ADDRESS, address.peer === undefined ? bytes : addressBytesOf(address.peer));
-  const noDad = address.noDad === true && cidr.family === 6 ? IFA_F.NODAD : 0;
-  const flags = noDad | (address.noPrefixRoute === true ? IFA_F.NOPREFIXROUTE : 0);
-  if (flags !== 0) writer.attrU32(IFA.FLAGS, flags);
+  if (address.noDad === true && cidr.family === 6) writer.attrU32(IFA.FLAGS, IFA_F_NODAD);
 }
 
 /** Decodes an interface address. Returns `undefined` if it is neither IPv4 nor IPv6. */

@@ -11,8 +11,6 @@ export interface InterfaceAddress {
   readonly flags?: number;
   /** Skips IPv6 duplicate address detection, so that the address is usable immediately. Only used in writes. */
   readonly noDad?: boolean;
-  /** Prevents the kernel from adding a route to the address's subnet. Only used in writes. */
-  readonly noPrefixRoute?: boolean;
 }
 
 /** Scope of a route or address (RT_SCOPE_* in linux/rtnetlink.h). ip(8) shows "universe" as "global". */

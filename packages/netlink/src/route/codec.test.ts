@@ -134,21 +134,6 @@ const OPERATIONS: readonly OperationCase[] = [
     body: "0a400000 07000000 14000200 fd000000 00000000 00000000 00000001 14000100 fd000000 00000000 00000000 00000001 08000800 02000000",
   },
   {
-    name: "an IPv6 address with nodad and noprefixroute",
-    operation: {
-      kind: "replace-address",
-      address: { device: 7, address: "fd00::1/128", noDad: true, noPrefixRoute: true },
-    },
-    header: "14000105",
-    body: "0a800000 07000000 14000200 fd000000 00000000 00000000 00000001 14000100 fd000000 00000000 00000000 00000001 08000800 02020000",
-  },
-  {
-    name: "an IPv4 address with noprefixroute",
-    operation: { kind: "replace-address", address: { device: 7, address: "10.0.0.1/32", noPrefixRoute: true } },
-    header: "14000105",
-    body: "02200000 07000000 08000200 0a000001 08000100 0a000001 08000800 00020000",
-  },
-  {
     name: "a veth pair with its peer in another namespace",
     operation: { kind: "add-veth", veth: { name: "v0", mtu: 1450, up: true, peer: { name: "v1", namespaceFd: 9 } } },
     header: "10000106",
