@@ -1,6 +1,7 @@
+import { readdirSync } from "node:fs";
 import { open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import { hasCode } from "./coded-error.ts";
+import { hasCode, ignoreMissing } from "./coded-error.ts";
 
 interface ReplaceOptions {
   /** The new file's permissions, before the umask. */
@@ -42,4 +43,13 @@ export async function syncDirectory(path: string): Promise<void> {
     // Some file systems do not support fsync on a directory, and there is no alternative.
     if (!hasCode(error, "EINVAL") && !hasCode(error, "ENOTSUP")) throw error;
   });
+}
+
+/** Returns the names in a directory, or none if it does not exist. Throws other `node:fs` errors. */
+export function listDirectory(path: string): string[] {
+  try {
+    return readdirSync(path);
+  } catch (error) {
+    return ignoreMissing(error) ?? [];
+  }
 }

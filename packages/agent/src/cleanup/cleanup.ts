@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { type Clock, hasCode, messageOf, sleep, systemClock } from "@bulrush/base";
+import { type Clock, messageOf, sleep, systemClock } from "@bulrush/base";
 import { temporaryPath } from "@bulrush/base/files";
 import {
   bootGuardFile,
@@ -32,6 +31,7 @@ import {
   type ProcessOptions,
   readLocalSettings,
 } from "../config/local-settings.ts";
+import { removeFiles } from "../network/files.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
 import { FLOWS_DIRECTORY, listStateFiles, MANIFESTS_DIRECTORY, readState } from "../state/state-files.ts";
@@ -112,10 +112,10 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   // Remove the CNI files first, so that no pod is attached to a network that is being removed.
   await step("CNI files", () => removeCniFiles(config));
   cleanKernel(dataplaneConfig(config), reporter, await savedPools(config));
-  for (const path of [config.MTUFile, config.AdminSocketPath]) await step(path, () => removePaths([path]));
+  for (const path of [config.MTUFile, config.AdminSocketPath]) await step(path, () => removeFiles([path]));
   if (config.EndpointStatusPathPrefix !== "")
     await step("endpoint status files", () =>
-      removePaths([statusDirectory(config.EndpointStatusPathPrefix)], { recursive: true }),
+      removeFiles([statusDirectory(config.EndpointStatusPathPrefix)], { recursive: true }),
     );
   if (config.NetworkingMode === "BGP") await step("BGP configuration", removeBgpFiles);
   await step("Node annotations", withdrawNetwork);
@@ -123,11 +123,11 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   await step("WireGuard keys in the datastore", withdrawWireguardKeys);
   await step("status reports in the datastore", deleteStatusReports);
   if (config.StateDir !== "")
-    await step("flow record", () => removePaths([join(config.StateDir, FLOWS_DIRECTORY)], { recursive: true }));
+    await step("flow record", () => removeFiles([join(config.StateDir, FLOWS_DIRECTORY)], { recursive: true }));
   // If cleanup failed, keep the agent's state directory, so that the next cleanup uses the same saved settings.
   if (failures.length === 0)
     await step(`saved state in ${config.StateDir}`, async () =>
-      removePaths(await savedFiles(config.StateDir), { recursive: true }),
+      removeFiles(await savedFiles(config.StateDir), { recursive: true }),
     );
 
   if (failures.length > 0) {
@@ -173,7 +173,7 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
     deleteTables(nft, tables);
     for (const { family, name } of tables) output.log(`Removed nftables table ${family} ${name}`);
     // A later migration must not start from the policy that was current before this rollback.
-    for (const path of await removePaths(await savedFiles(StateDir), { recursive: true }))
+    for (const path of await removeFiles(await savedFiles(StateDir), { recursive: true }))
       output.log(`Removed ${path}`);
     output.log("No rules of bulrush-agent remain in the way of Felix");
     return EXIT.clean;
@@ -230,20 +230,7 @@ async function savedPools({ FelixHostname, StateDir }: FelixConfig): Promise<str
 function removeBgpFiles({ env }: Context): Promise<string[]> {
   const custom = env["BULRUSH_BGP_DIR"];
   // A directory that the user chose may also hold other programs' files.
-  return removePaths(custom ? BGP_FILES.map((name) => join(custom, name)) : [BGP_DIRECTORY], { recursive: true });
-}
-
-/** Removes the given paths and returns the paths that existed. */
-async function removePaths(paths: readonly string[], options = { recursive: false }): Promise<string[]> {
-  const removed: string[] = [];
-  for (const path of paths)
-    try {
-      await rm(path, options);
-      removed.push(path);
-    } catch (error) {
-      if (!hasCode(error, "ENOENT")) throw error;
-    }
-  return removed;
+  return removeFiles(custom ? BGP_FILES.map((name) => join(custom, name)) : [BGP_DIRECTORY], { recursive: true });
 }
 
 async function withdrawNetwork({ config, env, clock }: Context): Promise<string[]> {

@@ -1,4 +1,4 @@
-import { lstat, mkdir, readFile, unlink } from "node:fs/promises";
+import { lstat, mkdir, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { ignoreMissing } from "@bulrush/base";
 import { replaceFile } from "@bulrush/base/files";
@@ -27,8 +27,8 @@ export async function ensureFile(path: string, content: string | Buffer, mode: n
 }
 
 /** Removes files in order and returns the paths that existed. */
-export async function removeFiles(paths: readonly string[]): Promise<string[]> {
+export async function removeFiles(paths: readonly string[], options = { recursive: false }): Promise<string[]> {
   const removed: string[] = [];
-  for (const path of paths) await unlink(path).then(() => removed.push(path), ignoreMissing);
+  for (const path of paths) await rm(path, options).then(() => removed.push(path), ignoreMissing);
   return removed;
 }

@@ -1,6 +1,7 @@
-import { type FSWatcher, lstatSync, readdirSync, readFileSync, watch } from "node:fs";
+import { type FSWatcher, lstatSync, readFileSync, watch } from "node:fs";
 import { join } from "node:path";
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { listDirectory } from "@bulrush/base/files";
 import type { Link, Route, RouteConnection } from "@bulrush/netlink";
 import type { Sandbox } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
@@ -178,13 +179,4 @@ function hostRoutes(routes: readonly Route[]): Map<string, number | undefined> {
 
 function isPodVeth(link: Link | undefined): link is Link {
   return link?.kind === "veth" && link.parentNamespaceId !== undefined;
-}
-
-function listDirectory(directory: string): string[] {
-  try {
-    return readdirSync(directory);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw error;
-  }
 }

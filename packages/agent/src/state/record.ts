@@ -28,29 +28,25 @@ export function encodeRecord(body: Uint8Array): Buffer {
  * @throws File system errors such as ENOENT.
  */
 export async function* readRecords(path: string): AsyncGenerator<Buffer, void> {
-  const file = await open(path, "r");
-  try {
-    let buffered: Buffer = Buffer.alloc(0);
-    /** Reads until `bytes` bytes are buffered. Returns false if the file ends first. */
-    const fillBuffer = async (bytes: number): Promise<boolean> => {
-      while (buffered.length < bytes) {
-        const chunk = await readChunk(file, Math.max(READ_BYTES, bytes - buffered.length));
-        if (chunk.length === 0) return false;
-        buffered = Buffer.concat([buffered, chunk]);
-      }
-      return true;
-    };
-    while (await fillBuffer(HEADER_BYTES)) {
-      const length = buffered.readUInt32BE(0);
-      const checksum = buffered.readUInt32BE(4);
-      if (length > MAX_BODY_BYTES || !(await fillBuffer(HEADER_BYTES + length))) return;
-      const body = buffered.subarray(HEADER_BYTES, HEADER_BYTES + length);
-      if (crc32(body) !== checksum) return;
-      buffered = buffered.subarray(HEADER_BYTES + length);
-      yield body;
+  await using file = await open(path, "r");
+  let buffered: Buffer = Buffer.alloc(0);
+  /** Reads until `bytes` bytes are buffered. Returns false if the file ends first. */
+  const fillBuffer = async (bytes: number): Promise<boolean> => {
+    while (buffered.length < bytes) {
+      const chunk = await readChunk(file, Math.max(READ_BYTES, bytes - buffered.length));
+      if (chunk.length === 0) return false;
+      buffered = Buffer.concat([buffered, chunk]);
     }
-  } finally {
-    await file.close();
+    return true;
+  };
+  while (await fillBuffer(HEADER_BYTES)) {
+    const length = buffered.readUInt32BE(0);
+    const checksum = buffered.readUInt32BE(4);
+    if (length > MAX_BODY_BYTES || !(await fillBuffer(HEADER_BYTES + length))) return;
+    const body = buffered.subarray(HEADER_BYTES, HEADER_BYTES + length);
+    if (crc32(body) !== checksum) return;
+    buffered = buffered.subarray(HEADER_BYTES + length);
+    yield body;
   }
 }
 

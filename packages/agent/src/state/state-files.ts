@@ -1,9 +1,9 @@
 import { readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { hasCode, pushAll } from "@bulrush/base";
+import { hasCode, pushAll, tryParseJson } from "@bulrush/base";
 import { temporaryPath } from "@bulrush/base/files";
 import { decodeServerMessage, encodeMessage, type KindPosition, type KV } from "@bulrush/proto";
-import { readKV, type Update, type Value } from "@bulrush/model";
+import { isObject, readKV, type Update, type Value } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
 import { encodeRecord, readRecords } from "./record.ts";
 
@@ -263,17 +263,12 @@ function damagedBase(): AgentError {
 }
 
 function parseHeader(body: Buffer): StateHeader | undefined {
-  try {
-    const { magic, version, hostname, generation, sequence, atMs } = JSON.parse(body.toString("utf8")) as Record<
-      string,
-      unknown
-    >;
-    if (magic !== MAGIC || version !== STATE_VERSION || typeof hostname !== "string") return undefined;
-    if (typeof generation !== "number" || typeof sequence !== "number" || typeof atMs !== "number") return undefined;
-    return { hostname, generation, sequence, atMs };
-  } catch {
-    return undefined;
-  }
+  const header = tryParseJson(body.toString("utf8"));
+  if (!isObject(header)) return undefined;
+  const { magic, version, hostname, generation, sequence, atMs } = header;
+  if (magic !== MAGIC || version !== STATE_VERSION || typeof hostname !== "string") return undefined;
+  if (typeof generation !== "number" || typeof sequence !== "number" || typeof atMs !== "number") return undefined;
+  return { hostname, generation, sequence, atMs };
 }
 
 function tryDecode(body: Buffer): ReturnType<typeof decodeServerMessage> | undefined {

@@ -1,8 +1,9 @@
 /** Checks of the network namespace in which the command runs. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { release } from "node:os";
 import { join } from "node:path";
-import { hasCode, messageOf } from "@bulrush/base";
+import { messageOf } from "@bulrush/base";
+import { listDirectory } from "@bulrush/base/files";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import {
   dataplaneConfig,
@@ -115,7 +116,7 @@ function checkKernel({ canQueue, rejectedTables, warnings }: KernelInspection): 
 
 /** Container runtimes use the first configuration file in lexical order, and its first plugin attaches the pod. */
 function checkCni(directory: string): readonly Finding[] {
-  const name = filesIn(directory)
+  const name = listDirectory(directory)
     .filter((file) => /\.(conf|conflist|json)$/.test(file))
     .sort()[0];
   if (name === undefined)
@@ -161,15 +162,6 @@ async function checkDomainNames(settings: FelixConfig): Promise<readonly Finding
   return [...problems, ...notices]
     .filter(({ kind }) => kind.startsWith("DomainNames"))
     .map(({ message, remedy }) => fail(message, remedy));
-}
-
-function filesIn(directory: string): string[] {
-  try {
-    return readdirSync(directory);
-  } catch (error) {
-    if (hasCode(error, "ENOENT")) return [];
-    throw error;
-  }
 }
 
 function checkKubeProxy({ devices, tables, filterChains }: KernelInspection): readonly Finding[] {
