@@ -1,4 +1,4 @@
-import type { Exhaustive } from "@bulrush/base";
+import { type Exhaustive, getOrInsert } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { type Address, type Cidr, containsAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneRule, DisplayFields, OnEachSide, PortRange, RuleProtocol } from "@bulrush/proto";
@@ -93,16 +93,15 @@ export class TrafficClassifier {
 
   #membersOf(id: string, protocol: string): readonly PortMember[] {
     const key = `${protocol} ${id}`;
-    const cached = this.#members.get(key);
-    if (cached !== undefined) return cached;
-    const members: PortMember[] = [];
-    for (const state of this.#states)
-      for (const member of state.ipSets.get(id)?.members ?? []) {
-        const [, address = "", name, port] = /^(.*),([a-z]+):(\d+)$/.exec(member) ?? [];
-        if (name === protocol) members.push({ network: parseCidr(address), port: Number(port) });
-      }
-    this.#members.set(key, members);
-    return members;
+    return getOrInsert(this.#members, key, () => {
+      const members: PortMember[] = [];
+      for (const state of this.#states)
+        for (const member of state.ipSets.get(id)?.members ?? []) {
+          const [, address = "", name, port] = /^(.*),([a-z]+):(\d+)$/.exec(member) ?? [];
+          if (name === protocol) members.push({ network: parseCidr(address), port: Number(port) });
+        }
+      return members;
+    });
   }
 }
 

@@ -125,14 +125,12 @@ export class Reachability {
   }
 
   #side(party: Party, direction: Direction): Side {
-    let side = this.#sides[direction].get(party);
-    if (side === undefined) {
+    return getOrInsert(this.#sides[direction], party, () => {
       const rules = party.endpoint?.resolved.workload
         ? chainRules(this.#explainer.state, party.endpoint.chain, direction)
         : [];
-      this.#sides[direction].set(party, (side = sideOf(rules)));
-    }
-    return side;
+      return sideOf(rules);
+    });
   }
 
   #allowed(party: Party, direction: Direction, peer: Party): TrafficSet {
@@ -140,18 +138,15 @@ export class Reachability {
     if (workload === undefined) return ALL_TRAFFIC;
     const side = this.#side(party, direction);
     const key = peerKey(side, peer);
-    let allowed = side.allowed.get(key);
-    if (allowed === undefined) {
+    return getOrInsert(side.allowed, key, () => {
       const [source, destination] = direction === "egress" ? [party, peer] : [peer, party];
-      allowed = this.#select(
+      return this.#select(
         side.rules,
         source,
         destination,
         (context) => evaluateWorkload(context, workload, direction).verdict === "allow",
       );
-      side.allowed.set(key, allowed);
-    }
-    return allowed;
+    });
   }
 
   /** Removes what a node drops as a pod's traffic leaves the pod network, or as external traffic reaches the node. */

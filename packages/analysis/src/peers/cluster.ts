@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { isPendingEndpoint, sameValue, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { parseProfileName } from "@bulrush/convert";
@@ -82,16 +82,13 @@ export class Cluster implements Surroundings {
   /** Returns one class of addresses for each kind that rules distinguish, starting with the one that they list least. */
   networksFor(distinctions: Distinctions, family: Family): readonly ExternalClass[] {
     const key = `${family} ${distinctions.key}`;
-    let networks = this.#networks.get(key);
-    if (networks === undefined) {
+    return getOrInsert(this.#networks, key, () => {
       const kinds = this.external
         .filter(({ address }) => address.family === family)
         .map((network) => ({ network, found: distinctions.of(this.traits.of(network.address)) }))
         .sort((a, b) => a.found.length - b.found.length);
-      networks = [...Map.groupBy(kinds, ({ found }) => found.join()).values()].map(([it]) => must(it, "kind").network);
-      this.#networks.set(key, networks);
-    }
-    return networks;
+      return [...Map.groupBy(kinds, ({ found }) => found.join()).values()].map(([it]) => must(it, "kind").network);
+    });
   }
 
   /** Returns rules that list the numbers that a possible peer's named ports and Services are known to have. */

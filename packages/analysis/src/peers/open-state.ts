@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 import { type DataplaneState, type IpSetDescription, isStaged, policyIdText } from "@bulrush/calc";
 import { formatCidr, maskCidr } from "@bulrush/ip";
 import {
@@ -125,14 +125,11 @@ export class OpenState {
 
   /** Returns the subnets of a Node as text, or "" if it has none. */
   subnetOf(name: string): string {
-    let subnets = this.#subnets.get(name);
-    if (subnets === undefined) {
+    return getOrInsert(this.#subnets, name, () => {
       const node = this.explainer.nodeOf(name);
       const { subnet4, subnet6 } = node ? nodeAddresses(node) : {};
-      subnets = [subnet4, subnet6].map((cidr) => (cidr ? formatCidr(maskCidr(cidr)) : "")).join("");
-      this.#subnets.set(name, subnets);
-    }
-    return subnets;
+      return [subnet4, subnet6].map((cidr) => (cidr ? formatCidr(maskCidr(cidr)) : "")).join("");
+    });
   }
 
   selectorOf(id: PolicyID): Selector {

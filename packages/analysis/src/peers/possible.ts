@@ -89,14 +89,11 @@ export class Possible {
     const isInherited = text.includes(NAMESPACE_LABEL_PREFIX) || text.includes(SERVICE_ACCOUNT_LABEL_PREFIX);
     const differs = facts || profile !== undefined || (isInherited && this.#surroundings.changed.namespaces.length > 0);
     const name = `${differs ? index : ""} ${text}`;
-    let condition = this.#conditions.get(name);
-    if (condition === undefined) {
+    return getOrInsert(this.#conditions, name, () => {
       const { root } = typeof selector === "string" ? parseSelector(selector) : selector;
       const labels = must(this.#labels[index], "state");
-      condition = simplify({ key: this.#id + this.#conditions.size, labels, selector: root });
-      this.#conditions.set(name, condition);
-    }
-    return condition;
+      return simplify({ key: this.#id + this.#conditions.size, labels, selector: root });
+    });
   }
 
   /** Returns the condition under which an IP set contains this peer with the protocol and port of a packet. */

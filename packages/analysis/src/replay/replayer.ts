@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { parseAddress } from "@bulrush/ip";
 import { matchesDomain, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL, type Update } from "@bulrush/model";
@@ -159,12 +160,10 @@ export class Replayer {
 
     const { namespace = "", node = peer === localEnd(flow) ? flow.node : ANY_NODE } = peer;
     const open = this.#open;
-    let candidates = this.#tiers.get(standIn);
-    if (candidates === undefined) {
+    const candidates = getOrInsert(this.#tiers, standIn, () => {
       const all = (this.#options.namespace ?? namespace) === namespace ? open.tiersIn(namespace) : [];
-      candidates = filterTiers(all, (id) => selects(open.selectorOf(id).root, standIn) !== false);
-      this.#tiers.set(standIn, candidates);
-    }
+      return filterTiers(all, (id) => selects(open.selectorOf(id).root, standIn) !== false);
+    });
     const tiers = filterTiers(candidates, (id) => {
       const { root, text } = open.selectorOf(id);
       return selects(root, standIn) ?? assumeLabels({ role, standIn }, text, cases);

@@ -1,4 +1,5 @@
 /** Domain name patterns: a name in which at most one label is `*`, which stands for one or more labels. */
+import { getOrInsert } from "@bulrush/base";
 import { expect } from "../schema/builders.ts";
 
 const LABEL = "[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?";
@@ -45,11 +46,10 @@ const compiled = new WeakMap<readonly string[], { readonly exact: Set<string>; r
  * lookup, and one comparison for each wildcard. A pattern, used as a name, matches the patterns that cover all its names.
  */
 export function matchesDomain(patterns: readonly string[], name: string): boolean {
-  let index = compiled.get(patterns);
-  if (index === undefined) {
+  const index = getOrInsert(compiled, patterns, () => {
     const wildcards = patterns.filter((pattern) => pattern.includes("*")).map((pattern) => pattern.split("*"));
-    compiled.set(patterns, (index = { exact: new Set(patterns), wildcards }));
-  }
+    return { exact: new Set(patterns), wildcards };
+  });
   return (
     index.exact.has(name) ||
     index.wildcards.some(

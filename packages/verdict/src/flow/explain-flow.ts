@@ -1,4 +1,4 @@
-import { assert } from "@bulrush/base";
+import { assert, getOrInsert } from "@bulrush/base";
 import type { IpSetDescription, DataplaneState, LabeledItem, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
@@ -184,11 +184,7 @@ function cached(itemsAt: NonNullable<MatchContext["itemsAt"]>): MatchContext["it
     endpoint: new Map<Address, readonly LabeledItem[]>(),
     node: new Map<Address, readonly LabeledItem[]>(),
   };
-  return (address, kind) => {
-    const items = found[kind].get(address) ?? itemsAt(address, kind);
-    found[kind].set(address, items);
-    return items;
-  };
+  return (address, kind) => getOrInsert(found[kind], address, () => itemsAt(address, kind));
 }
 
 /** Returns a note for each node that hides the source address from the next one. */

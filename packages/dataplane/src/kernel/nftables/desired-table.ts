@@ -1,4 +1,4 @@
-import { assert, compareStrings, messageOf, must, setOrDelete } from "@bulrush/base";
+import { addCount, assert, compareStrings, messageOf, must, setOrDelete } from "@bulrush/base";
 import {
   type ChainState,
   type KeyField,
@@ -347,19 +347,13 @@ export class DesiredTable {
   }
 
   #retain(key: ObjectKey): void {
-    const count = this.#referenceCounts.get(key) ?? 0;
-    this.#referenceCounts.set(key, count + 1);
-    if (count > 0) return;
+    if (addCount(this.#referenceCounts, key, 1) > 1) return;
     if (key.startsWith("set ")) this.#dirty.add(key);
     else this.#stale.add(key);
   }
 
   #release(key: ObjectKey): void {
-    const count = this.#referenceCounts.get(key) ?? 0;
-    if (count > 1) {
-      this.#referenceCounts.set(key, count - 1);
-      return;
-    }
+    if (addCount(this.#referenceCounts, key, -1) > 0) return;
     this.#referenceCounts.delete(key);
     this.#failures.delete(key);
     if (this.#constantSets.delete(key)) this.#sets.delete(key);

@@ -131,12 +131,10 @@ export class FileStore {
   }
 
   #digestOf(item: Packed<ConvertedItem>): Digest {
-    const cached = this.#digests.get(item);
-    if (cached !== undefined) return cached;
-    const text = JSON.stringify([item.packed ?? item.value ?? null, item.issues, item.isLastGood, item.facts]);
-    const digest = { hash: hash("sha256", text, "base64"), bytes: text.length };
-    this.#digests.set(item, digest);
-    return digest;
+    return getOrInsert(this.#digests, item, () => {
+      const text = JSON.stringify([item.packed ?? item.value ?? null, item.issues, item.isLastGood, item.facts]);
+      return { hash: hash("sha256", text, "base64"), bytes: text.length };
+    });
   }
 }
 
