@@ -55,8 +55,7 @@ export class EtcdDriver implements DatastoreDriver {
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#clock = context.clock;
     this.#random = context.random ?? Math.random;
-    const { clock, logger } = context;
-    this.#client = new EtcdClient({ config, clock, logger, start: this.#random() });
+    this.#client = new EtcdClient(config, context);
     this.#skipped = new SkippedObjects(() => context.onProblems?.(this.problems()));
   }
 

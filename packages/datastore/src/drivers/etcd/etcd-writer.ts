@@ -36,10 +36,10 @@ export class EtcdWriter implements DatastoreWriter {
   readonly #config: EtcdDatastoreConfig;
 
   /** Validates the configuration without connecting. Throws DATASTORE_BAD_CONFIG if it is invalid. */
-  constructor(config: EtcdDatastoreConfig, { clock, logger, random = Math.random }: DatastoreContext) {
+  constructor(config: EtcdDatastoreConfig, context: DatastoreContext) {
     this.#config = validateEtcdConfig(config);
-    this.#clock = clock;
-    this.#client = new EtcdClient({ config, clock, logger, start: random() });
+    this.#clock = context.clock;
+    this.#client = new EtcdClient(config, context);
   }
 
   async get(id: ResourceId, signal: AbortSignal): Promise<StoredResource | undefined> {

@@ -13,8 +13,8 @@ export class EtcdStatusStore implements StatusStore {
   readonly #client: EtcdClient;
 
   /** @throws DatastoreError DATASTORE_BAD_CONFIG if the configuration is invalid. */
-  constructor(config: EtcdDatastoreConfig, { clock, logger, random = Math.random }: DatastoreContext) {
-    this.#client = new EtcdClient({ config: validateEtcdConfig(config), clock, logger, start: random() });
+  constructor(config: EtcdDatastoreConfig, context: DatastoreContext) {
+    this.#client = new EtcdClient(validateEtcdConfig(config), context);
   }
 
   async put(key: string, value: string, signal: AbortSignal, ttlSeconds?: number): Promise<void> {

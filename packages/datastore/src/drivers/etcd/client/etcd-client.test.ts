@@ -18,7 +18,7 @@ function createClient(
   clock = new ManualClock(),
   login: { readonly username?: string; readonly password?: string } = {},
 ): EtcdClient {
-  return new EtcdClient({ config: { type: "etcdv3", endpoints, ...login }, clock, start: 0 });
+  return new EtcdClient({ type: "etcdv3", endpoints, ...login }, { clock, random: () => 0 });
 }
 
 /** Returns an endpoint that refuses connections. */

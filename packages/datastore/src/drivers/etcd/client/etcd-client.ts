@@ -1,6 +1,6 @@
-import { abortable, type Clock, must } from "@bulrush/base";
+import { abortable, must } from "@bulrush/base";
+import type { DatastoreContext } from "../../../api/context.ts";
 import { DatastoreError } from "../../../api/errors.ts";
-import type { DatastoreLogger } from "../../../api/logger.ts";
 import type { EtcdDatastoreConfig } from "../etcd-config.ts";
 import { readCredentials } from "./credentials.ts";
 import { type Endpoint, formatEndpoint } from "./endpoint.ts";
@@ -8,14 +8,6 @@ import { findEndpoints, hasCertificates } from "./find-endpoints.ts";
 import { Member, type WatchCall } from "./member.ts";
 import type { Method } from "./rpc.ts";
 import { isChannelClosed, isMemberUnavailable, isTokenExpired, rpcError } from "./rpc-error.ts";
-
-export interface EtcdClientOptions {
-  readonly config: EtcdDatastoreConfig;
-  readonly clock: Clock;
-  readonly logger?: DatastoreLogger | undefined;
-  /** A number in [0, 1) that selects the etcd endpoint to try first, to spread clients evenly. Random by default. */
-  readonly start?: number;
-}
 
 /** A watch stream and the etcd member that serves it. */
 export interface OpenWatch {
@@ -29,7 +21,8 @@ export interface OpenWatch {
  * endpoint has been tried. Errors are DatastoreErrors.
  */
 export class EtcdClient {
-  readonly #options: EtcdClientOptions;
+  readonly #config: EtcdDatastoreConfig;
+  readonly #context: DatastoreContext;
   #endpoints: readonly Endpoint[] = [];
   /** Index of the etcd endpoint to connect to next. */
   #next: number;
@@ -39,9 +32,11 @@ export class EtcdClient {
   #connecting: Promise<Member> | undefined;
   #isClosed = false;
 
-  constructor(options: EtcdClientOptions) {
-    this.#options = options;
-    this.#next = Math.floor((options.start ?? Math.random()) * 1024);
+  constructor(config: EtcdDatastoreConfig, context: DatastoreContext) {
+    this.#config = config;
+    this.#context = context;
+    // A random first endpoint spreads the clients evenly.
+    this.#next = Math.floor((context.random ?? Math.random)() * 1024);
   }
 
   /**
@@ -97,7 +92,7 @@ export class EtcdClient {
     if (this.#member !== member) return;
     this.#member = undefined;
     member.close();
-    this.#options.logger?.warn("etcd member is unavailable; switching to the next endpoint", { endpoint: member.name });
+    this.#context.logger?.warn("etcd member is unavailable; switching to the next endpoint", { endpoint: member.name });
   }
 
   /** Closes the connection. Later calls fail. */
@@ -116,7 +111,8 @@ export class EtcdClient {
   }
 
   async #open(): Promise<Member> {
-    const { config, clock, logger } = this.#options;
+    const config = this.#config;
+    const { clock, logger } = this.#context;
     if (
       this.#endpoints.length === 0 ||
       (config.discoverySrv !== undefined && this.#connectAttempts >= this.#endpoints.length)
