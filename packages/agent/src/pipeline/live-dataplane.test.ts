@@ -67,7 +67,6 @@ async function rig() {
           return Promise.resolve(void recorded.sent.push(...messages));
         },
         mark: (sequence) => void recorded.marks.push(sequence),
-        resync: () => {},
         stop: () => {
           recorded.stopped = true;
           return Promise.resolve();

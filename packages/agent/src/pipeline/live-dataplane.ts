@@ -276,10 +276,6 @@ export class LiveDataplane implements DataplaneHandle {
     this.#active.handle.setReplacedByStaged?.(ids);
   }
 
-  resync(): void {
-    this.#active.handle.resync();
-  }
-
   /**
    * Applies new settings by starting a new dataplane instance and replaying the desired state into it. `onApplied` and
    * `onStatus` report when the kernel is updated. If {@link prepareReplacement} has created a standby instance, the
@@ -477,7 +473,6 @@ function* slicesOf(messages: Iterable<ToDataplane>): Generator<readonly ToDatapl
 const NOOP_HANDLE: DataplaneHandle = {
   send: () => Promise.resolve(),
   mark: () => {},
-  resync: () => {},
   stop: () => Promise.resolve(),
 };
 

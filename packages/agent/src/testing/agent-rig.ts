@@ -69,7 +69,6 @@ class FakeDataplane {
         return this.hangs ? new Promise(() => {}) : Promise.resolve();
       },
       mark: (sequence) => void this.marks.push(sequence),
-      resync: () => {},
       stop: () => {
         this.stopped = true;
         return Promise.resolve();

@@ -21,8 +21,6 @@ export interface DataplaneHandle {
    * `TerminateDeniedConnections`, terminated the connections that they deny. Sequence numbers must not decrease.
    */
   mark(sequence: number): void;
-  /** Makes the next apply read the kernel state and repair any drift. */
-  resync(): void;
   /**
    * Tells the dataplane whether the agent may be missing changes of pods (initially false). While it may, the
    * dataplane does not assign a new interface to an endpoint by IP address, because another pod may have reused the
@@ -45,6 +43,12 @@ export interface InspectableDataplane extends DataplaneHandle {
   /** Compares the kernel state with the desired state without repairing it. Never rejects. */
   inspect(): Promise<DriftReport>;
   resolutions(): Promise<readonly Resolution[]>;
+}
+
+/** A dataplane that runs in the caller's thread. */
+export interface LocalDataplane extends InspectableDataplane {
+  /** Makes the next apply read the kernel state and repair any drift. */
+  resync(): void;
 }
 
 /** Writes a structured log entry. */

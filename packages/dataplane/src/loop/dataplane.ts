@@ -3,7 +3,7 @@ import { type CancelTimer, type Clock, messageOf, Throttle } from "@bulrush/base
 import type { ToDataplane } from "@bulrush/proto";
 import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
-import type { DataplaneEvents, InspectableDataplane } from "../api/handle.ts";
+import type { DataplaneEvents, LocalDataplane } from "../api/handle.ts";
 import { NOT_ASSESSED, protectionSummary } from "../api/protection.ts";
 import type { Resolution } from "../api/resolution.ts";
 import { type DataplaneStatus, zeroCounters } from "../api/status.ts";
@@ -32,7 +32,7 @@ interface DataplaneOptions {
 }
 
 /** Creates a dataplane that runs in this thread. It does not access the kernel before the first message. */
-export function createDataplane(options: DataplaneOptions): InspectableDataplane {
+export function createDataplane(options: DataplaneOptions): LocalDataplane {
   return new DataplaneLoop(options);
 }
 
@@ -71,7 +71,7 @@ type Request =
  * - `#timer` is set for the earliest time requested since the last apply began.
  * - Every `send` and `inspect` resolves, even if the loop stops.
  */
-class DataplaneLoop implements InspectableDataplane {
+class DataplaneLoop implements LocalDataplane {
   readonly #options: DataplaneOptions;
   readonly #startMs: number;
   readonly #throttle: Throttle;

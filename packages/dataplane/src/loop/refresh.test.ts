@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import type { DataplaneHandle } from "../api/handle.ts";
+import type { LocalDataplane } from "../api/handle.ts";
 import type { FakeHost } from "../testing/fake-host.ts";
 import { CALICO, INITIAL_MESSAGES, readError, singlePodHost } from "../testing/single-pod-fixture.ts";
 
 describe("periodic refresh", () => {
   let host: FakeHost;
-  let dataplane: DataplaneHandle;
+  let dataplane: LocalDataplane;
 
   const writes = (): number => host.nft.transactions.length;
 

@@ -4,7 +4,7 @@ import { FakeWireguard } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { ManualClock } from "@bulrush/testkit";
 import type { FlowBatch } from "../api/flow-record.ts";
-import type { DataplaneHandle, InspectableDataplane } from "../api/handle.ts";
+import type { DataplaneHandle, LocalDataplane } from "../api/handle.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { createDataplane } from "../loop/dataplane.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
@@ -50,7 +50,7 @@ export class FakeHost {
   }
 
   /** Starts a dataplane on this host, with timer jitter fixed at its minimum. */
-  start(settings: Readonly<Record<string, string>> = {}): InspectableDataplane {
+  start(settings: Readonly<Record<string, string>> = {}): LocalDataplane {
     const { flows, nft, routes, sysctls } = this;
     const kernel: Kernel = {
       nft,

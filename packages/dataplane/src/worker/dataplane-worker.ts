@@ -55,9 +55,6 @@ port.on("message", (message: ToWorker) => {
     case "replaced-by-staged":
       dataplane.setReplacedByStaged?.(message.ids);
       return;
-    case "resync":
-      dataplane.resync();
-      return;
     case "inspect":
       void dataplane[message.query]().then((report) => post({ kind: "report", requestId: message.requestId, report }));
       return;

@@ -11,7 +11,6 @@ export type Query = "inspect" | "resolutions";
 export type ToWorker =
   | { readonly kind: "send"; readonly batch: number; readonly messages: readonly ToDataplane[] }
   | { readonly kind: "mark"; readonly sequence: number }
-  | { readonly kind: "resync" }
   | { readonly kind: "input-stale"; readonly isStale: boolean }
   | { readonly kind: "control-addresses"; readonly addresses: readonly ControlAddress[] }
   | { readonly kind: "replaced-by-staged"; readonly ids: ReadonlySet<string> }

@@ -47,7 +47,7 @@ class WorkerHandle implements InspectableDataplane {
   #nextRequestId = 0;
   #isClosed = false;
   #highestMark = -Infinity;
-  /** The latest mark, if no message or resync request followed it and no earlier mark had its number. */
+  /** The latest mark, if no message followed it and no earlier mark had its number. */
   #coveringMark: number | undefined;
   /** True while the worker has applied everything that it was sent. */
   #isSettled = false;
@@ -105,11 +105,6 @@ class WorkerHandle implements InspectableDataplane {
   setControlAddresses(addresses: readonly ControlAddress[]): void {
     this.#unsettle();
     this.#post({ kind: "control-addresses", addresses });
-  }
-
-  resync(): void {
-    this.#unsettle();
-    this.#post({ kind: "resync" });
   }
 
   inspect(): Promise<DriftReport> {

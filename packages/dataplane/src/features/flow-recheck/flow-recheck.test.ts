@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { Flow } from "@bulrush/netlink";
 import type { Transaction } from "@bulrush/nftables";
-import type { InspectableDataplane } from "../../api/handle.ts";
+import type { LocalDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import {
   hostEndpoint,
@@ -45,7 +45,7 @@ function flow(from: string, to: string, port: number, fields: Partial<Flow> = {}
 
 describe("flow recheck after an enforcement gap", () => {
   let host: FakeHost;
-  let dataplane: InspectableDataplane;
+  let dataplane: LocalDataplane;
   const remainingPorts = (): number[] => host.flows.tracked.map(({ original }) => original.destinationPort ?? 0);
 
   beforeEach(async () => {

@@ -52,7 +52,6 @@ export function createShadowDataplane(
       onStatus?.({ phase: "shadow", reason, ready: true, protection: NOT_ASSESSED, counters: zeroCounters() });
     },
     mark: () => {},
-    resync: () => {},
     stop() {
       capture.stop();
       routes.close();
