@@ -21,35 +21,25 @@ export function createPipelineMetrics(
   const labels = ["syncer"] as const;
   const perCache = (read: (cache: SnapshotCache) => number) => () =>
     caches().map((cache) => [{ syncer: cache.syncer }, read(cache)] as const);
-  metrics.gaugeFamilyFrom(
-    { name: "typha_breadcrumb_seq_number", help: "Sequence number of the newest breadcrumb", labels },
-    perCache(({ head }) => head.sequence),
-  );
-  metrics.gaugeFamilyFrom(
-    { name: "typha_cache_size", help: "Keys in the cache", labels },
-    perCache(({ head }) => head.snapshot.size),
-  );
-  metrics.counterFamilyFrom(
-    { name: "typha_updates_total", help: "Updates from the syncer", labels },
-    perCache(({ counters }) => counters.updates),
-  );
-  metrics.counterFamilyFrom(
-    { name: "typha_updates_skipped", help: "Updates skipped because they did not change the cache", labels },
-    perCache(({ counters }) => counters.skipped),
-  );
+  const gauge = (name: string, help: string, read: (cache: SnapshotCache) => number): void =>
+    metrics.gaugeFamilyFrom({ name, help, labels }, perCache(read));
+  const counter = (name: string, help: string, read: (counters: SnapshotCache["counters"]) => number): void =>
+    metrics.counterFamilyFrom(
+      { name, help, labels },
+      perCache(({ counters }) => read(counters)),
+    );
+  gauge("typha_breadcrumb_seq_number", "Sequence number of the newest breadcrumb", ({ head }) => head.sequence);
+  gauge("typha_cache_size", "Keys in the cache", ({ head }) => head.snapshot.size);
+  counter("typha_updates_total", "Updates from the syncer", (c) => c.updates);
+  counter("typha_updates_skipped", "Updates skipped because they did not change the cache", (c) => c.skipped);
   const batch = metrics.summaryFamily({ name: "typha_breadcrumb_size", help: "KVs in a breadcrumb", labels });
-  metrics.counterFamilyFrom(
-    { name: "typha_snapshots_generated", help: "Snapshots built", labels },
-    perCache(({ counters }) => counters.snapshots.generated),
+  counter("typha_snapshots_generated", "Snapshots built", (c) => c.snapshots.generated);
+  counter(
+    "typha_snapshots_reused",
+    "Snapshot requests served from an already encoded snapshot",
+    (c) => c.snapshots.reused,
   );
-  metrics.counterFamilyFrom(
-    { name: "typha_snapshots_reused", help: "Snapshot requests served from an already encoded snapshot", labels },
-    perCache(({ counters }) => counters.snapshots.reused),
-  );
-  metrics.gaugeFamilyFrom(
-    { name: "typha_snapshot_compressed_bytes", help: "Bytes of the newest snapshot", labels },
-    perCache(({ counters }) => counters.snapshots.bytes),
-  );
+  gauge("typha_snapshot_compressed_bytes", "Bytes of the newest snapshot", ({ counters }) => counters.snapshots.bytes);
   const invalid = metrics.counterFamily({
     name: "bulrush_typha_invalid_updates",
     help: "Updates whose value could not be encoded for clients",
