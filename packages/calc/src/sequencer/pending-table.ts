@@ -45,6 +45,12 @@ export class PendingTable<U, R> {
     this.#removes.clear();
   }
 
+  /** Flushes the removals and then the updates, so that old and new objects cannot conflict. */
+  flush(sink: (message: U | R) => void): void {
+    this.flushRemoves(sink);
+    this.flushUpdates(sink);
+  }
+
   /** Number of objects that were sent to the dataplane and have not been removed since. */
   get sentCount(): number {
     return this.#sent.size;
