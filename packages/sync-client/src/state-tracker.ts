@@ -1,9 +1,7 @@
-import { CodedError } from "@bulrush/base";
+import { CodedError, type Writable } from "@bulrush/base";
 import type { Ping, ServerMessage, Welcome } from "@bulrush/proto";
 import type { ServerAddress } from "./server-address.ts";
 import type { SyncClientCounts, SyncClientOptions, SyncClientState } from "./options.ts";
-
-type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
 
 /**
  * The sync client's state fields that `StateTracker` does not store. They are fetched from other components on each
@@ -15,7 +13,7 @@ type ExternalState = Pick<SyncClientCounts, "suppressedUpdates" | "synthesizedDe
 /** Maintains the connection state and counters that `SyncClient.state()` returns. */
 export class StateTracker {
   readonly #options: Pick<SyncClientOptions, "clock" | "onStateChange">;
-  readonly #counts: Mutable<Omit<SyncClientCounts, keyof ExternalState>> = {
+  readonly #counts: Writable<Omit<SyncClientCounts, keyof ExternalState>> = {
     connects: 0,
     moves: 0,
     failures: 0,

@@ -77,7 +77,7 @@ export class PendingIpSets implements MemberListener {
       this.#sent.has(id) && !this.#removed.has(id),
       () => `Cannot update member ${member}: IP set ${id} is not known`,
     );
-    const delta = getOrInsert(this.#deltas, id, () => ({ added: new Set(), removed: new Set() }));
+    const delta = getOrInsert(this.#deltas, id, () => ({ added: new Set<string>(), removed: new Set<string>() }));
     const undo = add ? delta.removed : delta.added;
     if (!undo.delete(member)) (add ? delta.added : delta.removed).add(member);
   }

@@ -32,21 +32,17 @@ export async function readManifestFile(
   parse?: ManifestParser,
 ): Promise<ParsedManifest> {
   try {
-    const handle = await fs.open(absolute, "r");
-    try {
-      const stat = await handle.stat();
-      if (stat.isFIFO()) {
-        // A pipe, as in `-f <(helm template)`, has no size. If it is empty, its command has probably failed.
-        const stream = handle.createReadStream();
-        const parsed = await readStream(stream, maxBytes, parse, file);
-        return stream.bytesRead === 0 ? failedManifest(file, "The pipe is empty") : parsed;
-      }
-      const { size } = stat;
-      if (size > maxBytes) return failedManifest(file, `File size is ${size} bytes, limit is ${maxBytes}`);
-      return parseManifestBytes(await readBounded(handle, size, maxBytes), file, parse);
-    } finally {
-      await handle.close();
+    await using handle = await fs.open(absolute, "r");
+    const stat = await handle.stat();
+    if (stat.isFIFO()) {
+      // A pipe, as in `-f <(helm template)`, has no size. If it is empty, its command has probably failed.
+      const stream = handle.createReadStream();
+      const parsed = await readStream(stream, maxBytes, parse, file);
+      return stream.bytesRead === 0 ? failedManifest(file, "The pipe is empty") : parsed;
     }
+    const { size } = stat;
+    if (size > maxBytes) return failedManifest(file, `File size is ${size} bytes, limit is ${maxBytes}`);
+    return parseManifestBytes(await readBounded(handle, size, maxBytes), file, parse);
   } catch (error) {
     return failedManifest(file, `Cannot read the file: ${messageOf(error)}`);
   }

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { type Clock, hasCode, messageOf } from "@bulrush/base";
+import { type Clock, ignoreMissing, messageOf } from "@bulrush/base";
 import type { Budget } from "@bulrush/convert";
 import { type HttpServerHandle, type Logger, type Metrics, serveHttp } from "@bulrush/service";
 import * as v from "valibot";
@@ -134,7 +134,6 @@ function readToken(file: string): string | undefined {
   try {
     return readFileSync(file, "utf8").trim() || undefined;
   } catch (error) {
-    if (hasCode(error, "ENOENT")) return undefined;
-    throw error;
+    return ignoreMissing(error);
   }
 }
