@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Clock, messageOf, sleep, systemClock } from "@bulrush/base";
+import { type Clock, closing, messageOf, sleep, systemClock } from "@bulrush/base";
 import { temporaryPath } from "@bulrush/base/files";
 import {
   bootGuardFile,
@@ -23,7 +23,7 @@ import {
 } from "@bulrush/datastore";
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
-import { type NftConnection, openNftConnection } from "@bulrush/nftables";
+import { openNftConnection } from "@bulrush/nftables";
 import {
   isShadowMode,
   SETTINGS_FILE,
@@ -157,9 +157,8 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
   }
   const { HealthPort, StateDir } = loaded.values;
   const clock = systemClock({ keepAlive: true });
-  let nft: NftConnection | undefined;
   try {
-    nft = openNftConnection();
+    using nft = closing(openNftConnection());
     for (let announced = ""; ; await sleep(clock, POLL_MS)) {
       const isRunning = isAgentRunning();
       if (!isRunning && findHandOverTables(nft).length + (await savedFiles(StateDir)).length === 0) break;
@@ -180,8 +179,6 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
   } catch (error) {
     output.error(`Failed to hand over to Felix: ${messageOf(error)}`);
     return EXIT.failed;
-  } finally {
-    nft?.close();
   }
 }
 

@@ -1,3 +1,4 @@
+import { closing } from "@bulrush/base";
 import { podCidrsOf } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { blockWorkloads, type WorkloadScope } from "@bulrush/dataplane";
@@ -14,20 +15,16 @@ import { SCOPE_FILE } from "./state-files.ts";
  */
 export function closeWorkloads({ InterfacePrefix, StateDir }: FelixConfig, logger: Logger): void {
   try {
-    const nft = openNftConnection();
-    try {
-      // Block by the configured interface prefixes first, in case the file of saved prefixes and pod CIDRs is corrupt.
-      blockWorkloads(nft, { interfacePrefixes: InterfacePrefix, podCidrs: [] });
-      const saved = readScope(StateDir);
-      if (saved !== undefined)
-        blockWorkloads(nft, {
-          ...saved,
-          interfacePrefixes: [...new Set([...InterfacePrefix, ...saved.interfacePrefixes])],
-        });
-      logger.info("Blocked new workload connections until policy is programmed");
-    } finally {
-      nft.close();
-    }
+    using nft = closing(openNftConnection());
+    // Block by the configured interface prefixes first, in case the file of saved prefixes and pod CIDRs is corrupt.
+    blockWorkloads(nft, { interfacePrefixes: InterfacePrefix, podCidrs: [] });
+    const saved = readScope(StateDir);
+    if (saved !== undefined)
+      blockWorkloads(nft, {
+        ...saved,
+        interfacePrefixes: [...new Set([...InterfacePrefix, ...saved.interfacePrefixes])],
+      });
+    logger.info("Blocked new workload connections until policy is programmed");
   } catch (error) {
     logger.error("Failed to block workload connections at startup", { error });
   }

@@ -1,4 +1,5 @@
-import { readRuleCounters, type RuleCounter } from "@bulrush/dataplane";
+import { closing } from "@bulrush/base";
+import { readRuleCounters } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Command } from "../cli/command.ts";
 import { printItems, withOutputFormat } from "../output/format.ts";
@@ -20,13 +21,8 @@ export const counters: Command = withOutputFormat({
   ],
   nodeArguments: [],
   async run(args, io, format) {
-    const nft = openNftConnection();
-    let ruleCounters: RuleCounter[];
-    try {
-      ruleCounters = readRuleCounters(nft);
-    } finally {
-      nft.close();
-    }
+    using nft = closing(openNftConnection());
+    const ruleCounters = readRuleCounters(nft);
     const shown = args.has("all") ? ruleCounters : ruleCounters.filter(({ packets }) => packets > 0n);
     if (format !== "text") {
       const items = shown.map(({ bytes, packets, ...names }) => ({

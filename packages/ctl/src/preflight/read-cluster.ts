@@ -1,4 +1,4 @@
-import { hasCode, systemClock } from "@bulrush/base";
+import { closing, hasCode, systemClock } from "@bulrush/base";
 import type { DatastoreConfig, KubernetesDatastoreConfig } from "@bulrush/datastore";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { type Collection, listAll, openTransport } from "@bulrush/kube";
@@ -38,7 +38,7 @@ export async function readDatastore(config: DatastoreConfig, io: CommandIo): Pro
 
 /** Lists a collection. A type that the API server does not serve has no objects. */
 export async function listCollection<T>(config: KubernetesDatastoreConfig, collection: Collection): Promise<T[]> {
-  const transport = await openTransport(config, systemClock({ keepAlive: true }));
+  using transport = closing(await openTransport(config, systemClock({ keepAlive: true })));
   const signal = AbortSignal.timeout(LIST_TIMEOUT_MS);
   try {
     return (await listAll(transport, collection, signal, (object) => object as T)).items;
@@ -46,8 +46,6 @@ export async function listCollection<T>(config: KubernetesDatastoreConfig, colle
     if (signal.aborted) throw inputError(`Timed out listing ${collection.plural}`, error);
     if (!hasCode(error, "KUBE_NOT_FOUND")) throw error;
     return [];
-  } finally {
-    transport.close();
   }
 }
 

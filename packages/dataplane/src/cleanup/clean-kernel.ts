@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { closing } from "@bulrush/base";
 import { areWithin } from "@bulrush/ip";
 import {
   type Link,
@@ -58,14 +59,11 @@ export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter, 
     }
   };
   const step = <T extends { close(): void }>(name: string, open: () => T, run: (connection: T) => void): void => {
-    let connection: T | undefined;
     try {
-      connection = open();
+      using connection = closing(open());
       run(connection);
     } catch (error) {
       reporter.failed(name, error);
-    } finally {
-      connection?.close();
     }
   };
 

@@ -1,4 +1,5 @@
 /** Kernel operations for the moments in which a node changes between Felix and Bulrush. */
+import { closing } from "@bulrush/base";
 import type { NftConnection, TableRef } from "@bulrush/nftables";
 import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { ARP_TABLE } from "../features/policy/render/arp-chains.ts";
@@ -13,16 +14,12 @@ import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
  * @throws CodedError if the kernel cannot be read.
  */
 export function hasPolicyRules(): boolean {
-  const kernel = openHostKernel();
-  try {
-    const names = [TABLE_NAME, standbyName(TABLE_NAME)];
-    return (
-      kernel.nft.tables().some(({ family, name }) => family === "ip" && names.includes(name)) ||
-      hasFelixIptablesRules(kernel)
-    );
-  } finally {
-    kernel.close();
-  }
+  using kernel = closing(openHostKernel());
+  const names = [TABLE_NAME, standbyName(TABLE_NAME)];
+  return (
+    kernel.nft.tables().some(({ family, name }) => family === "ip" && names.includes(name)) ||
+    hasFelixIptablesRules(kernel)
+  );
 }
 
 /** Lists the dataplane's tables that a Felix neither uses nor removes. Throws a NetlinkError if the listing fails. */

@@ -1,3 +1,4 @@
+import { closing } from "@bulrush/base";
 import { type FirewallReader, type FirewallChainRef, planTable, type TableRef } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { unsupportedFeatures } from "../features/policy/kernel-support.ts";
@@ -28,37 +29,30 @@ export interface KernelInspection {
  * @throws CodedError from the netlink or nftables package, for example without CAP_NET_ADMIN or nftables support.
  */
 export function inspectKernel(config: DataplaneConfig, chainNames: readonly string[]): KernelInspection {
-  const kernel = openHostKernel();
-  try {
-    const { nft } = kernel;
-    // List the tables first: this throws without CAP_NET_ADMIN, whereas a probe would report a missing feature.
-    const tables = nft.tables();
-    const warnings = unsupportedFeatures(nft);
-    const supported = withSupportedIpv6(config, kernel, (_level, message) => void warnings.push(message));
-    const rejectedTables = renderRuleset([], supported)
-      .filter(
-        (table) => !probe(nft, table.family, (batch, { name }) => planTable({ ...table, name }, undefined, batch)),
-      )
-      .map(({ family, name }) => ({ family, name }));
-    const chains = new Set([...nft.rules("ip", "filter"), ...nft.rules("ip6", "filter")].map(({ chain }) => chain));
-    const firewall = kernel.firewall as FirewallReader;
-    const legacy = firewall.readLegacy();
-    const dropPolicies = [...firewall.list().flatMap((ref) => firewall.read(ref) ?? []), ...legacy]
-      .filter(({ policy }) => policy === "drop")
-      .map(({ family, table, name }) => ({ family, table, name }));
-    const hasRules = (name: string): boolean =>
-      chains.has(name) || legacy.some((table) => table.rules(name).length > 0);
-    const devices = new Set(kernel.routes.links().map(({ name }) => name));
-    return {
-      rejectedTables,
-      warnings,
-      canQueue: probeQueue(nft, 0) !== undefined,
-      devices,
-      tables,
-      dropPolicies,
-      filterChains: new Set(chainNames.filter(hasRules)),
-    };
-  } finally {
-    kernel.close();
-  }
+  using kernel = closing(openHostKernel());
+  const { nft } = kernel;
+  // List the tables first: this throws without CAP_NET_ADMIN, whereas a probe would report a missing feature.
+  const tables = nft.tables();
+  const warnings = unsupportedFeatures(nft);
+  const supported = withSupportedIpv6(config, kernel, (_level, message) => void warnings.push(message));
+  const rejectedTables = renderRuleset([], supported)
+    .filter((table) => !probe(nft, table.family, (batch, { name }) => planTable({ ...table, name }, undefined, batch)))
+    .map(({ family, name }) => ({ family, name }));
+  const chains = new Set([...nft.rules("ip", "filter"), ...nft.rules("ip6", "filter")].map(({ chain }) => chain));
+  const firewall = kernel.firewall as FirewallReader;
+  const legacy = firewall.readLegacy();
+  const dropPolicies = [...firewall.list().flatMap((ref) => firewall.read(ref) ?? []), ...legacy]
+    .filter(({ policy }) => policy === "drop")
+    .map(({ family, table, name }) => ({ family, table, name }));
+  const hasRules = (name: string): boolean => chains.has(name) || legacy.some((table) => table.rules(name).length > 0);
+  const devices = new Set(kernel.routes.links().map(({ name }) => name));
+  return {
+    rejectedTables,
+    warnings,
+    canQueue: probeQueue(nft, 0) !== undefined,
+    devices,
+    tables,
+    dropPolicies,
+    filterChains: new Set(chainNames.filter(hasRules)),
+  };
 }

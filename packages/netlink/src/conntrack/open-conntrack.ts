@@ -1,3 +1,4 @@
+import { closing } from "@bulrush/base";
 import { type Family, familyOf } from "@bulrush/ip";
 import { hasErrno } from "../errors.ts";
 import { NETLINK_NETFILTER, NLA_F_NESTED } from "../message/header.ts";
@@ -37,13 +38,9 @@ export function openConntrack(options: ConntrackOptions = {}): ConntrackConnecti
  * iterator or call its `return`. Throws a NetlinkError.
  */
 export function* dumpFlows(): Generator<Flow> {
-  const socket = NetlinkSocket.open(NETLINK_NETFILTER, {});
-  try {
-    for (const part of socket.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC, undefined), decodeFlow))
-      yield* part;
-  } finally {
-    socket.close();
-  }
+  using socket = closing(NetlinkSocket.open(NETLINK_NETFILTER, {}));
+  for (const part of socket.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC, undefined), decodeFlow))
+    yield* part;
 }
 
 /** Creates a conntrack connection that owns the sockets that `openSocket` returns. */
@@ -95,7 +92,7 @@ export function createConntrack(
 
   function* flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {
     const wanted = new Set(addresses);
-    const dumps = openSocket();
+    using dumps = closing(openSocket());
     const list = (family: number, filter: FlowFilter | undefined, onFlow: (flow: Flow) => void) =>
       dumps.dumpInParts(
         "List flows",
@@ -106,25 +103,21 @@ export function createConntrack(
           return wanted.has(flow.original.source) || wanted.has(flow.reply.source) ? entryOf(flow, message) : undefined;
         }),
       );
-    try {
-      const unfiltered: Family[] = [];
-      for (const [family, sources] of Map.groupBy(wanted, familyOf)) {
-        const isFiltered = sources.length <= MAX_FILTERED_ADDRESSES && sizes[family] >= sources.length * flowsPerFilter;
-        for (const source of isFiltered ? sources : [])
-          for (const direction of ["original", "reply"] as const)
-            if (canFilter[family])
-              yield* list(kernelFamily(family), { direction, end: "source", address: source }, (flow) => {
-                canFilter[family] &&= flow[direction].source === source;
-              });
-        if (!isFiltered || !canFilter[family]) unfiltered.push(family);
-      }
-      const [first, second] = unfiltered;
-      if (first === undefined) return;
-      for (const family of unfiltered) sizes[family] = 0;
-      yield* list(second === undefined ? kernelFamily(first) : AF_UNSPEC, undefined, ({ family }) => sizes[family]++);
-    } finally {
-      dumps.close();
+    const unfiltered: Family[] = [];
+    for (const [family, sources] of Map.groupBy(wanted, familyOf)) {
+      const isFiltered = sources.length <= MAX_FILTERED_ADDRESSES && sizes[family] >= sources.length * flowsPerFilter;
+      for (const source of isFiltered ? sources : [])
+        for (const direction of ["original", "reply"] as const)
+          if (canFilter[family])
+            yield* list(kernelFamily(family), { direction, end: "source", address: source }, (flow) => {
+              canFilter[family] &&= flow[direction].source === source;
+            });
+      if (!isFiltered || !canFilter[family]) unfiltered.push(family);
     }
+    const [first, second] = unfiltered;
+    if (first === undefined) return;
+    for (const family of unfiltered) sizes[family] = 0;
+    yield* list(second === undefined ? kernelFamily(first) : AF_UNSPEC, undefined, ({ family }) => sizes[family]++);
   }
 
   function entryOf(flow: Flow, message: MessageReader): FlowEntry {

@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { closing, must } from "@bulrush/base";
 import { hasErrno, NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NETLINK_ROUTE, NLM_F } from "../message/header.ts";
 import { errorFromAck } from "../message/kernel-ack.ts";
@@ -105,12 +105,8 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
   }
 
   function* inParts<T>(dump: Dump<T>): Generator<T[]> {
-    const own = NetlinkSocket.open(NETLINK_ROUTE, options);
-    try {
-      yield* own.dumpInParts(...dump);
-    } finally {
-      own.close();
-    }
+    using own = closing(NetlinkSocket.open(NETLINK_ROUTE, options));
+    yield* own.dumpInParts(...dump);
   }
 
   function* routesInParts(family: 4 | 6): Generator<Route[]> {

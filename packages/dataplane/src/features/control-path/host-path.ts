@@ -1,5 +1,5 @@
 /** Reads and repairs the host's path to a server. It needs no dataplane, so it works before the first update. */
-import { must } from "@bulrush/base";
+import { closing, must } from "@bulrush/base";
 import { containsCidr, parseCidr } from "@bulrush/ip";
 import { openConntrack, openRouteConnection, type Route, type RouteOperation } from "@bulrush/netlink";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -27,15 +27,11 @@ interface HostPath {
 
 /** Reads the routing tables once, and returns a function that gives an address's path. Throws NETLINK_SYSCALL. */
 export function readHostPaths(config: DataplaneConfig): (address: string) => HostPath {
-  const { addresses, links, main, own } = closing(
-    openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }),
-    (kernel) => ({
-      addresses: kernel.addresses(),
-      links: new Map(kernel.links().map((link) => [link.index, link])),
-      main: kernel.routes(),
-      own: kernel.routes({ table: "all", protocol: OWN_PROTOCOL }),
-    }),
-  );
+  using kernel = closing(openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }));
+  const addresses = kernel.addresses();
+  const links = new Map(kernel.links().map((link) => [link.index, link]));
+  const main = kernel.routes();
+  const own = kernel.routes({ table: "all", protocol: OWN_PROTOCOL });
   const interfaces = { byIndex: (device: number) => links.get(device) };
   const tunnels = new Set([...tunnelDevices(config), ...Object.values(config.wireguardDevice)]);
   const isOnTunnel = ({ device = 0 }: { device?: number }): boolean => tunnels.has(links.get(device)?.name ?? "");
@@ -75,9 +71,8 @@ export function readHostPaths(config: DataplaneConfig): (address: string) => Hos
 
 /** Applies the `release` or `restore` of a path. Throws the first error. */
 export function changeHostPath(operations: readonly RouteOperation[], config: DataplaneConfig): void {
-  const [failure] = closing(openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }), (kernel) =>
-    kernel.apply(operations),
-  );
+  using kernel = closing(openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }));
+  const [failure] = kernel.apply(operations);
   if (failure !== undefined) throw failure.error;
 }
 
@@ -86,12 +81,13 @@ export function changeHostPath(operations: readonly RouteOperation[], config: Da
  * backends of a Service. Throws NETLINK_SYSCALL.
  */
 export function readBackends(address: string, port: number, config: DataplaneConfig): Map<string, number> {
-  const flows = closing(openConntrack({ timeoutMs: config.netlinkTimeoutMs }), (conntrack) =>
-    conntrack.flows({ originalDestination: address }),
-  ).filter(
-    ({ original, protocol, reply }) =>
-      protocol === TCP && original.destinationPort === port && reply.source !== address,
-  );
+  using conntrack = closing(openConntrack({ timeoutMs: config.netlinkTimeoutMs }));
+  const flows = conntrack
+    .flows({ originalDestination: address })
+    .filter(
+      ({ original, protocol, reply }) =>
+        protocol === TCP && original.destinationPort === port && reply.source !== address,
+    );
   return new Map(flows.map(({ reply }) => [reply.source, reply.sourcePort ?? port]));
 }
 
@@ -105,12 +101,4 @@ function indexRoutes(routes: readonly Route[]): (address: string) => Route[] {
       .sort((a, b) => b.cidr.prefixLength - a.cidr.prefixLength || (a.route.metric ?? 0) - (b.route.metric ?? 0))
       .map(({ route }) => route);
   };
-}
-
-function closing<C extends { close(): void }, T>(connection: C, work: (connection: C) => T): T {
-  try {
-    return work(connection);
-  } finally {
-    connection.close();
-  }
 }

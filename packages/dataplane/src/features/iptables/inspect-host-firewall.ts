@@ -1,3 +1,4 @@
+import { closing } from "@bulrush/base";
 import { isHostCidr, parseCidr } from "@bulrush/ip";
 import type { RouteConnection } from "@bulrush/netlink";
 import { findDrop, type FirewallReader } from "@bulrush/nftables";
@@ -27,30 +28,23 @@ export interface HostFirewallReport {
  * @throws CodedError if the kernel cannot be read.
  */
 export function inspectHostFirewall(interfacePrefixes: readonly string[] = ["cali"]): HostFirewallReport {
-  const kernel = openHostKernel();
-  try {
-    const firewall = kernel.firewall as FirewallReader;
-    const filters = (["ip", "ip6"] as const).flatMap((family) => kernel.nft.readTable(family, "filter") ?? []);
-    const leftovers = [
-      ...legacyLeftovers(firewall),
-      ...filters.flatMap((table) => hostEndpointDependency(table) ?? []),
-    ];
-    const probes = findProbes(kernel.routes, interfacePrefixes);
-    const chains = firewall.list().flatMap((ref) => (SKIPPED_TABLES.test(ref.table) ? [] : (firewall.read(ref) ?? [])));
-    const blocked: ProtectionProblem[] = [];
-    const handled: string[] = [];
-    for (const chain of [...chains, ...firewall.readLegacy()]) {
-      const replaced = jumpTargets(chain).filter((name) => isFelixChain(name) || name.startsWith(OWN_CHAIN_PREFIX));
-      const drop = findDrop(chain, probes, new Set([...SKIPPED_CHAINS, ...replaced]));
-      if (drop === undefined) continue;
-      const problem = forwardingProblem(chain, drop, interfacePrefixes);
-      if (chain.backend === "nftables" && replaced.length > 0) handled.push(problem.subject);
-      else blocked.push(problem);
-    }
-    return { leftovers, blocked: probes.length === 0 ? undefined : blocked, handled };
-  } finally {
-    kernel.close();
+  using kernel = closing(openHostKernel());
+  const firewall = kernel.firewall as FirewallReader;
+  const filters = (["ip", "ip6"] as const).flatMap((family) => kernel.nft.readTable(family, "filter") ?? []);
+  const leftovers = [...legacyLeftovers(firewall), ...filters.flatMap((table) => hostEndpointDependency(table) ?? [])];
+  const probes = findProbes(kernel.routes, interfacePrefixes);
+  const chains = firewall.list().flatMap((ref) => (SKIPPED_TABLES.test(ref.table) ? [] : (firewall.read(ref) ?? [])));
+  const blocked: ProtectionProblem[] = [];
+  const handled: string[] = [];
+  for (const chain of [...chains, ...firewall.readLegacy()]) {
+    const replaced = jumpTargets(chain).filter((name) => isFelixChain(name) || name.startsWith(OWN_CHAIN_PREFIX));
+    const drop = findDrop(chain, probes, new Set([...SKIPPED_CHAINS, ...replaced]));
+    if (drop === undefined) continue;
+    const problem = forwardingProblem(chain, drop, interfacePrefixes);
+    if (chain.backend === "nftables" && replaced.length > 0) handled.push(problem.subject);
+    else blocked.push(problem);
   }
+  return { leftovers, blocked: probes.length === 0 ? undefined : blocked, handled };
 }
 
 function findProbes(kernel: Pick<RouteConnection, "links" | "routes">, prefixes: readonly string[]): PodProbe[] {

@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers/promises";
+import { closing } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { policyIdText } from "@bulrush/calc/id-text";
 import { dumpFlows, type Flow, openRouteConnection } from "@bulrush/netlink";
@@ -34,29 +35,25 @@ export async function surveyFlows(
   config: DataplaneConfig,
   { limit, visit }: Survey,
 ): Promise<{ readonly evaluated: number; readonly skipped: number }> {
-  const routes = openRouteConnection({ timeoutMs: config.netlinkTimeoutMs });
-  try {
-    const evaluator = new FlowEvaluator(inputsOf(state, config, routes));
-    const flows = new Map<string, Flow>();
-    let [evaluated, skipped] = [0, 0];
-    for (const flow of dumpFlows()) {
-      if (!evaluator.isFiltered(flow)) continue;
-      const key = evaluator.keyOf(flow);
-      if (flows.has(key)) continue;
-      if (flows.size < limit) flows.set(key, flow);
-      else skipped++;
-    }
-    for (const [i, flow] of [...flows.values()].entries()) {
-      if (i % BATCH_SIZE === 0) await setImmediate();
-      const isToSelf = [flow.original, flow.reply].every(({ source }) => evaluator.ownerOf(source) === "host");
-      if (isToSelf && evaluator.loopback.hostEndpoint === undefined) continue;
-      if (visit(flow, evaluator)) evaluated++;
-      else skipped++;
-    }
-    return { evaluated, skipped };
-  } finally {
-    routes.close();
+  using routes = closing(openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }));
+  const evaluator = new FlowEvaluator(inputsOf(state, config, routes));
+  const flows = new Map<string, Flow>();
+  let [evaluated, skipped] = [0, 0];
+  for (const flow of dumpFlows()) {
+    if (!evaluator.isFiltered(flow)) continue;
+    const key = evaluator.keyOf(flow);
+    if (flows.has(key)) continue;
+    if (flows.size < limit) flows.set(key, flow);
+    else skipped++;
   }
+  for (const [i, flow] of [...flows.values()].entries()) {
+    if (i % BATCH_SIZE === 0) await setImmediate();
+    const isToSelf = [flow.original, flow.reply].every(({ source }) => evaluator.ownerOf(source) === "host");
+    if (isToSelf && evaluator.loopback.hostEndpoint === undefined) continue;
+    if (visit(flow, evaluator)) evaluated++;
+    else skipped++;
+  }
+  return { evaluated, skipped };
 }
 
 /** Returns the inputs for evaluating flows without a dataplane. It copies the state, except the members of IP sets. */

@@ -1,3 +1,4 @@
+import { closing } from "@bulrush/base";
 import { type ConnectionOptions, openWireguard, type WireguardDevice } from "@bulrush/netlink";
 
 /**
@@ -7,16 +8,13 @@ export function readWireguardDevices(
   names: readonly string[],
   options?: ConnectionOptions,
 ): readonly Omit<WireguardDevice, "privateKey">[] {
-  const wireguard = openWireguard(options);
-  if (wireguard === undefined) return [];
-  try {
-    return names.flatMap((name) => {
-      const device = wireguard.device(name);
-      if (device === undefined) return [];
-      const { privateKey: _secret, ...publicFields } = device;
-      return [publicFields];
-    });
-  } finally {
-    wireguard.close();
-  }
+  const connection = openWireguard(options);
+  if (connection === undefined) return [];
+  using wireguard = closing(connection);
+  return names.flatMap((name) => {
+    const device = wireguard.device(name);
+    if (device === undefined) return [];
+    const { privateKey: _secret, ...publicFields } = device;
+    return [publicFields];
+  });
 }

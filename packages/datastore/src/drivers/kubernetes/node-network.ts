@@ -1,4 +1,4 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, closing } from "@bulrush/base";
 import { NETWORKING_ANNOTATION } from "@bulrush/model";
 import { openTransport } from "@bulrush/kube";
 import { datastoreCodeOf, DatastoreError } from "../../api/errors.ts";
@@ -111,7 +111,7 @@ async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeCha
       code: "DATASTORE_BAD_CONFIG",
     });
   // Use Bulrush's own HTTP transport, because loading @kubernetes/client-node would cost memory in every agent.
-  const transport = await openTransport(datastore, clock).catch(throwAsDatastoreError);
+  using transport = closing(await openTransport(datastore, clock).catch(throwAsDatastoreError));
   try {
     const limits = { signal, timeoutMs: TIMEOUT_MS };
     const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
@@ -142,7 +142,5 @@ async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeCha
     return true;
   } catch (error) {
     throw toDatastoreError(error);
-  } finally {
-    transport.close();
   }
 }
