@@ -1,5 +1,5 @@
 import { addMember, removeMember, unreachable } from "@bulrush/base";
-import { type Family, familyOf, parseCidr } from "@bulrush/ip";
+import { type Family, familyOf } from "@bulrush/ip";
 import type { Route } from "@bulrush/netlink";
 import type { Encapsulation, RouteUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -8,6 +8,7 @@ import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor
 import { IPIP_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import { transmits } from "../../kernel/uplinks.ts";
+import { singleAddress } from "../routes/address-owners.ts";
 import { NO_INTERFACE, type RouteClass, type RouteTarget } from "../routes/route-class.ts";
 import { BIRD_PROTOCOL, OWN_PROTOCOL } from "../routes/route-ownership.ts";
 import type { RouteTable } from "../routes/route-table.ts";
@@ -206,7 +207,7 @@ export class ClusterRoutes implements Reconciler {
         default:
           return unreachable(poolType);
       }
-    if (!types.includes("LOCAL_WORKLOAD") || route.local_workload || isSingleAddress(route.dst)) return undefined;
+    if (!types.includes("LOCAL_WORKLOAD") || route.local_workload || singleAddress(route.dst)) return undefined;
     if (poolType === "VXLAN" && tunnel?.isEnabled === true) return this.#blackhole("blackhole-vxlan", route);
     if (poolType === "IPIP" && this.#programsIpip()) return this.#blackhole("blackhole-ipip", route);
     if (poolType === "NO_ENCAP" && this.#programsNoEncap()) return this.#blackhole("blackhole-no-encap", route);
@@ -278,11 +279,6 @@ export class ClusterRoutes implements Reconciler {
   #programsNoEncap(): boolean {
     return this.#config.clusterRoutes.noEncap && this.#encapsulation?.no_encap_needed === true;
   }
-}
-
-function isSingleAddress(text: string): boolean {
-  const cidr = parseCidr(text);
-  return cidr?.prefixLength === (cidr?.family === 4 ? 32 : 128);
 }
 
 function hasSameClassAndInterface(a: DesiredRoute, b: DesiredRoute): boolean {

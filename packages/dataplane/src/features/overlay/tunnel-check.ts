@@ -1,4 +1,4 @@
-import { containsAddress, type Family, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
+import { canonicalAddress, containsAddress, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import type { HostMetadataUpdate, IPAMPoolUpdate, ToDataplane } from "@bulrush/proto";
 import type { ProtectionProblem } from "../../api/protection.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -98,9 +98,8 @@ export class TunnelCheck implements Reconciler {
 
   /** Returns the Node's address if no interface has it. */
   #missingAddress(family: Family): string | undefined {
-    const parsed = parseAddress(this.#node?.[`ipv${family}_addr`].split("/")[0] ?? "");
-    if (parsed === undefined) return undefined;
-    const address = formatAddress(parsed);
+    const address = canonicalAddress(this.#node?.[`ipv${family}_addr`].split("/")[0] ?? "");
+    if (address === undefined) return undefined;
     return [...this.#interfaces.all()].some(({ addresses }) => addresses.has(address)) ? undefined : address;
   }
 

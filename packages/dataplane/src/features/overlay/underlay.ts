@@ -1,5 +1,5 @@
 import { minOf } from "@bulrush/base";
-import { type Family, formatAddress, parseAddress } from "@bulrush/ip";
+import { canonicalAddress, type Family } from "@bulrush/ip";
 import type { Encapsulation, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
@@ -128,8 +128,7 @@ export class Underlay implements Reconciler {
    * links, prefers one that transmits. The agent's tunnels do not count: WireGuard can borrow the node's address.
    */
   deviceWith(text: string): Interface | undefined {
-    const parsed = parseAddress(text.split("/")[0] ?? "");
-    const address = parsed === undefined ? "" : formatAddress(parsed);
+    const address = canonicalAddress(text.split("/")[0] ?? "") ?? "";
     const holders = [...this.#interfaces.all()].filter(
       ({ addresses, name }) => addresses.has(address) && !this.#tunnelDevices.has(name),
     );
