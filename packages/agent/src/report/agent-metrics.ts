@@ -38,6 +38,8 @@ export interface MetricSources {
   logDropped(): number;
 }
 
+type NumericCounter = "applies" | "applyFailures" | "nftTransactions" | "nftReads" | "routeWrites" | "uncertainFlows";
+
 const STATUS_NUMBER: Readonly<Record<SyncStatus, number>> = { "wait-for-ready": 1, resync: 2, "in-sync": 3 };
 const FAMILIES = ["ip", "ip6"] as const;
 
@@ -162,32 +164,22 @@ function registerCluster(metrics: Metrics, read: () => CalcGraph["stats"] | unde
 }
 
 function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | undefined): void {
-  const counter = (name: string, help: string, value: (counters: DataplaneCounters) => number): void => {
-    metrics.counterFrom({ name, help }, () => valueOrZero(read(), value));
-  };
-  const gauge = (name: string, help: string, value: (counters: DataplaneCounters) => number): void => {
-    metrics.gaugeFrom({ name, help }, () => valueOrZero(read(), value));
-  };
-  counter("bulrush_dataplane_applies", "Dataplane apply operations", (c) => c.applies);
-  counter("felix_int_dataplane_failures", "Dataplane apply operations that failed", (c) => c.applyFailures);
-  counter("felix_nft_calls", "Non-empty nftables transactions", (c) => c.nftTransactions);
-  counter("felix_nft_list_calls", "Full reads of the nftables state from the kernel", (c) => c.nftReads);
-  counter("bulrush_route_writes", "Routes and neighbor entries written or removed", (c) => c.routeWrites);
+  const counter = (name: string, help: string, field: NumericCounter): void =>
+    metrics.counterFrom({ name, help }, () => read()?.[field] ?? 0);
+  const seconds = (name: string, help: string, field: "lastApplyMs" | "firstApplyMs"): void =>
+    metrics.gaugeFrom({ name, help }, () => (read()?.[field] ?? 0) / 1000);
+  counter("bulrush_dataplane_applies", "Dataplane apply operations", "applies");
+  counter("felix_int_dataplane_failures", "Dataplane apply operations that failed", "applyFailures");
+  counter("felix_nft_calls", "Non-empty nftables transactions", "nftTransactions");
+  counter("felix_nft_list_calls", "Full reads of the nftables state from the kernel", "nftReads");
+  counter("bulrush_route_writes", "Routes and neighbor entries written or removed", "routeWrites");
   counter(
     "bulrush_agent_uncertain_connections",
     "Times that revocation or a recheck kept a connection because its verdict was uncertain",
-    (c) => c.uncertainFlows,
+    "uncertainFlows",
   );
-  gauge(
-    "felix_int_dataplane_apply_time_seconds",
-    "Duration of the last apply, in seconds",
-    (c) => c.lastApplyMs / 1000,
-  );
-  gauge(
-    "felix_int_dataplane_initial_resync_time_seconds",
-    "Duration of the first apply, in seconds",
-    (c) => c.firstApplyMs / 1000,
-  );
+  seconds("felix_int_dataplane_apply_time_seconds", "Duration of the last apply, in seconds", "lastApplyMs");
+  seconds("felix_int_dataplane_initial_resync_time_seconds", "Duration of the first apply, in seconds", "firstApplyMs");
   const gauges = {
     chains: "felix_nft_chains",
     rules: "felix_nft_rules",
@@ -236,8 +228,4 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
 
 function countByKind(kinds: readonly string[], items: readonly { kind: string }[]): [{ kind: string }, number][] {
   return kinds.map((kind) => [{ kind }, items.filter((item) => item.kind === kind).length]);
-}
-
-function valueOrZero(counters: DataplaneCounters | undefined, value: (counters: DataplaneCounters) => number): number {
-  return counters === undefined ? 0 : value(counters);
 }
