@@ -37,7 +37,8 @@ export function decodeKernelAck(message: MessageReader): KernelAck {
 }
 
 /** Converts a negative acknowledgment into a NETLINK_REFUSED error. */
-export function errorFromAck(op: string, { seq: _, errno, ...data }: KernelAck): NetlinkError {
+export function errorFromAck(op: string, ack: KernelAck): NetlinkError {
+  const { seq: _, errno, ...data } = ack;
   const name = errnoName(errno);
   const message = `${op} refused: ${data.extAck === undefined ? name : `${name}: ${data.extAck}`}`;
   return new NetlinkError(message, { code: NETLINK_ERROR_CODES.refused, op, errno, errnoName: name, data });
