@@ -314,6 +314,9 @@ importers:
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
+      '@bulrush/netlink':
+        specifier: workspace:*
+        version: link:../netlink
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto

@@ -20,6 +20,7 @@ import { typhaDiscovery, typhaTls } from "@bulrush/sync-client";
 import { Bird } from "./bird/bird.ts";
 import type { Context } from "./context.ts";
 import { Controller } from "./controller.ts";
+import { removeLeftovers } from "./leftovers.ts";
 import { bgpMetrics } from "./metrics.ts";
 import { NodeStatusWriter } from "./node-status.ts";
 import { Router } from "./router.ts";
@@ -79,7 +80,11 @@ export function runDaemon(env: Env): Promise<number> {
   const router = new Router(bird, logger);
   const secrets = new Secrets({ ...context, namespace: config.TyphaK8sNamespace, onChange });
   const statusWriter = new NodeStatusWriter(context, bird);
-  const problems = (): string[] => [router, secrets, statusWriter, controller].flatMap((part) => part.problems());
+  let leftovers: string[] = [];
+  const problems = () => [
+    ...[router, secrets, statusWriter, controller].flatMap((part) => part.problems()),
+    ...leftovers,
+  ];
   const health = new HealthAggregator(clock);
   const parts = { stream, router, secrets, problems, health, stateFile: join(directory, "state.json") };
   const controller: Controller = new Controller({ ...context, ...parts });
@@ -94,6 +99,7 @@ export function runDaemon(env: Env): Promise<number> {
   shutdown.onStop("controller", () => control);
   // This loop is separate so that a slow API server delays no route.
   void repeat(context, 1000, () => statusWriter.update(requests.current() ?? [], router.state));
+  void repeat(context, 10_000, () => void (leftovers = removeLeftovers(router.desired?.pods ?? [], directory, logger)));
   return shutdown.done;
 }
 
@@ -106,7 +112,7 @@ function loadSettings(env: Env): LoadedConfig<FelixConfig> {
   return loaded;
 }
 
-async function repeat({ clock, signal }: Context, pauseMs: number, step: () => Promise<void>): Promise<void> {
+async function repeat({ clock, signal }: Context, pauseMs: number, step: () => Promise<void> | void): Promise<void> {
   while (!signal.aborted) {
     await step();
     await sleep(clock, pauseMs);

@@ -9,6 +9,8 @@ import { must } from "@bulrush/base";
 import { silentLogger } from "@bulrush/service";
 import { kernelTests, tempDirectory, waitFor } from "@bulrush/testkit";
 import { Bird } from "./bird/bird.ts";
+import { networksOf } from "./config/resources.ts";
+import { removeLeftovers } from "./leftovers.ts";
 import { Readiness } from "./readiness.ts";
 import { Router } from "./router.ts";
 
@@ -37,7 +39,14 @@ function setUp(t: TestContext) {
     await router.observe();
     return stop;
   };
-  return { bird, router, configure, start, onDisk: () => readFileSync(join(directory, "bird.conf"), "utf8") };
+  return {
+    bird,
+    directory,
+    router,
+    configure,
+    start,
+    onDisk: () => readFileSync(join(directory, "bird.conf"), "utf8"),
+  };
 }
 
 kernelTests(import.meta.filename, () => {
@@ -74,6 +83,27 @@ kernelTests(import.meta.filename, () => {
     await untilSession(/No listening socket/);
     other.close();
     await untilSession(/"state":"(Active|Connect)"/);
+  });
+
+  test("removes Calico's routes from the pod CIDRs, and no other daemon's", async (t) => {
+    const [own, other] = [setUp(t), setUp(t)];
+    const stale = ["blackhole 10.65.2.0/26 proto bird", "10.65.2.64/26 via 192.0.2.2 dev eth0 proto bird"];
+    const kept = [
+      "10.65.2.64/26 via 192.0.2.2 dev eth0 proto bird metric 32",
+      "blackhole 10.65.2.128/26 proto static",
+      "blackhole 10.65.20.0/26 proto bird",
+    ];
+    for (const route of [...stale, ...kept]) execSync(`ip route add ${route}`);
+    const remaining = () => {
+      assert.deepEqual(removeLeftovers(networksOf(["10.65.2.0/24"]), own.directory, silentLogger), []);
+      return execSync("ip route show root 10.65.0.0/16", { encoding: "utf8" }).trim().split(/ *\n/);
+    };
+    for (const { configure } of [own, other]) await configure("router id 192.0.2.1; protocol device {}");
+    await own.start();
+    const stopOther = await other.start();
+    assert.deepEqual(remaining(), [...stale, ...kept]);
+    await stopOther();
+    assert.deepEqual(remaining(), kept);
   });
 
   test("lists each next hop of the best and the other routes, up to a limit", async (t) => {

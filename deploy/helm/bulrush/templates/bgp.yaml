@@ -32,7 +32,7 @@ spec:
       containers:
         - name: bgp
           image: {{ include "bulrush.image" (list . "bulrush-bgp") }}
-          {{- include "bulrush.containerDefaults" (list . list) | nindent 10 }}
+          {{- include "bulrush.containerDefaults" (list . (list "NET_ADMIN")) | nindent 10 }}
           resources:
             {{- toYaml $bgp.resources | nindent 12 }}
           env:

@@ -188,7 +188,7 @@ test("networking.mode=bgp alone provides the network, and grants only the named 
   const { containers = [] } = podsOf(objects).get("bulrush-bgp") ?? {};
   assert.deepEqual(
     containers.map(({ securityContext }) => securityContext?.capabilities?.add),
-    [undefined, ["NET_ADMIN", "NET_BIND_SERVICE", "NET_RAW"]],
+    [["NET_ADMIN"], ["NET_ADMIN", "NET_BIND_SERVICE", "NET_RAW"]],
   );
   const secretsOf = (rendered: typeof objects): unknown[] =>
     (find(rendered, "Role", "bulrush-agent")["rules"] as V1PolicyRule[])

@@ -33,6 +33,8 @@ export interface Rendered {
   readonly problems: readonly string[];
   /** The versions of the resources that `text` uses, as plain data. Contains passwords. */
   readonly working?: JsonObject;
+  /** The pod CIDRs of all nodes. */
+  readonly pods?: readonly Cidr[];
 }
 
 const LOGGING = new Map([
@@ -89,6 +91,7 @@ export function render({ updates, working, ...host }: RenderInput): Rendered {
     sessions: sessions.map(({ name, type, source }) => ({ name, type, source })),
     problems: [...problems],
     working: versions.working,
+    pods: cluster.nodes.flatMap(({ pods }) => pods),
   };
 }
 
