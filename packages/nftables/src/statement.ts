@@ -28,7 +28,7 @@ export type PayloadField =
  * A packet metadata field. `mark` is 32 bits, `iif` is an interface index or 0, and `nfproto` is "ipv4" or "ipv6".
  * `skuid` is the user ID of the packet's socket; a rule that reads it does not match a packet without a socket.
  */
-export type MetaKey = "mark" | "iif" | "iifname" | "oifname" | "skuid" | "l4proto" | "nfproto";
+export type MetaKey = "mark" | "priority" | "iif" | "iifname" | "oifname" | "skuid" | "l4proto" | "nfproto";
 
 /**
  * A field of the packet's conntrack entry. `state` and `status` are bitmasks of {@link CT_STATE} and {@link CT_STATUS};
@@ -125,6 +125,8 @@ export type Statement =
    * outside `mask`. For an untracked packet, changing part of the conntrack mark ends the rule.
    */
   | { readonly kind: "set-mark"; readonly of?: "ct"; readonly mask: number; readonly value: number }
+  /** Sets the packet's traffic control class, a 32-bit number. 0 means none. */
+  | { readonly kind: "set-priority"; readonly value: number }
   /** Logs the packet to the kernel log. The prefix is limited to 127 bytes. */
   | { readonly kind: "log"; readonly prefix: string; readonly level: "info" | "warn" }
   /**

@@ -14,7 +14,7 @@ export interface MarkBits {
   /** Mark bit that an endpoint or policy chain sets for a packet that its caller must reject. */
   readonly drop: number;
   /**
-   * Mark bit for a packet that IPVS may relay, from the input hook to the postrouting hook. It is the same bit as
+   * Mark bit for a packet that IPVS has relayed, from the output hook to the postrouting hook. It is the same bit as
    * `drop`, and is cleared before any endpoint chain runs.
    */
   readonly relay: number;

@@ -152,6 +152,7 @@ export class PacketEvaluator {
         case "notrack":
         case "update-set":
         case "set-dscp":
+        case "set-priority":
           // These statements change neither the verdict nor any packet field that the evaluator tracks.
           break;
         case "nat":
@@ -214,6 +215,7 @@ export class PacketEvaluator {
           l4proto: protocolLiteral({ number: packet.protocol }),
           nfproto: undefined,
           skuid: undefined,
+          priority: 0,
         }[operand.key];
       case "ct":
         if (operand.key === "state") return CT_STATE.new;

@@ -87,6 +87,10 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
     case "set-mark":
       compileSetMark(out, statement);
       return;
+    case "set-priority":
+      out.push({ name: "immediate", dreg: REG_1, data: littleEndian(statement.value, 4) });
+      out.push({ name: "meta", key: META_KEY.priority, direction: "set", register: REG_1 });
+      return;
     case "log":
       checkPrefix(statement.prefix);
       out.push({ name: "log", prefix: statement.prefix, target: { kind: "level", level: LOG_LEVEL[statement.level] } });

@@ -128,6 +128,7 @@ function meta(key: MetaKey, bytes: number, datatype: number, encode: OperandShap
 
 const METAS: Readonly<Record<MetaKey, OperandShape>> = {
   mark: meta("mark", 4, DATATYPE.mark, unsignedEncoder("mark", 4, "host")),
+  priority: meta("priority", 4, DATATYPE.classid, unsignedEncoder("priority", 4, "host")),
   iif: meta("iif", 4, DATATYPE.iface_index, unsignedEncoder("interface index", 4, "host")),
   iifname: meta("iifname", 16, DATATYPE.ifname, interfaceName),
   oifname: meta("oifname", 16, DATATYPE.ifname, interfaceName),

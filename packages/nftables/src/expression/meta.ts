@@ -10,7 +10,16 @@ export interface MetaExpression {
 }
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_meta_keys. */
-export const META_KEY = { mark: 3, iif: 4, iifname: 6, oifname: 7, skuid: 10, nfproto: 15, l4proto: 16 } as const;
+export const META_KEY = {
+  priority: 2,
+  mark: 3,
+  iif: 4,
+  iifname: 6,
+  oifname: 7,
+  skuid: 10,
+  nfproto: 15,
+  l4proto: 16,
+} as const;
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_meta_attributes. */
 const NFTA_META = { DREG: 1, KEY: 2, SREG: 3 } as const;

@@ -36,6 +36,8 @@ function formatStatement(statement: Statement, family: TableFamily): string {
     }
     case "set-mark":
       return formatSetMark(`${statement.of ?? "meta"} mark`, statement.mask, statement.value);
+    case "set-priority":
+      return `meta priority set ${hex32(statement.value)}`;
     case "log": {
       const prefix = statement.prefix === "" ? "" : ` prefix ${quoted(statement.prefix)}`;
       return `log${prefix}${statement.level === "info" ? " level info" : ""}`;

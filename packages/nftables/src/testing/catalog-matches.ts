@@ -116,6 +116,13 @@ export const CATALOG_MATCHES: readonly CatalogEntry[] = [
   ),
   entry(IPS, [{ kind: "connlimit", count: 4, over: false }], "ct count 4", "connlimit 4"),
   entry(IPS, [is(meta("iif"), value(0))], "meta iif 0", "meta load 4 1; cmp eq 1 0x00000000"),
+  entry(IPS, [is(meta("priority"), value(0x10002))], "meta priority 0x00010002", "meta load 2 1; cmp eq 1 0x02000100"),
+  entry(
+    IPS,
+    [{ kind: "set-priority", value: 0x10002 }],
+    "meta priority set 0x00010002",
+    "immediate 1 0x02000100; meta set 2 1",
+  ),
   entry(IPS, [is(meta("skuid"), value(0))], "meta skuid 0", "meta load 10 1; cmp eq 1 0x00000000"),
   // Interface name matches.
   entry(

@@ -15,6 +15,7 @@ export const DATATYPE = {
   icmp_type: 14,
   mark: 19,
   iface_index: 20,
+  classid: 23,
   uid: 24,
   ct_state: 26,
   ct_dir: 27,

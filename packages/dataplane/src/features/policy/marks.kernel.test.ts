@@ -123,6 +123,35 @@ kernelTests(import.meta.filename, () => {
     assert.equal(passes(), true);
   });
 
+  // IPVS selects a virtual service by the whole mark. Felix numbers the endpoint in the upper bits.
+  for (const [owner, mark] of [
+    ["a virtual service", "0x1"],
+    ["Felix", "0xfbe00000"],
+  ])
+    it(`keeps the mark of ${owner} on a relayed packet, and applies forward policy`, async () => {
+      await start();
+      // Like IPVS, `dup` sends the packet from the input hook through the output hook, with its mark and priority.
+      lab.nft(`table ip foreign { counter kept {}; counter sent {};
+        chain set-mark { type filter hook input priority 0; ip protocol tcp meta mark set ${mark}; }
+        chain relay { type filter hook input priority 99; meta mark ${mark} dup to ${EXT} device eth0 drop; }
+        chain output { type filter hook output priority 0; meta mark ${mark} counter name kept; }
+        chain shape { type filter hook postrouting priority -150; meta priority set 0x10001; }
+        chain leave { type filter hook postrouting priority 100; ip saddr ${A} counter name sent; }
+      }`);
+      const counted = (port: number): string[] => {
+        lab.sendIpv4(
+          "a",
+          ipv4Packet(A, HOST, 6, Buffer.from(`138800${port.toString(16)}${"0".repeat(16)}5002ffff00000000`, "hex")),
+        );
+        return ["kept", "sent"].filter(
+          (name) => !lab.run(`nft reset counter ip foreign ${name}`).includes("packets 0 "),
+        );
+      };
+      // The host's own policy would deny every port.
+      await dataplane.send(eth0({ profile_ids: [], forward_tiers: TIERS }));
+      assert.deepEqual(PORTS.map(counted), [["kept", "sent"], ["kept"], ["kept"]]);
+    });
+
   // At priority -400, the mark is set before all of Bulrush's chains, as with SO_MARK.
   for (const priority of [-400, -150])
     it(`applies host egress policy to packets that another program marks at priority ${priority}`, async () => {

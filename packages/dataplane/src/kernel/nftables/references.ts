@@ -57,6 +57,7 @@ function addReference(statement: Statement, keys: Set<ObjectKey>): void {
     case "reject":
     case "set-dscp":
     case "set-mark":
+    case "set-priority":
     case "xt-udp":
       return;
     default:

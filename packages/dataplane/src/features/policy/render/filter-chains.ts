@@ -3,7 +3,7 @@ import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { BRIDGED_ICMPV6, DHCP_REQUEST } from "./bridge-chains.ts";
-import { skipRelayed } from "./ipvs-chains.ts";
+import { SKIP_RELAYED } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import type { SetLookup } from "./set-shape.ts";
@@ -182,15 +182,15 @@ export function clearFilterMarks({ marks, NftablesFilterAllowAction }: Dataplane
  * have no DNAT status, so they need a separate rule.
  */
 export function outputChain(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): ChainState {
-  const { accept, pass, scratch0, scratch1 } = config.marks;
+  const { accept, all } = config.marks;
   return chain(LAYER, CHAIN.output, [
-    ...skipRelayed(config),
+    ...SKIP_RELAYED,
     rule(marked(accept), ...allow(LAYER, config)),
     ...workloadMatches("out", config, topology, family).map((match) => rule(...match, verdict(RETURN))),
     ...(topology.ipip && family === 4 ? ipipOutput(config, sets) : []),
     ...(topology.vxlan[family] ? vxlanOutput(config, family, sets) : []),
     ...wireguardOutput(config, family),
-    rule(clearMark(accept + pass + scratch0 + scratch1)),
+    rule(clearMark(all)),
     rule(withoutFlow(), jumpTo(CHAIN.toHost)),
     rule(destinationNotTranslated(), jumpTo(CHAIN.toHost)),
     rejectMarked(config),

@@ -15,6 +15,7 @@ const BASE_CHAINS: Readonly<Record<string, Omit<BaseChain, "policy">>> = {
   // IPVS takes Service traffic at priority 99, between these two chains.
   "filter-INPUT-EARLY": { type: "filter", hook: "input", priority: 97 },
   "filter-INPUT": { type: "filter", hook: "input", priority: 101 },
+  "filter-OUTPUT-LATE": { type: "filter", hook: "output", priority: 120 },
   // Policy for the packets that IPVS relays precedes kube-proxy's masquerade at priority 100.
   "filter-POSTROUTING": { type: "filter", hook: "postrouting", priority: 0 },
   // The marks are cleared after all other chains.
@@ -50,12 +51,13 @@ describe("the base chains", () => {
       assert.deepEqual(baseChains(FIXTURE, `${family} calico`), Object.fromEntries(expected));
     });
 
-  it("use no output hook, mangle or NAT on a host with only plain workloads", () =>
+  it("use no output policy, mangle or NAT on a host with only plain workloads", () =>
     assert.deepEqual(Object.keys(baseChains([workload("a")], "ip calico")).sort(), [
       "filter-FORWARD",
       "filter-INPUT",
       "filter-INPUT-EARLY",
       "filter-INPUT-LATE",
+      "filter-OUTPUT-LATE",
       "filter-POSTROUTING",
       "filter-POSTROUTING-LATE",
       "raw-PREROUTING",

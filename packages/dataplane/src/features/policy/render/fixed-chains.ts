@@ -14,7 +14,7 @@ import {
   relayChain,
   workloadToHostChain,
 } from "./filter-chains.ts";
-import { afterIpvs, beforeIpvs, EARLY_INPUT, filterRelayed } from "./ipvs-chains.ts";
+import { afterIpvs, beforeIpvs, EARLY_INPUT, markRelayed, whenRelayed } from "./ipvs-chains.ts";
 import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
 import { hasPostrouting, natPostroutingChain } from "./nat-chains.ts";
@@ -47,7 +47,7 @@ const PRIORITY = {
 } as const;
 
 /**
- * Renders the top-level chains of one IP family. The mangle, nat and output hooks are registered only while a feature
+ * Renders the top-level chains of one IP family. The mangle, nat and output policy chains exist only while a feature
  * needs them, such as a host endpoint, a tunnel or outgoing NAT.
  *
  *     packet in                                     ┌─> to this host: filter-INPUT ──> cali-wl-to-host
@@ -64,10 +64,14 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
   const clear = rule(clearMark(config.marks.all));
   const base: ChainState[] = [
     baseChain("raw", "prerouting", PRIORITY.raw, CHAIN.prerouting),
-    { ...hookChain("filter", "input", PRIORITY.beforeIpvs, beforeIpvs(config, topology)), name: EARLY_INPUT },
+    { ...hookChain("filter", "input", PRIORITY.beforeIpvs, beforeIpvs(topology)), name: EARLY_INPUT },
     hookChain("filter", "input", PRIORITY.afterIpvs, afterIpvs(config, topology)),
     baseChain("filter", "forward", PRIORITY.filter, CHAIN.forward, forwardEnd(config, topology)),
-    hookChain("filter", "postrouting", PRIORITY.filter, [...filterRelayed(config), clear]),
+    { ...hookChain("filter", "output", PRIORITY.last, [markRelayed(config)]), name: "filter-OUTPUT-LATE" },
+    hookChain("filter", "postrouting", PRIORITY.filter, [
+      ...whenRelayed(config, jump(layered("filter", CHAIN.relay))),
+      clear,
+    ]),
     // An accept skips the rest of a chain, so chains of their own clear the marks. A mark would otherwise reach the
     // route lookups for a tunnel's outer packet and for a socket's replies, and the policies of IPsec.
     { ...hookChain("filter", "input", PRIORITY.last, [clearFilterMarks(config)]), name: "filter-INPUT-LATE" },

@@ -3,9 +3,14 @@
  * destination and sends it again through the output hook, so the packet never reaches the forward hook:
  *
  *     filter-INPUT-EARLY ──> IPVS ─┬─ not a Service, or a backend on the host ──> filter-INPUT
- *     sets the relay mark          │                                              clears the mark; host policy
- *                                  └─ any other backend ──> output hook ──> filter-POSTROUTING ──> SNAT
- *                                                           skipped         clears the mark; forward policy
+ *     sets the tag                 │                                              clears the tag; host policy
+ *                                  └─ any other backend ──> filter-OUTPUT-LATE ──> filter-POSTROUTING ──> SNAT
+ *                                                           turns the tag into     clears the mark;
+ *                                                           the relay mark         forward policy
+ *
+ * The tag is a value of the packet's priority, which only queueing disciplines read. A mark bit would not do until the
+ * end of the output hook: IPVS selects `fwmark` services by the whole mark, and Felix, whose rules overlap with ours
+ * during a migration, carries an endpoint's number from the input hook to the output hook in the upper bits.
  *
  * The rules do not need to know the Service addresses, or whether IPVS is in use. They rely on the postrouting hook
  * reporting the input interface, which it does since Linux 5.5.
@@ -13,7 +18,19 @@
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented, layered, rule } from "./layer.ts";
-import { clearMark, goto, inDirection, jump, marked, match, meta, RETURN, setMark, verdict } from "./statements.ts";
+import {
+  clearMark,
+  equals,
+  goto,
+  inDirection,
+  jump,
+  marked,
+  match,
+  meta,
+  RETURN,
+  setMark,
+  verdict,
+} from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { checkTunnelInput } from "./tunnel-guard.ts";
 import { isPodBridge } from "./workload-match.ts";
@@ -32,39 +49,45 @@ const BRIDGED_REPLY: readonly Statement[] = [isPodBridge("in"), inDirection("rep
 /** Matches packets of a local process, because no user has the ID -1. IPVS detaches relayed packets from any socket. */
 const HAS_SOCKET = match(meta("skuid"), "!=", { kind: "value", value: 0xffff_ffff });
 
+/** An arbitrary traffic control class. */
+const TAG = 0xca11_ca11;
+const TAGGED = equals(meta("priority"), TAG);
+const CLEAR_TAG: Statement = { kind: "set-priority", value: 0 };
+
 /** Renders the rules of the input hook that precede IPVS. */
-export function beforeIpvs({ marks }: DataplaneConfig, { podBridges }: Topology): RuleState[] {
+export function beforeIpvs({ podBridges }: Topology): RuleState[] {
   return [
     checkTunnelInput(CHAIN.tunnelPeers),
     ...(podBridges ? [rule(...BRIDGED_REPLY, goto(INPUT))] : []),
-    rule(setMark(marks.relay)),
+    rule({ kind: "set-priority", value: TAG }),
   ];
 }
 
 /** Renders the rules of the input hook that follow IPVS. Packets that reach them are for this host. */
 export function afterIpvs({ marks }: DataplaneConfig, { podBridges }: Topology): RuleState[] {
   return [
-    rule(clearMark(marks.relay)),
+    rule(CLEAR_TAG, clearMark(marks.drop)),
     ...(podBridges ? [rule(...BRIDGED_REPLY, verdict(RETURN))] : []),
     rule(jump(INPUT)),
   ];
 }
 
-/** Renders the rules that exempt relayed packets from a chain that is meant for the host's own packets. */
-export function skipRelayed(config: DataplaneConfig): RuleState[] {
-  return whenRelayed(config, verdict(RETURN));
-}
+/** The rules that exempt relayed packets from a chain of the output hook. A process can set the tag with SO_PRIORITY. */
+export const SKIP_RELAYED: readonly RuleState[] = [
+  rule(TAGGED, HAS_SOCKET, CLEAR_TAG),
+  commented("Relayed by IPVS", TAGGED, verdict(RETURN)),
+];
 
-/** Renders the rules of the postrouting hook that send relayed packets to `cali-relay`. */
-export function filterRelayed(config: DataplaneConfig): RuleState[] {
-  return whenRelayed(config, jump(layered("filter", CHAIN.relay)));
+/** Renders the last rule of the output hook. Traffic shapers overwrite the priority in the postrouting hook. */
+export function markRelayed({ marks }: DataplaneConfig): RuleState {
+  return rule(TAGGED, CLEAR_TAG, setMark(marks.relay));
 }
 
 /**
- * Renders the rules that apply `action` to relayed packets. The host's own packets can have the relay mark too, from
- * SO_MARK or another program's rules. They lose the mark, which would otherwise exempt them from the host's policy.
+ * Renders the rules of the postrouting hook that apply `action` to relayed packets. The host's own packets can have the
+ * relay mark too, as from SO_MARK. They lose the mark, which would otherwise exempt them from the host's policy.
  */
-function whenRelayed({ marks }: DataplaneConfig, action: Statement): RuleState[] {
+export function whenRelayed({ marks }: DataplaneConfig, action: Statement): RuleState[] {
   return [
     rule(marked(marks.relay), HAS_SOCKET, clearMark(marks.relay)),
     commented("Relayed by IPVS", marked(marks.relay), action),

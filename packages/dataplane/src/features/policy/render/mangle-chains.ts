@@ -2,7 +2,7 @@ import type { Family } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { dscpRules } from "./dscp-chain.ts";
-import { skipRelayed } from "./ipvs-chains.ts";
+import { whenRelayed } from "./ipvs-chains.ts";
 import { chain, layered, rule } from "./layer.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { clearMark, destinationTranslated, established, jump, marked, RETURN, verdict } from "./statements.ts";
@@ -38,7 +38,7 @@ export function manglePostroutingChain(
   if (!topology.hostEndpoints) return chain(LAYER, CHAIN.postrouting, dscp);
   return chain(LAYER, CHAIN.postrouting, [
     ...dscp,
-    ...skipRelayed(config),
+    ...whenRelayed(config, verdict(RETURN)),
     rule(marked(accept), verdict(RETURN)),
     rule(clearMark(accept + pass + scratch0 + scratch1)),
     rule(destinationTranslated(), jump(layered(LAYER, CHAIN.toHost))),

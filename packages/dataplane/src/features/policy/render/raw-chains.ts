@@ -2,7 +2,7 @@ import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { skipRelayed } from "./ipvs-chains.ts";
+import { SKIP_RELAYED } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import type { SetLookup } from "./set-shape.ts";
@@ -102,7 +102,7 @@ export function rawOutputChain(
   const rules: RuleState[] = [];
   if (topology.hostEndpoints)
     pushAll(rules, [
-      ...skipRelayed(config),
+      ...SKIP_RELAYED,
       rule(clearMark(accept + pass + scratch0 + scratch1)),
       rule(jump(layered(LAYER, CHAIN.toHost))),
       rule(clearMark(pass + scratch0 + scratch1)),

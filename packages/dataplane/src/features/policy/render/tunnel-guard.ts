@@ -168,7 +168,7 @@ export function tunnelGuard(
     .map(({ matches }) => rule(...matches, inDirection("reply"), verdict(RETURN)));
   const chains = [
     chain(LAYER, CHAIN.tunnelPeers, [
-      ...(local.length > 0 ? [rule(clearMark(config.marks.scratch1))] : []),
+      ...local.map(({ matches }) => rule(...matches, clearMark(config.marks.scratch1))),
       ...local.flatMap((endpoint) =>
         [[equals(meta("iifname"), "lo")], ...external.map((net) => [net]), ...senders(endpoint, inputs, family)].map(
           (sender) => rule(...endpoint.matches, ...sender, setMark(config.marks.scratch1), verdict(RETURN)),
