@@ -29,6 +29,8 @@ export interface LocalWorkload {
    * `endpoint` does not have their addresses.
    */
   readonly otherVeths?: Sandbox["otherVeths"];
+  /** The CIDRs of both families that the host routes through a bridged pod. The pod's policy applies to them. */
+  readonly subnets?: readonly string[] | undefined;
 }
 
 /** A workload whose veth is a bridge port. */

@@ -1,5 +1,5 @@
 import { policyIdText } from "@bulrush/calc/id-text";
-import type { Family } from "@bulrush/ip";
+import { areWithin, type Family } from "@bulrush/ip";
 import type {
   DataplaneHostEndpoint,
   DataplaneProfile,
@@ -81,6 +81,7 @@ export class EnforcedPolicy {
       if (interfaces.get(workload.endpoint.name)?.up)
         for (const address of addressesOf(workload.endpoint)) byAddress.set(address, workload);
     for (const pod of endpoints.bridged()) byAddress.set(linkLocalOf(pod), pod);
+    const routers = endpoints.bridged().filter(({ subnets = [] }) => subnets.length > 0);
     const bridgeOf = (workload: LocalWorkload | undefined): string | undefined =>
       workload?.attachment?.kind === "bridged" ? workload.attachment.bridge : undefined;
     return {
@@ -97,7 +98,7 @@ export class EnforcedPolicy {
         return workload && interfaces.get(bridgeOf(workload) ?? workload.endpoint.name);
       },
       workloadAt(name, address) {
-        const bridged = byAddress.get(address);
+        const bridged = byAddress.get(address) ?? routers.find(({ subnets = [] }) => areWithin([address], subnets));
         if (bridgeOf(bridged) === name) return { workload: bridged, isPodBridge: true };
         const isWorkload = isWorkloadInterface(name, config.InterfacePrefix) || pods.isPodTraffic(name, address);
         return isWorkload ? { workload: endpoints.ownerOf(name) ?? "unknown" } : {};

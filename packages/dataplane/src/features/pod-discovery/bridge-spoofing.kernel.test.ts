@@ -145,6 +145,50 @@ kernelTests(import.meta.filename, () => {
       await dataplane.send(...pods);
     });
 
+    void test("can use a subnet only if the node routes it through that pod, and under that pod's policy", async (t) => {
+      const behind = ["10.30.0.9", "fd30::9"];
+      const routes = [
+        "10.0.0.0/8 via 10.65.0.3",
+        "fd00::/8 via fd65::3",
+        "10.31.0.0/16 via 10.65.0.2",
+        "10.66.0.0/24 via 192.168.7.2",
+      ];
+      for (const address of behind) lab.run(`ip -n attacker addr add ${address} dev eth0 preferred_lft 0`);
+      await Promise.all(["attacker", "ext"].map((name) => lab.serve(name, 80)));
+      for (const route of routes) lab.run(`ip route add ${route}`);
+      lab.run("ip -n ext route add 10.30.0.0/16 via 192.168.7.1");
+      const isProgrammed = (): boolean => lab.run("nft list set ip calico cali-pod-subnets").includes("elements");
+      t.after(async () => {
+        for (const route of routes) lab.run(`ip route del ${route}`);
+        await waitFor("the subnets are withdrawn", () => !isProgrammed());
+      });
+      await waitFor("the subnets are seen", isProgrammed);
+      await dataplane.send(cniPod("victim", 4, "open"));
+      await assertPaths(lab, {
+        open: [
+          ["friend", behind],
+          ["ext", ["10.30.0.9"]],
+        ],
+      });
+      const frames: ReturnType<typeof attacks> = {
+        IPv4: [udp4("10.30.0.10", "10.65.0.4")],
+        IPv6: [ipv6("fd30::10", "fd65::4", "11", UDP)],
+        "another router's subnet": [udp4("10.31.0.9", "10.65.0.4")],
+        "a remote pod": [udp4("10.66.0.9", "10.65.0.4")],
+        "a neighbor": [udp4("10.65.0.2", "10.65.0.4")],
+        "the node": [ipv6("fd07::1", "fd65::4", "11", UDP)],
+      };
+      assert.deepEqual(delivered("attacker", frames), ["IPv4", "IPv6"]);
+      assert.deepEqual(delivered("friend", frames), ["another router's subnet", "a neighbor"]);
+      assert.deepEqual(delivered("unknown", frames), []);
+      await dataplane.send(cniPod("attacker", 3, "isolated"));
+      assert.deepEqual(delivered("attacker", frames), []);
+      await assertPaths(lab, { closed: [["friend", behind]] });
+      for (const address of behind)
+        lab.run(`ip -n attacker addr del ${address}/${address.includes(":") ? 128 : 32} dev eth0`);
+      await dataplane.send(...pods);
+    });
+
     void test("leaves another bridge with the same addresses alone, but keeps them on it", async (t) => {
       t.after(() => lab.run("ip link del br-nested"));
       lab.run("ip link add br-nested up type bridge");
@@ -163,6 +207,12 @@ kernelTests(import.meta.filename, () => {
         lab.run(`sysctl -qw net.bridge.bridge-nf-call-iptables=${value}`);
         assert.equal(await lab.connect("nested-a", "10.65.0.4", 81), "connected");
       }
+      // No local pod has this address. An incomplete address history makes the agent recheck every connection.
+      lab.run("ip -n nested-a addr add 10.65.0.78 peer 10.65.0.77 dev eth0");
+      lab.run("ip -n nested-b addr add 10.65.0.77 peer 10.65.0.78 dev eth0");
+      const echo = await lab.openConnection("nested-a", "10.65.0.77", 81);
+      await dataplane.send({ msg: "AddressesReleased", addresses: [], reassigned: [], isIncomplete: true });
+      assert.equal(await echo("alive"), "alive");
       const [{ address }] = JSON.parse(lab.run("ip -j link show br-nested")) as [{ address: string }];
       lab.run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.br-nested.rp_filter=0");
       assert.deepEqual(delivered("nested-a", { routed: [udp4("10.65.0.2", "10.65.0.4"), address] }), []);

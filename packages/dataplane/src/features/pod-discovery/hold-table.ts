@@ -53,6 +53,8 @@ export interface HoldScope {
   readonly openInterfaces: readonly string[];
   /** Addresses of the bridged pods whose packets are not queued on arrival from one of `bridges`. */
   readonly openAddresses: readonly string[];
+  /** The CIDRs behind bridged pods. Their packets are not queued either. */
+  readonly subnets: readonly string[];
   readonly bridges: readonly string[];
   /** A packet is from a pod if its interface is listed here or has one of `prefixes`, or its source is in `podCidrs`. */
   readonly podInterfaces: readonly string[];
@@ -91,6 +93,7 @@ function arrivalRules(table: DesiredTable, scope: HoldScope, queue: QueueStateme
   return [
     rule(from("open-interfaces", scope.openInterfaces), ALLOW),
     ...sourceIn("open-addresses", scope.openAddresses, false).map((source) => rule(fromBridge, source, ALLOW)),
+    ...sourceIn("subnets", scope.subnets, true).map((source) => rule(fromBridge, source, ALLOW)),
     rule(equals(address("src", 4), "0.0.0.0"), ALLOW),
     rule(inNet(address("src", 6), "fe80::/10"), ALLOW),
     NEIGHBOR_DISCOVERY,

@@ -161,6 +161,7 @@ export class PacketHold implements Reconciler {
         ...names(open.map(({ index }) => index)),
       ],
       openAddresses: open.flatMap(({ addresses, isBridged }) => (isBridged ? addresses : [])),
+      subnets: this.#ruleset.pods.subnets,
       bridges: network.bridges,
       podInterfaces: network.interfaces,
       prefixes: config.InterfacePrefix,

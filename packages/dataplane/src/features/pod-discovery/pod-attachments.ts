@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { messageOf } from "@bulrush/base";
+import { getOrInsert, messageOf } from "@bulrush/base";
 import { hasUnconfirmedAddresses } from "@bulrush/model";
-import type { Link } from "@bulrush/netlink";
+import type { Link, Route } from "@bulrush/netlink";
 import type { MatchedSandbox, ToDataplane } from "@bulrush/proto";
 import { DataplaneError } from "../../api/errors.ts";
 import type { AddressCleanup } from "../../core/address-cleanup.ts";
@@ -19,6 +19,7 @@ import { bindEndpoints, type Binding, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes, verifySummary } from "./host-links.ts";
 import * as notice from "./pod-notices.ts";
 import { readPreviousRun, restoreVeth } from "./previous-run.ts";
+import { subnetsBehind } from "./routed-subnets.ts";
 import { assessPods } from "./unprotected-pods.ts";
 
 /** Poll interval while waiting for a pod's address or for br_netfilter. The kernel sends no event for either. */
@@ -47,6 +48,7 @@ interface Pod {
   mayBeStale: boolean;
   /** True once a veth has had one of the pod's addresses. The addresses then stay blocked on unknown interfaces. */
   seenOnVeth: boolean;
+  subnets?: readonly string[];
 }
 
 /** A pod that has both an endpoint and an interface. A pod with several veths has one of these for each. */
@@ -111,6 +113,8 @@ export class PodAttachments implements Reconciler {
   #discovery: Discovery | undefined;
   /** Cached summary of the main routing table; `undefined` while the routes need to be listed again. */
   #routes: RouteSummary | undefined;
+  /** Cached routes of the pod bridges, by interface index. */
+  readonly #bridgeRoutes = new Map<number, readonly Route[]>();
   readonly #routeScan: BackgroundScan;
   /** True once the pods that predate the agent are matched to interfaces. Any pod matched later is a new pod. */
   #knowsRunningPods = false;
@@ -157,6 +161,11 @@ export class PodAttachments implements Reconciler {
   onRouteEvent(event: RouteChange | AddressRemoval): boolean {
     if (event.kind === "address-removed") return false;
     const { kind, route } = event;
+    // A route that moves to another device is not reported as removed from its bridge.
+    const isOnBridge = [...this.#bridgeRoutes].some(
+      ([index, routes]) =>
+        index === route.device || routes.some(({ destination }) => destination === route.destination),
+    );
     const links = this.#discovery?.links;
     const isRelevant = (route.hops ?? [route]).some(({ device = 0, via }) => {
       const link = links?.byIndex.get(device);
@@ -166,13 +175,14 @@ export class PodAttachments implements Reconciler {
       // as an uplink.
       return (kind === "route" ? this.#routes?.transit : this.#routes?.defaults)?.has(device) !== true;
     });
-    if (!isRelevant || this.#routes === undefined) return false;
+    if (!isOnBridge && (!isRelevant || this.#routes === undefined)) return false;
     this.queueResync();
     return true;
   }
 
   queueResync(): void {
     this.#routes = undefined;
+    this.#bridgeRoutes.clear();
     this.#dirty = true;
   }
 
@@ -199,6 +209,7 @@ export class PodAttachments implements Reconciler {
       if (this.#discovery === undefined) this.#adopt(links, kernel);
       this.#bind(links, context);
       const network = this.#classify(links, kernel);
+      this.#findSubnets(links, network, kernel);
       this.#enableBridgeNetfilter(network.bridges, links, kernel);
       this.#discovery = this.#describe(links, network);
     } catch (cause) {
@@ -246,11 +257,11 @@ export class PodAttachments implements Reconciler {
     this.#publish(pod);
   }
 
-  #publish({ binding, workload }: Pod): void {
+  #publish({ binding, subnets, workload }: Pod): void {
     if (binding.state !== "bound") this.#host.endpoints.put(workload);
     else {
       const { attachment, name } = binding.veth;
-      this.#host.endpoints.put({ ...workload, endpoint: { ...workload.endpoint, name }, attachment });
+      this.#host.endpoints.put({ ...workload, endpoint: { ...workload.endpoint, name }, attachment, subnets });
     }
   }
 
@@ -467,6 +478,18 @@ export class PodAttachments implements Reconciler {
     });
     this.#policy.managers.pods.setNetwork(network);
     return network;
+  }
+
+  /** Updates the subnets that the host routes through each bridged pod. */
+  #findSubnets(links: HostLinks, { cidrs }: PodNetwork, kernel: Kernel): void {
+    for (const pod of this.#pods.values()) {
+      const device = pod.binding.state === "bound" ? links.byIndex.get(pod.binding.veth.index)?.master : undefined;
+      const routes = device ? getOrInsert(this.#bridgeRoutes, device, () => kernel.routes.routes({ device })) : [];
+      const subnets = subnetsBehind(pod.addresses, routes, cidrs);
+      if (isDeepStrictEqual(subnets, pod.subnets ?? [])) continue;
+      pod.subnets = subnets;
+      this.#publish(pod);
+    }
   }
 
   /** Makes a further veth of a sandbox a pod interface. Like the first, it inherits no conntrack entries. */

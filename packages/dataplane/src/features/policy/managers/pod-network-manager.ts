@@ -9,6 +9,7 @@ import { BRIDGE_TABLE, PORT_SETS, renderBridgeTable } from "../render/bridge-cha
 import type { Direction } from "../render/names.ts";
 import { addressKey, setElements } from "../render/statements.ts";
 import type { Topology } from "../render/topology.ts";
+import { withoutOverlaps } from "../render/without-overlaps.ts";
 import { POD_SETS } from "../render/workload-match.ts";
 import { decidesEveryPacket } from "../unconditional-rule.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
@@ -101,14 +102,24 @@ export class PodNetworkManager implements Manager {
     return !isSelected && first?.action === "allow" && decidesEveryPacket(first);
   }
 
+  /** The disjoint CIDRs that the host routes through bridged pods. */
+  get subnets(): string[] {
+    return withoutOverlaps(this.#endpoints.bridged().flatMap(({ subnets = [] }) => subnets));
+  }
+
   get topology(): PodTopology {
     const { bridges, cidrs, interfaces } = this.#network;
     return { discoveredPods: cidrs.length + interfaces.length > 0, podBridges: bridges.length > 0 };
   }
 
-  /** Returns true if the rules treat an address behind an interface without a workload prefix as a local pod's. */
+  /**
+   * Returns true if a tracked flow's address, routed to an interface without a workload prefix, must be a local pod's.
+   * Conntrack does not record interfaces, so an unknown address of a pod bridge may be in use on a foreign bridge. If
+   * it is an unknown pod's after all, the rules drop even its established flows.
+   */
   isPodTraffic(interfaceName: string, text: string): boolean {
-    const { cidrs, external, interfaces } = this.#network;
+    const { bridges, cidrs, external, foreign, interfaces } = this.#network;
+    if (foreign.length > 0 && bridges.includes(interfaceName)) return false;
     if (interfaces.includes(interfaceName)) return true;
     const address = external.includes(interfaceName) ? undefined : parseAddress(text);
     return (
@@ -154,6 +165,8 @@ export class PodNetworkManager implements Manager {
     const table = this.bridgeTable;
     const pods = this.#endpoints.bridged();
     this.#tables.get(6)?.replaceSet(POD_SETS.linkLocal, addressKey(6), false, pods.map(linkLocalOf));
+    for (const [family, ip] of this.#tables)
+      ip.replaceSet(POD_SETS.subnets, addressKey(family), true, setElements(this.subnets, family));
     const { chains, maps, owners } = renderBridgeTable(pods, this.#network, (pod, side) => this.#isOpen(pod, side));
     if (isDeepStrictEqual(chains, this.#bridgeChains)) return;
     const removed = new Map(this.#bridgeChains.map((chain) => [chain.name, chain]));

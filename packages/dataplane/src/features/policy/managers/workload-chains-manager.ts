@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import { type Family, parseCidr } from "@bulrush/ip";
+import { type Family, familyOf, parseCidr } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import {
@@ -171,7 +171,12 @@ export class WorkloadChainsManager implements Manager {
           ),
         );
         if (family === 6) for (const pod of bridged) byAddress.set(linkLocalOf(pod), chainOf(pod.endpoint.name));
-        const { chain, maps } = workloadDispatch(dispatch, side, { byInterface, byAddress }, family);
+        const bySubnet = bridged.flatMap(({ attachment: { bridge }, endpoint, subnets = [] }) =>
+          subnets
+            .filter((cidr) => familyOf(cidr) === family)
+            .map((cidr) => ({ bridge, cidr, target: chainOf(endpoint.name) })),
+        );
+        const { chain, maps } = workloadDispatch(dispatch, side, { byInterface, byAddress, bySubnet }, family);
         table.registerChain(chain.name, () => chain);
         for (const map of maps) table.registerMap(map);
       }

@@ -243,6 +243,7 @@ function udpPorts(source: number, destination: number): Statement[] {
 function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
   const podAddresses = addressesOf(pod.endpoint);
   const linkLocal = linkLocalOf(pod);
+  const { subnets = [] } = pod;
   return [
     commented(
       "Spoofed MAC address",
@@ -251,6 +252,9 @@ function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
     ),
     ...whenOneOf([IPV4], "ip saddr", ipv4(podAddresses), ALLOW),
     ...whenOneOf([ARP], "arp saddr ip", ipv4(podAddresses), ALLOW),
+    ...allowNets(IPV4, "ip saddr", ipv4(subnets)),
+    // A router asks for its gateway from the source of its own packet, which may be its address in the subnet.
+    ...allowNets(ARP, "arp saddr ip", ipv4(subnets)),
     ROUTER_MESSAGE,
     commented(
       "Advertisement of another address",
@@ -259,6 +263,7 @@ function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
       ...FALSE_CLAIM,
     ),
     ...whenOneOf([IPV6], "ip6 saddr", ipv6(podAddresses), ALLOW),
+    ...allowNets(IPV6, "ip6 saddr", ipv6(subnets)),
     ...[LINK_LOCAL, "::/128"].map((source) =>
       rule(...NEIGHBOR_DISCOVERY, inNet(payload("ip6 saddr"), source), ...ALLOW),
     ),
@@ -270,11 +275,13 @@ function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
 }
 
 /** Renders the rules that admit traffic to a bridged pod. */
-function toPodRules({ endpoint }: BridgedWorkload, isOpen: boolean): RuleState[] {
+function toPodRules({ endpoint, subnets = [] }: BridgedWorkload, isOpen: boolean): RuleState[] {
   const podAddresses = addressesOf(endpoint);
   return [
     ...whenOneOf([IPV4], "ip daddr", ipv4(podAddresses), ALLOW),
     ...whenOneOf([IPV6], "ip6 daddr", ipv6(podAddresses), ALLOW),
+    ...allowNets(IPV4, "ip daddr", ipv4(subnets)),
+    ...allowNets(IPV6, "ip6 daddr", ipv6(subnets)),
     rule(ARP, ...ALLOW),
     rule(...NEIGHBOR_DISCOVERY, ...ALLOW),
     ...(isOpen ? [rule(jump(layered(LAYER, TO_OPEN)))] : []),
@@ -323,6 +330,10 @@ function whenOneOf(
 ): RuleState[] {
   if (elements.length === 0) return [];
   return [rule(...protocol, match(payload(field), "==", { kind: "anonymous", elements }), ...action)];
+}
+
+function allowNets(protocol: Statement, field: PayloadField, cidrs: readonly string[]): RuleState[] {
+  return cidrs.map((cidr) => rule(protocol, inNet(payload(field), cidr), ...ALLOW));
 }
 
 function baseChain(hook: BaseChain["hook"], rules: readonly RuleState[]): ChainState {

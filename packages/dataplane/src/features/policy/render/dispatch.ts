@@ -33,13 +33,15 @@ export interface WorkloadChains {
    * Chain names of bridged pods, keyed by IP address because netfilter's IP hooks see the bridge, not the pod's port.
    */
   readonly byAddress: ReadonlyMap<string, string>;
+  /** The CIDRs behind bridged pods. */
+  readonly bySubnet: readonly { readonly bridge: string; readonly cidr: string; readonly target: string }[];
 }
 
 /** Renders the chain that sends a packet to its workload's chain, and denies it if there is no such workload. */
 export function workloadDispatch(
   name: string,
   side: PacketSide,
-  { byAddress, byInterface }: WorkloadChains,
+  { byAddress, byInterface, bySubnet }: WorkloadChains,
   family: Family,
 ): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
   const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
@@ -54,6 +56,9 @@ export function workloadDispatch(
     chain: chain("filter", name, [
       lookup("filter", name, side),
       ...(byAddress.size > 0 ? [lookupBridged, ...toGroups] : []),
+      ...bySubnet.map(({ bridge, cidr, target }) =>
+        rule(equals(interfaceOn(side), bridge), inNet(addressOn(side, family), cidr), goto(layered("filter", target))),
+      ),
       commented("Unknown interface", ...dropAs("unknown-pod", "deny")),
     ]),
     maps: [dispatchMap("filter", name, byInterface), bridged],

@@ -18,6 +18,7 @@ import {
   marked,
   match,
   meta,
+  notInSet,
   payload,
   RETURN,
   RPF_FAILED,
@@ -25,7 +26,7 @@ import {
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { vxlanUntracked } from "./tunnel-rules.ts";
-import { FROM_UNCLASSIFIED_VETH, isForeign, isPodBridge, workloadMatches } from "./workload-match.ts";
+import { FROM_UNCLASSIFIED_VETH, isForeign, isPodBridge, POD_SETS, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "raw";
 const FROM_WORKLOAD = "cali-from-wl";
@@ -85,8 +86,10 @@ export function rawFromWorkloadChain(config: DataplaneConfig, topology: Topology
     ...(family === 4 ? [commented("Loopback destination", toLoopback, ...dropAs("loopback-destination"))] : []),
     ...(config.allowSpoofedSources ? [rule(jump(layered(LAYER, CHAIN.rpfSkip)))] : []),
     // The reverse path check would fail on a bridge that has no address. The bridge table already checks the source
-    // addresses on each port.
-    ...(topology.podBridges ? [rule(isPodBridge("in"), verdict(RETURN))] : []),
+    // addresses on each port, but a subnet behind a pod may enclose addresses that are routed elsewhere.
+    ...(topology.podBridges
+      ? [rule(isPodBridge("in"), notInSet(address("src", family), POD_SETS.subnets), verdict(RETURN))]
+      : []),
     commented("Reverse path check failed", RPF_FAILED, ...dropAs("spoofed-source")),
   ]);
 }

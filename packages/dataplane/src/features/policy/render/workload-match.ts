@@ -15,6 +15,8 @@ export const POD_SETS = {
   classified: "cali-classified-interfaces",
   bridges: "cali-pod-bridges",
   foreign: "cali-foreign-interfaces",
+  /** The CIDRs that the host routes through bridged pods. */
+  subnets: "cali-pod-subnets",
   /** The IPv6 link-local addresses of bridged pods. */
   linkLocal: "cali-pod-link-local",
 } as const;
@@ -52,6 +54,7 @@ export function isForeign(side: PacketSide): Statement {
  * 2. The address is a local pod address and the interface is not classified. This covers a new pod from its first
  *    packet, even while the agent is not running.
  * 3. The interface is a discovered pod interface.
+ * 4. The interface is a bridge that pods share with other hosts, and the address is behind a pod.
  *
  * An interface moves from case 2 to case 3 in one transaction. In this order, a packet that is in flight at that moment
  * meets at least one of them.
@@ -59,7 +62,7 @@ export function isForeign(side: PacketSide): Statement {
 export function workloadMatches(
   side: PacketSide,
   { InterfacePrefix }: DataplaneConfig,
-  { discoveredPods }: Pick<Topology, "discoveredPods">,
+  { discoveredPods, podBridges }: Pick<Topology, "discoveredPods" | "podBridges">,
   family: Family,
 ): Statement[][] {
   const name = interfaceOn(side);
@@ -70,7 +73,12 @@ export function workloadMatches(
     notInSet(name, POD_SETS.classified),
     inSet(addressOn(side, family), POD_SETS.cidrs),
   ];
-  return [...byPrefix, byAddress, [inSet(name, POD_SETS.interfaces)]];
+  const bySubnet = [
+    isPodBridge(side),
+    notInSet(name, POD_SETS.classified),
+    inSet(addressOn(side, family), POD_SETS.subnets),
+  ];
+  return [...byPrefix, byAddress, [inSet(name, POD_SETS.interfaces)], ...(podBridges ? [bySubnet] : [])];
 }
 
 /**
