@@ -1,4 +1,4 @@
-import type { Address } from "./address.ts";
+import type { Address, Family } from "./address.ts";
 import { type Cidr, cidrOf, containsCidr, isMasked, maskCidr } from "./cidr.ts";
 
 interface Node<V> {
@@ -23,11 +23,11 @@ function commonPrefixLength(a: Cidr, b: Cidr): number {
 }
 
 /**
- * A path-compressed binary trie that maps CIDRs of one IP family to values. Host bits in keys are ignored.
+ * A path-compressed binary trie that maps CIDRs of both IP families to values. Host bits in keys are ignored.
  * Invariant: a node's CIDR contains the CIDRs of its children, and a node without a value has two children.
  */
 export class CidrTrie<V> {
-  #root: Node<V> | undefined;
+  readonly #roots: Record<Family, Node<V> | undefined> = { 4: undefined, 6: undefined };
   #size = 0;
 
   get size(): number {
@@ -36,7 +36,7 @@ export class CidrTrie<V> {
 
   /** Adds or replaces the value for a CIDR. */
   set(key: Cidr, value: V): void {
-    this.#root = this.#insert(this.#root, isMasked(key) ? key : maskCidr(key), value);
+    this.#roots[key.family] = this.#insert(this.#roots[key.family], isMasked(key) ? key : maskCidr(key), value);
   }
 
   #insert(node: Node<V> | undefined, cidr: Cidr, value: V): Node<V> {
@@ -78,7 +78,7 @@ export class CidrTrie<V> {
   /** Removes a CIDR and returns whether it was present. */
   delete(key: Cidr): boolean {
     const before = this.#size;
-    this.#root = this.#remove(this.#root, maskCidr(key));
+    this.#roots[key.family] = this.#remove(this.#roots[key.family], maskCidr(key));
     return this.#size < before;
   }
 
@@ -97,7 +97,7 @@ export class CidrTrie<V> {
 
   /** Returns the value for exactly this CIDR, or undefined if it is absent. */
   get(cidr: Cidr): V | undefined {
-    let node = this.#root;
+    let node = this.#roots[cidr.family];
     while (node !== undefined && containsCidr(node.cidr, cidr)) {
       if (node.cidr.prefixLength === cidr.prefixLength) return node.value;
       node = bitAt(cidr.words, node.cidr.prefixLength) === 0 ? node.zero : node.one;
@@ -107,7 +107,7 @@ export class CidrTrie<V> {
 
   /** Yields the entries whose CIDR contains or equals `cidr`, shortest prefix first. */
   *ancestors(cidr: Cidr): Generator<readonly [Cidr, V]> {
-    let node = this.#root;
+    let node = this.#roots[cidr.family];
     while (node !== undefined && containsCidr(node.cidr, cidr)) {
       if (node.present) yield [node.cidr, node.value as V];
       if (node.cidr.prefixLength === cidr.prefixLength) return;
@@ -124,7 +124,7 @@ export class CidrTrie<V> {
 
   /** Yields the entries whose CIDR is within or equal to `cidr`, sorted by address and then by prefix length. */
   *descendants(cidr: Cidr): Generator<readonly [Cidr, V]> {
-    let node = this.#root;
+    let node = this.#roots[cidr.family];
     while (node !== undefined && !containsCidr(cidr, node.cidr)) {
       if (!containsCidr(node.cidr, cidr)) return;
       node = bitAt(cidr.words, node.cidr.prefixLength) === 0 ? node.zero : node.one;
@@ -132,8 +132,10 @@ export class CidrTrie<V> {
     yield* walk(node);
   }
 
+  /** Yields all entries, those of IPv4 first. */
   *entries(): Generator<readonly [Cidr, V]> {
-    yield* walk(this.#root);
+    yield* walk(this.#roots[4]);
+    yield* walk(this.#roots[6]);
   }
 }
 

@@ -120,7 +120,6 @@ test("CidrTrie agrees with a plain list for any sequence of sets and deletes", (
       const trie = new CidrTrie<number>();
       const model = new Map<string, readonly [Cidr, number]>();
       for (const [i, [isSet, cidr]] of operations.entries()) {
-        if (cidr.family !== probe.family) continue;
         if (isSet) {
           trie.set(cidr, i);
           model.set(formatCidr(cidr), [cidr, i]);

@@ -1,6 +1,6 @@
 import { getOrInsert } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
-import { type Address, type Cidr, CidrTrie, cidrOf, formatAddress, isHostCidr, maskCidr, parseCidr } from "@bulrush/ip";
+import { type Address, type Cidr, CidrTrie, cidrOf, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import { netsOf } from "./policy-chain.ts";
 
@@ -21,7 +21,7 @@ export interface Trait {
 export class AddressTraits {
   /** The traits of each address that a rule or IP set lists individually. */
   readonly #exact = new Map<string, Trait[]>();
-  readonly #networks = { 4: new CidrTrie<Trait[]>(), 6: new CidrTrie<Trait[]>() };
+  readonly #networks = new CidrTrie<Trait[]>();
   readonly #traits = new Map<string, Trait>();
 
   /** Indexes the IP sets of `states` and the CIDRs of `rules`. */
@@ -40,8 +40,7 @@ export class AddressTraits {
   /** Returns the traits of an address in a canonical order. */
   of(address: Address): readonly Trait[] {
     const found = new Set(this.#exact.get(formatAddress(address)));
-    for (const [, traits] of this.#networks[address.family].ancestors(cidrOf(address)))
-      for (const trait of traits) found.add(trait);
+    for (const [, traits] of this.#networks.ancestors(cidrOf(address))) for (const trait of traits) found.add(trait);
     return [...found].sort((a, b) => a.id - b.id);
   }
 
@@ -54,7 +53,7 @@ export class AddressTraits {
 
   /** The indexed CIDRs that contain more than one address. */
   get networks(): readonly Cidr[] {
-    return [...this.#networks[4].entries(), ...this.#networks[6].entries()].map(([cidr]) => cidr);
+    return [...this.#networks.entries()].map(([cidr]) => cidr);
   }
 
   /** The addresses that a rule or IP set lists individually, in canonical form. */
@@ -70,12 +69,7 @@ export class AddressTraits {
   #add(text: string, trait: Trait): void {
     const cidr = parseCidr(text);
     if (cidr === undefined) return;
-    if (isHostCidr(cidr)) {
-      const name = formatAddress(cidr);
-      getOrInsert(this.#exact, name, () => []).push(trait);
-      return;
-    }
-    const [trie, network] = [this.#networks[cidr.family], maskCidr(cidr)];
-    getOrInsert(trie, network, () => []).push(trait);
+    if (isHostCidr(cidr)) getOrInsert(this.#exact, formatAddress(cidr), () => []).push(trait);
+    else getOrInsert(this.#networks, cidr, () => []).push(trait);
   }
 }

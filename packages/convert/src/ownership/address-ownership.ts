@@ -1,5 +1,5 @@
-import { compareStrings, setOrDelete } from "@bulrush/base";
-import { type Cidr, maxPrefixLength, parseCidr } from "@bulrush/ip";
+import { compareStrings, getOrInsert, setOrDelete } from "@bulrush/base";
+import { type Cidr, CidrTrie, maxPrefixLength, parseCidr } from "@bulrush/ip";
 import {
   type Block,
   blockOwner,
@@ -13,7 +13,6 @@ import { Allocations } from "./allocations.ts";
 import { filterClaims, isRange, type Use } from "./claims.ts";
 import { conflictOf, isConflict } from "./conflicts.ts";
 import { type Claim, type Claimant, contest, type Decide, isGranted } from "./precedence.ts";
-import { cidrTries } from "./range-table.ts";
 
 /** Addresses are indexed in buckets of this many low bits, so that a change of a range finds the claims inside it. */
 const BUCKET_BITS = 8;
@@ -36,7 +35,7 @@ export class AddressOwnership {
   readonly #claimants = new Map<string, Claimant>();
   /** The claims to each address, MAC address or key. Ranges are in `#allocations`. */
   readonly #claims = new Map<string, readonly Claim[]>();
-  readonly #buckets = cidrTries<Set<string>>();
+  readonly #buckets = new CidrTrie<Set<string>>();
   readonly #allocations = new Allocations();
   /** The claims whose outcome is not "granted". Only where one has a rival does it matter which nodes are live. */
   readonly #conflicts = new Set<Claim>();
@@ -125,9 +124,7 @@ export class AddressOwnership {
     this.#staleAddresses.add(text);
     const bucket = bucketOf(text);
     if (bucket === undefined || others !== undefined) return;
-    const addresses = this.#buckets[bucket.family].get(bucket);
-    if (addresses === undefined) this.#buckets[bucket.family].set(bucket, new Set([text]));
-    else addresses.add(text);
+    getOrInsert(this.#buckets, bucket, () => new Set()).add(text);
   }
 
   #remove(claim: Claim): void {
@@ -145,14 +142,14 @@ export class AddressOwnership {
     this.#claims.delete(text);
     const bucket = bucketOf(text);
     if (bucket === undefined) return;
-    const addresses = this.#buckets[bucket.family].get(bucket);
-    if (addresses?.delete(text) && addresses.size === 0) this.#buckets[bucket.family].delete(bucket);
+    const addresses = this.#buckets.get(bucket);
+    if (addresses?.delete(text) && addresses.size === 0) this.#buckets.delete(bucket);
   }
 
   /** Updates the outcomes of the stale addresses, and appends the results around the update that caused them. */
   #settle(cause: Claimant | Update | undefined, out: Update[]): void {
     for (const range of this.#allocations.staleRanges.splice(0))
-      for (const [, addresses] of this.#buckets[range.family].descendants(widenToBucket(range)))
+      for (const [, addresses] of this.#buckets.descendants(widenToBucket(range)))
         for (const address of addresses) this.#staleAddresses.add(address);
     for (const address of this.#staleAddresses) {
       const claims = this.#claims.get(address) ?? [];

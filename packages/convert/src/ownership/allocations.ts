@@ -1,8 +1,8 @@
 import { addCount, setOrDelete } from "@bulrush/base";
-import { type Cidr, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
+import { type Cidr, CidrTrie, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import type { Block } from "@bulrush/model";
 import { type Claim, type Decide, isGranted, isStatusOfPod, rowOf, type Surroundings } from "./precedence.ts";
-import { cidrOfClaim, cidrTries, RangeTable } from "./range-table.ts";
+import { cidrOfClaim, RangeTable } from "./range-table.ts";
 
 /**
  * Finds the node to which an address is allocated, from IP pools, IPAM blocks and pod CIDRs, and knows which nodes
@@ -20,7 +20,7 @@ export class Allocations {
   readonly liveNodes: Set<string> = new Set();
   readonly #blocks = new RangeTable();
   readonly #podCidrs = new RangeTable();
-  readonly #pools = cidrTries<true>();
+  readonly #pools = new CidrTrie<true>();
   readonly #blocksByNode = new Map<string, number>();
   /** The number of addresses in the statuses of each node's pods, and how many are outside its pod CIDRs. */
   readonly #podsByNode = new Map<string, { total: number; outside: number }>();
@@ -32,11 +32,10 @@ export class Allocations {
   #majority = 0;
 
   setPool(pool: Cidr, exists: boolean): void {
-    const pools = this.#pools[pool.family];
     // Only a pool's existence matters, and deciding all its addresses again takes a second in the largest clusters.
-    if ((pools.get(pool) ?? false) === exists) return;
-    if (exists) pools.set(pool, true);
-    else pools.delete(pool);
+    if ((this.#pools.get(pool) ?? false) === exists) return;
+    if (exists) this.#pools.set(pool, true);
+    else this.#pools.delete(pool);
     this.staleRanges.push(pool);
   }
 
@@ -60,8 +59,7 @@ export class Allocations {
     });
     if (table !== this.#blocks) return;
     // The first block makes a pool managed.
-    for (const [pool] of this.#pools[cidr.family].ancestors(cidr))
-      if (table.countWithin(pool, 2) < 2) this.staleRanges.push(pool);
+    for (const [pool] of this.#pools.ancestors(cidr)) if (table.countWithin(pool, 2) < 2) this.staleRanges.push(pool);
   }
 
   /** Puts the votes into effect. Returns true if the majority has changed, which can affect every address. */
@@ -79,7 +77,7 @@ export class Allocations {
   /** Sets `isInPodCidr`, `allocatedTo` and `row` in the claims to one address, MAC address or key. */
   place(text: string, claims: readonly Claim[]): void {
     const address = parseCidr(text);
-    const pool = address && this.#pools[address.family].lookup(address)?.[0];
+    const pool = address && this.#pools.lookup(address)?.[0];
     const podCidrNode = address && this.#podCidrs.lookup(address)?.[1].claimant.node;
     const blockNode = address && this.#allocatedByBlock(address);
     // An agent can create a block with any CIDR, so a block counts only inside a pool or its node's pod CIDR.

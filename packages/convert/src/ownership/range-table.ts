@@ -2,11 +2,6 @@ import { compareStrings, must } from "@bulrush/base";
 import { type Cidr, CidrTrie, parseCidr } from "@bulrush/ip";
 import { type Claim, type Decide, isGranted } from "./precedence.ts";
 
-/** One {@link CidrTrie} per IP family. */
-export function cidrTries<V>(): Readonly<Record<4 | 6, CidrTrie<V>>> {
-  return { 4: new CidrTrie<V>(), 6: new CidrTrie<V>() };
-}
-
 /** Returns the CIDR of a claim to an address or range. */
 export function cidrOfClaim({ text }: Claim): Cidr {
   return must(parseCidr(text), text);
@@ -19,18 +14,17 @@ export function cidrOfClaim({ text }: Claim): Cidr {
  * A claim must be added as "lost". Invariant: after `settle` for each added or deleted claim, every outcome is current.
  */
 export class RangeTable {
-  readonly #claims = cidrTries<Set<Claim>>();
+  readonly #claims = new CidrTrie<Set<Claim>>();
 
   add(claim: Claim): void {
     const cidr = cidrOfClaim(claim);
-    const trie = this.#claims[cidr.family];
-    trie.set(cidr, (trie.get(cidr) ?? new Set<Claim>()).add(claim));
+    this.#claims.set(cidr, (this.#claims.get(cidr) ?? new Set<Claim>()).add(claim));
   }
 
   delete(claim: Claim): void {
     const cidr = cidrOfClaim(claim);
-    const claims = this.#claims[cidr.family].get(cidr);
-    if (claims?.delete(claim) && claims.size === 0) this.#claims[cidr.family].delete(cidr);
+    const claims = this.#claims.get(cidr);
+    if (claims?.delete(claim) && claims.size === 0) this.#claims.delete(cidr);
   }
 
   /**
@@ -52,21 +46,21 @@ export class RangeTable {
 
   *#overlapping(claim: Claim): Generator<Claim> {
     const cidr = cidrOfClaim(claim);
-    for (const [, claims] of this.#claims[cidr.family].ancestors(cidr)) yield* claims;
-    for (const [, claims] of this.#claims[cidr.family].descendants(cidr)) yield* claims;
+    for (const [, claims] of this.#claims.ancestors(cidr)) yield* claims;
+    for (const [, claims] of this.#claims.descendants(cidr)) yield* claims;
   }
 
   /** Returns the narrowest granted range that contains an address. */
   lookup(address: Cidr): readonly [Cidr, Claim] | undefined {
     let narrowest: readonly [Cidr, Claim] | undefined;
-    for (const [range, claims] of this.#claims[address.family].ancestors(address))
+    for (const [range, claims] of this.#claims.ancestors(address))
       for (const claim of claims) if (isGranted(claim)) narrowest = [range, claim];
     return narrowest;
   }
 
   /** Counts the different ranges within `cidr`, up to `max`. */
   countWithin(cidr: Cidr, max: number): number {
-    return this.#claims[cidr.family].descendants(cidr).take(max).toArray().length;
+    return this.#claims.descendants(cidr).take(max).toArray().length;
   }
 }
 

@@ -53,7 +53,7 @@ export class AddressHistory {
   /** The values that have claims, by key path, unless the caller keeps them. */
   readonly #values = new Map<string, unknown>();
   /** The number of IP pools and Nodes that have each pod network. */
-  readonly #podNetworks = { 4: new CidrTrie<number>(), 6: new CidrTrie<number>() };
+  readonly #podNetworks = new CidrTrie<number>();
   /** An address of the last pod that changed. It shows whether the CNI plugin uses the pod networks. */
   #samplePodNet: string | undefined;
   #lastPodStartMs = -Infinity;
@@ -162,16 +162,15 @@ export class AddressHistory {
   #countPodNetworks(update: Update | undefined, change: 1 | -1): void {
     const networks = (update && claimsOf(update.key, update.value)?.podNetworks) ?? [];
     for (const cidr of networks.flatMap((text) => parseCidr(text) ?? [])) {
-      const counts = this.#podNetworks[cidr.family];
-      const count = (counts.get(cidr) ?? 0) + change;
-      if (count > 0) counts.set(cidr, count);
-      else counts.delete(cidr);
+      const count = (this.#podNetworks.get(cidr) ?? 0) + change;
+      if (count > 0) this.#podNetworks.set(cidr, count);
+      else this.#podNetworks.delete(cidr);
     }
   }
 
   #isInPodNetwork(net: string | undefined): boolean {
     const cidr = parseCidr(net ?? "");
-    return cidr !== undefined && this.#podNetworks[cidr.family].lookup(cidr) !== undefined;
+    return cidr !== undefined && this.#podNetworks.lookup(cidr) !== undefined;
   }
 
   #mayBePod(net: string): boolean {

@@ -20,7 +20,7 @@ export type Refuses = (entry: Protected) => boolean;
  * a Node can list any number of them and each one splits a prefix.
  */
 export class ProtectedAddresses {
-  readonly #tries = { 4: new CidrTrie<Protected>(), 6: new CidrTrie<Protected>() };
+  readonly #trie = new CidrTrie<Protected>();
 
   constructor(nodes: Iterable<HostMetadataUpdate> = [], uses: readonly ControlAddress[] = []) {
     for (const { hostname, ipv4_addr: ipv4, ipv6_addr: ipv6 } of nodes)
@@ -31,15 +31,14 @@ export class ProtectedAddresses {
   /** Returns the protected addresses in an address or CIDR, in ascending order. Malformed text has none. */
   within(net: string): Protected[] {
     const cidr = parseCidr(net);
-    return cidr === undefined ? [] : Array.from(this.#tries[cidr.family].descendants(cidr), ([, entry]) => entry);
+    return cidr === undefined ? [] : Array.from(this.#trie.descendants(cidr), ([, entry]) => entry);
   }
 
   #add(address: string, nodes: Protected["nodes"], uses: Protected["uses"]): void {
     const cidr = parseCidr(address);
     if (cidr === undefined) return;
-    const trie = this.#tries[cidr.family];
-    const old = trie.get(cidr);
-    trie.set(cidr, { cidr, nodes: old?.nodes.concat(nodes) ?? nodes, uses: old?.uses.concat(uses) ?? uses });
+    const old = this.#trie.get(cidr);
+    this.#trie.set(cidr, { cidr, nodes: old?.nodes.concat(nodes) ?? nodes, uses: old?.uses.concat(uses) ?? uses });
   }
 }
 

@@ -1,5 +1,5 @@
 import { getOrInsert, setOrDelete } from "@bulrush/base";
-import { type Address, CidrTrie, type Family, familyOf, parseAddress, parseCidr } from "@bulrush/ip";
+import { type Address, CidrTrie, familyOf, parseAddress, parseCidr } from "@bulrush/ip";
 import { matchesDomain, patternsMatching } from "@bulrush/model";
 import type { DomainTarget } from "@bulrush/proto";
 import type { ClosedReason } from "../../api/resolution.ts";
@@ -134,16 +134,16 @@ export function sourcesFor(pod: ScopedPod, address: string): string[] {
 }
 
 class Networks {
-  readonly #tries: Readonly<Record<Family, CidrTrie<true>>> = { 4: new CidrTrie(), 6: new CidrTrie() };
+  readonly #trie = new CidrTrie<true>();
 
   set(text: string, isMember: boolean): void {
     const cidr = parseCidr(text);
     if (cidr === undefined) return;
-    if (isMember) this.#tries[cidr.family].set(cidr, true);
-    else this.#tries[cidr.family].delete(cidr);
+    if (isMember) this.#trie.set(cidr, true);
+    else this.#trie.delete(cidr);
   }
 
   has(address: Address): boolean {
-    return this.#tries[address.family].lookup(address) !== undefined;
+    return this.#trie.lookup(address) !== undefined;
   }
 }

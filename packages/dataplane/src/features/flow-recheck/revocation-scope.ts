@@ -140,20 +140,16 @@ function policyOf({ ipv4_nets, ipv6_nets, name, profile_ids, state, tiers }: Dat
 /** Returns a function that tests whether a canonical address is in one of `nets`, which are addresses or CIDRs. */
 function addressMatcher(nets: readonly string[]): (address: string) => boolean {
   const hosts = new Set<string>();
-  const ranges = { 4: new CidrTrie<true>(), 6: new CidrTrie<true>() };
-  let hasRanges = false;
+  const ranges = new CidrTrie<true>();
   for (const net of nets) {
     const cidr = parseCidr(net);
     if (cidr === undefined) continue;
     if (isHostCidr(cidr)) hosts.add(formatAddress(cidr));
-    else {
-      ranges[cidr.family].set(cidr, true);
-      hasRanges = true;
-    }
+    else ranges.set(cidr, true);
   }
   return (text) => {
     if (hosts.has(text)) return true;
-    const address = hasRanges ? parseAddress(text) : undefined;
-    return address !== undefined && ranges[address.family].lookup(address) !== undefined;
+    const address = ranges.size > 0 ? parseAddress(text) : undefined;
+    return address !== undefined && ranges.lookup(address) !== undefined;
   };
 }
