@@ -1,5 +1,5 @@
 import { Worker } from "node:worker_threads";
-import { unreachable } from "@bulrush/base";
+import { messageOf, unreachable } from "@bulrush/base";
 import { workerHeapMiB } from "@bulrush/base/heap";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ControlAddress } from "../api/control-address.ts";
@@ -7,7 +7,7 @@ import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane } from "../api/handle.ts";
 import type { Resolution } from "../api/resolution.ts";
-import type { FromWorker, Query, ToWorker, WorkerData } from "./protocol.ts";
+import type { FromWorker, Method, ToWorker, WorkerData } from "./protocol.ts";
 
 /**
  * Starts the dataplane in a worker thread, in the process's network namespace. Resolves once the worker is running.
@@ -40,10 +40,8 @@ export function startDataplaneWorker(
 class WorkerHandle implements InspectableDataplane {
   readonly #worker: Worker;
   readonly #events: DataplaneEvents;
-  readonly #pendingSends = new Map<number, () => void>();
-  readonly #pendingInspections = new Map<number, (report?: unknown) => void>();
+  readonly #pendingRequests = new Map<number, (result?: unknown) => void>();
   readonly #exited: Promise<void>;
-  #nextBatch = 0;
   #nextRequestId = 0;
   #isClosed = false;
   #highestMark = -Infinity;
@@ -63,7 +61,7 @@ class WorkerHandle implements InspectableDataplane {
       } else this.#onMessage(message);
     });
     worker.on("error", (cause) => {
-      const error = workerError(cause instanceof Error ? cause.message : String(cause), cause);
+      const error = workerError(messageOf(cause), cause);
       if (started) this.#fail(error);
       else onFailed(error);
     });
@@ -77,13 +75,8 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   send(messages: readonly ToDataplane[]): Promise<void> {
-    if (this.#isClosed) return Promise.resolve();
     if (messages.length > 0) this.#unsettle();
-    const batch = this.#nextBatch++;
-    return new Promise((resolve) => {
-      this.#pendingSends.set(batch, resolve);
-      this.#post({ kind: "send", batch, messages });
-    });
+    return this.#request("send", [messages], undefined);
   }
 
   mark(sequence: number): void {
@@ -91,42 +84,42 @@ class WorkerHandle implements InspectableDataplane {
     if (this.#isSettled && !this.#isClosed) return this.#events.onApplied?.(sequence);
     this.#coveringMark = sequence > this.#highestMark ? sequence : undefined;
     this.#highestMark = Math.max(this.#highestMark, sequence);
-    this.#post({ kind: "mark", sequence });
+    this.#call("mark", sequence);
   }
 
   setReplacedByStaged(ids: ReadonlySet<string>): void {
-    this.#post({ kind: "replaced-by-staged", ids });
+    this.#call("setReplacedByStaged", ids);
   }
 
   setInputStale(isStale: boolean): void {
-    this.#post({ kind: "input-stale", isStale });
+    this.#call("setInputStale", isStale);
   }
 
   setControlAddresses(addresses: readonly ControlAddress[]): void {
     this.#unsettle();
-    this.#post({ kind: "control-addresses", addresses });
+    this.#call("setControlAddresses", addresses);
   }
 
   inspect(): Promise<DriftReport> {
-    return this.#request("inspect", NOT_READY);
+    return this.#request("inspect", [], NOT_READY);
   }
 
   resolutions(): Promise<readonly Resolution[]> {
-    return this.#request("resolutions", []);
+    return this.#request("resolutions", [], []);
   }
 
   async stop(): Promise<void> {
-    this.#post({ kind: "stop" });
+    this.#call("stop");
     await this.#exited;
   }
 
-  /** Resolves with the worker's report, or with `fallback` if the worker exits first. */
-  #request<T>(query: Query, fallback: T): Promise<T> {
+  /** Resolves with the method's result, or with `fallback` if the worker exits first. */
+  #request<T>(method: Method, args: readonly unknown[], fallback: T): Promise<T> {
     if (this.#isClosed) return Promise.resolve(fallback);
     const requestId = this.#nextRequestId++;
     return new Promise((resolve) => {
-      this.#pendingInspections.set(requestId, (report = fallback) => resolve(report as T));
-      this.#post({ kind: "inspect", requestId, query });
+      this.#pendingRequests.set(requestId, (result = fallback) => resolve(result as T));
+      this.#worker.postMessage({ method, args, requestId } satisfies ToWorker);
     });
   }
 
@@ -135,37 +128,24 @@ class WorkerHandle implements InspectableDataplane {
     this.#coveringMark = undefined;
   }
 
-  #post(message: ToWorker): void {
-    if (!this.#isClosed) this.#worker.postMessage(message);
+  #call<M extends Method>(method: M, ...args: Parameters<Required<InspectableDataplane>[M]>): void {
+    if (!this.#isClosed) this.#worker.postMessage({ method, args } satisfies ToWorker);
   }
 
   #onMessage(message: FromWorker): void {
     switch (message.kind) {
       case "started":
         return;
-      case "dequeued":
-        this.#pendingSends.get(message.batch)?.();
-        this.#pendingSends.delete(message.batch);
+      case "result":
+        this.#pendingRequests.get(message.requestId)?.(message.result);
+        this.#pendingRequests.delete(message.requestId);
         return;
-      case "status":
-        this.#events.onStatus?.(message.status);
+      case "event":
+        Reflect.apply(this.#events[message.name] ?? (() => {}), this.#events, message.args);
         return;
       case "applied":
         this.#isSettled = message.sequence === this.#coveringMark;
         this.#events.onApplied?.(message.sequence);
-        return;
-      case "message":
-        this.#events.onMessage?.(message.message);
-        return;
-      case "flows":
-        this.#events.onFlows?.(message.batch);
-        return;
-      case "log":
-        this.#events.onLog?.(message.level, message.message, message.fields);
-        return;
-      case "report":
-        this.#pendingInspections.get(message.requestId)?.(message.report);
-        this.#pendingInspections.delete(message.requestId);
         return;
       case "fatal":
         this.#fail(workerError(message.message, undefined, message.code));
@@ -186,10 +166,8 @@ class WorkerHandle implements InspectableDataplane {
 
   #close(): void {
     this.#isClosed = true;
-    for (const resolve of this.#pendingSends.values()) resolve();
-    this.#pendingSends.clear();
-    for (const resolve of this.#pendingInspections.values()) resolve();
-    this.#pendingInspections.clear();
+    for (const resolve of this.#pendingRequests.values()) resolve();
+    this.#pendingRequests.clear();
   }
 }
 
