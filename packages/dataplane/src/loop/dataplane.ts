@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { type CancelTimer, type Clock, messageOf, Throttle } from "@bulrush/base";
+import { type Clock, messageOf, Throttle } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
@@ -8,6 +8,7 @@ import { NOT_ASSESSED, protectionSummary } from "../api/protection.ts";
 import type { Resolution } from "../api/resolution.ts";
 import { type DataplaneStatus, zeroCounters } from "../api/status.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
+import { Alarm } from "../core/alarm.ts";
 import { repeat } from "../core/repeat.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { type ApplyResult, Pipeline } from "./pipeline.ts";
@@ -86,7 +87,7 @@ class DataplaneLoop implements LocalDataplane {
   #replacedByStaged: ReadonlySet<string> = new Set();
   #pendingMark: number | undefined;
   #draining: Promise<void> | undefined;
-  #timer: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
+  readonly #timer: Alarm;
   #lastStatus: DataplaneStatus | undefined;
 
   constructor(options: DataplaneOptions) {
@@ -94,6 +95,7 @@ class DataplaneLoop implements LocalDataplane {
     this.#startMs = options.clock.monotonicMs();
     this.#throttle = new Throttle(this.#startMs, APPLY_BURST, APPLY_INTERVAL_MS);
     this.#retry = new RetryPolicy(options.random);
+    this.#timer = new Alarm(options.clock, () => this.#requestApply());
     const heartbeat = (): void => this.#publishStatus({ force: true });
     repeat(options.clock, this.#abort.signal, () => HEARTBEAT_MS, heartbeat);
   }
@@ -211,7 +213,7 @@ class DataplaneLoop implements LocalDataplane {
     const { clock, events } = this.#options;
     const startMs = clock.monotonicMs();
     this.#dirty = false;
-    this.#cancelTimer();
+    this.#timer.cancel();
     const result = await pipeline.apply();
     if (this.#state.kind === "stopped") return;
 
@@ -240,19 +242,7 @@ class DataplaneLoop implements LocalDataplane {
       if (this.#queue.length === 0) this.#enqueue({ kind: "apply" });
       return;
     }
-    const atMs = this.#options.clock.monotonicMs() + delayMs;
-    if (this.#timer !== undefined && this.#timer.atMs <= atMs) return;
-    this.#cancelTimer();
-    const cancel = this.#options.clock.after(delayMs, () => {
-      this.#timer = undefined;
-      this.#requestApply();
-    });
-    this.#timer = { atMs, cancel };
-  }
-
-  #cancelTimer(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#timer.setFor(this.#options.clock.monotonicMs() + delayMs);
   }
 
   /** Stops the loop. Only the first call has an effect, so errors during shutdown are not fatal. */
@@ -261,7 +251,7 @@ class DataplaneLoop implements LocalDataplane {
     if (previous.kind === "stopped") return;
     this.#state = { kind: "stopped" };
     this.#abort.abort();
-    this.#cancelTimer();
+    this.#timer.cancel();
     if ("pipeline" in previous) await previous.pipeline.stop();
     this.#publishStatus();
     if (fatalError !== undefined) this.#options.events.onFatal?.(fatalError);

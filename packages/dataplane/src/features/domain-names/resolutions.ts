@@ -1,6 +1,7 @@
 import { type CancelTimer, CodedError, messageOf, minOf } from "@bulrush/base";
 import type { ExpiringElement } from "@bulrush/nftables";
 import type { ReplyResult } from "../../api/resolution.ts";
+import { Alarm } from "../../core/alarm.ts";
 import type { Host } from "../../core/reconciler.ts";
 import type { DomainSet } from "./domain-set.ts";
 import type { Report } from "./inspector.ts";
@@ -25,7 +26,7 @@ export class Resolutions {
   readonly #set: Pick<DomainSet, "write">;
   readonly #byKey = new Map<string, PodResolutions>();
   #byAddress = new Map<string, PodResolutions>();
-  #expiry: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
+  readonly #expiry: Alarm;
   #expiredAtMs = -Infinity;
   #nextListingMs = -Infinity;
   #cancelSave: CancelTimer | undefined;
@@ -35,6 +36,7 @@ export class Resolutions {
     this.#host = host;
     this.#scope = scope;
     this.#set = set;
+    this.#expiry = new Alarm(host.clock, () => this.#expire());
   }
 
   all(): PodResolutions[] {
@@ -105,23 +107,17 @@ export class Resolutions {
 
   /** Cancels the timers and saves any change. */
   stop(): void {
-    this.#expiry?.cancel();
-    this.#expiry = undefined;
+    this.#expiry.cancel();
     if (this.#cancelSave !== undefined) this.#save();
   }
 
   #scheduleExpiry(dueAtMs: number): void {
-    const { clock } = this.#host;
-    const atMs = Math.max(dueAtMs, this.#expiredAtMs + EXPIRY_INTERVAL_MS);
-    if (atMs >= (this.#expiry?.atMs ?? Infinity)) return;
-    this.#expiry?.cancel();
-    this.#expiry = { atMs, cancel: clock.after(Math.max(0, atMs - clock.monotonicMs()), () => this.#expire()) };
+    this.#expiry.setFor(Math.max(dueAtMs, this.#expiredAtMs + EXPIRY_INTERVAL_MS));
   }
 
   #expire(): void {
     const { clock, config } = this.#host;
     const nowMs = (this.#expiredAtMs = clock.monotonicMs());
-    this.#expiry = undefined;
     let used: ReadonlySet<string> | undefined;
     // During the pause, a due address may be in use, so it stays open until the next listing.
     const pauseMs = this.#nextListingMs - nowMs;

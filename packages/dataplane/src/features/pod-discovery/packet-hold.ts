@@ -1,8 +1,9 @@
-import { type CancelTimer, messageOf, minOf } from "@bulrush/base";
+import { messageOf, minOf } from "@bulrush/base";
 import { areWithin } from "@bulrush/ip";
 import { type PacketQueue, type QueuedPacket, readHeaders } from "@bulrush/netlink";
 import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
 import type { DropName } from "@bulrush/verdict/node";
+import { Alarm } from "../../core/alarm.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
 import type { DroppedPacket } from "../policy/drop-watch.ts";
@@ -68,7 +69,8 @@ export class PacketHold implements Reconciler {
   #statement: QueueStatement | undefined;
   #queue: PacketQueue | undefined;
   #failure: { readonly cause: string; readonly retryAtMs: number } | undefined;
-  #timer: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
+  /** Schedules releases. The dataplane's applies are throttled, so packets have a timer of their own. */
+  readonly #timer: Alarm;
   #isApplying = false;
 
   /**
@@ -85,6 +87,7 @@ export class PacketHold implements Reconciler {
     this.#host = host;
     this.#ruleset = ruleset;
     this.#discover = discover;
+    this.#timer = new Alarm(host.clock, () => this.#releaseDue());
   }
 
   onUpdate(message: ToDataplane): void {
@@ -114,7 +117,7 @@ export class PacketHold implements Reconciler {
   }
 
   async stop(): Promise<void> {
-    this.#timer?.cancel();
+    this.#timer.cancel();
     // Closing the queue drops its packets. Treat them like those that arrive while no agent runs.
     for (const held of [...this.#held.values()].flat())
       held.packet.release(this.#isApplying || this.#planRelease(held).drop ? "drop" : "accept");
@@ -228,7 +231,7 @@ export class PacketHold implements Reconciler {
       held.push({ packet, arrivedAtMs: clock.monotonicMs() });
       this.#held.set(index, held);
       // One pass serves a whole burst of packets.
-      this.#wakeAt(clock.monotonicMs());
+      this.#timer.setFor(clock.monotonicMs());
       return;
     }
     this.#release(packet, "hold-overflow");
@@ -254,19 +257,7 @@ export class PacketHold implements Reconciler {
       if (waiting.length === 0) this.#held.delete(index);
       else this.#held.set(index, waiting);
     }
-    this.#wakeAt(nextMs);
-  }
-
-  /** Schedules a release. The dataplane's applies are throttled, so packets have a timer of their own. */
-  #wakeAt(atMs: number): void {
-    if (atMs >= (this.#timer?.atMs ?? Infinity)) return;
-    const { clock } = this.#host;
-    this.#timer?.cancel();
-    const cancel = clock.after(Math.max(0, atMs - clock.monotonicMs()), () => {
-      this.#timer = undefined;
-      this.#releaseDue();
-    });
-    this.#timer = { atMs, cancel };
+    this.#timer.setFor(nextMs);
   }
 
   #release(packet: QueuedPacket, drop: DropName | undefined): void {
