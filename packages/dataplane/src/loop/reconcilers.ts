@@ -95,7 +95,9 @@ export function createReconcilers(
   ]);
   const onHoldDrop: FlowLog["onDrop"] = (name, packet) => flowLog?.onDrop(name, packet);
   const hold = new PacketHold(host, policy.managers, () => pods.discovery, onHoldDrop);
-  const tunnels = new TunnelDiscovery(discovery.listLinks, (devices) => policy.managers.setTunnelDevices(devices));
+  const tunnels = new TunnelDiscovery(discovery.listLinks, (devices) =>
+    policy.managers.fixed.setTunnelDevices(devices),
+  );
   const routes = new RoutesManager(host, released);
   const underlay = new Underlay(config, interfaces);
   const vxlan = new Map(families.map((family) => [family, new VxlanTunnel(family, host, underlay)]));

@@ -75,7 +75,7 @@ export class EnforcedPolicy {
   /** Returns the inputs of one pass. They are valid until the next message, other than a change of IP set members. */
   inputs(): FlowInputs {
     const { config, endpoints, interfaces, kernel } = this.#host;
-    const { pods, tunnelDevices } = this.#ruleset;
+    const { fixed, pods } = this.#ruleset;
     const byAddress = new Map<string, LocalWorkload>();
     for (const workload of endpoints.all())
       if (interfaces.get(workload.endpoint.name)?.up)
@@ -88,7 +88,7 @@ export class EnforcedPolicy {
       config,
       interfaces,
       routes: kernel.routes,
-      tunnelDevices,
+      tunnelDevices: fixed.tunnelDevices,
       isResolved: this.#isResolved,
       ruleLists: [...this.#profiles.values(), ...this.#policies.values().map(({ policy }) => policy)],
       policyIds: () => this.#policies.values().map(({ id }) => id),

@@ -4,7 +4,7 @@ import { type ChainState, formatRuleset, planTable, type Statement, type TableSt
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
-import type { HostEndpointMatch } from "./managers/host-endpoint-match.ts";
+import { hasInterfaces, type HostEndpointMatch } from "./managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "./managers/host-endpoints-manager.ts";
 import { failsafeChains } from "./render/failsafe-chains.ts";
 import { rule } from "./render/layer.ts";
@@ -83,7 +83,7 @@ export class BootGuard implements Reconciler {
   apply(context: ApplyContext): void {
     const { config } = this.#host;
     const { match } = this.#endpoints;
-    const isProtected = match.byInterface.size > 0 || match.wildcard !== undefined;
+    const isProtected = hasInterfaces(match);
     // A host that gets its name from DHCP has another one early in the boot. That must not open it.
     if (!isProtected && this.#otherHostname !== undefined) return;
     this.#otherHostname = undefined;

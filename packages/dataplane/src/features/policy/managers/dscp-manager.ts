@@ -1,8 +1,7 @@
-import { compareStrings } from "@bulrush/base";
-import { type Family, formatAddress, parseCidr } from "@bulrush/ip";
+import { compareStrings, getOrInsert } from "@bulrush/base";
+import { type Family, familyOf, formatAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
 import type { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { DSCP_SET, dscpChain } from "../render/dscp-chain.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
@@ -15,13 +14,12 @@ import { withoutOverlaps } from "../render/without-overlaps.ts";
  * lowest DSCP wins.
  */
 export class DscpManager implements Manager {
-  /** Fires when an IP family gains its first endpoint with a DSCP or loses its last. */
-  readonly onPresenceChange: Listeners<{ readonly 4: boolean; readonly 6: boolean }> = new Listeners();
+  /** Whether an IP family has an endpoint with a DSCP, as of the last `completeDeferredWork()`. */
+  readonly present: Record<Family, boolean> = { 4: false, 6: false };
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
   readonly #endpoints: WorkloadEndpoints;
   readonly #hosts = new Map<string, DataplaneHostEndpoint>();
-  #present = { 4: false, 6: false };
   #fingerprint = "";
   #stale = true;
 
@@ -48,22 +46,14 @@ export class DscpManager implements Manager {
     if (text === this.#fingerprint) return;
     this.#fingerprint = text;
     this.#ipSets.replace(DSCP_SET, "NET", withoutOverlaps([...dscpByAddress.keys()]));
-    const present = { 4: false, 6: false };
     for (const [family, table] of this.#tables) {
       const byDscp = new Map<number, string[]>();
       for (const [address, dscp] of dscpByAddress)
-        if (address.includes(":") === (family === 6)) {
-          const addresses = byDscp.get(dscp) ?? [];
-          addresses.push(address);
-          byDscp.set(dscp, addresses);
-        }
-      present[family] = byDscp.size > 0;
+        if (familyOf(address) === family) getOrInsert(byDscp, dscp, () => []).push(address);
+      this.present[family] = byDscp.size > 0;
       const chain = dscpChain(byDscp, family);
       table.registerChain(chain.name, () => chain, skipOnFailure("DSCP marking"));
     }
-    if (present[4] === this.#present[4] && present[6] === this.#present[6]) return;
-    this.#present = present;
-    this.onPresenceChange.notify(present);
   }
 
   /** Returns the DSCP of each endpoint address. */
@@ -80,8 +70,7 @@ export class DscpManager implements Manager {
       }
     };
     for (const { endpoint } of this.#endpoints.all())
-      for (const family of [4, 6] satisfies Family[])
-        add(family === 4 ? endpoint.ipv4_nets : endpoint.ipv6_nets, endpoint.qos_policies);
+      add([...endpoint.ipv4_nets, ...endpoint.ipv6_nets], endpoint.qos_policies);
     for (const { expected_ipv4_addrs: v4, expected_ipv6_addrs: v6, qos_policies: policies } of this.#hosts.values())
       add([...v4, ...v6], policies);
     return dscpByAddress;

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { areWithin, type Family, formatAddress, parseCidr } from "@bulrush/ip";
 import type { IPAMPoolUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import type { Host } from "../../../core/reconciler.ts";
 import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
 import type { Interfaces } from "../../../kernel/interfaces.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
@@ -13,14 +14,9 @@ import { addressKey } from "../render/statements.ts";
 import { EMPTY_TOPOLOGY, type Topology } from "../render/topology.ts";
 import { SOURCE_CHECKS, tunnelGuard } from "../render/tunnel-guard.ts";
 import { HOST_SETS, isOwnIpipAddress } from "../render/tunnel-rules.ts";
-import type { DscpManager } from "./dscp-manager.ts";
-import type { HostEndpointsManager } from "./host-endpoints-manager.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
-import type { PacketRatesManager } from "./packet-rates-manager.ts";
-import type { PodNetworkManager } from "./pod-network-manager.ts";
 import { withoutOverlaps } from "../render/without-overlaps.ts";
-import type { WorkloadChainsManager } from "./workload-chains-manager.ts";
 
 type Pool = IPAMPoolUpdate["pool"];
 
@@ -33,17 +29,12 @@ interface NodeNetwork {
   readonly isCrossSubnet: boolean;
 }
 
-/** Dependencies of `FixedChainsManager`. These managers must complete their deferred work before it does. */
-export interface FixedChainsInputs {
-  readonly config: DataplaneConfig;
-  readonly interfaces: Interfaces;
+/** Dependencies of `FixedChainsManager`. */
+export interface FixedChainsInputs extends Pick<Host, "config" | "interfaces"> {
   readonly tables: DesiredTables;
   readonly ipSets: IpSetsManager;
-  readonly hostEndpoints: HostEndpointsManager;
-  readonly pods: PodNetworkManager;
-  readonly workloads: WorkloadChainsManager;
-  readonly packetRates: PacketRatesManager;
-  readonly dscp: DscpManager;
+  /** Returns the parts of the topology that other managers know. They complete their deferred work first. */
+  readonly readTopology: () => Partial<Topology>;
 }
 
 /** IDs of the IP sets that the top-level chains reference. */
@@ -62,6 +53,7 @@ export class FixedChainsManager implements Manager {
   readonly #interfaces: Interfaces;
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
+  readonly #readTopology: () => Partial<Topology>;
   readonly #pools = new Map<string, Pool>();
   /** Addresses of remote hosts that have a VXLAN tunnel endpoint, by node name. */
   readonly #tunnelHosts = new Map<string, readonly string[]>();
@@ -80,20 +72,12 @@ export class FixedChainsManager implements Manager {
   #hostsStale = true;
   #devicesStale = false;
 
-  constructor(inputs: FixedChainsInputs) {
-    const { config, dscp, hostEndpoints, ipSets, packetRates, tables, workloads } = inputs;
+  constructor({ config, interfaces, ipSets, readTopology, tables }: FixedChainsInputs) {
     this.#config = config;
-    this.#interfaces = inputs.interfaces;
+    this.#interfaces = interfaces;
     this.#tables = tables;
     this.#ipSets = ipSets;
-    hostEndpoints.onMatchChange.add(({ byInterface, wildcard }) =>
-      this.#setTopology({ hostEndpoints: byInterface.size > 0 || wildcard !== undefined }),
-    );
-    inputs.pods.onTopologyChange.add((topology) => this.#setTopology(topology));
-    workloads.onAdminDownChange.add((adminDown) => this.#setTopology({ adminDown }));
-    workloads.onConnectionLimitsChange.add((connectionLimits) => this.#setTopology({ connectionLimits }));
-    packetRates.onPresenceChange.add((present) => this.#setTopology({ packetRates: present }));
-    dscp.onPresenceChange.add((present) => this.#setTopology({ dscp: present }));
+    this.#readTopology = readTopology;
     ipSets.onShapeChange.add((id) => {
       if (OWN_SETS.has(id)) this.#stale = true;
     });
@@ -170,12 +154,15 @@ export class FixedChainsManager implements Manager {
     return this.#devices;
   }
 
+  /** Replaces the host's tunnel devices, which the rules restrict to their peers. */
   setTunnelDevices(devices: readonly TunnelDevice[]): void {
     this.#devicesStale ||= !isDeepStrictEqual(devices, this.#devices);
     this.#devices = devices;
   }
 
   completeDeferredWork(): void {
+    const topology = { ...this.#topology, ...this.#readTopology() };
+    if (!isDeepStrictEqual(topology, this.#topology)) this.#setTopology(topology);
     const isGuardStale = this.#stale || this.#poolsStale || this.#hostsStale || this.#devicesStale;
     if (this.#poolsStale) this.#updatePools();
     if (this.#hostsStale) this.#updateHosts();

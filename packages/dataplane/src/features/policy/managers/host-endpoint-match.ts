@@ -54,3 +54,8 @@ export function interfacesOf(endpoint: DataplaneHostEndpoint, interfaces: readon
     .filter(({ addresses }) => expected.some((address) => addresses.has(address)))
     .map(({ name }) => name);
 }
+
+/** Returns true if a host endpoint covers any interface. */
+export function hasInterfaces({ byInterface, wildcard }: HostEndpointMatch): boolean {
+  return byInterface.size > 0 || wildcard !== undefined;
+}

@@ -1,28 +1,22 @@
-import type { DataplaneHostEndpoint, TierInfo, ToDataplane } from "@bulrush/proto";
+import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { Interfaces } from "../../../kernel/interfaces.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { hostDispatch } from "../render/dispatch.ts";
 import { type EndpointChainInput, renderEndpointChain } from "../render/endpoint-chain.ts";
 import { type Layer, layered } from "../render/layer.ts";
 import { type Direction, endpointChain } from "../render/names.ts";
 import { CHAIN } from "../render/topology.ts";
-import { type PacketSide, workloadMatches } from "../render/workload-match.ts";
+import { workloadMatches } from "../render/workload-match.ts";
 import { type HostEndpointMatch, matchHostEndpoints } from "./host-endpoint-match.ts";
 import type { Manager } from "./manager.ts";
 import type { PodNetworkManager } from "./pod-network-manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
 import { dropOnFailure } from "./render-guard.ts";
 
-/** Describes one host endpoint dispatch chain and the endpoint chains that it leads to. */
-interface Variant {
-  readonly layer: Layer;
-  readonly dispatch: string;
-  readonly side: PacketSide;
-  readonly direction: Direction;
-  readonly kind: EndpointChainInput["kind"];
-  readonly nameKind: "host" | "forward";
+/** Describes how one kind of host endpoint policy is enforced. */
+interface Stage {
+  readonly dispatch: Readonly<Record<Direction, string>>;
   /**
    * The interfaces that the wildcard host endpoint covers:
    * - `nothing`: for untracked policy, which would otherwise apply to workload traffic.
@@ -30,59 +24,31 @@ interface Variant {
    * - `all`: workload interfaces too. Pre-DNAT and apply-on-forward policy apply on every interface.
    */
   readonly wildcard: "nothing" | "host" | "all";
-  readonly tiers: (endpoint: DataplaneHostEndpoint) => readonly TierInfo[];
+  readonly tiers: Extract<keyof DataplaneHostEndpoint, `${string}tiers`>;
 }
 
+const LOCAL = { ingress: CHAIN.fromHost, egress: CHAIN.toHost };
+const FORWARDED = { ingress: CHAIN.fromHostForward, egress: CHAIN.toHostForward };
+
+const STAGES: Readonly<Record<Exclude<EndpointChainInput["kind"], "workload">, Stage>> = {
+  untracked: { dispatch: LOCAL, wildcard: "nothing", tiers: "untracked_tiers" },
+  "pre-dnat": { dispatch: LOCAL, wildcard: "all", tiers: "pre_dnat_tiers" },
+  host: { dispatch: LOCAL, wildcard: "host", tiers: "tiers" },
+  forward: { dispatch: FORWARDED, wildcard: "all", tiers: "forward_tiers" },
+};
+
+/** One host endpoint dispatch chain and the endpoint chains that it leads to. */
+type Variant = readonly [layer: Layer, kind: keyof typeof STAGES, direction: Direction];
+
 const VARIANTS: readonly Variant[] = [
-  ...(
-    [
-      ["raw", "untracked", "nothing", (e) => e.untracked_tiers],
-      ["filter", "host", "host", (e) => e.tiers],
-    ] as const satisfies readonly (readonly [Layer, string, Variant["wildcard"], Variant["tiers"]])[]
-  ).flatMap(([layer, kind, wildcard, tiers]): Variant[] => [
-    { layer, kind, wildcard, tiers, nameKind: "host", dispatch: CHAIN.fromHost, side: "in", direction: "ingress" },
-    { layer, kind, wildcard, tiers, nameKind: "host", dispatch: CHAIN.toHost, side: "out", direction: "egress" },
-  ]),
-  {
-    layer: "mangle",
-    kind: "pre-dnat",
-    wildcard: "all",
-    tiers: (e) => e.pre_dnat_tiers,
-    nameKind: "host",
-    dispatch: CHAIN.fromHost,
-    side: "in",
-    direction: "ingress",
-  },
-  {
-    layer: "mangle",
-    kind: "host",
-    wildcard: "host",
-    tiers: (e) => e.tiers,
-    nameKind: "host",
-    dispatch: CHAIN.toHost,
-    side: "out",
-    direction: "egress",
-  },
-  {
-    layer: "filter",
-    kind: "forward",
-    wildcard: "all",
-    tiers: (e) => e.forward_tiers,
-    nameKind: "forward",
-    dispatch: CHAIN.fromHostForward,
-    side: "in",
-    direction: "ingress",
-  },
-  {
-    layer: "filter",
-    kind: "forward",
-    wildcard: "all",
-    tiers: (e) => e.forward_tiers,
-    nameKind: "forward",
-    dispatch: CHAIN.toHostForward,
-    side: "out",
-    direction: "egress",
-  },
+  ["raw", "untracked", "ingress"],
+  ["raw", "untracked", "egress"],
+  ["filter", "host", "ingress"],
+  ["filter", "host", "egress"],
+  ["mangle", "pre-dnat", "ingress"],
+  ["mangle", "host", "egress"],
+  ["filter", "forward", "ingress"],
+  ["filter", "forward", "egress"],
 ];
 
 /** Placeholder for the interface name in the chain names of the wildcard host endpoint. */
@@ -94,8 +60,6 @@ const ANY_INTERFACE = "any-interface-at-all";
  * Invariant: `#registered` contains exactly the full names of the registered endpoint chains.
  */
 export class HostEndpointsManager implements Manager {
-  /** Fires each time host endpoints are matched to interfaces again. */
-  readonly onMatchChange: Listeners<HostEndpointMatch> = new Listeners();
   readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #interfaces: Interfaces;
@@ -163,34 +127,34 @@ export class HostEndpointsManager implements Manager {
         this.#groups.setReferences(name, "filter", "ingress", []);
         for (const table of this.#tables.values()) table.unregisterChain(name);
       }
-    this.onMatchChange.notify(this.#match);
   }
 
   #registerVariant(variant: Variant): void {
     const chains = new Map<string, string>();
     for (const [name, id] of this.#match.byInterface) chains.set(name, this.#registerEndpoint(variant, name, id));
     const { wildcard } = this.#match;
-    const { layer, dispatch: name, side } = variant;
+    const [layer, kind, direction] = variant;
+    const stage = STAGES[kind];
+    const side = direction === "ingress" ? "in" : "out";
     const target =
-      variant.wildcard === "nothing" || wildcard === undefined
+      stage.wildcard === "nothing" || wildcard === undefined
         ? undefined
         : this.#registerEndpoint(variant, ANY_INTERFACE, wildcard);
     for (const [family, table] of this.#tables) {
-      const except = variant.wildcard === "all" ? [] : workloadMatches(side, this.#config, this.#pods.topology, family);
+      const except = stage.wildcard === "all" ? [] : workloadMatches(side, this.#config, this.#pods.topology, family);
       const fallback = target === undefined ? undefined : { chain: target, except };
-      const { chain, map } = hostDispatch(layer, name, side, chains, fallback);
+      const { chain, map } = hostDispatch(layer, stage.dispatch[direction], side, chains, fallback);
       table.registerChain(chain.name, () => chain);
       table.registerMap(map);
     }
   }
 
   /** Registers a host endpoint's chain and returns the chain name without the layer prefix. */
-  #registerEndpoint(variant: Variant, interfaceName: string, id: string): string {
-    const { direction, kind, layer, nameKind } = variant;
-    const name = endpointChain(nameKind, direction, interfaceName);
+  #registerEndpoint([layer, kind, direction]: Variant, interfaceName: string, id: string): string {
+    const name = endpointChain(kind === "forward" ? kind : "host", direction, interfaceName);
     const endpoint = this.#endpoints.get(id);
     if (endpoint === undefined) return name;
-    const tiers = this.#groups.group(variant.tiers(endpoint), direction);
+    const tiers = this.#groups.group(endpoint[STAGES[kind].tiers], direction);
     this.#groups.setReferences(layered(layer, name), layer, direction, tiers);
     const failsafe = direction === "ingress" ? CHAIN.failsafeIn : CHAIN.failsafeOut;
     const target = { name, layer, ...(kind === "forward" ? {} : { failsafeChain: failsafe }) };

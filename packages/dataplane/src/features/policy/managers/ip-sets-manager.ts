@@ -178,10 +178,7 @@ export class IpSetsManager implements Manager {
       const { main, net } = kernelSets.get(parsed.family) ?? {};
       const kernelSet = parsed.part === "net" ? net : main;
       if (parsed.part === "net") lengths.add(parsed.element);
-      if (kernelSet === undefined) continue;
-      const elements = out.get(kernelSet);
-      if (elements === undefined) out.set(kernelSet, [parsed.element]);
-      else elements.push(parsed.element);
+      if (kernelSet !== undefined) getOrInsert(out, kernelSet, () => []).push(parsed.element);
     }
     return out;
   }

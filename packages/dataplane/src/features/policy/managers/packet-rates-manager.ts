@@ -1,6 +1,5 @@
 import { compareStrings } from "@bulrush/base";
 import { describeWorkload, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { layered } from "../render/layer.ts";
 import { type Direction, DIRECTIONS, packetRateChain } from "../render/names.ts";
@@ -15,8 +14,6 @@ import { dropOnFailure } from "./render-guard.ts";
  * Invariant: `#rates` maps each interface with a registered chain to that chain's rate, as JSON.
  */
 export class PacketRatesManager implements Manager {
-  /** Fires when the first packet rate limit is added or the last is removed. */
-  readonly onPresenceChange: Listeners<boolean> = new Listeners();
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   readonly #dirty = new Set<string>();
@@ -28,12 +25,12 @@ export class PacketRatesManager implements Manager {
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
   }
 
-  get #isPresent(): boolean {
+  /** Whether any workload has a packet rate limit. */
+  get isPresent(): boolean {
     return this.#rates.ingress.size + this.#rates.egress.size > 0;
   }
 
   completeDeferredWork(): void {
-    const wasPresent = this.#isPresent;
     let isDispatchStale = false;
     for (const name of this.#dirty)
       for (const direction of DIRECTIONS) if (this.#update(name, direction)) isDispatchStale = true;
@@ -45,7 +42,6 @@ export class PacketRatesManager implements Manager {
       table.registerChain(chain.name, () => chain);
       for (const map of maps) table.registerMap(map);
     }
-    if (this.#isPresent !== wasPresent) this.onPresenceChange.notify(this.#isPresent);
   }
 
   /** Updates an interface's rate limit chain. Returns true if the chain was added or removed. */

@@ -2,12 +2,13 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { Host } from "../../../core/reconciler.ts";
 import { type ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
-import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { type DropChain, dropChains } from "../render/named-drop.ts";
 import { defineDomainSet } from "../render/rule/domain-match.ts";
+import type { Topology } from "../render/topology.ts";
 import { ArpManager } from "./arp-manager.ts";
 import { DscpManager } from "./dscp-manager.ts";
 import { FixedChainsManager } from "./fixed-chains-manager.ts";
+import { hasInterfaces } from "./host-endpoint-match.ts";
 import { HostEndpointsManager } from "./host-endpoints-manager.ts";
 import { IpSetsManager } from "./ip-sets-manager.ts";
 import { LocalAddressesManager } from "./local-addresses-manager.ts";
@@ -35,6 +36,7 @@ export class RulesetManagers implements Manager {
   readonly ipSets: IpSetsManager;
   readonly hostEndpoints: HostEndpointsManager;
   readonly pods: PodNetworkManager;
+  readonly fixed: FixedChainsManager;
   /** The table that queues DNS packets. The `domain-names` feature fills it while a rule needs it. */
   readonly dnsTable: DesiredTable = new DesiredTable("inet", "calico-dns", { onDemand: true });
   /** The table that queues the packets of starting pods. Pod discovery fills it. */
@@ -44,7 +46,6 @@ export class RulesetManagers implements Manager {
   /** The chains of the built-in drops, which every table can use. */
   readonly dropChains: readonly DropChain[];
   readonly #arp: ArpManager;
-  readonly #fixed: FixedChainsManager;
   readonly #managers: readonly Manager[];
 
   constructor({ config, endpoints, interfaces, log }: Pick<Host, "config" | "endpoints" | "interfaces" | "log">) {
@@ -63,18 +64,14 @@ export class RulesetManagers implements Manager {
     const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups);
     const packetRates = new PacketRatesManager(this.tables, endpoints);
     const dscp = new DscpManager(this.tables, this.ipSets, endpoints);
-    const { hostEndpoints, ipSets, tables } = this;
-    this.#fixed = new FixedChainsManager({
-      config,
-      interfaces,
-      tables,
-      ipSets,
-      hostEndpoints,
-      pods: this.pods,
-      workloads,
-      packetRates,
-      dscp,
+    const readTopology = (): Partial<Topology> => ({
+      ...this.pods.topology,
+      ...workloads.topology,
+      hostEndpoints: hasInterfaces(this.hostEndpoints.match),
+      packetRates: packetRates.isPresent,
+      dscp: { ...dscp.present },
     });
+    this.fixed = new FixedChainsManager({ config, interfaces, tables: this.tables, ipSets: this.ipSets, readTopology });
     this.#managers = [
       this.ipSets,
       new LocalAddressesManager(this.ipSets, interfaces),
@@ -83,7 +80,7 @@ export class RulesetManagers implements Manager {
       workloads,
       packetRates,
       dscp,
-      this.#fixed,
+      this.fixed,
       new PolicyManager(config, this.tables, this.ipSets),
       groups,
       this.#arp,
@@ -100,15 +97,6 @@ export class RulesetManagers implements Manager {
       this.holdTable,
       this.replyTable,
     ];
-  }
-
-  get tunnelDevices(): readonly TunnelDevice[] {
-    return this.#fixed.tunnelDevices;
-  }
-
-  /** Replaces the host's tunnel devices, which the rules restrict to their peers. */
-  setTunnelDevices(devices: readonly TunnelDevice[]): void {
-    this.#fixed.setTunnelDevices(devices);
   }
 
   onUpdate(message: ToDataplane): void {

@@ -9,7 +9,6 @@ import {
   type LocalWorkload,
   type WorkloadEndpoints,
 } from "../../../core/workload-endpoints.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { formatBindingRecord } from "../render/binding-record.ts";
 import { workloadDispatch } from "../render/dispatch.ts";
@@ -19,7 +18,7 @@ import { layered } from "../render/layer.ts";
 import { connectionLimitChain, DIRECTIONS, endpointChain } from "../render/names.ts";
 import { qosLimits, renderConnectionLimit } from "../render/qos-rules.ts";
 import { rpfSkipChain } from "../render/raw-chains.ts";
-import { CHAIN } from "../render/topology.ts";
+import { CHAIN, type Topology } from "../render/topology.ts";
 import { hairpinMatch } from "../render/workload-match.ts";
 import type { Manager } from "./manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
@@ -33,10 +32,6 @@ const DISPATCHES = [
 
 /** Maintains the workload endpoint chains and the verdict maps that dispatch packets to them. */
 export class WorkloadChainsManager implements Manager {
-  /** Fires when the host gains its first admin-down workload or loses its last. */
-  readonly onAdminDownChange: Listeners<boolean> = new Listeners();
-  /** Fires when the host gains its first workload with a connection limit or loses its last. */
-  readonly onConnectionLimitsChange: Listeners<boolean> = new Listeners();
   readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
@@ -63,9 +58,13 @@ export class WorkloadChainsManager implements Manager {
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
   }
 
+  /** Whether any workload is admin down, and whether any has a connection limit. */
+  get topology(): Pick<Topology, "adminDown" | "connectionLimits"> {
+    return { adminDown: this.#adminDown.size > 0, connectionLimits: this.#limitChains.size > 0 };
+  }
+
   completeDeferredWork(): void {
     this.#updateAdminDown();
-    const hadLimits = this.#limitChains.size > 0;
     for (const name of this.#dirty) {
       const workload = this.#endpoints.ownerOf(name);
       if (workload !== undefined) {
@@ -78,7 +77,6 @@ export class WorkloadChainsManager implements Manager {
         this.#unregister(name);
       }
     }
-    if (hadLimits !== this.#limitChains.size > 0) this.onConnectionLimitsChange.notify(!hadLimits);
     if (this.#dispatchStale) this.#registerDispatch();
     if (this.#config.allowSpoofedSources && (this.#dirty.size > 0 || this.#dispatchStale)) this.#registerRpfSkip();
     this.#dispatchStale = false;
@@ -86,7 +84,6 @@ export class WorkloadChainsManager implements Manager {
   }
 
   #updateAdminDown(): void {
-    const before = this.#adminDown.size;
     let changed = false;
     for (const name of this.#dirty) {
       const workload = this.#endpoints.ownerOf(name);
@@ -97,7 +94,6 @@ export class WorkloadChainsManager implements Manager {
     if (!changed) return;
     const chain = adminDownChain([...this.#adminDown].sort(compareStrings));
     for (const table of this.#tables.values()) table.registerChain(chain.name, () => chain);
-    if (before > 0 !== this.#adminDown.size > 0) this.onAdminDownChange.notify(this.#adminDown.size > 0);
   }
 
   #register(name: string, workload: LocalWorkload): void {
