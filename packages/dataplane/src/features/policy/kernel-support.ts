@@ -1,5 +1,5 @@
 import type { NftConnection, Statement } from "@bulrush/nftables";
-import type { DataplaneRule, DataplaneWorkloadEndpoint, ToDataplane } from "@bulrush/proto";
+import type { DataplaneProfile, DataplaneRule, DataplaneWorkloadEndpoint, ToDataplane } from "@bulrush/proto";
 import type { Log } from "../../api/handle.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { probe } from "../../kernel/nftables/probe.ts";
@@ -68,14 +68,12 @@ export class KernelSupport {
         return endpoint === message.endpoint ? message : { ...message, endpoint };
       }
       case "ActivePolicyUpdate": {
-        const { inbound_rules, outbound_rules } = message.policy;
-        if (!this.#lacksLog(inbound_rules, outbound_rules)) return message;
-        return { ...message, policy: { ...message.policy, ...disableLogRules(inbound_rules, outbound_rules) } };
+        const policy = this.#withSupportedLog(message.policy);
+        return policy === message.policy ? message : { ...message, policy };
       }
       case "ActiveProfileUpdate": {
-        const { inbound_rules, outbound_rules } = message.profile;
-        if (!this.#lacksLog(inbound_rules, outbound_rules)) return message;
-        return { ...message, profile: disableLogRules(inbound_rules, outbound_rules) };
+        const profile = this.#withSupportedLog(message.profile);
+        return profile === message.profile ? message : { ...message, profile };
       }
       default:
         return message;
@@ -95,8 +93,14 @@ export class KernelSupport {
     return remaining;
   }
 
-  #lacksLog(...lists: readonly (readonly DataplaneRule[])[]): boolean {
-    return lists.some((rules) => rules.some(({ action }) => action === "log")) && !this.#supports("log");
+  /** Replaces Log rules with rules that match nothing. They are not deleted because counters are keyed by rule index. */
+  #withSupportedLog<T extends DataplaneProfile>(lists: T): T {
+    const { inbound_rules: inbound, outbound_rules: outbound } = lists;
+    const isLog = ({ action }: DataplaneRule): boolean => action === "log";
+    if (!(inbound.some(isLog) || outbound.some(isLog)) || this.#supports("log")) return lists;
+    const disable = (rule: DataplaneRule): DataplaneRule =>
+      isLog(rule) ? { action: "log", ...NO_PACKET, rule_id: rule.rule_id } : rule;
+    return { ...lists, inbound_rules: inbound.map(disable), outbound_rules: outbound.map(disable) };
   }
 
   #supports(feature: Feature): boolean {
@@ -132,14 +136,4 @@ export function withSupportedPacketLog(config: DataplaneConfig, nft: NftConnecti
 export function unsupportedFeatures(nft: NftConnection): string[] {
   const features = Object.keys(PROBE_RULES) as Feature[];
   return features.filter((feature) => !probeFeature(nft, feature)).map((feature) => UNSUPPORTED_WARNINGS[feature]);
-}
-
-/** Replaces Log rules with rules that match nothing. They are not deleted because counters are keyed by rule index. */
-function disableLogRules(
-  inbound: readonly DataplaneRule[],
-  outbound: readonly DataplaneRule[],
-): { readonly inbound_rules: readonly DataplaneRule[]; readonly outbound_rules: readonly DataplaneRule[] } {
-  const disable = (rule: DataplaneRule): DataplaneRule =>
-    rule.action === "log" ? { action: "log", ...NO_PACKET, rule_id: rule.rule_id } : rule;
-  return { inbound_rules: inbound.map(disable), outbound_rules: outbound.map(disable) };
 }

@@ -75,23 +75,17 @@ function counterOf(
   tiers: ReadonlyMap<string, string>,
 ): RuleCounter | undefined {
   if (counter === undefined || comment === "") return undefined;
-  const { bytes, packets } = counter;
+  const counts = { rule: comment, packets: counter.packets, bytes: counter.bytes };
   const [, kind = "", name = ""] = POLICY_CHAIN.exec(chain) ?? [];
   if (kind !== "") {
-    const isProfile = kind.startsWith("pr");
-    return {
-      tier: isProfile ? "" : (tiers.get(chain) ?? ""),
-      policy: isProfile ? `profile ${name}` : name,
-      direction: INGRESS.has(kind) ? "ingress" : "egress",
-      rule: comment,
-      packets,
-      bytes,
-    };
+    const direction = INGRESS.has(kind) ? "ingress" : "egress";
+    if (kind.startsWith("pr")) return { tier: "", policy: `profile ${name}`, direction, ...counts };
+    return { tier: tiers.get(chain) ?? "", policy: name, direction, ...counts };
   }
   const [, endpoint] = ENDPOINT_CHAIN.exec(chain) ?? [];
   if (endpoint === undefined) return undefined;
   const tier = comment.startsWith(TIER_END) ? comment.slice(TIER_END.length) : "";
-  return { tier, policy: "", direction: INGRESS.has(endpoint) ? "ingress" : "egress", rule: comment, packets, bytes };
+  return { tier, policy: "", direction: INGRESS.has(endpoint) ? "ingress" : "egress", ...counts };
 }
 
 /**
@@ -105,12 +99,9 @@ export function busiest(counters: readonly RuleCounter[], limit: number): RuleCo
   const top = sorted.slice(0, cutoff);
   for (const direction of ["ingress", "egress"] as const) {
     const rest = sorted.slice(cutoff).filter((counter) => counter.direction === direction);
-    let [packets, bytes] = [0n, 0n];
-    for (const counter of rest) {
-      packets += counter.packets;
-      bytes += counter.bytes;
-    }
-    if (rest.length > 0) top.push({ tier: "", policy: "(others)", direction, rule: "", packets, bytes });
+    const total = (field: "packets" | "bytes"): bigint => rest.reduce((sum, counter) => sum + counter[field], 0n);
+    const totals = { packets: total("packets"), bytes: total("bytes") };
+    if (rest.length > 0) top.push({ tier: "", policy: "(others)", direction, rule: "", ...totals });
   }
   return top;
 }

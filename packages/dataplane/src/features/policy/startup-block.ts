@@ -1,6 +1,7 @@
-import { type ChainState, type NftConnection, planTable, type Statement, Transaction } from "@bulrush/nftables";
+import { type ChainState, type NftConnection, planTable, type Statement } from "@bulrush/nftables";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import { secondVethCidrs } from "../../kernel/interface-names.ts";
+import { planDeletion } from "../../kernel/nftables/table-swap.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import { dropAs, dropChain } from "./render/named-drop.ts";
 import {
@@ -77,11 +78,8 @@ export class TableRemoval implements Reconciler {
     if (this.#isDone) return;
     const { nft } = context.kernel;
     try {
-      if (nft.tables().some(({ family, name }) => family === "inet" && name === this.#name)) {
-        const transaction = new Transaction();
-        transaction.deleteTable({ family: "inet", name: this.#name });
-        nft.run(transaction);
-      }
+      if (nft.tables().some(({ family, name }) => family === "inet" && name === this.#name))
+        nft.run(planDeletion([{ family: "inet", name: this.#name }]));
       this.#isDone = true;
     } catch (error) {
       context.fail(`delete the nftables table ${this.#name}`, error);

@@ -19,21 +19,14 @@ function arpChainName(interfaceName: string): string {
  * proxy ARP would send such replies, and the workload would detect an address conflict.
  */
 export function arpChain(interfaceName: string, addresses: readonly string[]): ChainState {
-  const sorted = [...addresses].sort();
-  return chain(
-    LAYER,
-    arpChainName(interfaceName),
-    sorted.length === 0
-      ? []
-      : [
-          commented(
-            "ARP reply for the address of the workload itself",
-            equals(payload("arp operation"), "reply"),
-            match(payload("arp saddr ip"), "==", { kind: "anonymous", elements: sorted }),
-            ...dropAs("arp-self-reply"),
-          ),
-        ],
-  );
+  return chain(LAYER, arpChainName(interfaceName), [
+    commented(
+      "ARP reply for the address of the workload itself",
+      equals(payload("arp operation"), "reply"),
+      match(payload("arp saddr ip"), "==", { kind: "anonymous", elements: addresses }),
+      ...dropAs("arp-self-reply"),
+    ),
+  ]);
 }
 
 /** Renders the base chain and verdict map that dispatch the host's ARP packets by output interface. */

@@ -1,4 +1,3 @@
-import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
@@ -86,10 +85,7 @@ export function hostDispatch(
 ): Dispatch {
   const rules: RuleState[] = [lookup(layer, name, side)];
   if (wildcard !== undefined) {
-    pushAll(
-      rules,
-      wildcard.except.map((match) => rule(...match, verdict(RETURN))),
-    );
+    for (const match of wildcard.except) rules.push(rule(...match, verdict(RETURN)));
     rules.push(rule(goto(layered(layer, wildcard.chain))));
   }
   return { chain: chain(layer, name, rules), map: dispatchMap(layer, name, chains) };

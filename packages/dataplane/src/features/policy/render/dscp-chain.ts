@@ -1,11 +1,9 @@
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
-import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, layered, rule } from "./layer.ts";
 import { POOL_SETS } from "./nat-chains.ts";
-import { matchBlocks } from "./rule/match-blocks.ts";
-import { ruleMatch } from "./rule/rule-match.ts";
+import { builtInMatch } from "./rule/match-blocks.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { address, COUNTER, equals, fibType, jump, match, RETURN, verdict } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
@@ -30,16 +28,8 @@ export function dscpChain(addresses: ReadonlyMap<number, readonly string[]>, fam
 
 /** Renders the jump to `cali-egress-dscp` for packets that leave the cluster from an endpoint with a DSCP. */
 export function dscpRules(config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
-  const clusterEgress: DataplaneRule = {
-    action: "allow",
-    ip_version: "ANY",
-    src_ip_set_ids: [DSCP_SET],
-    not_dst_ip_set_ids: [POOL_SETS.all],
-    rule_id: "",
-  };
-  const matched = ruleMatch(clusterEgress, family, sets);
-  if (matched === undefined) return [];
-  const { before, condition } = matchBlocks(matched.groups, config.marks);
+  const clusterEgress = { src_ip_set_ids: [DSCP_SET], not_dst_ip_set_ids: [POOL_SETS.all] };
+  const { before, condition } = builtInMatch(clusterEgress, family, sets, config.marks);
   const notLocal = { ...equals(fibType("daddr"), "local"), op: "!=" as const };
-  return [...before, rule(...condition, ...matched.statements, notLocal, jump(layered("mangle", CHAIN.egressDscp)))];
+  return [...before, rule(...condition, notLocal, jump(layered("mangle", CHAIN.egressDscp)))];
 }

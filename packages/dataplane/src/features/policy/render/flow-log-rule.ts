@@ -2,6 +2,7 @@ import type { RuleState, Statement } from "@bulrush/nftables";
 import type { FlowSource } from "../../../api/flow-record.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { FLOW_LOG_GROUPS, formatFlowPrefix } from "./flow-prefix.ts";
+import { rule } from "./layer.ts";
 
 /** Packets per second that one rule may send to the flow log. Policy still applies to the unlogged excess. */
 const PER_SECOND = 10;
@@ -19,18 +20,7 @@ export function flowLogRules(
   { packetLog }: Pick<DataplaneConfig, "packetLog">,
 ): RuleState[] {
   if (!packetLog) return [];
-  return [
-    {
-      statements: [
-        ...condition,
-        { kind: "limit", rate: PER_SECOND, unit: "second", burst: BURST, over: false },
-        {
-          kind: "nflog",
-          group: FLOW_LOG_GROUPS[source.direction],
-          prefix: formatFlowPrefix(source),
-          snaplen: SNAP_BYTES,
-        },
-      ],
-    },
-  ];
+  const limit: Statement = { kind: "limit", rate: PER_SECOND, unit: "second", burst: BURST, over: false };
+  const [group, prefix] = [FLOW_LOG_GROUPS[source.direction], formatFlowPrefix(source)];
+  return [rule(...condition, limit, { kind: "nflog", group, prefix, snaplen: SNAP_BYTES })];
 }

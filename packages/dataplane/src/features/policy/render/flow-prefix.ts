@@ -19,15 +19,8 @@ const MAX_POLICY = 60;
  * short hash, so that they stay distinct.
  */
 export function formatFlowPrefix({ direction, policy, rule, tier, verdict }: FlowSource): string {
-  const directionCode = direction === "ingress" ? "I" : "E";
-  return [
-    FORMAT_TAG,
-    verdict === "deny" ? "D" : "L",
-    directionCode,
-    loggedTierName(tier),
-    loggedPolicyName(policy),
-    rule,
-  ].join(SEPARATOR);
+  const codes = [verdict === "deny" ? "D" : "L", direction === "ingress" ? "I" : "E"];
+  return [FORMAT_TAG, ...codes, loggedTierName(tier), loggedPolicyName(policy), rule].join(SEPARATOR);
 }
 
 /** Parses an NFLOG prefix. Returns `undefined` if `formatFlowPrefix()` did not produce it. */

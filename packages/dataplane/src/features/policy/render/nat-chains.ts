@@ -1,12 +1,10 @@
 import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
-import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
 import { chain, commented } from "./layer.ts";
-import { matchBlocks } from "./rule/match-blocks.ts";
-import { ruleMatch } from "./rule/rule-match.ts";
+import { builtInMatch } from "./rule/match-blocks.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { COUNTER, isPort, isProtocol, outInterface, outInterfaces } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
@@ -55,21 +53,9 @@ export function natPostroutingChain(
 function natOutgoing(config: DataplaneConfig, family: Family, sets: SetLookup, hasVxlan: boolean): RuleState[] {
   const excluded: string[] = [POOL_SETS.all];
   if (config.NATOutgoingExclusions === "IPPoolsAndHostIPs") excluded.push(HOST_SETS.all);
-  const outgoing: DataplaneRule = {
-    action: "allow",
-    ip_version: "ANY",
-    src_ip_set_ids: [POOL_SETS.masquerade],
-    not_dst_ip_set_ids: excluded,
-    rule_id: "",
-  };
-  const matched = ruleMatch(outgoing, family, sets);
-  if (matched === undefined) return [];
-  const { before, condition } = matchBlocks(matched.groups, config.marks);
-  const matches = [
-    ...condition,
-    ...matched.statements,
-    ...matchOutInterface(config.IptablesNATOutgoingInterfaceFilter),
-  ];
+  const outgoing = { src_ip_set_ids: [POOL_SETS.masquerade], not_dst_ip_set_ids: excluded };
+  const { before, condition } = builtInMatch(outgoing, family, sets, config.marks);
+  const matches = [...condition, ...matchOutInterface(config.IptablesNATOutgoingInterfaceFilter)];
   const natRule = (ports: DataplaneConfig["NATPortRange"], ...extraMatches: readonly Statement[]): RuleState =>
     commented("NAT outgoing", ...matches, ...extraMatches, COUNTER, translation(config, family, ports));
   const { NATPortRange } = config;

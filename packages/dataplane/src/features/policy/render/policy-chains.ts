@@ -36,26 +36,21 @@ export function policyChains(id: PolicyID, policy: DataplanePolicy): PolicyChain
   // Staged policies are only reported, never enforced.
   if (isStaged(id)) return [];
   const owner: RuleOwner = { kind: "policy", id, tier: policy.tier };
-  return policyLayers(policy).flatMap((layer) =>
-    DIRECTIONS.map((direction) => ({
-      layer,
-      direction,
-      name: policyChain(direction, id),
-      rules: direction === "ingress" ? policy.inbound_rules : policy.outbound_rules,
-      owner,
-    })),
-  );
+  return chainsIn(policyLayers(policy), policy, owner);
 }
 
 /** Returns a profile's `cali-pri-` and `cali-pro-` chains, in the same layers as normal policy. */
 export function profileChains(name: string, profile: DataplaneProfile): PolicyChain[] {
-  const owner: RuleOwner = { kind: "profile", name };
-  return (["filter", "mangle"] as const).flatMap((layer) =>
+  return chainsIn(["filter", "mangle"], profile, { kind: "profile", name });
+}
+
+function chainsIn(layers: readonly Layer[], lists: DataplaneProfile, owner: RuleOwner): PolicyChain[] {
+  return layers.flatMap((layer) =>
     DIRECTIONS.map((direction) => ({
       layer,
       direction,
-      name: profileChain(direction, name),
-      rules: direction === "ingress" ? profile.inbound_rules : profile.outbound_rules,
+      name: owner.kind === "policy" ? policyChain(direction, owner.id) : profileChain(direction, owner.name),
+      rules: direction === "ingress" ? lists.inbound_rules : lists.outbound_rules,
       owner,
     })),
   );

@@ -1,4 +1,4 @@
-import { memoize } from "@bulrush/base";
+import { getOrInsert, memoize } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import {
   CT_STATE,
@@ -31,11 +31,7 @@ function shared<K, S extends Statement>(build: (argument: K) => S): (argument: K
 /** Like {@link shared}, for arguments that have few possible values. Its statements survive garbage collections. */
 function permanent<K, S extends Statement>(build: (argument: K) => S): (argument: K) => S {
   const cache = new Map<K, S>();
-  return (argument) => {
-    let statement = cache.get(argument);
-    if (statement === undefined) cache.set(argument, (statement = shareStatement(build(argument))));
-    return statement;
-  };
+  return (argument) => getOrInsert(cache, argument, () => shareStatement(build(argument)));
 }
 
 export type Side = "src" | "dst";
@@ -69,15 +65,11 @@ const payloads = new Map<PayloadField, Operand>();
 const metas = new Map<MetaKey, Operand>();
 
 export function payload(field: PayloadField): Operand {
-  const operand = payloads.get(field) ?? { kind: "payload", field };
-  payloads.set(field, operand);
-  return operand;
+  return getOrInsert(payloads, field, () => ({ kind: "payload", field }));
 }
 
 export function meta(key: MetaKey): Operand {
-  const operand = metas.get(key) ?? { kind: "meta", key };
-  metas.set(key, operand);
-  return operand;
+  return getOrInsert(metas, key, () => ({ kind: "meta", key }));
 }
 
 function ct(key: CtKey): Operand {
@@ -132,11 +124,9 @@ export function equals(left: Operand, value: Literal): Statement {
 const setMatches = new WeakMap<Operand, (name: string) => Statement>();
 
 export function inSet(left: Operand, name: string): Statement {
-  let matchOf = setMatches.get(left);
-  if (matchOf === undefined) {
-    matchOf = shared((set: string) => match(left, "==", { kind: "set", name: set }));
-    setMatches.set(left, matchOf);
-  }
+  const matchOf = getOrInsert(setMatches, left, () =>
+    shared((set: string) => match(left, "==", { kind: "set", name: set })),
+  );
   return matchOf(name);
 }
 

@@ -1,10 +1,9 @@
 import type { Family } from "@bulrush/ip";
 import type { RuleState, Statement } from "@bulrush/nftables";
-import type { DataplaneRule, RouteUpdate } from "@bulrush/proto";
+import type { DataplaneRule, PortRange, RouteUpdate } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented, rule } from "./layer.ts";
-import { matchBlocks } from "./rule/match-blocks.ts";
-import { ruleMatch } from "./rule/rule-match.ts";
+import { builtInMatch } from "./rule/match-blocks.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { address, COUNTER, equals, fibType, inSet, isPort, isProtocol, outInterface, type Side } from "./statements.ts";
 import { allow } from "./verdicts.ts";
@@ -47,13 +46,8 @@ export function ipipInput(config: DataplaneConfig, sets: SetLookup): RuleState[]
 
 /** Renders the rules that allow IPIP packets from this host to cluster hosts. */
 export function ipipOutput(config: DataplaneConfig, sets: SetLookup): RuleState[] {
-  return allowTunnel(
-    { protocol: IPIP, dst_ip_set_ids: [HOST_SETS.all] },
-    "IPIP packets to other Calico hosts",
-    config,
-    4,
-    sets,
-  );
+  const to = { protocol: IPIP, dst_ip_set_ids: [HOST_SETS.all] };
+  return allowTunnel(to, "IPIP packets to other Calico hosts", config, 4, sets);
 }
 
 /** Renders the rules that exempt incoming VXLAN packets of known peers from host endpoint policy. */
@@ -74,27 +68,22 @@ function vxlanMatch({ VXLANPort }: DataplaneConfig): Partial<DataplaneRule> {
 
 /** Renders the rule that allows incoming WireGuard packets from any source. WireGuard authenticates the sender. */
 export function wireguardInput(config: DataplaneConfig, family: Family): RuleState[] {
-  return wireguardRules("Allow incoming IPv", "daddr", config, family);
+  return wireguardRules("incoming", config, family);
 }
 
 /** Renders the rule that allows WireGuard packets from this host. */
 export function wireguardOutput(config: DataplaneConfig, family: Family): RuleState[] {
-  return wireguardRules("Allow outgoing IPv", "saddr", config, family);
+  return wireguardRules("outgoing", config, family);
 }
 
-function wireguardRules(
-  commentPrefix: string,
-  side: "saddr" | "daddr",
-  config: DataplaneConfig,
-  family: Family,
-): RuleState[] {
+function wireguardRules(direction: "incoming" | "outgoing", config: DataplaneConfig, family: Family): RuleState[] {
   if (!config.wireguard[family]) return [];
   return [
     commented(
-      `${commentPrefix}${family} WireGuard packets`,
+      `Allow ${direction} IPv${family} WireGuard packets`,
       isProtocol("udp"),
       isPort("dst", config.wireguardPort[family]),
-      equals(fibType(side), "local"),
+      equals(fibType(direction === "incoming" ? "daddr" : "saddr"), "local"),
       ...allow("filter", config),
     ),
   ];
@@ -117,14 +106,9 @@ function allowTunnel(
   family: Family,
   sets: SetLookup,
 ): RuleState[] {
-  const matched = ruleMatch({ action: "allow", ip_version: "ANY", rule_id: "", ...criteria }, family, sets);
-  if (matched === undefined) return [];
-  const { before, condition } = matchBlocks(matched.groups, config.marks);
+  const { before, condition } = builtInMatch(criteria, family, sets, config.marks);
   const isLocal = equals(fibType(criteria.src_ip_set_ids === undefined ? "saddr" : "daddr"), "local");
-  return [
-    ...before,
-    commented(`Allow ${description}`, ...condition, ...matched.statements, isLocal, ...allow("filter", config)),
-  ];
+  return [...before, commented(`Allow ${description}`, ...condition, isLocal, ...allow("filter", config))];
 }
 
 /**
@@ -149,10 +133,7 @@ export function tunnelMasquerade(device: string, config: DataplaneConfig, hasVxl
  * Returns the source port range for SNATed UDP: the larger range on either side of the VXLAN port. A reply to the VXLAN
  * port would be mistaken for tunnel traffic, so it would be untracked and dropped.
  */
-export function portRangeExcludingVxlan({ VXLANPort }: DataplaneConfig): {
-  readonly first: number;
-  readonly last: number;
-} {
+export function portRangeExcludingVxlan({ VXLANPort }: DataplaneConfig): PortRange {
   const above = HIGHEST_PORT - VXLANPort;
   const below = VXLANPort - LOWEST_PORT;
   return above >= below

@@ -2,7 +2,7 @@ import type { Family } from "@bulrush/ip";
 import type { Statement } from "@bulrush/nftables";
 import type { DataplaneRule, IcmpMatch } from "@bulrush/proto";
 import { equals, match, meta, payload } from "../statements.ts";
-import { ALWAYS, type FieldMatch, NEVER } from "./net-match.ts";
+import { ALWAYS, anyOf, type FieldMatch, NEVER } from "./net-match.ts";
 import { protocolLiteral } from "./protocol.ts";
 
 const NO_FIELDS: readonly FieldMatch[] = [];
@@ -25,20 +25,13 @@ export function matchIcmpFields(rule: DataplaneRule, family: Family): readonly F
   if (icmp !== undefined)
     fields.push(isNative === false ? NEVER : { kind: "all", statements: [compareType(icmp, "==", family)] });
   if (notIcmp !== undefined) {
+    const otherProtocol = match(meta("l4proto"), "!=", { kind: "value", value: nativeIcmp });
     const otherType = compareType(notIcmp, "!=", family);
     if (isNative === false) fields.push(ALWAYS);
     else if (isNative === true || icmp !== undefined) fields.push({ kind: "all", statements: [otherType] });
-    else
-      fields.push({
-        kind: "any",
-        alternatives: [[otherProtocol(nativeIcmp)], [equals(meta("l4proto"), nativeIcmp), otherType]],
-      });
+    else fields.push(anyOf([[otherProtocol], [equals(meta("l4proto"), nativeIcmp), otherType]]));
   }
   return fields;
-}
-
-function otherProtocol(nativeIcmp: "icmp" | "icmpv6"): Statement {
-  return match(meta("l4proto"), "!=", { kind: "value", value: nativeIcmp });
 }
 
 /** Matches an ICMP type and optional code. Both bytes form one comparison, so negation means "not (type and code)". */

@@ -1,7 +1,12 @@
+import { must } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
 import type { RuleState, Statement } from "@bulrush/nftables";
+import type { DataplaneRule } from "@bulrush/proto";
 import type { MarkBits } from "../../../../config/dataplane-config.ts";
 import { rule } from "../layer.ts";
+import type { SetLookup } from "../set-shape.ts";
 import { clearMark, marked, setMark, unmarked } from "../statements.ts";
+import { ruleMatch } from "./rule-match.ts";
 
 /** Rules that evaluate OR conditions into a mark bit (`before`), and the match that tests that bit (`condition`). */
 export interface MatchBlocks {
@@ -37,4 +42,17 @@ export function matchBlocks(groups: readonly (readonly (readonly Statement[])[])
     if (i > 0) before.push(rule(unmarked(bit), clearMark(marks.scratch0)));
   }
   return { before, condition: [marked(marks.scratch0)] };
+}
+
+/** Renders the conditions of a built-in rule, which must be able to match in the IP family. */
+export function builtInMatch(
+  criteria: Partial<DataplaneRule>,
+  family: Family,
+  sets: SetLookup,
+  marks: MarkBits,
+): MatchBlocks {
+  const matched = ruleMatch({ action: "allow", ip_version: "ANY", rule_id: "", ...criteria }, family, sets);
+  const { groups, statements } = must(matched, "the match of a built-in rule");
+  const { before, condition } = matchBlocks(groups, marks);
+  return { before, condition: [...condition, ...statements] };
 }

@@ -4,7 +4,7 @@ import type { Right, Statement } from "@bulrush/nftables";
 import type { PortRange } from "@bulrush/proto";
 import { constantSet } from "../../../../kernel/nftables/constant-set.ts";
 import type { SetLookup } from "../set-shape.ts";
-import { addressAndPort, inSet, isPort, match, notInSet, port, type Side } from "../statements.ts";
+import { addressAndPort, inSet, isPort, match, meta, notInSet, port, type Side } from "../statements.ts";
 import { anyOf, ALWAYS, type FieldMatch } from "./net-match.ts";
 
 /**
@@ -84,9 +84,5 @@ export function matchNoPorts(
 
 /** Matches TCP, UDP and SCTP, whose headers start with the source and destination ports. */
 export function hasPorts(): Statement {
-  return match(
-    { kind: "meta", key: "l4proto" },
-    "==",
-    constantSet("cali-protocols", "inet_proto", false, ["tcp", "udp", "sctp"]),
-  );
+  return match(meta("l4proto"), "==", constantSet("cali-protocols", "inet_proto", false, ["tcp", "udp", "sctp"]));
 }
