@@ -1,3 +1,4 @@
+import { closing } from "@bulrush/base";
 import {
   type ConnectionOptions,
   openConntrack,
@@ -32,14 +33,9 @@ const SYS_DIRECTORY = "BULRUSH_SYS_DIR";
  * @throws CodedError from the netlink or nftables package if a socket cannot be opened.
  */
 export function openHostKernel(options: ConnectionOptions = {}): Kernel {
-  const opened: { close: () => void }[] = [];
-  const track = <T extends { close: () => void }>(connection: T): T => {
-    opened.push(connection);
-    return connection;
-  };
-  const close = (): void => {
-    for (const connection of opened) connection.close();
-  };
+  const opened = new DisposableStack();
+  const track = <T extends { close: () => void }>(connection: T): T => opened.use(closing(connection));
+  const close = (): void => opened.dispose();
   try {
     return {
       nft: track(openNftConnection(options)),

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { Listeners } from "./listeners.ts";
 
 /** A snapshot of one network interface on this host. */
@@ -36,7 +37,7 @@ export class Interfaces {
   /** Stores an interface, or removes it if `current` is `undefined`. Notifies listeners only if something changed. */
   put(name: string, current: Interface | undefined): void {
     const before = this.#byName.get(name);
-    if (current === undefined ? before === undefined : before !== undefined && sameInterface(before, current)) return;
+    if (isDeepStrictEqual(before, current)) return;
     if (before !== undefined && this.#byIndex.get(before.index) === before) this.#byIndex.delete(before.index);
     if (current === undefined) this.#byName.delete(name);
     else {
@@ -45,14 +46,4 @@ export class Interfaces {
     }
     this.onChange.notify(name);
   }
-}
-
-function sameInterface(a: Interface, b: Interface): boolean {
-  return (
-    a.index === b.index &&
-    a.up === b.up &&
-    a.mtu === b.mtu &&
-    a.addresses.size === b.addresses.size &&
-    [...a.addresses].every((address) => b.addresses.has(address))
-  );
 }

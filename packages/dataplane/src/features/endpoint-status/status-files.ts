@@ -1,4 +1,4 @@
-import { messageOf } from "@bulrush/base";
+import { getOrInsert, messageOf } from "@bulrush/base";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { ApplyContext } from "../../core/reconciler.ts";
 import type { LocalWorkload } from "../../core/workload-endpoints.ts";
@@ -18,10 +18,7 @@ const fileNames = new WeakMap<WorkloadEndpointID, string>();
 
 /** Returns the name of an endpoint's status file, such as "k8s default%2Fpod1 eth0". */
 function statusFileName(id: WorkloadEndpointID): string {
-  let name = fileNames.get(id);
-  if (name === undefined)
-    fileNames.set(id, (name = [id.orchestrator, id.workload, id.endpoint].map(escapeSegment).join(" ")));
-  return name;
+  return getOrInsert(fileNames, id, () => [id.orchestrator, id.workload, id.endpoint].map(escapeSegment).join(" "));
 }
 
 /**

@@ -1,4 +1,4 @@
-import { memoize } from "@bulrush/base";
+import { getOrInsert, memoize } from "@bulrush/base";
 import type { Flow } from "@bulrush/netlink";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import type { FlowJudge } from "./flow-judge.ts";
@@ -173,9 +173,7 @@ export class FlowWindow {
 
   #quota({ direction, isWaiting, origin, pod }: Owner, isAnswered: boolean): Quota {
     const key = `${typeof origin === "string" ? origin : origin.verdict} ${isAnswered} ${isWaiting} ${direction} ${pod?.namespace}`;
-    let quota = this.#quotas.get(key);
-    if (quota === undefined) this.#quotas.set(key, (quota = new Quota(isAnswered)));
-    return quota;
+    return getOrInsert(this.#quotas, key, () => new Quota(isAnswered));
   }
 
   /** Returns the direction of a flow without a local pod. A forwarded flow is egress only if the host masquerades it. */

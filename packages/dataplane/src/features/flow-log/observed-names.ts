@@ -1,4 +1,4 @@
-import { putRecent } from "@bulrush/base";
+import { getOrInsert, putRecent } from "@bulrush/base";
 import { matchesDomain } from "@bulrush/model";
 import type { Flow } from "@bulrush/netlink";
 import { HEADER_BYTES, parseAnswer, parseQuestion } from "../domain-names/dns-message.ts";
@@ -83,8 +83,6 @@ export class ObservedNames {
   }
 
   #of(pod: Pod) {
-    const known = this.#pods.get(pod) ?? { lookups: new Map<string, Lookup[]>(), services: new Map<string, true>() };
-    this.#pods.set(pod, known);
-    return known;
+    return getOrInsert(this.#pods, pod, () => ({ lookups: new Map(), services: new Map() }));
   }
 }

@@ -1,3 +1,4 @@
+import { maxOf, minOf } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
@@ -78,10 +79,8 @@ export class FlowBlocklist {
 
   /** Monotonic time in milliseconds at which the next blocklist entry expires and {@link write} must be called. */
   get nextExpiryMs(): number | undefined {
-    let next: number | undefined;
-    for (const family of [4, 6] as const)
-      for (const untilMs of this.#expiries[family].values()) next = Math.min(next ?? untilMs, untilMs);
-    return next;
+    const times = [...this.#expiries[4].values(), ...this.#expiries[6].values()];
+    return times.length === 0 ? undefined : minOf(times);
   }
 
   /** True while established flows still need to be rechecked against policy. Survives a restart of the agent. */
@@ -206,8 +205,7 @@ export class FlowBlocklist {
       this.#expire(family, now.monotonicMs);
       if (!this.#changed.has(family)) continue;
       const elements = this.#expiries[family];
-      let lastMs = now.monotonicMs;
-      for (const untilMs of elements.values()) lastMs = Math.max(lastMs, untilMs);
+      const lastMs = maxOf([now.monotonicMs, ...elements.values()]);
       const expiresAtMs = Math.ceil(now.unixMs + lastMs - now.monotonicMs);
       const all = [...elements.keys()];
       const isDue = this.#isRecheckDue && family === 4;

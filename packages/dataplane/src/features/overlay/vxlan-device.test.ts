@@ -67,12 +67,12 @@ describe("planVxlanDevice()", () => {
     });
 
   it("changes the MTU and link state of an existing device", () => {
-    for (const [link, change] of [
-      [{ ...LINK, mtu: 1400 }, { mtu: 1450 }],
-      [{ ...LINK, up: false }, { up: true }],
-    ] as const)
+    for (const link of [
+      { ...LINK, mtu: 1400 },
+      { ...LINK, up: false },
+    ])
       assert.deepEqual(planVxlanDevice(DESIRED, link, [ADDRESS], 4).operations, [
-        { kind: "change-link", link: 9, change },
+        { kind: "change-link", link: 9, change: { mtu: 1450, up: true } },
       ]);
   });
 

@@ -1,7 +1,6 @@
-import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { InterfaceAddress, Link, RouteOperation, VxlanLink } from "@bulrush/netlink";
-import { planAddresses } from "../../kernel/plan-device.ts";
+import { planAddresses, planLink } from "../../kernel/plan-device.ts";
 
 /** The desired state of a VXLAN device, including this node's tunnel address. */
 export interface VxlanDevice extends VxlanLink {
@@ -37,19 +36,13 @@ export function planVxlanDevice(
   const { address, ...vxlan } = desired;
   if (link === undefined || !isCompatible(desired, link)) {
     const create: RouteOperation = { kind: "add-vxlan", vxlan: { ...vxlan, up: true } };
-    return { kind: "create", operations: link === undefined ? [create] : [deleteLinkOperation(desired.name), create] };
+    return {
+      kind: "create",
+      operations: link === undefined ? [create] : [{ kind: "delete-link", link: link.name }, create],
+    };
   }
-  const operations: RouteOperation[] = [];
-  const mtu = link.mtu === desired.mtu ? {} : { mtu: desired.mtu };
-  const up = link.up ? {} : { up: true };
-  if (link.mtu !== desired.mtu || !link.up)
-    operations.push({ kind: "change-link", link: link.index, change: { ...mtu, ...up } });
-  pushAll(operations, planAddresses(link.index, address, addresses, family));
+  const operations = [...planLink(link, desired.mtu), ...planAddresses(link.index, address, addresses, family)];
   return { kind: "adjust", operations, index: link.index };
-}
-
-export function deleteLinkOperation(name: string): RouteOperation {
-  return { kind: "delete-link", link: name };
 }
 
 function isCompatible(desired: VxlanDevice, { mac, vxlan }: Link): boolean {

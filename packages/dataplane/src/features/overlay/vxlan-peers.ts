@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Neighbor, RouteOperation } from "@bulrush/netlink";
 import { type Scan, visitInSteps } from "../../core/background-scan.ts";
@@ -74,7 +75,7 @@ function diffEntries(
     const name = entry[key];
     if (name === undefined || !isManaged(entry, device)) continue;
     if (!desired.has(name)) operations.push({ kind: "delete-neighbor", neighbor: entry });
-    else present.set(name, [...(present.get(name) ?? []), entry]);
+    else getOrInsert(present, name, () => []).push(entry);
   }
   for (const [name, target] of desired) {
     const entries = present.get(name) ?? [];

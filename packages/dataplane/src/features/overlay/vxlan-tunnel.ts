@@ -13,7 +13,7 @@ import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
 import { LOOPBACK } from "../../kernel/uplinks.ts";
 import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
 import type { Underlay } from "./underlay.ts";
-import { deleteLinkOperation, planVxlanDevice, type VxlanDevice } from "./vxlan-device.ts";
+import { planVxlanDevice, type VxlanDevice } from "./vxlan-device.ts";
 import { planPeers, verifyPeers, type VxlanPeer } from "./vxlan-peers.ts";
 
 /** Interval between resyncs of the VXLAN device. */
@@ -174,7 +174,7 @@ export class VxlanTunnel implements Reconciler {
     const find = () => access.link(this.deviceName);
     // Also delete the VXLAN device if this node has no tunnel endpoint. Its address may now belong to another node.
     if (!this.isEnabled || this.#localEndpoint === undefined) {
-      if (find()?.kind === "vxlan") yield [deleteLinkOperation(this.deviceName)];
+      if (find()?.kind === "vxlan") yield [{ kind: "delete-link", link: this.deviceName }];
       return;
     }
     const desired = this.#desiredDevice();

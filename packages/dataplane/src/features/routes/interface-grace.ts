@@ -1,3 +1,4 @@
+import { minOf } from "@bulrush/base";
 import type { Route } from "@bulrush/netlink";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
@@ -48,12 +49,8 @@ export class InterfaceGrace {
    * because its interface's grace period has ended.
    */
   firstEndMs(routes: Iterable<Route | undefined>): number | undefined {
-    let first: number | undefined;
-    for (const route of routes) {
-      const endMs = this.#endMs(route);
-      if (endMs !== undefined && (first === undefined || endMs < first)) first = endMs;
-    }
-    return first;
+    const endsMs = [...routes].flatMap((route) => this.#endMs(route) ?? []);
+    return endsMs.length === 0 ? undefined : minOf(endsMs);
   }
 
   #endMs(route: Route | undefined): number | undefined {

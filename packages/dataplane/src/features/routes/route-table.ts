@@ -1,4 +1,4 @@
-import { pushAll } from "@bulrush/base";
+import { pushAll, setOrDelete } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { hasErrno, isNotFound, type NetlinkError, type Route } from "@bulrush/netlink";
 import type { DriftItem } from "../../api/drift-report.ts";
@@ -172,7 +172,7 @@ export class RouteTable {
     this.#grace.update(nowMs, (name) => this.#candidates.hasRoutes(name));
     context.repaired([...this.#refresh(kernel.routes), ...this.#reportedDeletions.map(({ item }) => item)]);
     this.#reportedDeletions = [];
-    const deletes = new Writes();
+    const deletes: RouteWrite[] = [];
     for (const key of this.#dirty) {
       const destination = destinationOf(key);
       const address = singleAddress(destination);
@@ -182,7 +182,7 @@ export class RouteTable {
       this.#freed.push(address);
       for (const staleKey of staleKeys) {
         const route = this.#kernel.get(staleKey);
-        if (route !== undefined) deletes.add(staleKey, { kind: "delete-route", route: selectorOf(route) });
+        if (route !== undefined) deletes.push({ key: staleKey, kind: "delete-route", route: selectorOf(route) });
       }
     }
     this.#write(context, deletes);
@@ -220,47 +220,47 @@ export class RouteTable {
   apply(context: ApplyContext, isCleanupPending: (address: string) => boolean): void {
     const deferred = new Set<RouteKey>();
     const inGracePeriod = new Set<RouteKey>();
-    const deletes = new Writes();
-    const writes = new Writes();
+    const deletes: RouteWrite[] = [];
+    const writes: RouteWrite[] = [];
     for (const key of this.#dirty) {
       const winner = this.#candidates.winner(key, this.#interfaces);
       const desired = winner === undefined ? undefined : toRoute(winner);
       const actual = this.#kernel.get(key);
       if (desired === undefined && actual !== undefined) {
         if (this.#grace.covers(actual, context.nowMs)) inGracePeriod.add(key);
-        else deletes.add(key, { kind: "delete-route", route: selectorOf(actual) });
+        else deletes.push({ key, kind: "delete-route", route: selectorOf(actual) });
       } else if (winner !== undefined && this.#mustWait(winner, isCleanupPending)) deferred.add(key);
       else if (desired !== undefined && (actual === undefined || !sameRoute(desired, actual))) {
         // In IPv6, writing a route with a different device adds a second route, so delete the old route first.
         if (this.#family === 6 && actual !== undefined && actual.device !== desired.device)
-          deletes.add(key, { kind: "delete-route", route: selectorOf(actual) });
-        writes.add(key, { kind: "replace-route", route: desired });
+          deletes.push({ key, kind: "delete-route", route: selectorOf(actual) });
+        writes.push({ key, kind: "replace-route", route: desired });
       }
     }
     this.#dirty.clear();
     this.#rejected.clear();
     for (const key of [...inGracePeriod, ...deferred]) this.#dirty.add(key);
-    deletes.append(writes);
-    this.#write(context, deletes);
+    this.#write(context, [...deletes, ...writes]);
     context.requeueAt(this.#grace.firstEndMs([...inGracePeriod].map((key) => this.#kernel.get(key))));
   }
 
-  #write(context: ApplyContext, { keys, operations }: Writes): void {
+  #write(context: ApplyContext, operations: readonly RouteWrite[]): void {
     if (operations.length === 0) return;
     const failed = new Map<number, NetlinkError>();
+    const batch = operations.map(({ kind, route }) => ({ kind, route }));
     try {
-      for (const { error, index } of context.kernel.routes.apply(operations)) failed.set(index, error);
+      for (const { error, index } of context.kernel.routes.apply(batch)) failed.set(index, error);
     } catch (error) {
-      for (const key of keys) this.#dirty.add(key);
+      for (const { key } of operations) this.#dirty.add(key);
       this.#resyncNeeded = true;
       throw error;
     }
     context.counters.routeWrites += operations.length;
     for (const [index, operation] of operations.entries()) {
-      const key = keys[index] ?? "";
+      const { key } = operation;
       const error = failed.get(index);
       if (error === undefined || (operation.kind === "delete-route" && isNotFound(error)))
-        this.#recordWrite(key, operation);
+        setOrDelete(this.#kernel, key, operation.kind === "delete-route" ? undefined : operation.route);
       else {
         this.#dirty.add(key);
         this.#rejected.add(key);
@@ -288,12 +288,6 @@ export class RouteTable {
   /** Returns true if a route write failed because the interface has disable_ipv6 set. Each apply retries the write. */
   #isIpv6Disabled({ kind }: RouteWrite, error: NetlinkError): boolean {
     return this.#family === 6 && kind === "replace-route" && hasErrno(error, "EACCES");
-  }
-
-  /** Updates the cached kernel routes after a successful write. */
-  #recordWrite(key: RouteKey, { kind, route }: RouteWrite): void {
-    if (kind === "delete-route") this.#kernel.delete(key);
-    else this.#kernel.set(key, route);
   }
 
   /** Lists the routes that need a resync, marks differences as dirty, and returns the drift. */
@@ -439,23 +433,9 @@ export class RouteTable {
   }
 }
 
+/** A route operation, with the key of its route. */
 interface RouteWrite {
+  readonly key: RouteKey;
   readonly kind: "replace-route" | "delete-route";
   readonly route: Route;
-}
-
-/** A batch of route operations, with the route key of each operation. */
-class Writes {
-  readonly keys: RouteKey[] = [];
-  readonly operations: RouteWrite[] = [];
-
-  add(key: RouteKey, operation: RouteWrite): void {
-    this.keys.push(key);
-    this.operations.push(operation);
-  }
-
-  append({ keys, operations }: Writes): void {
-    for (const key of keys) this.keys.push(key);
-    for (const operation of operations) this.operations.push(operation);
-  }
 }

@@ -80,14 +80,13 @@ export function planRoutes(
       for (const destination of networks)
         desired.set(destination, { ...shared, destination, device, scope: family === 4 ? "link" : "universe" });
   const deletes: RouteOperation[] = [];
-  const writes: RouteOperation[] = [];
   for (const route of actual.filter((each) => isTunnelRoute(each, device))) {
     const desiredRoute = desired.get(route.destination);
     if (desiredRoute !== undefined && isSameRoute(route, desiredRoute)) desired.delete(route.destination);
     else if (desiredRoute === undefined || family === 6 || (route.metric ?? 0) !== desiredRoute.metric)
       deletes.push({ kind: "delete-route", route });
   }
-  for (const route of desired.values()) writes.push({ kind: "replace-route", route });
+  const writes = desired.values().map((route): RouteOperation => ({ kind: "replace-route", route }));
   return [...deletes, ...writes];
 }
 

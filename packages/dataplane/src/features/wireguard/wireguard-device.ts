@@ -6,6 +6,7 @@ import {
   type Link,
   type Route,
   type RouteOperation,
+  type RoutingRule,
   type WireguardChange,
   type WireguardConnection,
 } from "@bulrush/netlink";
@@ -177,7 +178,7 @@ export class WireguardDeviceManager implements Reconciler {
       this.#isEnabled && !this.#config.RouteSyncDisabled && !this.#isUnsupported && this.#publicKey !== undefined;
     if (!isActive) return [];
     const name = this.#name;
-    const link = this.#find(access);
+    const link = access.link(this.#name);
     if (link === undefined) return [{ kind: "device", name, state: "missing", detail: "" }];
     const device = this.#open(wireguard)?.device(name);
     if (device === undefined)
@@ -202,7 +203,7 @@ export class WireguardDeviceManager implements Reconciler {
   #bringUp(sync: SyncState): void {
     const mtu = this.#mtu;
     this.#checkTableIsFree(sync.access);
-    const link = this.#find(sync.access) ?? this.#createDevice(sync, mtu);
+    const link = sync.access.link(this.#name) ?? this.#createDevice(sync, mtu);
     const connection = link === undefined ? undefined : this.#open(sync.context.kernel.wireguard);
     if (link === undefined || connection === undefined) {
       sync.isUnsupported = !sync.context.hasFailed;
@@ -226,7 +227,7 @@ export class WireguardDeviceManager implements Reconciler {
     const rules = rulesOf(access, family).filter((rule) => rule.table === table);
     // Once the rule exists, encryption continues whatever is added to the table.
     if (rules.some(isTunnelRule)) return;
-    const device = this.#find(access)?.index;
+    const device = access.link(this.#name)?.index;
     if (rules.length === 0 && access.routes({ family, table }).every((route) => isTunnelRoute(route, device))) return;
     this.#publicKey = "";
     throw new Error(`Another program uses routing table ${table}; set RouteTableRanges to unused tables`);
@@ -244,10 +245,6 @@ export class WireguardDeviceManager implements Reconciler {
     };
   }
 
-  #find(access: RouteAccess): Link | undefined {
-    return access.link(this.#name);
-  }
-
   /** Creates the WireGuard device and clears the cached peer endpoints. Returns undefined without kernel support. */
   #createDevice(sync: SyncState, mtu: number): Link | undefined {
     this.#endpoints.clear();
@@ -258,7 +255,7 @@ export class WireguardDeviceManager implements Reconciler {
     const [failure] = sync.access.apply([operation]);
     sync.operations.push(operation);
     if (failure !== undefined && !hasErrno(failure.error, ...UNSUPPORTED_ERRNOS)) throw failure.error;
-    return this.#find(sync.access);
+    return sync.access.link(this.#name);
   }
 
   #open(wireguard: WireguardAccess | undefined): WireguardConnection | undefined {
@@ -321,14 +318,14 @@ export class WireguardDeviceManager implements Reconciler {
     sync.isRouted = sync.context.failures.length === routeFailures;
   }
 
-  #desiredRule(): ReturnType<typeof wireguardRule> {
+  #desiredRule(): RoutingRule {
     const { wireguardMark, WireguardRoutingRulePriority, wireguardTables } = this.#config;
     return wireguardRule(this.#family, WireguardRoutingRulePriority, wireguardTables[this.#family], wireguardMark);
   }
 
   #tearDown(sync: SyncState): void {
     this.#publicKey = "";
-    const link = this.#find(sync.access);
+    const link = sync.access.link(this.#name);
     this.#clearRouting(sync, link?.kind === "wireguard" ? link.index : undefined);
     if (link?.kind === "wireguard") write(sync, [{ kind: "delete-link", link: link.index }]);
     this.stop();
@@ -358,8 +355,8 @@ export class WireguardDeviceManager implements Reconciler {
               ({ index, kind, name }) => kind === "wireguard" && routedDevices.has(index) && !names.includes(name),
             );
     write(sync, [
-      ...rules.map((rule) => ({ kind: "delete-rule", rule }) as const),
-      ...routes.map((route) => ({ kind: "delete-route", route }) as const),
+      ...rules.map(deleteRule),
+      ...routes.map(deleteRoute),
       ...devices.map(({ index }) => ({ kind: "delete-link", link: index }) as const),
     ]);
     this.#leftoversRemoved = !sync.context.hasFailed;
@@ -375,18 +372,10 @@ export class WireguardDeviceManager implements Reconciler {
     const desiredRule = this.#desiredRule();
     const rules = rulesOf(access, family).filter((rule) => isOwnedRule(rule, desiredRule));
     if (rules.length === 0 && device === undefined) return;
-    write(
-      sync,
-      rules.map((rule) => ({ kind: "delete-rule", rule })),
-    );
+    write(sync, rules.map(deleteRule));
     const { table } = desiredRule;
-    write(
-      sync,
-      access
-        .routes({ family, table })
-        .filter((route) => isTunnelRoute(route, device))
-        .map((route) => ({ kind: "delete-route", route })),
-    );
+    const routes = access.routes({ family, table }).filter((route) => isTunnelRoute(route, device));
+    write(sync, routes.map(deleteRoute));
   }
 
   /**
@@ -423,7 +412,7 @@ interface SyncState {
 /**
  * Returns true if `rule` is Bulrush's routing rule. Any mark matches when WireGuard is disabled and has no mark bit.
  */
-function isOwnedRule(rule: ReturnType<typeof wireguardRule>, desiredRule: ReturnType<typeof wireguardRule>): boolean {
+function isOwnedRule(rule: RoutingRule, desiredRule: RoutingRule): boolean {
   const mark = desiredRule.mark?.value === 0 ? rule.mark : desiredRule.mark;
   return mark !== undefined && mark.value === mark.mask && isSameRule(rule, { ...desiredRule, mark });
 }
@@ -449,3 +438,6 @@ function applyChange(sync: SyncState, connection: WireguardConnection, update: W
   connection.change(update);
   sync.changes.push(update);
 }
+
+const deleteRule = (rule: RoutingRule): RouteOperation => ({ kind: "delete-rule", rule });
+const deleteRoute = (route: Route): RouteOperation => ({ kind: "delete-route", route });

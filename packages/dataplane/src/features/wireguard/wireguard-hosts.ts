@@ -1,4 +1,4 @@
-import { getOrInsert } from "@bulrush/base";
+import { getOrInsert, joinHostPort, setOrDelete } from "@bulrush/base";
 import { canonicalCidr, type Family } from "@bulrush/ip";
 import type { RouteType, RouteUpdate, ToDataplane } from "@bulrush/proto";
 
@@ -107,9 +107,7 @@ export class WireguardHosts {
     const { hostname } = this.#options;
     const isKeyPublished = ownKey !== "" && this.publishedKey === ownKey;
     const networks = new Map<string, string[]>();
-    for (const [network, host] of this.#routes) {
-      getOrInsert(networks, host, () => []).push(network);
-    }
+    for (const [network, host] of this.#routes) getOrInsert(networks, host, () => []).push(network);
     // Configure peers even before this node sees its own public key in the datastore. A peer may see the key earlier
     // and start sending encrypted traffic.
     const hosts: WireguardHost[] = [];
@@ -124,8 +122,7 @@ export class WireguardHosts {
 
   #endpoint(host: string): string | undefined {
     const address = this.#addresses.get(host)?.replace(/\/.*$/, "");
-    if (address === undefined) return undefined;
-    return this.#options.family === 4 ? `${address}:${this.#options.port}` : `[${address}]:${this.#options.port}`;
+    return address === undefined ? undefined : joinHostPort(address, this.#options.port);
   }
 
   #setKey(host: string, key: string, address: string): void {
@@ -143,8 +140,7 @@ export class WireguardHosts {
 
   #set(map: Map<string, string>, name: string, value: string): void {
     if ((map.get(name) ?? "") === value) return;
-    if (value === "") map.delete(name);
-    else map.set(name, value);
+    setOrDelete(map, name, value || undefined);
     this.#isStale = true;
   }
 }

@@ -73,10 +73,7 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     if (this.#timer !== undefined) return;
     const { clock, onDue } = this.#options;
     const waitMs = this.#pacer.waitMs(clock.monotonicMs());
-    if (waitMs === 0) {
-      onDue();
-      return;
-    }
+    if (waitMs === 0) return onDue();
     this.#timer = clock.after(waitMs, () => {
       this.#timer = undefined;
       onDue();

@@ -28,15 +28,13 @@ export function splitTransaction(transaction: Transaction, budgetBytes: number):
   const [sets = [], chains = [], changes = [], setDeletions = []] = stages;
   // Create all chains before their rules, because rules jump between the chains.
   const ordered = chains.toSorted((a, b) => Number(b.kind === "add-chain") - Number(a.kind === "add-chain"));
-  const change = new Transaction();
-  for (const operation of changes) change.push(operation);
   return [
     ...pack(
       sets.flatMap((operation) => chunkElements(operation, budgetBytes)),
       budgetBytes,
     ),
     ...pack(ordered, budgetBytes),
-    change,
+    ...pack(changes, Infinity),
     ...pack(setDeletions, budgetBytes),
   ].filter((part) => !part.isEmpty);
 }
