@@ -200,10 +200,7 @@ function* domainPairs(
 
 function indexBy(groups: readonly Group[], keysOf: (group: Group) => Iterable<string>): ReadonlyMap<string, Group[]> {
   const index = new Map<string, Group[]>();
-  for (const group of groups)
-    for (const key of keysOf(group)) {
-      getOrInsert(index, key, () => []).push(group);
-    }
+  for (const group of groups) for (const key of keysOf(group)) getOrInsert(index, key, () => []).push(group);
   return index;
 }
 

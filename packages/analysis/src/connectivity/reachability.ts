@@ -125,27 +125,20 @@ export class Reachability {
   }
 
   #side(party: Party, direction: Direction): Side {
-    return getOrInsert(this.#sides[direction], party, () => {
-      const rules = party.endpoint?.resolved.workload
-        ? chainRules(this.#explainer.state, party.endpoint.chain, direction)
-        : [];
-      return sideOf(rules);
-    });
+    const { endpoint } = party;
+    return getOrInsert(this.#sides[direction], party, () =>
+      sideOf(endpoint?.resolved.workload ? chainRules(this.#explainer.state, endpoint.chain, direction) : []),
+    );
   }
 
   #allowed(party: Party, direction: Direction, peer: Party): TrafficSet {
     const workload = party.endpoint?.resolved.workload;
     if (workload === undefined) return ALL_TRAFFIC;
     const side = this.#side(party, direction);
-    const key = peerKey(side, peer);
-    return getOrInsert(side.allowed, key, () => {
+    return getOrInsert(side.allowed, peerKey(side, peer), () => {
       const [source, destination] = direction === "egress" ? [party, peer] : [peer, party];
-      return this.#select(
-        side.rules,
-        source,
-        destination,
-        (context) => evaluateWorkload(context, workload, direction).verdict === "allow",
-      );
+      const isAllowed = (context: MatchContext) => evaluateWorkload(context, workload, direction).verdict === "allow";
+      return this.#select(side.rules, source, destination, isAllowed);
     });
   }
 
@@ -161,14 +154,12 @@ export class Reachability {
     const sideKey = `${from} ${dropSettingsKey(settings)}`;
     const side = getOrInsert(this.#builtInSides, sideKey, () => sideOf(builtInMatches(state, [settings])));
     const key = peer.address ? `${this.#nodeAddresses.has(formatAddress(peer.address))}${peerKey(side, peer)}` : "";
-    let allowed = side.allowed.get(key);
-    if (allowed === undefined) {
-      allowed = this.#select(side.rules, source, destination, ({ packet }) => {
+    const allowed = getOrInsert(side.allowed, key, () =>
+      this.#select(side.rules, source, destination, ({ packet }) => {
         const hop = { node, settings, from, to, arriving: packet, packet, translates: false };
         return builtInDrop(state, hop, () => false) === undefined;
-      });
-      side.allowed.set(key, allowed);
-    }
+      }),
+    );
     return allowed === ALL_TRAFFIC ? traffic : this.#intersect(traffic, allowed);
   }
 
@@ -228,9 +219,7 @@ export class Reachability {
   }
 
   #intern(set: TrafficSet): TrafficSet {
-    const key = JSON.stringify(set);
-    if (!this.#sets.has(key)) this.#sets.set(key, set);
-    return this.#sets.get(key) ?? set;
+    return getOrInsert(this.#sets, JSON.stringify(set), () => set);
   }
 }
 

@@ -1,5 +1,5 @@
-import { NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
-import type { Problem } from "../item/problem.ts";
+import { NAMESPACE_PROFILE_PREFIX, warningAt } from "@bulrush/model";
+import { type Problem, problemOf } from "../item/problem.ts";
 import type { SourcedResource } from "../item/resource.ts";
 
 /** Returns a warning for each namespace that has pods but no manifest. An API server would reject those pods. */
@@ -18,16 +18,9 @@ export function undeclaredNamespaces(resources: readonly SourcedResource[]): rea
     const namespace = metadata.namespace ?? "";
     if (source === undefined || apiVersion !== "v1" || kind !== "Pod" || declared.has(namespace)) continue;
     declared.add(namespace);
-    problems.push({
-      severity: "warning",
-      message: `No Namespace "${namespace}" is defined`,
-      source,
-      kind,
-      namespace,
-      name: metadata.name,
-      path: ["metadata", "namespace"],
-      effect: "traffic of its pods is denied unless a policy allows it",
-    });
+    const issue = warningAt(["metadata", "namespace"], `No Namespace "${namespace}" is defined`);
+    const effect = "traffic of its pods is denied unless a policy allows it";
+    problems.push(problemOf({ kind, namespace, name: metadata.name }, issue, source, effect));
   }
   return problems;
 }

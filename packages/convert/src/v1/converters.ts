@@ -1,4 +1,4 @@
-import type { DatastoreKind } from "@bulrush/model";
+import { type DatastoreKind, isPolicyKind } from "@bulrush/model";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertClusterInformation, convertFelixConfiguration } from "./config.ts";
 import { type Converter, passThrough } from "./converter.ts";
@@ -17,14 +17,6 @@ export interface ConverterOptions {
 /** Returns the v3-to-v1 converter for a kind. Kinds that agents do not read produce no keys. */
 export function converterOf(kind: DatastoreKind, { usePodCIDR = false, nodeName = "" }: ConverterOptions): Converter {
   const converters: Partial<Record<DatastoreKind, Converter<never>>> = {
-    NetworkPolicy: convertPolicy,
-    GlobalNetworkPolicy: convertPolicy,
-    StagedNetworkPolicy: convertPolicy,
-    StagedGlobalNetworkPolicy: convertPolicy,
-    KubernetesNetworkPolicy: convertPolicy,
-    KubernetesClusterNetworkPolicy: convertPolicy,
-    KubernetesAdminNetworkPolicy: convertPolicy,
-    KubernetesBaselineAdminNetworkPolicy: convertPolicy,
     StagedKubernetesNetworkPolicy: (policy, item) => convertPolicy(convertKubernetesPolicy(policy), item),
     Tier: convertTier,
     Profile: convertProfile,
@@ -47,5 +39,5 @@ export function converterOf(kind: DatastoreKind, { usePodCIDR = false, nodeName 
     CalicoNodeStatus: passThrough,
   };
   // Validation has established that an item's value has the type of its kind.
-  return (converters[kind] as Converter | undefined) ?? (() => []);
+  return (converters[kind] as Converter | undefined) ?? (isPolicyKind(kind) ? convertPolicy : () => []);
 }

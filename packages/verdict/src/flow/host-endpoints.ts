@@ -1,6 +1,6 @@
-import { must, pushAll } from "@bulrush/base";
+import { getOrInsert, must, pushAll } from "@bulrush/base";
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
-import { type Address, canonicalAddress, formatAddress, parseAddress } from "@bulrush/ip";
+import { type Address, canonicalAddresses, formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 
 /** One end of a flow: a workload, a host, or an external address. */
@@ -121,8 +121,5 @@ function expectedAddresses(endpoint: DataplaneHostEndpoint): ReadonlySet<string>
 }
 
 function cachedAddresses(message: object, texts: readonly (string | undefined)[]): ReadonlySet<string> {
-  let cached = addressCache.get(message);
-  if (cached === undefined)
-    addressCache.set(message, (cached = new Set(texts.flatMap((text = "") => canonicalAddress(text) ?? []))));
-  return cached;
+  return getOrInsert(addressCache, message, () => new Set(canonicalAddresses(texts)));
 }

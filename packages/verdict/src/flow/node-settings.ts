@@ -1,3 +1,4 @@
+import { getOrInsert, setOrDelete } from "@bulrush/base";
 import { isBgpNode, probeSettings } from "@bulrush/calc";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import type { NodeResource, Update } from "@bulrush/model";
@@ -40,8 +41,7 @@ export class SettingsDirectory {
     for (const update of updates) {
       const known = this.#mapOf(update);
       if (known === undefined) continue;
-      if (update.value === undefined) known.delete(update.path);
-      else known.set(update.path, update);
+      setOrDelete(known, update.path, update.value === undefined ? undefined : update);
       this.#cache.clear();
     }
   }
@@ -62,9 +62,7 @@ export class SettingsDirectory {
   #mapOf({ key }: Update): Map<string, Update> | undefined {
     if (key.type === "GlobalConfig" || isKind(key, "FelixConfiguration")) return this.#shared;
     const node = key.type === "HostConfig" ? key.hostname : key.type === "Resource" && key.kind === "Node" && key.name;
-    if (node === false) return undefined;
-    if (!this.#byNode.has(node)) this.#byNode.set(node, new Map());
-    return this.#byNode.get(node);
+    return node === false ? undefined : getOrInsert(this.#byNode, node, () => new Map());
   }
 }
 
