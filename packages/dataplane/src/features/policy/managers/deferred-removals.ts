@@ -1,3 +1,4 @@
+import { addMember, removeMember } from "@bulrush/base";
 import type { ShardedSet } from "./sharded-set.ts";
 
 /**
@@ -27,16 +28,12 @@ export class DeferredRemovals {
   }
 
   defer(kernelSet: ShardedSet, element: string): void {
-    const elements = this.#queued.get(kernelSet) ?? new Set();
-    this.#queued.set(kernelSet, elements.add(element));
+    addMember(this.#queued, kernelSet, element);
   }
 
   /** Cancels the deferred removal of an IP set element. */
   cancel(kernelSet: ShardedSet, element: string): void {
-    for (const stage of [this.#queued, this.#due]) {
-      const elements = stage.get(kernelSet);
-      if (elements?.delete(element) === true && elements.size === 0) stage.delete(kernelSet);
-    }
+    for (const stage of [this.#queued, this.#due]) removeMember(stage, kernelSet, element);
   }
 
   /** Returns the elements of a kernel set whose removal is deferred. */

@@ -6,7 +6,6 @@ import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { DSCP_SET, dscpChain } from "../render/dscp-chain.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
-import { skipOnFailure } from "./render-guard.ts";
 import { withoutOverlaps } from "../render/without-overlaps.ts";
 
 /**
@@ -52,7 +51,8 @@ export class DscpManager implements Manager {
         if (familyOf(address) === family) getOrInsert(byDscp, dscp, () => []).push(address);
       this.present[family] = byDscp.size > 0;
       const chain = dscpChain(byDscp, family);
-      table.registerChain(chain.name, () => chain, skipOnFailure("DSCP marking"));
+      // If the rules cannot be programmed, skip them: no security depends on them.
+      table.registerChain(chain.name, () => chain, { object: "DSCP marking", fallback: [] });
     }
   }
 

@@ -23,11 +23,3 @@ export function dropOnFailure(object: string, failsafeChain?: string): ChainGuar
 export function onlyAllows(rules: readonly DataplaneRule[]): boolean {
   return rules.every(({ action }) => action === "allow" || action === "log");
 }
-
-/**
- * Returns the failure handling for a shared nftables chain that enforces no policy: if its rules cannot be rendered or
- * programmed, the chain is left empty.
- */
-export function skipOnFailure(feature: string): ChainGuard {
-  return { object: feature, fallback: [] };
-}

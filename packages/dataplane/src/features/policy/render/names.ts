@@ -40,12 +40,8 @@ export function boundedName(prefix: string, suffix: string, limit: number = MAX_
 }
 
 /** Formats a policy ID as a unique string, such as "np/default/allow-dns" or "gnp/base". */
-export function shortPolicyId(id: PolicyID): string {
-  return shortIdOf(id);
-}
-
-/** The endpoints of a batch share their ID objects, so each is formatted once instead of once per endpoint. */
-const shortIdOf = memoize(4096, ({ kind, namespace, name }: PolicyID) =>
+// The endpoints of a batch share their ID objects, so each is formatted once instead of once per endpoint.
+export const shortPolicyId: (id: PolicyID) => string = memoize(4096, ({ kind, namespace, name }: PolicyID) =>
   (namespace === "" ? [SHORT_KINDS[kind], name] : [SHORT_KINDS[kind], namespace, name]).join("/"),
 );
 
