@@ -106,7 +106,10 @@ kernelTests(import.meta.filename, () => {
     });
 
     await t.test("counts the routes that it refuses", async () => {
-      await untilMatch(() => get(9088, "/metrics"), /routes{peer="192.0.2.254",type="GlobalPeer",direction="refused"} 1/);
+      await untilMatch(
+        () => get(9088, "/metrics"),
+        /routes{peer="192.0.2.254",type="GlobalPeer",direction="refused"} 1/,
+      );
     });
 
     await t.test("answers only this node's CalicoNodeStatus, with the requested classes", async () => {

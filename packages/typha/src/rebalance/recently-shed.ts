@@ -31,7 +31,7 @@ export class RecentlyShed {
     nowMs: number,
   ): number {
     if (this.#shedAtMs.size === 0) return 0;
-let count = 0;
+    let count = 0;
     for (const { clientId, connectedAtMs } of streams) {
       const atMs = this.#shedAtMs.get(clientId);
       if (atMs !== undefined && nowMs - atMs <= COOLDOWN_MS && connectedAtMs > atMs) count++;

@@ -1,4 +1,4 @@
-import { joinHostPort, messageOf, putRecent } from "@bulrush/base";
+import { joinHostPort, messageOf, pushAll, putRecent } from "@bulrush/base";
 import type { LogPacket } from "@bulrush/netlink";
 import type { TableRef } from "@bulrush/nftables";
 import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
@@ -67,7 +67,7 @@ export class DropWatch implements Reconciler {
         if (table.isLiveChain(chain.name)) this.#watch(table, chain, packets);
     if (!this.#hasApplied) this.count();
     this.#hasApplied = true;
-    context.notices.push(...this.#notices);
+    pushAll(context.notices, this.#notices);
   }
 
   /** Reads the counters. Also call it before the rules are written, because a deleted chain loses its count. */
