@@ -86,3 +86,37 @@ for (const [title, name, times, source, warns] of CASES)
     assert.deepEqual(await notices(70_000), []);
     await dataplane.stop();
   });
+
+for (const [polls, warns] of [
+  [8, false],
+  [13, true],
+] as const)
+  test(`${warns ? "reports" : "does not report"} ARP drops, which have no samples, after ${polls} polls`, async () => {
+    const host = new FakeHost();
+    const idle = { read: () => 0, close() {} };
+    host.flowSockets = { *dumpFlows() {}, openFlowEvents: () => idle, openPacketLog: () => idle };
+    const rules = host.nft.rules.bind(host.nft);
+    let packets = 0n;
+    host.nft.rules = (family, name, chain) =>
+      rules(family, name, chain).map((each) =>
+        chain === "cali-drop-spoofed-mac" ? { ...each, counter: { packets, bytes: 0n } } : each,
+      );
+    const link = { up: true, running: true, flags: 0, mtu: 1500 };
+    const dataplane = host.start({ FlowLogsLocalReporter: "Enabled", DatastoreType: "kubernetes" });
+    await host.send(dataplane, IN_SYNC);
+    host.routes.emit(
+      { kind: "link", link: { ...link, index: 4, name: "cni0", kind: "bridge", mac: "02:00:00:00:00:01" } },
+      { kind: "link", link: { ...link, index: 5, name: "veth5", kind: "veth", master: 4, parentNamespaceId: 0 } },
+    );
+    const sandbox = { workload: "default/a", uid: "a", interface: "veth5", mac: "", addresses: ["10.65.0.2"] };
+    await host.send(dataplane, {
+      msg: "SandboxesUpdate",
+      sandboxes: [{ ...sandbox, isMirrorPodDue: false, endpoint: "none", isPublished: true }],
+    });
+    for (; packets <= polls; packets++) await host.advance(5000);
+    assert.equal(
+      host.status?.notices?.some(({ subject }) => subject === "spoofed-mac"),
+      warns,
+    );
+    await dataplane.stop();
+  });

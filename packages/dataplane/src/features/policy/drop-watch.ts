@@ -24,7 +24,8 @@ interface Series {
   readonly notice: PodNotice;
   readonly firstMs: number;
   readonly lastMs: number;
-  readonly count: number;
+  /** How many more samples or polls it takes to persist. */
+  readonly missing: number;
 }
 
 /**
@@ -81,7 +82,8 @@ export class DropWatch implements Reconciler {
         const added = watched.packets - (watched.packets < before ? 0 : before);
         if (!(added > 0)) continue;
         counters.drops[chain.drop] = (counters.drops[chain.drop] ?? 0) + added;
-        if (!config.packetLog) this.#note(chain.drop, "", "");
+        // Only IP packets are sampled, and a bridged pod whose ARP is dropped soon sends no others.
+        if (!config.packetLog || table.family === "bridge") this.#note(chain.drop, "", "");
       }
     } catch (error) {
       log("debug", "Failed to read the counters of built-in drops", { error: messageOf(error) });
@@ -109,17 +111,18 @@ export class DropWatch implements Reconciler {
     const nowMs = this.#host.clock.monotonicMs();
     const message = `The built-in rule ${name} keeps dropping ${drops}${example}`;
     const notice = { kind: "PacketsDropped", subject: name, message, remedy } as const;
-    const series = this.#series.get(`${name} ${sender}`) ?? { notice, firstMs: nowMs, lastMs: nowMs, count: 0 };
-    putRecent(this.#series, `${name} ${sender}`, { ...series, lastMs: nowMs, count: series.count + 1 }, MAX_SERIES);
+    const missing = sender === "" ? PERSISTENCE.polls : PERSISTENCE.samples;
+    const series = this.#series.get(`${name} ${sender}`) ?? { notice, firstMs: nowMs, lastMs: nowMs, missing };
+    putRecent(this.#series, `${name} ${sender}`, { ...series, lastMs: nowMs, missing: series.missing - 1 }, MAX_SERIES);
   }
 
   #assess(): void {
-    const { clock, config, requestApply } = this.#host;
-    const { pauseMs, polls, samples, spanMs } = PERSISTENCE;
+    const { clock, requestApply } = this.#host;
+    const { pauseMs, spanMs } = PERSISTENCE;
     const byName = new Map<string, PodNotice>();
-    for (const [key, { count, firstMs, lastMs, notice }] of this.#series)
+    for (const [key, { firstMs, lastMs, missing, notice }] of this.#series)
       if (clock.monotonicMs() - lastMs >= pauseMs) this.#series.delete(key);
-      else if (lastMs - firstMs >= spanMs && count >= (config.packetLog ? samples : polls))
+      else if (lastMs - firstMs >= spanMs && missing <= 0)
         if (!byName.has(notice.subject) || this.#notices.includes(notice))
           // Keeping the reported sender while it lasts keeps the node's report from changing with every packet.
           byName.set(notice.subject, notice);
