@@ -7,7 +7,8 @@ import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { testConfig } from "../../testing/config.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
-import { DROP, equals, meta, verdict } from "../policy/render/statements.ts";
+import { dropAs, dropChain } from "../policy/render/named-drop.ts";
+import { equals, meta } from "../policy/render/statements.ts";
 import { parseAnswer, parseQuestion } from "./dns-message.ts";
 import { FairQueue } from "./fair-queue.ts";
 import { Inspector } from "./inspector.ts";
@@ -123,6 +124,8 @@ test("a new TCP connection does not continue the reply stream of an earlier one 
 
 test("over a pod's packet limit, only the resolver's TCP segments are dropped", () => {
   const table = new DesiredTable("inet", "t");
+  const drop = dropChain("dns-overload");
+  table.registerChain(drop.name, () => drop);
   const resolvers = { addresses: ["10.96.0.10"], endpoints: [] };
   new QueueTable(table, 1).update({ kind: "queue", queue: 1, bypass: true, xt: false }, ["10.0.0.1"], resolvers);
   table.renderPending();
@@ -133,7 +136,7 @@ test("over a pod's packet limit, only the resolver's TCP segments are dropped", 
       ?.rules.slice(1)
       .map(({ statements }) => statements);
   assert.deepEqual(overLimit("queries-10.0.0.1"), []);
-  assert.deepEqual(overLimit("replies-10.0.0.1"), [[equals(meta("l4proto"), "tcp"), verdict(DROP)]]);
+  assert.deepEqual(overLimit("replies-10.0.0.1"), [[equals(meta("l4proto"), "tcp"), ...dropAs("dns-overload")]]);
 });
 
 test(`reassembles reordered, overlapping segments across a sequence wraparound (seed ${SEED})`, () => {

@@ -70,9 +70,10 @@ describe("cleanup of leftover Felix iptables rules", () => {
     );
     const rules = clean.nft.rules.bind(clean.nft);
     let listed = 0;
-    clean.nft.rules = (...table) => {
-      listed++;
-      return rules(...table);
+    clean.nft.rules = (family, name, chain) => {
+      // Reading the counter of one of the agent's own chains is not a scan.
+      if (chain === undefined || !name.startsWith("calico")) listed++;
+      return rules(family, name, chain);
     };
     const dataplane = clean.start();
     await clean.send(dataplane, IN_SYNC);
