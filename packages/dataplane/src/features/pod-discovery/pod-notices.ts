@@ -48,7 +48,7 @@ export function unknownInterface(name: string, resultDirectory: string): PodNoti
     kind: "BlockedPod",
     subject: name,
     message: `The pod on interface ${name} has no network, because neither the container runtime nor a pod's status identifies it`,
-    remedy: `${checkResults(resultDirectory)}. If no pod uses the interface, delete it`,
+    remedy: `If it belongs to a secondary network, give that network its own bridge. If no pod uses it, delete it. ${checkResults(resultDirectory)}`,
   };
 }
 
