@@ -1,12 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
-import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { Link, Route } from "@bulrush/netlink";
 import { type Scan, visitInSteps } from "../../core/background-scan.ts";
 import { isOwnTunnel, isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
-import { withoutOverlaps } from "../policy/render/without-overlaps.ts";
+import { isWithin, withoutOverlaps } from "../policy/render/without-overlaps.ts";
 import { singleAddress } from "../routes/address-owners.ts";
 
 /** The AWS VPC CNI names a pod's veth like Calico does: a prefix and 11 hex digits of a hash of the pod's name. */
@@ -126,6 +125,8 @@ export interface LinkEvidence {
   readonly nodeAddresses: readonly string[];
   /** Addresses of the endpoints that have been seen on a veth. */
   readonly endpointAddresses: readonly string[];
+  /** The addresses of each endpoint whose interface has a workload prefix. */
+  readonly namedAddresses: readonly (readonly string[])[];
   /** Indexes of the veths and bridges that a workload endpoint or a pod sandbox has used. */
   readonly used: ReadonlySet<number>;
   /** Indexes of the bridges to which a Kubernetes pod has been attached. */
@@ -141,13 +142,14 @@ export interface LinkEvidence {
  * may assign the address on another node.
  */
 export function classifyLinks(evidence: LinkEvidence): PodNetwork {
-  const { cniBridges, endpointAddresses, interfaces, links, nodeAddresses, podCidrs, routes, used } = evidence;
+  const { cniBridges, endpointAddresses, interfaces, links, nodeAddresses, routes, used } = evidence;
+  // Calico's pods fail closed by their interface names. If its IPAM ignores the pod CIDRs and no other plugin uses
+  // them, they say nothing about pods, and another program's bridge may have the same addresses.
+  const isAllocated = isWithin(evidence.podCidrs);
+  const isIgnored = evidence.namedAddresses.some((addresses) => addresses.length > 0 && !addresses.some(isAllocated));
+  const podCidrs = isIgnored && !endpointAddresses.some(isAllocated) ? [] : evidence.podCidrs;
   const ranges = [...podCidrs, ...evidence.otherCidrs];
-  const cidrs = ranges.flatMap((cidr) => parseCidr(cidr) ?? []);
-  const inPodCidr = (text: string): boolean => {
-    const address = parseAddress(text);
-    return address !== undefined && cidrs.some((cidr) => containsAddress(cidr, address));
-  };
+  const inPodCidr = isWithin(ranges);
   const addressesOn = ({ index }: Link): string[] => [...(interfaces.byIndex(index)?.addresses ?? [])];
   const isUplink = (link: Link): boolean =>
     routes.defaults.has(link.index) || addressesOn(link).some((address) => nodeAddresses.includes(address));

@@ -473,6 +473,7 @@ export class PodAttachments implements Reconciler {
         ...[...this.#pods.values()].flatMap(({ addresses, seenOnVeth }) => (seenOnVeth ? addresses : [])),
         ...sandboxes.flatMap(({ addresses, link }) => (links.isNamedWorkload(link) ? [] : addresses)),
       ],
+      namedAddresses: [...this.#pods.values()].flatMap((pod) => (pod.binding.state === "named" ? [pod.addresses] : [])),
       used: this.#used,
       cniBridges: this.#cniBridges,
     });

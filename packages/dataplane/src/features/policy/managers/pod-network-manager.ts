@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
 import { isStaged } from "@bulrush/calc/id-text";
-import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneProfile, ToDataplane } from "@bulrush/proto";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
@@ -9,7 +8,7 @@ import { BRIDGE_TABLE, PORT_SETS, renderBridgeTable } from "../render/bridge-cha
 import type { Direction } from "../render/names.ts";
 import { addressKey, setElements } from "../render/statements.ts";
 import type { Topology } from "../render/topology.ts";
-import { withoutOverlaps } from "../render/without-overlaps.ts";
+import { isWithin, withoutOverlaps } from "../render/without-overlaps.ts";
 import { POD_SETS } from "../render/workload-match.ts";
 import { decidesEveryPacket } from "../unconditional-rule.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
@@ -121,11 +120,7 @@ export class PodNetworkManager implements Manager {
     const { bridges, cidrs, external, foreign, interfaces } = this.#network;
     if (foreign.length > 0 && bridges.includes(interfaceName)) return false;
     if (interfaces.includes(interfaceName)) return true;
-    const address = external.includes(interfaceName) ? undefined : parseAddress(text);
-    return (
-      address !== undefined &&
-      cidrs.flatMap((cidr) => parseCidr(cidr) ?? []).some((net) => containsAddress(net, address))
-    );
+    return !external.includes(interfaceName) && isWithin(cidrs)(text);
   }
 
   /**
