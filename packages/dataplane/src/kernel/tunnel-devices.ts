@@ -7,8 +7,8 @@ import type { RouteAccess } from "./kernel.ts";
 /** A device that decapsulates one kind of packet without authenticating the sender. */
 export interface TunnelDevice extends DecapsulatingDevice {
   readonly name: string;
-  /** Set if the agent uses the device. The name does not tell, because the kernel's `tunl0` serves any program. */
-  readonly isOwn?: true;
+  /** Set if a lack of peers does not open the device to outside hosts, as when the agent uses it. */
+  readonly isClosed?: boolean;
 }
 
 type Encapsulation = Pick<TunnelDevice, "type" | "protocol" | "family">;

@@ -42,7 +42,7 @@ export function node(hostname: string, ipv4: string, ipv6: string, podCidr: stri
 }
 
 export const NODES: readonly ToDataplane[] = [
-  node("oak", IP.oak, IP.oak6, "10.65.0.0/24"),
+  { ...node("oak", IP.oak, IP.oak6, ""), pod_cidrs: ["10.65.0.0/24", `${IP.pod6}/128`] },
   { ...node("elm", IP.elm, IP.elm6, "10.65.1.0/24"), other_addrs: [IP.elmListed] },
 ];
 

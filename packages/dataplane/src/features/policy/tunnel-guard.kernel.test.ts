@@ -212,6 +212,15 @@ kernelTests(import.meta.filename, () => {
     await forge("ok", elm);
     assert.equal(await victim.receive(), "ok");
     await lab.stop();
+    // Where the pod CIDRs do not contain every pod, the inner source proves nothing.
+    for (const unknown of [{ ...node("elm", elm, elm6, ""), pod_cidrs: [] }, node("oak", oak, oak6, "10.99.0.0/24")]) {
+      await lab.start([...NODES, unknown]);
+      await lab.expect([
+        [outside, oak, 8472, "dropped"],
+        [elm, oak, 8472, "delivered"],
+      ]);
+      await lab.stop();
+    }
     await lab.start(NODES, { AllowVXLANPacketsFromWorkloads: "true" });
     await forge("ok");
     assert.equal(await victim.receive(), "ok");

@@ -3,6 +3,7 @@ import { areWithin, type Family, formatAddress, parseCidr } from "@bulrush/ip";
 import type { IPAMPoolUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { Host } from "../../../core/reconciler.ts";
+import { addressesOf } from "../../../core/workload-endpoints.ts";
 import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
 import type { Interfaces } from "../../../kernel/interfaces.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
@@ -30,7 +31,7 @@ interface NodeNetwork {
 }
 
 /** Dependencies of `FixedChainsManager`. */
-export interface FixedChainsInputs extends Pick<Host, "config" | "interfaces"> {
+export interface FixedChainsInputs extends Pick<Host, "config" | "endpoints" | "interfaces"> {
   readonly tables: DesiredTables;
   readonly ipSets: IpSetsManager;
   /** Returns the parts of the topology that other managers know. They complete their deferred work first. */
@@ -50,6 +51,7 @@ const LOAD_BALANCER = "LoadBalancer";
  */
 export class FixedChainsManager implements Manager {
   readonly #config: DataplaneConfig;
+  readonly #endpoints: Host["endpoints"];
   readonly #interfaces: Interfaces;
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
@@ -66,14 +68,16 @@ export class FixedChainsManager implements Manager {
   #assigned: readonly { readonly ip: string; readonly name: string }[] = [];
   /** The names of the sets of the tunnel guard. */
   #tunnelSets: string[] = [];
+  #hasUnknownPods = false;
   #topology: Topology = EMPTY_TOPOLOGY;
   #stale = true;
   #poolsStale = true;
   #hostsStale = true;
   #devicesStale = false;
 
-  constructor({ config, interfaces, ipSets, readTopology, tables }: FixedChainsInputs) {
+  constructor({ config, endpoints, interfaces, ipSets, readTopology, tables }: FixedChainsInputs) {
     this.#config = config;
+    this.#endpoints = endpoints;
     this.#interfaces = interfaces;
     this.#tables = tables;
     this.#ipSets = ipSets;
@@ -184,7 +188,10 @@ export class FixedChainsManager implements Manager {
     const assigned = (own?.main ?? []).flatMap((ip) =>
       [...this.#interfaces.all()].flatMap(({ addresses, name }) => (addresses.has(ip) ? { ip, name } : [])),
     );
-    if (!isStale && isDeepStrictEqual(assigned, this.#assigned)) return;
+    // Outside hosts could send as such pods through a device without peers.
+    const hasUnknownPods = this.#devices.some(({ peers }) => peers.length === 0) && !this.#rangesCoverPods(own);
+    if (!isStale && hasUnknownPods === this.#hasUnknownPods && isDeepStrictEqual(assigned, this.#assigned)) return;
+    this.#hasUnknownPods = hasUnknownPods;
     this.#assigned = assigned;
     this.#devicesStale = false;
     const hosts = [...this.#hosts.values()];
@@ -233,10 +240,20 @@ export class FixedChainsManager implements Manager {
         protocol: 17,
         port: this.#config.VXLANPort,
         peers,
-        isOwn: true,
+        isClosed: true,
       }));
-    if (ipip) own.push({ name: IPIP_DEVICE, type: "IPIP", protocol: 4, family: 4, peers: [], isOwn: true });
-    return [...own, ...this.#devices.filter((device) => !own.some(({ name }) => name === device.name))];
+    if (ipip) own.push({ name: IPIP_DEVICE, type: "IPIP", protocol: 4, family: 4, peers: [], isClosed: true });
+    const others = this.#devices.filter((device) => !own.some(({ name }) => name === device.name));
+    return [...own, ...others.map((device) => ({ ...device, isClosed: this.#hasUnknownPods }))];
+  }
+
+  /** Returns false if pods have addresses outside the pod CIDRs and IP pools, as on AWS. A host without a Node has none. */
+  #rangesCoverPods(own: NodeNetwork | undefined): boolean {
+    if (own === undefined) return true;
+    const pools = [...this.#pools.values()].map(({ cidr }) => cidr);
+    if (pools.length === 0 && this.#hosts.values().some(({ podCidrs }) => podCidrs.length === 0)) return false;
+    const addresses = [...this.#endpoints.all()].flatMap(({ endpoint }) => addressesOf(endpoint));
+    return areWithin(addresses, [...own.podCidrs, ...pools]);
   }
 
   /** Tracks this host's IPIP tunnel addresses. Runs for every route update, so the no-op case is one set lookup. */

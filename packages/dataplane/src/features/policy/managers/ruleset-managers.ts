@@ -71,7 +71,8 @@ export class RulesetManagers implements Manager {
       packetRates: packetRates.isPresent,
       dscp: { ...dscp.present },
     });
-    this.fixed = new FixedChainsManager({ config, interfaces, tables: this.tables, ipSets: this.ipSets, readTopology });
+    const { ipSets, tables } = this;
+    this.fixed = new FixedChainsManager({ config, endpoints, interfaces, tables, ipSets, readTopology });
     this.#managers = [
       this.ipSets,
       new LocalAddressesManager(this.ipSets, interfaces),

@@ -226,7 +226,7 @@ export function tunnelGuard(
   const checksInner = inputs.devices.some(lacksPeers) && inputs.own !== undefined;
   if (isBgp || checksInner || local.length > 0) sets.push(pods);
   const trusted = [...fromWorkload, ...external.map((net) => [net])];
-  if (checksInner) pushAll(chains, innerSourceCheck(local.filter(isOpen), trusted, config, family));
+  if (checksInner) pushAll(chains, innerSourceCheck(local.filter(acceptsOutsiders), trusted, config, family));
   if (local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0) {
     sets.push(cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.masqueraded, inputs.masqueradedCidrs));
     chains.push(sourceCheck(inputs.uplinks, external, family));
@@ -338,17 +338,17 @@ function senders(endpoint: Endpoint, inputs: TunnelInputs, family: Family): Stat
     ...(peers.length > 0 ? fromDevicePeer(inSet(source, peerSet)) : []),
     ...(trustsNodes ? [[inSet(source, SETS.nodes), ...(isListed ? toOneOf(own) : [])]] : []),
     ...(peers.some((peer) => MULTICAST.test(peer)) ? fromDevicePeer(notInSet(source, SETS.pods)) : []),
-    ...(isOpen(endpoint) ? [[notInSet(source, SETS.pods), notInSet(source, SETS.nodes)]] : []),
+    ...(acceptsOutsiders(endpoint) ? [[notInSet(source, SETS.pods), notInSet(source, SETS.nodes)]] : []),
   ];
 }
 
 /** Returns true for another program's device whose peers nothing lists, such as the target of a traffic mirror. */
-function lacksPeers({ isOwn, peers }: TunnelDevice): boolean {
-  return peers.length === 0 && isOwn !== true;
+function lacksPeers({ isClosed, peers }: TunnelDevice): boolean {
+  return peers.length === 0 && isClosed !== true;
 }
 
 /** Returns true if a local endpoint accepts any host outside the cluster, because its peers would be a guess. */
-function isOpen({ devices }: Endpoint): boolean {
+function acceptsOutsiders({ devices }: Endpoint): boolean {
   return devices.every(lacksPeers);
 }
 
