@@ -168,4 +168,4 @@ export type Statement =
 export const CT_STATE = { invalid: 1, established: 2, related: 4, new: 8, untracked: 64 } as const;
 
 /** Bits of `ct status` (nf_conntrack_common.h). */
-export const CT_STATUS = { dnat: 0x20 } as const;
+export const CT_STATUS = { confirmed: 0x8, dnat: 0x20 } as const;

@@ -30,6 +30,8 @@ export interface MarkBits {
   readonly scratch1: number;
   /** Bit of the conntrack mark, not the packet mark, for a connection that a domain name rule admitted. */
   readonly resolved: number;
+  /** Bit of the conntrack mark for a connection that has a local pod's address, but began on another network. */
+  readonly foreign: number;
 }
 
 /** The agent's parsed settings and the values that the dataplane derives from them. */
@@ -43,7 +45,17 @@ export function dataplaneConfig(settings: FelixConfig) {
   const bits = Array.from({ length: 32 }, (_, shift) => 2 ** shift).filter((bit) => settings.NftablesMarkMask & bit);
   const [accept = 0, pass = 0, drop = 0, scratch0 = 0, scratch1 = 0, spareBit = 0] = bits;
   const all = accept + pass + drop + scratch0 + scratch1;
-  const marks: MarkBits = { all, accept, pass, drop, relay: drop, scratch0, scratch1, resolved: scratch1 };
+  const marks: MarkBits = {
+    all,
+    accept,
+    pass,
+    drop,
+    relay: drop,
+    scratch0,
+    scratch1,
+    resolved: scratch1,
+    foreign: pass,
+  };
   const wireguard = byFamily(
     spareBit !== 0 && settings.WireguardEnabled,
     spareBit !== 0 && settings.WireguardEnabledV6 && settings.Ipv6Support,

@@ -27,6 +27,10 @@ const TABLE = {
     remedy:
       "Masquerade in the pod, or set WorkloadSourceSpoofing to Any and list the sources in the pod annotation cni.projectcalico.org/allowedSourcePrefixes.",
   },
+  "foreign-flow": {
+    drops: "packets of a pod whose addresses and ports belong to a connection on a network without pods",
+    remedy: "Give that network other addresses than the pods, or stop the sender that forges them.",
+  },
   "spoofed-mac": {
     drops: "frames on a pod bridge with a source MAC address that is not the sender's",
     remedy: "Do not change a pod's MAC address or bridge other devices to its interface.",

@@ -216,6 +216,19 @@ kernelTests(import.meta.filename, () => {
       const [{ address }] = JSON.parse(lab.run("ip -j link show br-nested")) as [{ address: string }];
       lab.run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.br-nested.rp_filter=0");
       assert.deepEqual(delivered("nested-a", { routed: [udp4("10.65.0.2", "10.65.0.4"), address] }), []);
+      // A reply to a flow on the other bridge must not count as established, even if that bridge has an uplink.
+      for (const [i, uplink] of [false, true].entries()) {
+        if (uplink) {
+          lab.run("ip route add default dev br-nested metric 9000");
+          const classified = (): string => lab.run("nft list set ip calico cali-classified-interfaces");
+          await waitFor("the route is seen", () => classified().includes("br-nested"));
+        }
+        const datagram = (ports: number[]): string => `${ports.map(u16).join("")}02000000${PADDING}`;
+        const seed = udp4("10.65.0.4", "10.65.0.3", datagram([53, 6000 + i]));
+        send("nested-a", lab.macOf("nested-b"), lab.macOf("nested-a"), seed);
+        const reply = udp4("10.65.0.3", "10.65.0.4", datagram([6000 + i, 53]));
+        assert.deepEqual(delivered("attacker", { reply: [reply] }), [], `uplink: ${uplink}`);
+      }
     });
 
     /** Sends frames from `pod` to the node, and returns the names of those that the node's protocols received. */

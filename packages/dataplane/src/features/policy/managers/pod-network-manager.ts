@@ -43,7 +43,8 @@ export interface PodNetwork {
   readonly otherPorts: readonly string[];
   /**
    * Interfaces of other programs' local networks: bridges without pods, their ports, and veths that no CNI plugin would
-   * name so. Unlike an external interface, one may still get a pod, so a pod address cannot leave such a network.
+   * name so. Unlike an external interface, one may still get a pod, so a pod address cannot leave such a network. The
+   * networks share conntrack with the pods, so their connections with a pod address are marked, and no pod can use them.
    */
   readonly foreign: readonly string[];
 }

@@ -172,7 +172,8 @@ export class WorkloadChainsManager implements Manager {
             .filter((cidr) => familyOf(cidr) === family)
             .map((cidr) => ({ bridge, cidr, target: chainOf(endpoint.name) })),
         );
-        const { chain, maps } = workloadDispatch(dispatch, side, { byInterface, byAddress, bySubnet }, family);
+        const targets = { byInterface, byAddress, bySubnet };
+        const { chain, maps } = workloadDispatch(dispatch, side, targets, family, this.#config.marks.foreign);
         table.registerChain(chain.name, () => chain);
         for (const map of maps) table.registerMap(map);
       }

@@ -2,7 +2,7 @@ import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
-import { addressKey, equals, fibType, goto, inNet, RETURN, verdict } from "./statements.ts";
+import { addressKey, equals, fibType, goto, hasBits, inNet, RETURN, verdict } from "./statements.ts";
 import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
 
 /** A dispatch chain and its verdict map. They have the same name. */
@@ -36,12 +36,16 @@ export interface WorkloadChains {
   readonly bySubnet: readonly { readonly bridge: string; readonly cidr: string; readonly target: string }[];
 }
 
-/** Renders the chain that sends a packet to its workload's chain, and denies it if there is no such workload. */
+/**
+ * Renders the chain that sends a packet to its workload's chain. It denies the packet if there is no such workload, or
+ * if the conntrack mark has the bit `foreignMark`.
+ */
 export function workloadDispatch(
   name: string,
   side: PacketSide,
   { byAddress, byInterface, bySubnet }: WorkloadChains,
   family: Family,
+  foreignMark: number,
 ): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
   const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
   const lookupBridged = rule(isPodBridge(side), { kind: "vmap", key: addressOn(side, family), map: bridged.name });
@@ -53,6 +57,7 @@ export function workloadDispatch(
   const toGroups = side === "out" ? groups.map((group) => rule(isPodBridge(side), group, verdict(RETURN))) : [];
   return {
     chain: chain("filter", name, [
+      commented("Connection of another network", hasBits("mark", foreignMark), ...dropAs("foreign-flow")),
       lookup("filter", name, side),
       ...(byAddress.size > 0 ? [lookupBridged, ...toGroups] : []),
       ...bySubnet.map(({ bridge, cidr, target }) =>

@@ -12,6 +12,7 @@ import {
   address,
   clearMark,
   COUNTER,
+  createsFlow,
   destinationNotTranslated,
   equals,
   established,
@@ -21,7 +22,9 @@ import {
   inSet,
   jump,
   marked,
+  match,
   meta,
+  notInSet,
   RETURN,
   setMark,
   unmarked,
@@ -32,7 +35,7 @@ import { CHAIN, type Topology } from "./topology.ts";
 import { checkRoutingTransit, checkTunnelInput, checkTunnelTransit } from "./tunnel-guard.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
 import { allow, dropMarked, rejectMarked } from "./verdicts.ts";
-import { isForeign, isPodBridge, type PacketSide, POD_SETS, workloadMatches } from "./workload-match.ts";
+import { interfaceOn, isForeign, isPodBridge, type PacketSide, POD_SETS, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "filter";
 
@@ -111,9 +114,32 @@ export function forwardChain(config: DataplaneConfig, topology: Topology, family
         verdict(ACCEPT),
       ),
     );
+  if (topology.discoveredPods) pushAll(rules, markForeignFlows(config, topology, family));
   pushAll(rules, transitRules(config, topology, family, rejectMarked(config)));
   if (topology.serviceCidrs.length > 0) rules.push(rule(jumpTo(CHAIN.cidrBlock)));
   return chain(LAYER, CHAIN.forward, rules);
+}
+
+/**
+ * Marks the connections that use a local pod's address between interfaces without pods. Conntrack does not record
+ * interfaces, so a forged packet there would otherwise make the real pod's traffic count as established.
+ */
+function markForeignFlows(
+  { InterfacePrefix, marks }: DataplaneConfig,
+  topology: Topology,
+  family: Family,
+): RuleState[] {
+  const withoutPods = (["in", "out"] as const)
+    .map(interfaceOn)
+    .flatMap((name) => [
+      ...[POD_SETS.interfaces, POD_SETS.bridges].map((set) => notInSet(name, set)),
+      ...InterfacePrefix.map((prefix) => match(name, "!=", { kind: "prefix", prefix })),
+    ]);
+  const sets = [POD_SETS.cidrs, ...(topology.podBridges ? [POD_SETS.subnets] : [])];
+  const addresses = sets.flatMap((set) => [inSet(address("src", family), set), inSet(address("dst", family), set)]);
+  if (family === 6) addresses.push(inNet(address("src", 6), "fe80::/10"), inNet(address("dst", 6), "fe80::/10"));
+  const mark = { kind: "set-mark", of: "ct", mask: marks.foreign, value: marks.foreign } as const;
+  return addresses.map((ofPod) => rule(createsFlow(), ...withoutPods, ofPod, mark));
 }
 
 /** Renders `cali-relay`, which applies the policy of `cali-FORWARD` to packets that IPVS relays (ipvs-chains.ts). */

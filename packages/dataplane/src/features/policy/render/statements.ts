@@ -210,6 +210,11 @@ export function newFlow(): Statement {
   return hasBits("state", CT_STATE.new);
 }
 
+/** Matches only the packet that creates a conntrack entry. */
+export function createsFlow(): Statement {
+  return match(ct("status"), "==", { kind: "masked", mask: CT_STATUS.confirmed, value: 0 });
+}
+
 /** Matches the conntrack state `invalid`. */
 export function invalid(): Statement {
   return hasBits("state", CT_STATE.invalid);
@@ -239,7 +244,7 @@ export function withoutFlow(): Statement {
 }
 
 /** Matches if any of the bits is set in the conntrack field. */
-function hasBits(key: CtKey, bits: number): Statement {
+export function hasBits(key: CtKey, bits: number): Statement {
   return match(ct(key), "!=", { kind: "masked", mask: bits, value: 0 });
 }
 
