@@ -187,12 +187,12 @@ function readNode(name: string, resource: NodeResource, settings: Settings): Nod
 function refuseCapturingPods(self: Node, nodes: readonly Node[], routers: Address[], problems: Set<string>): void {
   const links = self.subnets.filter((subnet) => self.addresses.some((own) => containsAddress(subnet, own)));
   const isNeighbor = (address: Address) => links.some((subnet) => containsAddress(subnet, address));
-  const hosts = { 4: new CidrTrie<true>(), 6: new CidrTrie<true>() };
+  const hosts = new CidrTrie<true>();
   for (const host of [...routers.filter(isNeighbor), ...nodes.flatMap(({ addresses }) => addresses)])
-    hosts[host.family].set(cidrOf(host), true);
+    hosts.set(cidrOf(host), true);
   for (const node of nodes)
     node.pods = node.pods.filter((cidr) => {
-      const [first, second] = hosts[cidr.family].descendants(cidr).map(([host]) => host);
+      const [first, second] = hosts.descendants(cidr).map(([host]) => host);
       if (first === undefined || !(second || isNeighbor(first))) return true;
       const conflict = `covers the node or BGP peer ${formatCidr(first)}`;
       problems.add(`Node ${node.name}: pod CIDR ${formatCidr(cidr)} ${conflict}; it is not routed`);

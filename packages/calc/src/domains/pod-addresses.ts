@@ -8,7 +8,7 @@ const MAX_PREFIXES = 32;
 /** Tracks the addresses of workloads that no pod network covers. Only they need a target of their own. */
 export class PodAddresses {
   readonly #onChanged: (address: string) => void;
-  readonly #networks = { 4: new CidrTrie<true>(), 6: new CidrTrie<true>() };
+  readonly #networks = new CidrTrie<true>();
   readonly #netsByPath = new Map<string, readonly string[]>();
   /** The number of workloads that have each uncovered address. */
   readonly #counts = new Map<string, number>();
@@ -43,8 +43,8 @@ export class PodAddresses {
     for (const network of changed) {
       const cidr = parseCidr(network);
       if (cidr === undefined) continue;
-      if (exists(network)) this.#networks[cidr.family].set(cidr, true);
-      else this.#networks[cidr.family].delete(cidr);
+      if (exists(network)) this.#networks.set(cidr, true);
+      else this.#networks.delete(cidr);
     }
     this.#count(affected, 1);
     return pods.map(([path]) => path);
@@ -53,7 +53,7 @@ export class PodAddresses {
   #count(nets: readonly string[], change: 1 | -1): void {
     for (const net of nets) {
       const cidr = parseCidr(net);
-      if (cidr === undefined || this.#networks[cidr.family].lookup(cidr) !== undefined) continue;
+      if (cidr === undefined || this.#networks.lookup(cidr) !== undefined) continue;
       const address = addressOf(net);
       addCount(this.#counts, address, change);
       this.#onChanged(address);

@@ -36,10 +36,10 @@ const TYPES: readonly RouteType[] = [
 
 /**
  * Computes the route for every CIDR in the cluster. IP pools, IPAM blocks, and host, workload and tunnel addresses are
- * stored in one trie per IP family. A CIDR's route is derived from the entries on its path from the root.
+ * stored in one trie. A CIDR's route is derived from the entries on its path from the root.
  *
  * Invariants:
- * - The tries contain only nonempty {@link RouteInfo} entries.
+ * - The trie contains only nonempty {@link RouteInfo} entries.
  * - `#claims` records the contributions of each resource, by datastore key path.
  * - `#sent` contains the routes last queued in the sequencer.
  * - `#dirty` contains every CIDR whose route may have changed since the last flush.
@@ -47,7 +47,7 @@ const TYPES: readonly RouteType[] = [
 export class L3RouteResolver {
   readonly #sent: Forwarder<"Route">;
   readonly #hostname: string;
-  readonly #tries = { 4: new CidrTrie<RouteInfo>(), 6: new CidrTrie<RouteInfo>() };
+  readonly #trie = new CidrTrie<RouteInfo>();
   readonly #claims = new Map<string, readonly Claim[]>();
   readonly #nodes = new Map<string, MainAddresses>();
   #localSubnets: Partial<Record<4 | 6, Cidr | undefined>> = {};
@@ -64,8 +64,7 @@ export class L3RouteResolver {
 
   /** Number of retained entries, for leak checks. It is 0 after all inputs are deleted and flushed. */
   get size(): number {
-    const trieEntries = [...this.#tries[4].entries(), ...this.#tries[6].entries()].length;
-    return trieEntries + this.#claims.size + this.#nodes.size + this.#networksOfNode.size + this.#sent.size;
+    return this.#trie.size + this.#claims.size + this.#nodes.size + this.#networksOfNode.size + this.#sent.size;
   }
 
   setPool(text: string, pool: IPPool | undefined): void {
@@ -119,7 +118,7 @@ export class L3RouteResolver {
   /** Queues a dataplane message for each route that changed. */
   flush(): void {
     for (const [text, cidr] of this.#dirty) {
-      const route = this.#tries[cidr.family].get(cidr) === undefined ? undefined : this.#routeOf(text, cidr);
+      const route = this.#trie.get(cidr) === undefined ? undefined : this.#routeOf(text, cidr);
       this.#sent.set(text, route, { msg: "RouteRemove", dst: text });
     }
     this.#dirty.clear();
@@ -139,7 +138,7 @@ export class L3RouteResolver {
     let firstBlock: string | undefined;
     let borrowed = false;
     let leaf: RouteInfo | undefined;
-    for (const [, info] of this.#tries[cidr.family].ancestors(cidr)) {
+    for (const [, info] of this.#trie.ancestors(cidr)) {
       leaf = info;
       if (info.pool !== undefined) {
         if (info.pool.type !== "NONE") poolType = info.pool.type;
@@ -190,9 +189,7 @@ export class L3RouteResolver {
   }
 
   #share<T extends object>(value: T): T {
-    const key = JSON.stringify(value);
-    if (!this.#shared.has(key)) this.#shared.set(key, value);
-    return this.#shared.get(key) as T;
+    return getOrInsert(this.#shared, JSON.stringify(value), () => value) as T;
   }
 
   #isLocal(node: string): boolean {
@@ -236,16 +233,15 @@ export class L3RouteResolver {
   }
 
   #infoAt(cidr: Cidr): RouteInfo {
-    const trie = this.#tries[cidr.family];
-    return getOrInsert(trie, cidr, () => new RouteInfo(cidr));
+    return getOrInsert(this.#trie, cidr, () => new RouteInfo(cidr));
   }
 
   #prune(info: RouteInfo): void {
-    if (info.isEmpty) this.#tries[info.cidr.family].delete(info.cidr);
+    if (info.isEmpty) this.#trie.delete(info.cidr);
   }
 
   #markSubtreeDirty(cidr: Cidr): void {
-    for (const [inner] of this.#tries[cidr.family].descendants(cidr)) this.#dirty.set(formatCidr(inner), inner);
+    for (const [inner] of this.#trie.descendants(cidr)) this.#dirty.set(formatCidr(inner), inner);
   }
 
   #markCidrDirty(text: string): void {
@@ -257,7 +253,6 @@ export class L3RouteResolver {
   }
 
   #markAllDirty(): void {
-    for (const trie of [this.#tries[4], this.#tries[6]])
-      for (const [cidr] of trie.entries()) this.#dirty.set(formatCidr(cidr), cidr);
+    for (const [cidr] of this.#trie.entries()) this.#dirty.set(formatCidr(cidr), cidr);
   }
 }

@@ -62,7 +62,7 @@ export class ServiceAddresses {
   #ranges: readonly { readonly use: ServiceUse; readonly range: Cidr }[] = [];
   #aggregatesLoadBalancers = true;
   /** An index of `#nodeNets`. Undefined while it is out of date. */
-  #nodeIndex: Record<4 | 6, CidrTrie<string>> | undefined;
+  #nodeIndex: CidrTrie<string> | undefined;
   #staleServices = new Set<string>();
 
   onUpdate({ key, path, value, readyNodes = [] }: Update): void {
@@ -172,7 +172,7 @@ export class ServiceAddresses {
     const claims = [...(this.#claimsTo.get(cidr) ?? [])].sort((a, b) => compareStrings(a.id, b.id));
     const address = claims[0]?.address;
     this.#nodeIndex ??= indexNodes(this.#nodeNets);
-    const objectionTo = contestServices(claims, address && this.#nodeIndex[address.family].lookup(address)?.[1]);
+    const objectionTo = contestServices(claims, address && this.#nodeIndex.lookup(address)?.[1]);
     const advertised = claims.filter(({ ranges }) => ranges.length > 0);
     const owners = advertised.filter((claim) => objectionTo(claim) === undefined);
     const problems = advertised.flatMap((claim) => {
@@ -215,9 +215,9 @@ function isLocal(service: ServiceResource): boolean {
   return service.spec?.externalTrafficPolicy === "Local";
 }
 
-function indexNodes(netsByNode: ReadonlyMap<string, readonly Cidr[]>): Record<4 | 6, CidrTrie<string>> {
-  const index = { 4: new CidrTrie<string>(), 6: new CidrTrie<string>() };
-  for (const [name, nets] of netsByNode) for (const net of nets) index[net.family].set(net, name);
+function indexNodes(netsByNode: ReadonlyMap<string, readonly Cidr[]>): CidrTrie<string> {
+  const index = new CidrTrie<string>();
+  for (const [name, nets] of netsByNode) for (const net of nets) index.set(net, name);
   return index;
 }
 
