@@ -1,5 +1,5 @@
 /** The status of single policies, by the rules that `assessFleet` applies to the manifests of `wait`. */
-import { formatList, pluralize, truncate } from "@bulrush/base";
+import { formatList, getOrInsert, pluralize, truncate } from "@bulrush/base";
 import { describeRollback, formatDeadline } from "@bulrush/model";
 import { ANY_NAMESPACE, hasApplied, namespaceOf, unlistedNamespaces } from "./assess-fleet.ts";
 import type { PolicyVersion, Rollout } from "./fleet-schemas.ts";
@@ -76,9 +76,8 @@ export class RolloutAssessment {
         message: "Unknown: too many policies have failed closed on a node to check them all",
       };
     const key = sequences.map((sequence, i) => this.#applied[i]?.filter((each) => each < sequence).length).join();
-    const status = this.#progress.get(key) ?? this.#countNodes(this.#nodes, sequences);
-    this.#progress.set(key, status);
-    return status;
+    const expected = this.#nodes;
+    return getOrInsert(this.#progress, key, () => this.#countNodes(expected, sequences));
   }
 
   #countNodes(expected: readonly string[], sequences: readonly number[]): PolicyStatus {

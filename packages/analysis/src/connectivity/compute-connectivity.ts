@@ -189,11 +189,14 @@ function* domainPairs(
   for (const source of sources)
     for (const domain of reachability.domains(source.party)) {
       // A wildcard pattern, used as a name, matches the same patterns as the names that only it covers.
-      const group = groups.get(domain) ?? {
-        party: { address: undefined, traits: [], domain },
-        targets: [{ peer: { id: domain, kind: "domain" }, endpoints: [] }],
-      };
-      groups.set(domain, group);
+      const group = getOrInsert(
+        groups,
+        domain,
+        (): Group => ({
+          party: { address: undefined, traits: [], domain },
+          targets: [{ peer: { id: domain, kind: "domain" }, endpoints: [] }],
+        }),
+      );
       if (group.targets.every(isDestination)) yield [source, group];
     }
 }

@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, getOrInsert } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { intersectionOf, isAllTraffic, type Traffic, unionOf } from "../classes/traffic-set.ts";
 import type { Cluster } from "../peers/cluster.ts";
@@ -58,16 +58,19 @@ export class ChangeTable {
         to.ends[from === to ? 1 : 0]?.name,
       );
       const key = JSON.stringify([source.name, destination.name, sides]);
-      const row = this.#rows.get(key) ?? {
-        source,
-        destination,
-        before: before?.verdict ?? "absent",
-        after: after?.verdict ?? "absent",
-        sides,
-        causes,
-        hits: { 4: [], 6: [] },
-      };
-      this.#rows.set(key, row);
+      const row = getOrInsert(
+        this.#rows,
+        key,
+        (): Row => ({
+          source,
+          destination,
+          before: before?.verdict ?? "absent",
+          after: after?.verdict ?? "absent",
+          sides,
+          causes,
+          hits: { 4: [], 6: [] },
+        }),
+      );
       row.hits[found.family].push(found.traffic);
     }
   }

@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import { labelMatcher } from "@bulrush/calc";
 import { convertResources, type ManifestResource } from "@bulrush/convert";
 import {
@@ -137,11 +138,7 @@ function scopeCheck(members: readonly Member[]): LintInventory["hasEndpointsInSc
       ),
     );
   };
-  return (text) => {
-    const result = results.get(text) ?? check(text);
-    results.set(text, result);
-    return result;
-  };
+  return (text) => getOrInsert(results, text, () => check(text));
 }
 
 function endpoint(

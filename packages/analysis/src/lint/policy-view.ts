@@ -79,15 +79,12 @@ function directionView(direction: Direction, spec: JsonObject, v1: Policy, isCal
 
 /** Returns whether a rule matches every packet. */
 export function isUnconditional(rule: Rule): boolean {
-  return Object.entries(rule).every(
-    ([name, value]) =>
-      name === "action" ||
-      name === "metadata" ||
-      value === undefined ||
-      value === null ||
-      value === "" ||
-      (Array.isArray(value) && value.length === 0),
-  );
+  return Object.entries(rule).every(([name, value]) => name === "action" || name === "metadata" || !isSet(value));
+}
+
+/** Returns false for a missing value, null, an empty string and an empty list. */
+export function isSet(value: unknown): boolean {
+  return value !== undefined && value !== null && value !== "" && !(Array.isArray(value) && value.length === 0);
 }
 
 /** Returns a v1 rule's normalized action. An empty action means "allow", and "next-tier" means "pass". */

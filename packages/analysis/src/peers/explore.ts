@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 import { type Address, type Family, parseAddress } from "@bulrush/ip";
 import { allNodeAddresses, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
 import { type Direction, isNodeAddress } from "@bulrush/verdict";
@@ -159,17 +159,15 @@ export class Explorer {
 
   /** Partitions the known peers by what rules can tell about them. */
   #kindsOf(distinctions: Distinctions): readonly Iterable<KnownPeer>[] {
-    let kinds = this.#kinds.get(distinctions.key);
-    if (kinds !== undefined) return kinds;
-    const peers = this.#peers ?? this.#indexPeers();
-    const listed = new Set(distinctions.references.flatMap((reference) => this.#members.get(reference) ?? []));
-    const groups = Map.groupBy(listed, ({ traits, isNode }) =>
-      JSON.stringify([isNode, traits.map((each) => distinctions.of(each))]),
-    );
-    const rest = { [Symbol.iterator]: () => peers.values().filter((peer) => !listed.has(peer)) };
-    kinds = [...groups.values(), ...(listed.size < peers.length ? [rest] : [])];
-    this.#kinds.set(distinctions.key, kinds);
-    return kinds;
+    return getOrInsert(this.#kinds, distinctions.key, () => {
+      const peers = this.#peers ?? this.#indexPeers();
+      const listed = new Set(distinctions.references.flatMap((reference) => this.#members.get(reference) ?? []));
+      const groups = Map.groupBy(listed, ({ traits, isNode }) =>
+        JSON.stringify([isNode, traits.map((each) => distinctions.of(each))]),
+      );
+      const rest = { [Symbol.iterator]: () => peers.values().filter((peer) => !listed.has(peer)) };
+      return [...groups.values(), ...(listed.size < peers.length ? [rest] : [])];
+    });
   }
 
   #indexPeers(): readonly KnownPeer[] {
@@ -194,10 +192,8 @@ export class Explorer {
         ].map((all) => peerOf(party, all));
       });
     for (const peer of this.#peers)
-      for (const reference of new Set(peer.traits.flat().map((trait) => trait.reference))) {
-        if (!this.#members.has(reference)) this.#members.set(reference, []);
-        this.#members.get(reference)?.push(peer);
-      }
+      for (const reference of new Set(peer.traits.flat().map((trait) => trait.reference)))
+        getOrInsert(this.#members, reference, () => []).push(peer);
     return this.#peers;
   }
 }

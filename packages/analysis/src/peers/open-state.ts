@@ -106,10 +106,8 @@ export class OpenState {
 
   /** Returns the policies that may select a workload of a namespace, in order of evaluation. */
   tiersIn(namespace: string): readonly TierInfo[] {
-    let tiers = this.#tiers.get(namespace);
-    tiers ??= filterTiers(this.everyPolicy.tiers, (id) => id.namespace === "" || id.namespace === namespace);
-    this.#tiers.set(namespace, tiers);
-    return tiers;
+    const isVisible = (id: PolicyID): boolean => id.namespace === "" || id.namespace === namespace;
+    return getOrInsert(this.#tiers, namespace, () => filterTiers(this.everyPolicy.tiers, isVisible));
   }
 
   /** Gives a possible host a host endpoint with the policies that `isSelected` accepts, until the next call. */

@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import { DEFAULT_ALLOW_PROFILE } from "@bulrush/convert";
 import { NAMESPACE_LABEL, sameValue } from "@bulrush/model";
 import type { Cluster } from "./cluster.ts";
@@ -37,9 +38,7 @@ export class PossibleParties {
 
   /** Returns the pods of a namespace, as the peer of a subject. */
   podsIn(namespace: string): Party {
-    const party = this.#peers.get(namespace) ?? this.#party({ kind: "pod", namespace }, 0);
-    this.#peers.set(namespace, party);
-    return party;
+    return getOrInsert(this.#peers, namespace, () => this.#party({ kind: "pod", namespace }, 0));
   }
 
   /** Returns everything that a policy or profile can apply to. `hosts` are the known ones. */
@@ -116,11 +115,7 @@ export class PossibleParties {
     const { states } = this.#cluster;
     const possible = this.#cluster.possible(spec);
     const ends = new Map<string, End>();
-    const on = (node: string): End => {
-      const end = ends.get(node) ?? possibleEnd(states, possible, node, name);
-      ends.set(node, end);
-      return end;
-    };
+    const on = (node: string): End => getOrInsert(ends, node, () => possibleEnd(states, possible, node, name));
     return { ...partyOf([on(ANY_NODE)], rank), ...(spec.kind !== "network set" && { on }) };
   }
 }

@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 import { type Address, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import {
@@ -73,23 +73,22 @@ export class Search {
 
   /** Returns the rules, in any state, that apply to an end's traffic in one direction. */
   rulesOf(end: End, direction: Direction): readonly DataplaneRule[] {
-    let rules = this.#rules[direction].get(end);
-    rules ??= this.#cluster.states.flatMap(({ state, explainer }, index) => {
-      const version = end.versions[index];
-      if (version === undefined) return [];
-      const settings = explainer.settingsOf(version.node ?? "");
-      const isFiltered =
-        settings.NetworkingMode === "BGP" ||
-        version.isHost === true ||
-        version.hosts.length > 0 ||
-        version.addresses.some((address) => isNodeAddress(state, address));
-      return [
-        ...chainsOf(version, direction).flatMap(([chain, side]) => chainRules(state, chain, side)),
-        ...builtInMatches(state, isFiltered ? [settings] : []),
-      ];
-    });
-    this.#rules[direction].set(end, rules);
-    return rules;
+    return getOrInsert(this.#rules[direction], end, () =>
+      this.#cluster.states.flatMap(({ state, explainer }, index) => {
+        const version = end.versions[index];
+        if (version === undefined) return [];
+        const settings = explainer.settingsOf(version.node ?? "");
+        const isFiltered =
+          settings.NetworkingMode === "BGP" ||
+          version.isHost === true ||
+          version.hosts.length > 0 ||
+          version.addresses.some((address) => isNodeAddress(state, address));
+        return [
+          ...chainsOf(version, direction).flatMap(([chain, side]) => chainRules(state, chain, side)),
+          ...builtInMatches(state, isFiltered ? [settings] : []),
+        ];
+      }),
+    );
   }
 
   /**

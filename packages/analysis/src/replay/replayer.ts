@@ -176,17 +176,13 @@ export class Replayer {
   #standInOf(peer: FlowPeer): StandIn | undefined {
     if (peer.namespace === undefined) return isUnidentified(peer) ? UNKNOWN : undefined;
     const key = JSON.stringify([peerName(peer), peer.labels, peer.namespaceLabels, peer.serviceAccount, peer.ports]);
-    let standIn = this.#standIns.get(key);
-    standIn ??= standInOf(peer, this.#pods.get(peerName(peer)) ?? {}, (profile) =>
-      this.#input.assumedProfiles?.has(profile) ? undefined : this.#open.profileLabels.get(profile),
-    );
-    this.#standIns.set(key, standIn);
-    return standIn;
+    const inherited = (profile: string) =>
+      this.#input.assumedProfiles?.has(profile) ? undefined : this.#open.profileLabels.get(profile);
+    return getOrInsert(this.#standIns, key, () => standInOf(peer, this.#pods.get(peerName(peer)) ?? {}, inherited));
   }
 
   #selects(text: string, standIn: StandIn): boolean | undefined {
-    const selector = this.#selectors.get(text) ?? parseSelector(text);
-    this.#selectors.set(text, selector);
+    const selector = getOrInsert(this.#selectors, text, () => parseSelector(text));
     return selects(selector.root, standIn);
   }
 

@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, getOrInsert } from "@bulrush/base";
 import { compareOrders, compareTiers, type DataplaneState, isStaged, policyIdText } from "@bulrush/calc";
 import type { Policy, PolicyKey, Rule, Tier, Update } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
@@ -88,11 +88,7 @@ function endpointsByPolicy(state: DataplaneState): ReadonlyMap<string, readonly 
   const endpointNames = new Map<string, string[]>();
   const addEndpoint = (name: string, lists: readonly (readonly TierInfo[])[]): void => {
     const ids = lists.flat().flatMap((tier) => [...tier.ingress_policies, ...tier.egress_policies].map(policyIdText));
-    for (const id of new Set(ids)) {
-      const list = endpointNames.get(id);
-      if (list === undefined) endpointNames.set(id, [name]);
-      else list.push(name);
-    }
+    for (const id of new Set(ids)) getOrInsert(endpointNames, id, () => []).push(name);
   };
   for (const { id, endpoint } of state.workloadEndpoints.values()) addEndpoint(id.workload, [endpoint.tiers]);
   for (const [id, { tiers, untracked_tiers, pre_dnat_tiers, forward_tiers }] of state.hostEndpoints)

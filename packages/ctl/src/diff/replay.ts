@@ -1,6 +1,6 @@
 /** Replays the flow record against the change that `diff` compares. */
 import { type BrokenConnection, replayChange, type ReplayResult } from "@bulrush/analysis/replay";
-import { hasCode, messageOf, pluralize, printable } from "@bulrush/base";
+import { addCount, hasCode, messageOf, pluralize, printable } from "@bulrush/base";
 import { sameValue, type Update } from "@bulrush/model";
 import { type FlowGap, type FlowRecord, isUnread } from "@bulrush/proto/flows";
 import type { Arguments } from "../cli/command.ts";
@@ -85,8 +85,7 @@ export function replayReport(replay: Replay): ReplayReport {
   const listed = new Map<string, number>();
   const isListed = ({ answered, from, to, traffic }: BrokenConnection): boolean => {
     const keys = answered > 0 ? [] : [from, `${to} ${traffic}`];
-    for (const key of keys) listed.set(key, (listed.get(key) ?? 0) + 1);
-    return keys.every((key) => (listed.get(key) ?? 0) <= MAX_UNANSWERED);
+    return keys.map((key) => addCount(listed, key, 1)).every((count) => count <= MAX_UNANSWERED);
   };
   const rows = [
     ...broken.filter(isListed).map((each) => ({ ...each, effect: "breaks" as const })),

@@ -1,5 +1,5 @@
 /** Checks for the features of Felix that Bulrush does not implement, by what turns each of them on in Calico. */
-import { isObject, type Resource } from "@bulrush/model";
+import { isObject, objectName, type Resource } from "@bulrush/model";
 import { fail, type Finding, orPass } from "./finding.ts";
 import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
 import { hostEncryptionSources, sourcesWhere } from "./settings.ts";
@@ -9,9 +9,7 @@ const FLOATING_IPS = "cni.projectcalico.org/floatingIPs";
 
 const fieldOf = ({ spec }: Resource, name: string): unknown => (isObject(spec) ? spec[name] : undefined);
 
-function nameOf({ kind, metadata: { name, namespace } }: Resource): string {
-  return `${kind} ${namespace ? `${namespace}/` : ""}${name}`;
-}
+const nameOf = ({ kind, metadata }: Resource): string => objectName({ ...metadata, kind });
 
 /**
  * Unless IPAM forbids it, Calico lets any KubeVirt virtual machine migrate with its address, as on a node drain. The

@@ -10,7 +10,7 @@ import {
 import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
 import { peerSelectors, SELECTOR_FIELDS } from "../peer-selectors.ts";
-import type { PolicyView } from "../policy-view.ts";
+import { isSet, type PolicyView } from "../policy-view.ts";
 import type { LintInventory } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
 import { orphanedPolicies } from "./namespaces.ts";
@@ -120,8 +120,4 @@ function* ownSideWarnings(policy: PolicyView, inventory: LintInventory): Iterabl
       yield { code: "selector-on-own-side", entry: policy.entry, path: [...path, localSide, name], message };
     }
   }
-}
-
-function isSet(value: unknown): boolean {
-  return value !== undefined && value !== null && value !== "" && !(Array.isArray(value) && value.length === 0);
 }
