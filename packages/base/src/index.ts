@@ -13,7 +13,7 @@ export type { Exhaustive } from "./exhaustive.ts";
 export { formatList } from "./format-list.ts";
 export { tryParseJson } from "./json.ts";
 export { joinHostPort } from "./join-host-port.ts";
-export { nearestName } from "./nearest-name.ts";
+export { nearestName, spellingHint } from "./nearest-name.ts";
 export { pluralize } from "./pluralize.ts";
 export { printable, truncate } from "./printable.ts";
 export { putRecent } from "./put-recent.ts";

@@ -30,3 +30,9 @@ function sorted(name: string): string {
 function fold(name: string): string {
   return name.toLowerCase().replaceAll(/[_.-]/g, "");
 }
+
+/** Returns `; did you mean "NAME"?` to end an error message about `name`, or "" if no candidate is near. */
+export function spellingHint(name: string, candidates: Iterable<string>): string {
+  const nearest = nearestName(name, candidates);
+  return nearest === undefined ? "" : `; did you mean "${nearest}"?`;
+}

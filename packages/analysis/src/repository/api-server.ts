@@ -2,7 +2,7 @@
  * Reads objects as an API server with strict field validation does. The schemas differ from it on purpose, because
  * Typha must accept whatever a server of any version has stored, and must fail closed on an ambiguous file.
  */
-import { memoize, nearestName } from "@bulrush/base";
+import { memoize, spellingHint } from "@bulrush/base";
 import { problemOf, resourceIdOf } from "@bulrush/convert";
 import { formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
 import {
@@ -87,8 +87,7 @@ function rejected(path: FieldPath, message: string): Issue {
 }
 
 function unknownField(parent: FieldPath, name: string, known: Iterable<string>): Issue {
-  const nearest = nearestName(name, known);
-  return rejected([...parent, name], `Unknown field${nearest ? `; did you mean "${nearest}"?` : ""}`);
+  return rejected([...parent, name], `Unknown field${spellingHint(name, known)}`);
 }
 
 /** Reports unknown fields, including those that the schemas tolerate because a newer Calico may have stored them. */

@@ -1,4 +1,4 @@
-import { nearestName } from "@bulrush/base";
+import { spellingHint } from "@bulrush/base";
 import { isFinishedPod } from "@bulrush/convert";
 import { computeConnectivity, type Listing, CONNECTIVITY_LIMITS, type ConnectivityOptions } from "@bulrush/analysis";
 import { withPossiblePeers } from "@bulrush/analysis/diff";
@@ -123,11 +123,7 @@ function requireWorkloads(
   for (const { metadata } of hostNetworkPods) populated.add(metadata.namespace ?? "default");
   if (populated.size === 0) throw inputError("Nothing to check: found no pod or workload");
   const empty = namespaces.find((namespace) => !populated.has(namespace));
-  if (empty === undefined) return;
-  const suggestion = nearestName(empty, [...populated]);
-  throw inputError(
-    `Namespace "${empty}" has no workloads${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`,
-  );
+  if (empty !== undefined) throw inputError(`Namespace "${empty}" has no workloads${spellingHint(empty, populated)}`);
 }
 
 async function printTable(result: Listing, { out, err }: CommandIo): Promise<void> {

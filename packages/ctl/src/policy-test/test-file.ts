@@ -1,4 +1,4 @@
-import { nearestName } from "@bulrush/base";
+import { spellingHint } from "@bulrush/base";
 import { readYamlDocument } from "@bulrush/kube/yaml";
 import { formatPath } from "@bulrush/model";
 import type { FlowText } from "@bulrush/verdict";
@@ -16,8 +16,7 @@ function fields<E extends v.ObjectEntries>(entries: E) {
   return v.strictObject(entries, ({ expected, received, input }) => {
     if (expected === "Object") return `expected ${known.slice(0, 3).join(", ")}, ...; found ${received}`;
     if (expected !== "never") return `missing required field ${expected}`;
-    const suggestion = nearestName(String(input), known);
-    return `unknown field ${received}${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`;
+    return `unknown field ${received}${spellingHint(String(input), known)}`;
   });
 }
 

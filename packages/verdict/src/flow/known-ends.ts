@@ -1,4 +1,4 @@
-import { nearestName } from "@bulrush/base";
+import { spellingHint } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import { canonicalDomain, isDomainPattern, isPendingEndpoint, type PodResource, type Update } from "@bulrush/model";
@@ -39,10 +39,9 @@ export function knownEnds(
   );
   const pods = new Map<string, PodResource>();
   for (const pod of podResources) pods.set(`${pod.metadata.namespace ?? "default"}/${pod.metadata.name}`, pod);
-  const unknown = (kind: string, name: string, names: Iterable<string>): { readonly problem: string } => {
-    const suggestion = nearestName(name, [...names]);
-    return { problem: `Unknown ${kind} "${name}"${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}` };
-  };
+  const unknown = (kind: string, name: string, names: Iterable<string>): { readonly problem: string } => ({
+    problem: `Unknown ${kind} "${name}"${spellingHint(name, names)}`,
+  });
   return {
     find(text, field) {
       const address = parseAddress(text);

@@ -1,4 +1,4 @@
-import { compareStrings, nearestName } from "@bulrush/base";
+import { compareStrings, spellingHint } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import {
@@ -88,8 +88,7 @@ export class Services {
         return {
           problem: `Cannot look up ${flow.to}: the agent does not receive all Services; use --live, or name a backend`,
         };
-      const suggestion = nearestName(service, [...this.#services.keys()]);
-      const hint = suggestion === undefined ? "" : `; did you mean "${suggestion}"?`;
+      const hint = spellingHint(service, this.#services.keys());
       return { problem: `Unknown service "${service}"${flow.to.startsWith("service:") ? "" : ` (${flow.to})`}${hint}` };
     }
     if (this.#updates === undefined)

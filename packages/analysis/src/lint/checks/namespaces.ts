@@ -1,4 +1,4 @@
-import { nearestName } from "@bulrush/base";
+import { spellingHint } from "@bulrush/base";
 import type { LintContext } from "../context.ts";
 import type { PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -10,8 +10,7 @@ const BUILT_IN_NAMESPACES: readonly string[] = ["default", "kube-system", "kube-
 export function* namespaceWarnings(context: LintContext): Iterable<Warning> {
   const known = knownNamespaces(context);
   for (const { entry, key } of orphanedPolicies(context)) {
-    const suggestion = nearestName(key.namespace, known);
-    const hint = suggestion === undefined ? "" : `; did you mean "${suggestion}"?`;
+    const hint = spellingHint(key.namespace, known);
     const message = `Namespace "${key.namespace}" is not in the manifests, so the policy applies to no endpoints${hint}`;
     yield { code: "missing-namespace", entry, path: ["metadata", "namespace"], message };
   }

@@ -1,4 +1,4 @@
-import { nearestName } from "@bulrush/base";
+import { spellingHint } from "@bulrush/base";
 import { FELIX_FIELDS, felixParametersOf, requestsUnsupported } from "@bulrush/config";
 import type { ManifestResource } from "@bulrush/convert";
 import { isObject } from "@bulrush/model";
@@ -18,8 +18,8 @@ function* warningsOf(entry: ManifestResource): Iterable<Warning> {
     const path = ["spec", name];
     const setting = FELIX_FIELDS.get(name);
     if (setting === undefined) {
-      const suggestion = nearestName(name, FELIX_FIELDS.keys());
-      const message = `Unknown setting is ignored, and the chart's admission policy rejects it${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`;
+      const hint = spellingHint(name, FELIX_FIELDS.keys());
+      const message = `Unknown setting is ignored, and the chart's admission policy rejects it${hint}`;
       yield { code: "unknown-setting", entry, path, message };
       continue;
     }
