@@ -1,4 +1,4 @@
-import { messageOf, pushAll } from "@bulrush/base";
+import { messageOf } from "@bulrush/base";
 import {
   applyResource,
   budgetFromEnvironment,
@@ -27,7 +27,7 @@ import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { namedFor } from "../store/exportable.ts";
 import { withDeadline } from "../store/rollback.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { printWriteResults, type WriteResult, attemptWrite } from "../store/write-result.ts";
+import { printWriteResults, writeGroups, type WriteResult } from "../store/write-result.ts";
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
 
 export const apply: Command = withOutputFormat({
@@ -80,13 +80,8 @@ export const apply: Command = withOutputFormat({
         if (readRollback(written)) unconfirmed++;
         return action;
       };
-      const completed: WriteResult[] = [];
-      const attempt = (resource: Resource) => attemptWrite(resourceIdOf(resource), () => write(resource));
-      for (const group of groupByDependencyOrder(
-        input.resources.map(({ resource }) => namedFor(resource, writer.type)),
-      ))
-        pushAll(completed, await pMap(group, attempt, { concurrency: WRITE_CONCURRENCY }));
-      return completed;
+      const named = input.resources.map(({ resource }) => namedFor(resource, writer.type));
+      return writeGroups(groupByDependencyOrder(named), resourceIdOf, write);
     });
     const exitCode = await printWriteResults(results, format, isDryRun ? " (dry run)" : "", io);
     if (deadlineMs && !isDryRun) {

@@ -12,7 +12,7 @@ import { readNamedResources } from "../store/named-resources.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { WRITE_CONCURRENCY } from "../store/write-order.ts";
-import { attemptWrite, printWriteResults } from "../store/write-result.ts";
+import { printWriteResults, writeGroups } from "../store/write-result.ts";
 
 export const confirm: Command = withOutputFormat({
   usage: ["confirm [-n NAMESPACE] [-o FORMAT]", "confirm KIND NAME... [-n NAMESPACE]", "confirm -f PATH"],
@@ -46,9 +46,7 @@ export const confirm: Command = withOutputFormat({
         await removeDeadline(writer, stored, signal);
         return "confirmed";
       };
-      return pMap(selected, (stored) => attemptWrite(resourceIdOf(stored.resource), () => confirmOne(stored)), {
-        concurrency: WRITE_CONCURRENCY,
-      });
+      return writeGroups([selected], ({ resource }) => resourceIdOf(resource), confirmOne);
     });
     return printWriteResults(results, format, "", io);
   },

@@ -1,8 +1,6 @@
-import { pushAll } from "@bulrush/base";
 import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, isCalicoKind, isObject } from "@bulrush/model";
-import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
@@ -11,8 +9,7 @@ import { listStoredPolicies } from "../store/stored-policies.ts";
 import { readNamedResources } from "../store/named-resources.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { WRITE_CONCURRENCY } from "../store/write-order.ts";
-import { printWriteResults, type WriteResult, attemptWrite } from "../store/write-result.ts";
+import { printWriteResults, writeGroups } from "../store/write-result.ts";
 
 export const deleteCommand: Command = withOutputFormat({
   usage: [
@@ -38,14 +35,9 @@ export const deleteCommand: Command = withOutputFormat({
   ],
   async run(args, io, format) {
     const groups = (await readNamedResources(args, io, "delete")).toReversed();
-    const results = await withWriter(io, async (writer, signal) => {
-      const completed: WriteResult[] = [];
-      for (const group of groups) {
-        const remove = (id: ResourceId): Promise<WriteResult> =>
-          attemptWrite(id, () => deleteResource(writer, id, args, signal));
-        pushAll(completed, await pMap(group, remove, { concurrency: WRITE_CONCURRENCY }));
-      }
-      return completed;
+    const results = await withWriter(io, (writer, signal) => {
+      const remove = (id: ResourceId) => deleteResource(writer, id, args, signal);
+      return writeGroups(groups, (id) => id, remove);
     });
     return printWriteResults(results, format, "", io);
   },

@@ -1,9 +1,11 @@
 import type { ResourceId } from "@bulrush/convert";
-import { messageOf } from "@bulrush/base";
+import { messageOf, pushAll } from "@bulrush/base";
 import { datastoreCodeOf } from "@bulrush/datastore";
+import pMap from "p-map";
 import type { CommandIo } from "../cli/io.ts";
 import { printItems } from "../output/format.ts";
 import { typeName } from "./resource-types.ts";
+import { WRITE_CONCURRENCY } from "./write-order.ts";
 
 /** The outcome of applying or deleting one resource. */
 export interface WriteResult {
@@ -14,8 +16,20 @@ export interface WriteResult {
   readonly message?: string;
 }
 
+/** Writes the groups one after another, and the items of each group concurrently. */
+export async function writeGroups<T>(
+  groups: readonly (readonly T[])[],
+  idOf: (item: T) => ResourceId,
+  write: (item: T) => Promise<WriteResult["action"]>,
+): Promise<WriteResult[]> {
+  const results: WriteResult[] = [];
+  const attempt = (item: T) => attemptWrite(idOf(item), () => write(item));
+  for (const group of groups) pushAll(results, await pMap(group, attempt, { concurrency: WRITE_CONCURRENCY }));
+  return results;
+}
+
 /** Runs a datastore write and converts any error into a "failed" result. */
-export async function attemptWrite(id: ResourceId, write: () => Promise<WriteResult["action"]>): Promise<WriteResult> {
+async function attemptWrite(id: ResourceId, write: () => Promise<WriteResult["action"]>): Promise<WriteResult> {
   try {
     return { id, action: await write() };
   } catch (error) {
