@@ -25,3 +25,14 @@ export function Paged<Item>({ items, size, children }: Props<Item>): JSX.Element
     </>
   );
 }
+
+interface ListProps<Item> extends Omit<Props<Item>, "children"> {
+  readonly listClass?: string;
+  /** Renders one `li`. */
+  readonly children: (item: Item, index: number) => JSX.Element;
+}
+
+/** A {@link Paged} unordered list. */
+export function PagedList<Item>({ listClass, children, ...paging }: ListProps<Item>): JSX.Element {
+  return <Paged {...paging}>{(visible) => <ul class={listClass}>{visible.map(children)}</ul>}</Paged>;
+}

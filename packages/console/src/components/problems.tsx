@@ -2,7 +2,7 @@ import type { FleetProblem, FleetView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { formatCount } from "../data/format.ts";
 import { NodeLink } from "./node-link.tsx";
-import { Paged } from "./paged.tsx";
+import { PagedList } from "./paged.tsx";
 
 /** Renders problems with their remedies. */
 export function Problems({ problems, omittedProblems }: Pick<FleetView, "problems" | "omittedProblems">): JSX.Element {
@@ -12,26 +12,16 @@ export function Problems({ problems, omittedProblems }: Pick<FleetView, "problem
       {problems.length === 0 ? (
         <p class="dim">No problems found.</p>
       ) : (
-        <Paged items={problems} size={5}>
-          {(visible) => (
-            <ul class="panel">
-              {visible.map((problem, i) => (
-                <Problem key={i} problem={problem} />
-              ))}
-            </ul>
-          )}
-        </Paged>
+        <PagedList items={problems} size={5} listClass="panel">
+          {(problem, i) => <Problem key={i} {...problem} />}
+        </PagedList>
       )}
       {omittedProblems > 0 && <p class="dim">{formatCount(omittedProblems)} more problems are not listed.</p>}
     </section>
   );
 }
 
-function Problem({
-  problem: { severity, kind, subject, message, remedy },
-}: {
-  readonly problem: FleetProblem;
-}): JSX.Element {
+function Problem({ severity, kind, subject, message, remedy }: FleetProblem): JSX.Element {
   const isNode = [`node ${subject}`, `Node ${subject}`].some((text) => message.includes(text));
   return (
     <li>

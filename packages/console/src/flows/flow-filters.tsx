@@ -3,7 +3,7 @@ import type { FlowRecord } from "@bulrush/proto/flows";
 import type { ComponentChildren, JSX } from "preact";
 import { useMemo, useRef } from "preact/hooks";
 import { NodeLink } from "../components/node-link.tsx";
-import { Paged } from "../components/paged.tsx";
+import { PagedList } from "../components/paged.tsx";
 import { Pending } from "../components/pending.tsx";
 import { formatCount, formatQuantity, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
@@ -122,23 +122,19 @@ function Gaps({ gaps }: Pick<FlowRecord, "gaps">): JSX.Element | null {
       <summary>
         Flows may be missing ({formatQuantity(gaps.length, "gap")}): {causes}
       </summary>
-      <Paged items={gaps} size={10}>
-        {(visible) => (
-          <ul>
-            {visible.map(({ node, namespace, fromMs, toMs, message }, i) => (
-              <li key={i}>
-                {formatTime(fromMs)} to {formatTime(toMs)}
-                {node !== "" && (
-                  <>
-                    , node <NodeLink name={node} />
-                  </>
-                )}
-                {namespace && `, namespace ${namespace}`}: {message}
-              </li>
-            ))}
-          </ul>
+      <PagedList items={gaps} size={10}>
+        {({ node, namespace, fromMs, toMs, message }, i) => (
+          <li key={i}>
+            {formatTime(fromMs)} to {formatTime(toMs)}
+            {node !== "" && (
+              <>
+                , node <NodeLink name={node} />
+              </>
+            )}
+            {namespace && `, namespace ${namespace}`}: {message}
+          </li>
         )}
-      </Paged>
+      </PagedList>
     </details>
   );
 }

@@ -110,16 +110,7 @@ export class LoadedGraph implements Queries {
 
   #add({ path, value, revision, updateType }: KV): void {
     const parsed = readKV(path, value);
-    if (parsed === undefined) {
-      this.#unknownKeys++;
-      return;
-    }
-    this.#updates.push({
-      key: parsed.key,
-      path: parsed.path,
-      value: parsed.value as Value | undefined,
-      revision,
-      type: updateType,
-    });
+    if (parsed === undefined) this.#unknownKeys++;
+    else this.#updates.push({ ...parsed, value: parsed.value as Value | undefined, revision, type: updateType });
   }
 }

@@ -2,7 +2,7 @@ import { compareStrings } from "@bulrush/base";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { GraphBar } from "../components/graph-bar.tsx";
-import { Paged } from "../components/paged.tsx";
+import { PagedList } from "../components/paged.tsx";
 import { formatCount } from "../data/format.ts";
 import { changedHash, routeHash } from "../data/use-route.ts";
 import { ConnectionDetails, StatusTag } from "../flows/connection-details.tsx";
@@ -99,17 +99,13 @@ function Guide({ others }: { readonly others: readonly Box[] }): JSX.Element {
           <p class="dim">
             The map keeps the boxes with denied traffic or the most peers. Search, or open one of these:
           </p>
-          <Paged items={others} size={15}>
-            {(visible) => (
-              <ul>
-                {visible.map((box) => (
-                  <li key={box.id}>
-                    {box.scope ? <a href={boxHash(box)}>{box.name}</a> : box.name} <span class="dim">{box.note}</span>
-                  </li>
-                ))}
-              </ul>
+          <PagedList items={others} size={15}>
+            {(box) => (
+              <li key={box.id}>
+                {box.scope ? <a href={boxHash(box)}>{box.name}</a> : box.name} <span class="dim">{box.note}</span>
+              </li>
             )}
-          </Paged>
+          </PagedList>
         </>
       )}
     </>
@@ -129,32 +125,28 @@ function Selection({ links }: { readonly links: readonly Link[] }): JSX.Element 
       <h2 ref={heading} tabIndex={-1}>
         Selected traffic
       </h2>
-      <Paged items={sorted} size={5}>
-        {(visible) => (
-          <ul class="connections">
-            {visible.map(({ id, connection, permitted, port }) => (
-              <li key={id}>
-                {connection && <ConnectionDetails connection={connection} />}
-                {permitted && (
-                  <>
-                    <p>
-                      <StatusTag status="unused" /> <strong>{port}</strong>
-                    </p>
-                    <p class="name">
-                      {permitted.source.id} → {permitted.target.id}
-                    </p>
-                    {permitted.example ? (
-                      <a href={routeHash("explain", { ...permitted.example })}>Explain</a>
-                    ) : (
-                      "Some pods only"
-                    )}
-                  </>
+      <PagedList items={sorted} size={5} listClass="connections">
+        {({ id, connection, permitted, port }) => (
+          <li key={id}>
+            {connection && <ConnectionDetails connection={connection} />}
+            {permitted && (
+              <>
+                <p>
+                  <StatusTag status="unused" /> <strong>{port}</strong>
+                </p>
+                <p class="name">
+                  {permitted.source.id} → {permitted.target.id}
+                </p>
+                {permitted.example ? (
+                  <a href={routeHash("explain", { ...permitted.example })}>Explain</a>
+                ) : (
+                  "Some pods only"
                 )}
-              </li>
-            ))}
-          </ul>
+              </>
+            )}
+          </li>
         )}
-      </Paged>
+      </PagedList>
     </>
   );
 }

@@ -2,7 +2,7 @@ import type { FleetView, ReplicaReport } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { LineChart } from "../components/line-chart.tsx";
-import { Paged } from "../components/paged.tsx";
+import { PagedList } from "../components/paged.tsx";
 import { Pending } from "../components/pending.tsx";
 import { Problems } from "../components/problems.tsx";
 import { State } from "../components/server-header.tsx";
@@ -200,20 +200,16 @@ function Events({ fleet }: Props): JSX.Element {
       {events.length === 0 ? (
         <p class="dim">None recorded.</p>
       ) : (
-        <Paged items={events} size={10}>
-          {(visible) => (
-            <ul class="panel">
-              {visible.map(({ at, typha, kind, reason, message }, i) => (
-                <li key={i}>
-                  <span class="tag">{kind}</span> {message}
-                  <div class="dim small">
-                    <time dateTime={at}>{new Date(at).toLocaleString()}</time> · {typha} · {reason}
-                  </div>
-                </li>
-              ))}
-            </ul>
+        <PagedList items={events} size={10} listClass="panel">
+          {({ at, typha, kind, reason, message }, i) => (
+            <li key={i}>
+              <span class="tag">{kind}</span> {message}
+              <div class="dim small">
+                <time dateTime={at}>{new Date(at).toLocaleString()}</time> · {typha} · {reason}
+              </div>
+            </li>
           )}
-        </Paged>
+        </PagedList>
       )}
     </section>
   );
