@@ -1,3 +1,4 @@
+import { tryParseJson } from "@bulrush/base";
 import { withRollback } from "@bulrush/convert";
 import {
   CALICO_CRD_V1,
@@ -81,14 +82,10 @@ export function writeCrd(resource: Resource): Resource {
  */
 export function parseMetadataAnnotation(text: string | undefined): JsonObject {
   if (text === undefined) return {};
-  try {
-    const value: unknown = JSON.parse(text);
-    if (!isObject(value)) return {};
-    const { namespace: _, resourceVersion: __, uid: ___, managedFields: ____, ...stored } = value;
-    return withoutNulls(stored);
-  } catch {
-    return {};
-  }
+  const value = tryParseJson(text);
+  if (!isObject(value)) return {};
+  const { namespace: _, resourceVersion: __, uid: ___, managedFields: ____, ...stored } = value;
+  return withoutNulls(stored);
 }
 
 function ownerReferences(metadata: ResourceMetadata, from: string, to: string): readonly unknown[] | undefined {

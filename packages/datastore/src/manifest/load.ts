@@ -13,7 +13,7 @@ import { isObject, sameValue, warningAt } from "@bulrush/model";
 import pMap from "p-map";
 import { hasManifestExtension, isToolPath, kubectlItemsOf, mayDefineObjects, walkDirectory } from "./kubectl.ts";
 import { asDatastoreError, FILE_CONCURRENCY, listManifestFiles, type ManifestFile } from "./list-files.ts";
-import { EMPTY_MANIFEST, type ParsedManifest, parseManifest, readObject } from "./parse.ts";
+import { EMPTY_MANIFEST, type ManifestObject, type ParsedManifest, parseManifest, readObject } from "./parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
   DEFAULT_MAX_FILES,
@@ -76,29 +76,22 @@ export async function loadAppliedManifests(path: string, options: LoadOptions = 
     const isTool = file !== path && isToolPath(relative(path, file));
     if (isTool && !mayDefineObjects(text)) return EMPTY_MANIFEST;
     let hasObjects = false;
-    const parsed = parseManifest(
-      text,
-      file,
-      (object) => {
-        hasObjects ||= isObject(object.value) && "apiVersion" in object.value && "metadata" in object.value;
-        return readObject(object, options.namespace);
-      },
-      kubectlItemsOf,
-    );
+    const read = (object: ManifestObject): ParsedManifest => {
+      hasObjects ||= isObject(object.value) && "apiVersion" in object.value && "metadata" in object.value;
+      return readObject(object, options.namespace);
+    };
+    const parsed = parseManifest(text, file, read, kubectlItemsOf);
     return !isTool || hasObjects || /^\W*apiVersion\b/m.test(text) ? parsed : EMPTY_MANIFEST;
   };
   const walk = path !== "-" && (await isDirectory(path)) ? await walkDirectory(path) : undefined;
   const files = walk?.files.filter(hasManifestExtension) ?? [path];
   if (files.filter((file) => !isToolPath(relative(path, file))).length > maxFiles)
     return failedManifest(path, `More than ${maxFiles} files`);
-  const parsed = await pMap(
-    files,
-    (file) =>
-      file === "-"
-        ? readStream(options.stdin ?? process.stdin, maxFileBytes, parse)
-        : readManifestFile(file, file, maxFileBytes, parse),
-    { concurrency: FILE_CONCURRENCY },
-  );
+  const readInput = (file: string): Promise<ParsedManifest> =>
+    file === "-"
+      ? readStream(options.stdin ?? process.stdin, maxFileBytes, parse)
+      : readManifestFile(file, file, maxFileBytes, parse);
+  const parsed = await pMap(files, readInput, { concurrency: FILE_CONCURRENCY });
   const definitions = parsed.flatMap(({ resources }) => resources);
   const last = new Map(definitions.map((entry) => [identityOf(entry.resource), entry]));
   const replaced = definitions.flatMap((entry) => {

@@ -22,17 +22,14 @@ export async function refreshListing(
   const filesByPath = new Map(listing.files.map((file) => [file.absolute, file]));
   const stats = new Map<string, BigIntStats | undefined>();
   let isComplete = true;
-  await pMap(
-    [...new Set([...hinted, ...pending])],
-    async (path) => {
-      const stat = await fs.stat(path, { bigint: true }).catch((error: unknown) => {
-        if (!hasCode(error, "ENOENT")) isComplete = false;
-        return undefined;
-      });
-      stats.set(path, stat);
-    },
-    { concurrency: FILE_CONCURRENCY },
-  );
+  const readStat = async (path: string): Promise<void> => {
+    const stat = await fs.stat(path, { bigint: true }).catch((error: unknown) => {
+      if (!hasCode(error, "ENOENT")) isComplete = false;
+      return undefined;
+    });
+    stats.set(path, stat);
+  };
+  await pMap(new Set([...hinted, ...pending]), readStat, { concurrency: FILE_CONCURRENCY });
   const added: ManifestFile[] = [];
   for (const [absolute, stat] of stats) {
     const isManifest = isManifestName(basename(absolute)) && listing.directories.has(dirname(absolute));

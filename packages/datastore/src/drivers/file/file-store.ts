@@ -72,11 +72,8 @@ export class FileStore {
       const revision = String(++this.#revision);
       const stored: Item = { ...item, revision, ...(source !== undefined && { source }) };
       itemsById.set(id, { item: stored, digest });
-      this.#log(
-        item.kind,
-        { type: existing === undefined ? "added" : "modified", item: stored },
-        existing?.digest.bytes,
-      );
+      const type = existing === undefined ? "added" : "modified";
+      this.#log(item.kind, { type, item: stored }, existing?.digest.bytes);
     }
     for (const [kind, itemsById] of this.#items) {
       for (const [id, { item, digest }] of itemsById) {

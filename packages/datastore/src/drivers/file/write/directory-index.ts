@@ -188,8 +188,7 @@ function keyOf({ apiVersion, kind, namespace, name }: ResourceId): string {
 }
 
 function sortPaths(paths: Iterable<string>): readonly string[] {
-  const list = [...paths];
-  return list.length < 2 ? list : list.sort(compareCodePoints);
+  return [...paths].sort(compareCodePoints);
 }
 
 /**

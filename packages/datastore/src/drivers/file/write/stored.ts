@@ -2,6 +2,7 @@ import { hash } from "node:crypto";
 import { messageOf } from "@bulrush/base";
 import type { ManifestResource, ResourceId, ResourceType } from "@bulrush/convert";
 import { type JsonObject, lookupKind, objectName, type Resource, type ResourceMetadata } from "@bulrush/model";
+import { omitUndefined } from "../../../api/environment.ts";
 import type { StoredResource } from "../../../api/writer.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 
@@ -33,11 +34,7 @@ export function prepareForWrite(resource: Resource, replaced: Resource | undefin
   } = resource.metadata as ResourceMetadata & { readonly managedFields?: unknown };
   const { uid, creationTimestamp } = replaced?.metadata ?? {};
   const { status } = (replaced ?? {}) as JsonObject;
-  const metadata = {
-    ...userMetadata,
-    ...(uid !== undefined && { uid }),
-    ...(creationTimestamp !== undefined && { creationTimestamp }),
-  };
+  const metadata = { ...userMetadata, ...omitUndefined({ uid, creationTimestamp }) };
   const { apiVersion, kind, metadata: _metadata, ...rest } = resource;
   return { apiVersion, kind, metadata, ...(status !== undefined && { status }), ...rest } as Resource;
 }
