@@ -54,6 +54,7 @@ const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
 const MAX_PROBLEMS_PER_KIND = 50;
 const MAX_PROBLEMS = 500;
 const MAX_NAMES = 20;
+const LAG_REMEDY = "Check the agent's log and CPU usage";
 const CAPACITY_REMEDY =
   "Add replicas, or raise the limit with bulrushctl limits set. Run bulrushctl limits for the recommended values";
 const NO_CLUSTER: ClusterFacts = { namespace: "", unreadyTyphas: [], unreadyAgents: [] };
@@ -81,10 +82,13 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const processes = latestOf(Map.groupBy(connections, ({ hostname, clientId }) => `${hostname} ${clientId}`));
   const shadows = new Set(clients.flatMap(({ hostname }) => (byNode.has(hostname) ? [] : hostname)));
   const absent = [...expected].filter((node) => !byNode.has(node));
+  const withoutAgent = absent.filter((node) => !shadows.has(node));
   const unexpected = nodes === undefined ? [] : [...byNode.keys()].filter((node) => !expected.has(node));
   const isComplete = facts.discoveryError === undefined && states.length === replicas.length;
   const lagging = agents.filter(({ unappliedMs = 0 }) => unappliedMs > MAX_UNAPPLIED_MS);
   const objects = objectProblems(states, processes);
+  const unconfirmed = states.flatMap((state) => state.unconfirmed);
+  const ofObjects = [...processes.flatMap(noticeProblems), ...objects, ...unconfirmedChanges(unconfirmed, nowMs)];
   const { cluster = NO_CLUSTER } = facts;
   const missing = new Set(isComplete ? absent : []);
   const rejected = rejectedHosts(states).filter(isSelected);
@@ -95,13 +99,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     ...(rejected.length > 0 ? [clientsRejected(rejected)] : []),
     ...certificateProblems(states, nowMs),
     ...(nodes?.length === 0 && agents.length === 0 ? [noAgents(shadows.size > 0)] : []),
-    ...(isComplete
-      ? missingAgents(
-          absent.filter((node) => !shadows.has(node)),
-          unexpected,
-          cluster,
-        )
-      : unknownAgents(absent)),
+    ...(isComplete ? missingAgents(withoutAgent, unexpected, cluster) : unknownAgents(absent)),
     ...[...shadows].map((node) => shadowAgent(node, missing.has(node))),
     ...lagging.map(laggingAgent),
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
@@ -109,14 +107,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     // Routing does not decide whether manifests are enforced.
     ...(bgp?.problems ?? []).map((problem) => (scope.manifests ? withinScope(problem, scope) : problem)),
     ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
-    ...[
-      ...processes.flatMap(noticeProblems),
-      ...objects,
-      ...unconfirmedChanges(
-        states.flatMap(({ unconfirmed }) => unconfirmed),
-        nowMs,
-      ),
-    ].map((problem) => withinScope(problem, scope)),
+    ...ofObjects.map((problem) => withinScope(problem, scope)),
     ...(scope.manifests === undefined
       ? []
       : [
@@ -194,24 +185,14 @@ function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): Fle
     return [error("FleetUnknown", "Typha", discoveryError ?? "No Typha responds", remedy)];
   }
   const problems: FleetProblem[] = [];
-  if (discoveryError !== undefined)
-    problems.push(
-      error(
-        "DiscoveryFailed",
-        "Typha",
-        `Cannot list the Typha replicas: ${discoveryError}`,
-        "Check that Typha can list EndpointSlices in its namespace, or set TYPHA_PEERS",
-      ),
-    );
-  if (nodes === undefined)
-    problems.push(
-      error(
-        "NodesUnknown",
-        "Typha",
-        "Cannot check for missing agents: this Typha has not read the Nodes yet",
-        "Check Typha's access to the datastore",
-      ),
-    );
+  if (discoveryError !== undefined) {
+    const remedy = "Check that Typha can list EndpointSlices in its namespace, or set TYPHA_PEERS";
+    problems.push(error("DiscoveryFailed", "Typha", `Cannot list the Typha replicas: ${discoveryError}`, remedy));
+  }
+  if (nodes === undefined) {
+    const message = "Cannot check for missing agents: this Typha has not read the Nodes yet";
+    problems.push(error("NodesUnknown", "Typha", message, "Check Typha's access to the datastore"));
+  }
   return problems;
 }
 
@@ -223,62 +204,39 @@ function replicaProblems(replica: Replica): FleetProblem[] {
     `Typha ${name} is shutting down`,
     "Wait for its clients to move to other replicas",
   );
-  if (replica.value === undefined)
-    return replica.isTerminating
-      ? [terminating]
-      : [
-          error(
-            "TyphaUnreachable",
-            name,
-            `Typha ${name} does not respond${address === null || name === address ? "" : ` at ${address}`}: ${replica.error}`,
-            "Check that the replica is running, and that the other replicas can reach its sync port",
-          ),
-        ];
+  if (replica.value === undefined) {
+    if (replica.isTerminating) return [terminating];
+    const where = address === null || name === address ? "" : ` at ${address}`;
+    const remedy = "Check that the replica is running, and that the other replicas can reach its sync port";
+    return [error("TyphaUnreachable", name, `Typha ${name} does not respond${where}: ${replica.error}`, remedy)];
+  }
   const { report, staleMs, staleKinds = [] } = replica.value;
   if (report.status.state === "draining") return [terminating];
   const problems = limitProblems(name, report);
-  for (const problem of report.status.limits.problems)
-    problems.push(
-      warning(
-        "LimitsNotApplied",
-        name,
-        `Typha ${name} keeps its current limit settings: ${problem}`,
-        "Correct the ConfigMap or the settings file: see docs/how-to/scale-typha.md#invalid-settings",
-      ),
-    );
-  if (staleMs !== null || staleKinds.length > 0)
-    problems.unshift(
-      error(
-        "TyphaStale",
-        name,
-        staleMs === null
-          ? `Typha ${name} has a stale watch of ${formatList(staleKinds, 5)}`
-          : `Typha ${name} has had no response from the datastore for ${seconds(staleMs)}`,
-        "Check the datastore, and the network between it and this replica",
-      ),
-    );
-  else if (!report.status.ready)
-    problems.unshift(
-      error(
-        "TyphaNotReady",
-        name,
-        `Typha ${name} is not ready`,
-        "Read the replica's log, or the table that its /readiness returns",
-      ),
-    );
+  for (const problem of report.status.limits.problems) {
+    const message = `Typha ${name} keeps its current limit settings: ${problem}`;
+    const remedy = "Correct the ConfigMap or the settings file: see docs/how-to/scale-typha.md#invalid-settings";
+    problems.push(warning("LimitsNotApplied", name, message, remedy));
+  }
+  if (staleMs !== null || staleKinds.length > 0) {
+    const message =
+      staleMs === null
+        ? `Typha ${name} has a stale watch of ${formatList(staleKinds, 5)}`
+        : `Typha ${name} has had no response from the datastore for ${seconds(staleMs)}`;
+    const remedy = "Check the datastore, and the network between it and this replica";
+    problems.unshift(error("TyphaStale", name, message, remedy));
+  } else if (!report.status.ready) {
+    const remedy = "Read the replica's log, or the table that its /readiness returns";
+    problems.unshift(error("TyphaNotReady", name, `Typha ${name} is not ready`, remedy));
+  }
   return problems;
 }
 
 function limitProblems(name: string, { streams, limit, status }: ReplicaReport): FleetProblem[] {
-  if (streams >= status.connections.limit)
-    return [
-      error(
-        "TyphaFull",
-        name,
-        `Typha ${name} has reached its upper limit of ${status.connections.limit} connections and rejects new clients`,
-        CAPACITY_REMEDY,
-      ),
-    ];
+  if (streams >= status.connections.limit) {
+    const message = `Typha ${name} has reached its upper limit of ${status.connections.limit} connections and rejects new clients`;
+    return [error("TyphaFull", name, message, CAPACITY_REMEDY)];
+  }
   const remedy = "If this persists, check that the other replicas have capacity and that the clients can reach them";
   return streams > limit
     ? [warning("TyphaOverLimit", name, `Typha ${name} has ${streams} connections, above its limit of ${limit}`, remedy)]
@@ -347,15 +305,8 @@ function shadowAgent(node: string, isExpected: boolean): FleetProblem {
 
 function unknownAgents(nodes: readonly string[]): FleetProblem[] {
   if (nodes.length === 0) return [];
-  const names = formatList(nodes);
-  return [
-    error(
-      "AgentsUnknown",
-      "Typha",
-      `Cannot check the agents of ${names}: they may be connected to a replica that does not respond`,
-      "Restore the replica, or wait for the agents to move",
-    ),
-  ];
+  const message = `Cannot check the agents of ${formatList(nodes)}: they may be connected to a replica that does not respond`;
+  return [error("AgentsUnknown", "Typha", message, "Restore the replica, or wait for the agents to move")];
 }
 
 function laggingAgent({ hostname, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem {
@@ -363,41 +314,23 @@ function laggingAgent({ hostname, appliedSequence, unappliedMs = 0 }: ClientView
     appliedSequence === null
       ? `has applied nothing since it connected ${seconds(unappliedMs)} ago`
       : `has not applied a change from ${seconds(unappliedMs)} ago`;
-  return error(
-    "AgentLagging",
-    hostname,
-    `The agent on node ${hostname} ${delay}`,
-    "Check the agent's log and CPU usage",
-  );
+  return error("AgentLagging", hostname, `The agent on node ${hostname} ${delay}`, LAG_REMEDY);
 }
 
 function duplicateAgent(node: string, connections: readonly ClientView[]): FleetProblem[] {
   if (connections.every(({ clientId }) => clientId === connections[0]?.clientId)) return [];
-  const peers = connections
-    .slice(0, 5)
-    .map(({ peer }) => peer)
-    .join(", ");
-  return [
-    warning(
-      "AgentDuplicate",
-      node,
-      `Several agents use the node name ${node}: ${peers}`,
-      "Stop the extra agent, or give each host its own FELIX_FELIXHOSTNAME",
-    ),
-  ];
+  const peers = connections.slice(0, 5).map(({ peer }) => peer);
+  const message = `Several agents use the node name ${node}: ${peers.join(", ")}`;
+  const remedy = "Stop the extra agent, or give each host its own FELIX_FELIXHOSTNAME";
+  return [warning("AgentDuplicate", node, message, remedy)];
 }
 
 function agentProblems({ hostname, nodeReport, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem[] {
   // This is an error because an agent that crashes before each first report never starts to lag.
-  if (appliedSequence === null && unappliedMs <= MAX_UNAPPLIED_MS)
-    return [
-      error(
-        "AgentStarting",
-        hostname,
-        `The agent on node ${hostname} has not reported its status yet`,
-        "Check again in a few seconds",
-      ),
-    ];
+  if (appliedSequence === null && unappliedMs <= MAX_UNAPPLIED_MS) {
+    const message = `The agent on node ${hostname} has not reported its status yet`;
+    return [error("AgentStarting", hostname, message, "Check again in a few seconds")];
+  }
   return (nodeReport?.protection.problems ?? []).map(({ kind, subject, message, remedy }) =>
     error(kind, kind === "UnprotectedPod" ? subject : hostname, `Node ${hostname}: ${message}`, remedy),
   );
@@ -445,12 +378,8 @@ function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<s
     if (own.size === 0 || !nodeReport?.omitted) return [];
     const mayBeOwn = unlistedNamespaces(nodeReport).some((name) => name === ANY_NAMESPACE || own.has(name));
     const message = `Too many policies have failed closed on ${hostname} to check them all`;
-    return (mayBeOwn ? error : warning)(
-      "PoliciesUnlisted",
-      hostname,
-      message,
-      "Read the agent's log, and correct them",
-    );
+    const remedy = "Read the agent's log, and correct them";
+    return (mayBeOwn ? error : warning)("PoliciesUnlisted", hostname, message, remedy);
   });
 }
 
@@ -473,7 +402,7 @@ function rolloutProblems({ name, value, compared }: Replica, counts: (client: Cl
   }
   const late = agents.filter((agent) => !hasApplied(agent, compared.sequence));
   const message = `Not yet applied on ${names(late)}, served by Typha ${name}`;
-  return late.length === 0 ? [] : [error("ManifestsNotApplied", name, message, "Check the agent's log and CPU usage")];
+  return late.length === 0 ? [] : [error("ManifestsNotApplied", name, message, LAG_REMEDY)];
 }
 
 /** A kind that only newer agents know is a warning. */
@@ -490,14 +419,10 @@ export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs:
   const changes = new Map(unconfirmed.map((each) => [each.policy, each]));
   return [...changes.values()].map(({ policy, deadlineMs, hasPrevious }) => {
     const message = `${policy} ${describeRollback(deadlineMs, hasPrevious, nowMs)}`;
-    return nowMs < deadlineMs
-      ? warning("ChangePending", policy, message, "Check that the change works, then run bulrushctl confirm")
-      : error(
-          "ChangeExpired",
-          policy,
-          message,
-          "Apply the version that you want with bulrushctl apply, or delete the policy",
-        );
+    if (nowMs < deadlineMs)
+      return warning("ChangePending", policy, message, "Check that the change works, then run bulrushctl confirm");
+    const remedy = "Apply the version that you want with bulrushctl apply, or delete the policy";
+    return error("ChangeExpired", policy, message, remedy);
   });
 }
 
