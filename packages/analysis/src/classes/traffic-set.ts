@@ -65,23 +65,16 @@ export function unionOf(entries: readonly Traffic[]): TrafficSet {
   return PROTOCOLS.flatMap((protocol) => {
     const [major, minor] = FIELDS[protocol];
     const own = entries.filter((traffic) => traffic.protocol === protocol);
-    const rows = splitRanges(
-      ALL_VALUES[minor],
-      own.flatMap((traffic) => traffic[minor] ?? []),
-    ).map((row) => {
+    const cuts = own.flatMap((traffic) => traffic[minor] ?? []);
+    const rows = splitRanges(ALL_VALUES[minor], cuts).map((row) => {
       const covering = own.filter((traffic) => intersectRanges(valuesOf(traffic, minor), [row]).length > 0);
       return { row, values: mergeRanges(covering.flatMap((traffic) => valuesOf(traffic, major))) };
     });
     return [...Map.groupBy(rows, ({ values }) => rangesText(values)).values()].flatMap((group) => {
       const values = group[0]?.values ?? [];
       if (values.length === 0) return [];
-      return [
-        {
-          protocol,
-          ...fieldUnlessAll(major, values),
-          ...fieldUnlessAll(minor, mergeRanges(group.map(({ row }) => row))),
-        },
-      ];
+      const minorValues = mergeRanges(group.map(({ row }) => row));
+      return [{ protocol, ...fieldUnlessAll(major, values), ...fieldUnlessAll(minor, minorValues) }];
     });
   });
 }

@@ -50,14 +50,11 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
     const reachability = new Reachability(explainer, traits, family);
     const inside = narrow(groups, (target) => isSource(target) && isInside(target));
     const outside = narrow(groups, (target) => isSource(target) && !isInside(target));
+    const insideDestinations = narrow(groups, (target) => isDestination(target) && isInside(target));
     const pairs = [
       domainPairs(reachability, inside, isDestination),
       candidatePairs(reachability, inside, narrow(groups, isDestination)),
-      candidatePairs(
-        reachability,
-        outside,
-        narrow(groups, (target) => isDestination(target) && isInside(target)),
-      ),
+      candidatePairs(reachability, outside, insideDestinations),
     ];
     const takeStep = (): boolean => {
       if (++steps + reachability.evaluations > maxSteps) incomplete.add(`the limit of ${maxSteps} steps was reached`);
@@ -65,13 +62,8 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
       else return true;
       return false;
     };
-    fillTable(
-      table,
-      reachability,
-      family,
-      pairs.values().flatMap((list) => list),
-      takeStep,
-    );
+    const allPairs = pairs.values().flatMap((list) => list);
+    fillTable(table, reachability, family, allPairs, takeStep);
     steps += reachability.evaluations;
     for (const reason of reachability.classifier.incomplete) incomplete.add(reason);
   }

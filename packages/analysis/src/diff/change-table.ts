@@ -47,16 +47,11 @@ export class ChangeTable {
     const sides = sideChanges(before, after);
     const causes = causesOf(found, sides);
     const isOpened = after?.verdict === "allow";
+    const toName = to.ends[from === to ? 1 : 0]?.name;
     for (const assignment of found.assignments().take(MAX_ALTERNATIVES)) {
       const source = this.#names.of(from, found.source, assignment, isOpened, from.ends[0].name);
       // A flow within a party goes to its second member.
-      const destination = this.#names.of(
-        to,
-        found.destination,
-        assignment,
-        isOpened,
-        to.ends[from === to ? 1 : 0]?.name,
-      );
+      const destination = this.#names.of(to, found.destination, assignment, isOpened, toName);
       const key = JSON.stringify([source.name, destination.name, sides]);
       const row = getOrInsert(
         this.#rows,

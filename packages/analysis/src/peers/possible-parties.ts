@@ -93,12 +93,8 @@ export class PossibleParties {
       .filter(({ name, versions: [a, b] }) => a?.node !== b?.node && pods.every((all) => all.has(name)))
       .flatMap((end) =>
         end.versions.map((version) => {
-          const node = possibleEnd(
-            states,
-            this.#cluster.possible({ kind: "node" }),
-            version?.node,
-            `node:${version?.node}`,
-          );
+          const possible = this.#cluster.possible({ kind: "node" });
+          const node = possibleEnd(states, possible, version?.node, `node:${version?.node}`);
           return [partyOf([end], 0), partyOf([node], 0)] as const;
         }),
       );

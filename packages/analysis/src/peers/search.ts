@@ -165,13 +165,8 @@ export class Search {
     const differs = (): boolean => {
       if (this.flows >= this.#maxFlows) throw new LimitReached();
       this.flows++;
-      const assignment =
-        cases.conditions.length === 0
-          ? NOTHING_ASSIGNED
-          : must(
-              assignments().find(() => true),
-              "labels",
-            );
+      const first = cases.conditions.length === 0 ? NOTHING_ASSIGNED : assignments().find(() => true);
+      const assignment = must(first, "labels");
       const verdicts = flows.map((flow) => flow?.explain(assignment));
       if ((verdicts[0]?.verdict === "allow") === (verdicts[1]?.verdict === "allow")) return false;
       isStopped = visit({ ...candidate, verdicts, assignments });

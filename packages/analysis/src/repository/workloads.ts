@@ -113,14 +113,11 @@ export function readWorkload(
   const template = objectAt(value, ...templatePath(kind));
   const probePorts = probePortsOf(objectAt(template, "spec"));
   const { matchExpressions: expressions } = objectAt(spec, "selector");
+  const hasPlainSelector = ["ReplicationController", "DeploymentConfig"].includes(kind);
   const workload: Workload = {
     kind,
     name: typeof name === "string" ? name : "",
-    selector: objectAt(
-      spec,
-      "selector",
-      ...(["ReplicationController", "DeploymentConfig"].includes(kind) ? [] : ["matchLabels"]),
-    ) as StringMap,
+    selector: (hasPlainSelector ? objectAt(spec, "selector") : objectAt(spec, "selector", "matchLabels")) as StringMap,
     ...(Array.isArray(expressions) && { expressions }),
     ...(owner !== undefined && { owner }),
     ...(probePorts.length > 0 && { probePorts }),

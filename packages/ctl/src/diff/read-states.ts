@@ -113,9 +113,7 @@ function checkUsage(args: Arguments): void {
     throw usageError("No change specified: use -f PATH, --delete PATH or --enforce-staged");
   if (args.has("prune") && args.has("delete"))
     throw usageError("--prune already deletes resources that are not in -f; remove --delete");
-  if (
-    ["against", "file", "delete", "flows"].flatMap((option) => args.all(option)).filter((path) => path === "-").length >
-    1
-  )
+  const paths = ["against", "file", "delete", "flows"].flatMap((option) => args.all(option));
+  if (paths.filter((path) => path === "-").length > 1)
     throw usageError("Only one of --against, -f, --delete and --flows can read standard input");
 }

@@ -77,11 +77,10 @@ export function validateManifests(
   return { validations, problems: [...[...byEntry.values()].flat(), ...unattributed] };
 }
 
+type Subject = Pick<ValidationResult, "kind" | "namespace" | "name">;
+
 /** Names a resource as its manifest does: a stand-in Pod by its workload. */
-function subjectOf({
-  resource: { kind, metadata },
-  workload,
-}: RepositoryResource): Pick<ValidationResult, "kind" | "namespace" | "name"> {
+function subjectOf({ resource: { kind, metadata }, workload }: RepositoryResource): Subject {
   return { kind: workload?.kind ?? kind, namespace: metadata.namespace ?? "", name: workload?.name ?? metadata.name };
 }
 
@@ -91,7 +90,7 @@ function resourceKey(source: Problem["source"], kind = "", namespace = "", name 
 }
 
 function toValidationResult(
-  subject: Pick<ValidationResult, "kind" | "namespace" | "name">,
+  subject: Subject,
   problems: readonly Problem[],
   source: Problem["source"],
 ): ValidationResult {
