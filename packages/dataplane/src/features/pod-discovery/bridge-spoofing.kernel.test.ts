@@ -219,7 +219,7 @@ kernelTests(import.meta.filename, () => {
       // A reply to a flow on the other bridge must not count as established, even if that bridge has an uplink.
       for (const [i, uplink] of [false, true].entries()) {
         if (uplink) {
-          lab.run("ip route add default dev br-nested metric 9000");
+          lab.run("ip route add default via 10.98.0.1 dev br-nested onlink metric 9000");
           const classified = (): string => lab.run("nft list set ip calico cali-classified-interfaces");
           await waitFor("the route is seen", () => classified().includes("br-nested"));
         }
