@@ -5,8 +5,8 @@ import { checkEnvironment } from "./settings.ts";
 const container = (owner: string, values: Record<string, string>) => ({ owner, values, unresolved: [], secrets: [] });
 
 for (const [variable, text] of [
-  ["FELIX_IPTABLESMARKMASK", "0xff000000"],
-  ["FELIX_NFTABLESMARKMASK", "0xff000000"],
+  ["FELIX_IPTABLESMARKMASK", "0x00ff0000"],
+  ["FELIX_NFTABLESMARKMASK", "0x00ff0000"],
   ["FELIX_FEATUREDETECTOVERRIDE", "ChecksumOffloadBroken=true"],
 ] as const)
   test(`reports calico-node's ${variable} by that name until the agent has it`, () => {
