@@ -23,7 +23,8 @@ export class Readiness {
     if (state === undefined) return "BIRD to answer";
     if (this.#run === undefined || !isSameProcess(state, this.#run.first)) this.#run = { first: state, sinceMs: nowMs };
     const run = this.#run;
-    if (run.convergedAtMs === undefined) {
+    // Recovery also reveals a restart that came too soon to change the boot time.
+    if (run.convergedAtMs === undefined || state.isRecovering) {
       const down = state.sessions.filter((session) => !isEstablished(session));
       const lost = down.find(({ name }) => this.established.has(name));
       if (lost) return `the session with ${lost.address}, which was established before the restart`;
