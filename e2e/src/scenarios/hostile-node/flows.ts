@@ -11,6 +11,11 @@ import { HOSTILE_NODE, type Testbed } from "./testbed.ts";
 
 const FORGED_PORT = 6666;
 
+/** Any node on the way reports the forged packets to the victim that it dropped. Those are not the victim's flows. */
+function isVictimsOwn(flow: RecordedFlow): boolean {
+  return localEnd(flow).name === "victim" && !(flow.decision.builtIn && flow.direction === "ingress");
+}
+
 /** Uses the hostile agent's credentials to report copies of the victim's flows, with another port. */
 export async function forgeFlows(testbed: Testbed): Promise<void> {
   const { cluster, hosts } = testbed;
@@ -19,7 +24,7 @@ export async function forgeFlows(testbed: Testbed): Promise<void> {
     waitFor(
       name,
       async () => {
-        flows = (await testbed.flows()).flows.filter((flow) => localEnd(flow).name === "victim");
+        flows = (await testbed.flows()).flows.filter(isVictimsOwn);
         return flows.some(isAwaited);
       },
       CLUSTER_WAIT,
