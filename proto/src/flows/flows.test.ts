@@ -65,6 +65,16 @@ test("each condition of a query selects and excludes", () => {
   }
 });
 
+test("a query for denials omits the drops of every rollout, unless it names the drop", () => {
+  const matches = (builtIn: string) =>
+    [{}, { verdict: "deny" as const }, { verdict: "deny" as const, policy: builtIn }].map((query) =>
+      matchesQuery({ ...FLOW, decision: { ...DENY, builtIn } }, query),
+    );
+  assert.deepEqual(matches("unknown-pod"), [true, false, true]);
+  assert.deepEqual(matches("conntrack-invalid"), [true, false, true]);
+  assert.deepEqual(matches("spoofed-source"), [true, true, true]);
+});
+
 test("a connection that both ends recorded counts once, and a denial at either end stands until that end allows", () => {
   const summary = (...flows: RecordedFlow[]) =>
     connectionsOf(flows).map(({ latest, allowed, denied }) => [latest.decision.verdict, allowed, denied]);

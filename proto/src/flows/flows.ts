@@ -71,12 +71,18 @@ export function isUnread({ kind }: FlowGap): boolean {
   return kind === "no-answer" || kind === "truncated";
 }
 
+/** Returns true for the drops that every rollout causes: late packets of a closed connection or for a deleted pod. */
+export function isRoutineDrop({ decision: { builtIn } }: RecordedFlow): boolean {
+  return builtIn === "conntrack-invalid" || builtIn === "unknown-pod";
+}
+
 /** Returns true if a flow meets every condition of a query. */
 export function matchesQuery(flow: RecordedFlow, query: FlowQuery): boolean {
   const { sinceMs = 0, untilMs = Infinity, namespaces, workload, node, verdict, policy } = query;
   const { decision, staged, loggedBy } = flow;
   const ends = [flow.source, flow.destination];
   const change = staged && staged.verdict !== decision.verdict && `staged-${staged.verdict}`;
+  const decided = policy || !isRoutineDrop(flow) ? decision.verdict : undefined;
   const policies = [
     loggedBy,
     decision.builtIn ?? decision.policy,
@@ -90,7 +96,7 @@ export function matchesQuery(flow: RecordedFlow, query: FlowQuery): boolean {
     (!node || flow.node === node) &&
     (!namespaces || ends.some(({ namespace }) => namespace !== undefined && namespaces.includes(namespace))) &&
     (!workload || flow.domain === workload || ends.some((end) => [end.name, peerName(end)].includes(workload))) &&
-    (!verdict || [decision.verdict, change, loggedBy && "log"].includes(verdict)) &&
+    (!verdict || [decided, change, loggedBy && "log"].includes(verdict)) &&
     (!policy || policies.flat().some((id) => id !== undefined && `/${id}`.endsWith(`/${policy}`)))
   );
 }

@@ -5,6 +5,7 @@ export {
   connectionsOf,
   DEFAULT_FLOW_LIMIT,
   flowKey,
+  isRoutineDrop,
   isUnread,
   lastingLabels,
   localEnd,

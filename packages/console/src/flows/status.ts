@@ -1,4 +1,4 @@
-import { type Connection, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type Connection, isRoutineDrop, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 
 /** The states of traffic, most urgent first. The mark tells them apart without color. */
 export const STATUSES = {
@@ -26,7 +26,7 @@ export function statusOf(connection: Connection): Status {
 export function isRoutine(connection: Connection): boolean {
   const isDnsOrProbe = ({ port, service, source, direction, node }: RecordedFlow): boolean =>
     (service?.port ?? port) === 53 || (direction === "ingress" && source.kind === "node" && source.name === node);
-  if (connection.latest.decision.builtIn === "conntrack-invalid") return true;
+  if (isRoutineDrop(connection.latest)) return true;
   return statusOf(connection) === "allowed" && connection.flows.some(isDnsOrProbe);
 }
 
