@@ -28,6 +28,7 @@ describe("dataplaneConfig()", () => {
       scratch0: 0x8000000,
       scratch1: 0x10000000,
       resolved: 0x10000000,
+      foreign: 0x2000000,
     });
   });
 
@@ -68,6 +69,7 @@ describe("dataplaneConfig()", () => {
       scratch0: 0x40000000,
       scratch1: 0x80000000,
       resolved: 0x80000000,
+      foreign: 0x10000000,
     });
   });
 

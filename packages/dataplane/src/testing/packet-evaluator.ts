@@ -222,7 +222,8 @@ export class PacketEvaluator {
         if (operand.key === "status") return packet.status;
         if (operand.key === "direction") return "original";
         if (operand.key === "original proto-dst") return packet.destinationPort;
-        return operand.key === "mark" ? undefined : packet.destination;
+        // A connection starts without a conntrack mark.
+        return operand.key === "mark" ? 0 : packet.destination;
       case "raw":
         return undefined;
       case "constant":
