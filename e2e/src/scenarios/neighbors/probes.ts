@@ -20,7 +20,7 @@ export function probes(
   });
 }
 
-/** What to check in each phase: without Bulrush, with it, and under a deny-all. */
+/** The probes of each phase: without Bulrush, with it, and under a deny-all. */
 export interface Checks {
   /** Traffic of pods, which passes until the deny-all. */
   readonly pods?: readonly Probe[];

@@ -122,29 +122,29 @@ export class RoutePolicy {
         (cidr) => `${formatAddress(cidr)} : if net.len = ${cidr.prefixLength} then return ${address};`,
       ),
     );
-    const nobody = family === 4 ? "0.0.0.0" : "::";
+    const noOwner = family === 4 ? "0.0.0.0" : "::";
     const [owner, isViaNode, isOutside] = ["owner", "is_via_node", "is_outside"].map((name) => `${name}${family}()`);
     return [
       // The address of the other node whose whole pod CIDR the route is. Parsing is fast only if the first line has
       // used the keywords of the cases.
       this.#function(
         "owner",
-        `if net.len = 0 then return ${nobody};`,
+        `if net.len = 0 then return ${noOwner};`,
         owners.length > 0 ? block("case net.ip", owners) : "",
-        `return ${nobody};`,
+        `return ${noOwner};`,
       ),
       this.#function("is_via_node", `return ${isIn("bgp_next_hop", [...this.#holders.keys()])};`),
       this.#function("is_outside", `return !(${this.#within([...podsOf(nodes), ...serviceRanges, ...self.subnets])});`),
       this.#function(
         "import_from_router",
-        `if ${owner} = ${nobody} then return ${isOutside};`,
+        `if ${owner} = ${noOwner} then return ${isOutside};`,
         // A Node lists one address, but the switch of its second link knows it by another.
         `if bgp_next_hop = ${owner} || !(is_via_peer() || ${isViaNode}) then return rank(PODS_VIA_OWNER);`,
         "return rank(PODS_VIA_RELAY);",
       ),
       this.#function(
         "import_from_reflector",
-        block(`if ${owner} != ${nobody} then`, [
+        block(`if ${owner} != ${noOwner} then`, [
           `if bgp_next_hop = ${owner} then return rank(PODS_FROM_OWNER);`,
           `return (is_via_peer() || !${isViaNode}) && rank(PODS_VIA_RELAY);`,
         ]),

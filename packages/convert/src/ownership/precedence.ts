@@ -8,7 +8,7 @@ export interface Row {
   /** The nodes to which the address may be allocated: the claimant's own, none, or another. */
   readonly allocatedTo: readonly ("own" | "none" | "other")[];
   readonly onlyIf?: keyof Surroundings;
-  /** Who gets the address if the strongest claims of several owners are in this row. */
+  /** The rule that picks the owner if the strongest claims of several owners are in this row. */
   readonly tie: "all" | "oldest" | "neither";
 }
 

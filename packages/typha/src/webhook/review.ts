@@ -142,7 +142,7 @@ function validate(
 ): { entry: ManifestResource | undefined; updates: readonly Update[]; problems: readonly Problem[] } {
   const { resources, problems } = read(object);
   const converted = convertResources(resources, { budget });
-  // The API server has validated its own kinds already. What it accepts depends on its version and on the stored object.
+  // The API server has validated its own kinds, by rules that depend on its version and on the stored object.
   const isKubernetes = String(object["apiVersion"]).includes("networking.k8s.io/");
   const isLeftToServer = ({ enforceable }: Problem): boolean => isKubernetes && enforceable === true;
   const findings = converted.problems.map((each) => (isLeftToServer(each) ? asWarning(each) : each));

@@ -2,7 +2,7 @@
 interface BuiltInDropInfo {
   /** The packets, as a plural noun phrase. */
   readonly drops: string;
-  /** What to do if such drops persist. Absent if they also occur on a healthy node, or the operator asked for them. */
+  /** The remedy if such drops persist. Absent if they also occur on a healthy node, or the operator asked for them. */
   readonly remedy?: string;
   /** Set if the flow record leaves the packets out, because they show no failed connection or predate the record. */
   readonly isUnrecorded?: true;

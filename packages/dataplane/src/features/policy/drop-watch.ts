@@ -78,7 +78,7 @@ export class DropWatch implements Reconciler {
       for (const watched of this.#chains.values()) {
         const { chain, packets: before, table } = watched;
         watched.packets = Number(kernel.nft.rules(table.family, table.name, chain.name).at(-1)?.counter?.packets ?? 0);
-        // A lower value means that the chain was created anew.
+        // A lower value means that the chain was recreated.
         const added = watched.packets - (watched.packets < before ? 0 : before);
         if (!(added > 0)) continue;
         counters.drops[chain.drop] = (counters.drops[chain.drop] ?? 0) + added;
