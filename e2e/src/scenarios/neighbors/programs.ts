@@ -59,10 +59,11 @@ export async function podman({ router, nodes: [node, other], server }: Testbed):
 /** The ports that a host firewall opens: the nodes' own server, and flannel's. */
 const OPEN_PORTS = [`${PORT}/tcp`, `${PORT}/udp`, "8472/udp"];
 
-async function firewallChecks({ router, nodes }: Testbed): Promise<Checks> {
+async function firewallChecks({ router, nodes }: Testbed, reload: string): Promise<Checks> {
   const CLOSED_PORT = 81;
   await nodes[0].serve(CLOSED_PORT);
   return {
+    exercise: async () => void (await onEach(nodes, reload)),
     own: probes(nodes[0], nodes[0].addresses, CLOSED_PORT),
     blocked: probes(router, nodes[0].addresses, CLOSED_PORT),
   };
@@ -80,13 +81,12 @@ export async function firewalld(testbed: Testbed): Promise<Checks> {
     await node.daemon("firewalld --nofork --log-target=console");
     await node.until("firewall-cmd --state");
     await node.shell(`
-      firewall-cmd --add-port={${OPEN_PORTS.join()}}
-      firewall-cmd --zone=trusted --add-source={${POD_CIDRS.join()}}
-      # firewalld has flushed iptables. On a real node, flannel and kube-proxy restore their rules.
-      iptables-restore rules.v4; ip6tables-restore rules.v6`);
+      firewall-cmd --permanent --add-port={${OPEN_PORTS.join()}}
+      firewall-cmd --permanent --zone=trusted --add-source={${POD_CIDRS.join()}}`);
   };
   await Promise.all(testbed.nodes.map(start));
-  return firewallChecks(testbed);
+  // firewalld flushes iptables. On a real node, flannel and kube-proxy restore their rules.
+  return firewallChecks(testbed, "firewall-cmd --reload; iptables-restore rules.v4; ip6tables-restore rules.v6");
 }
 
 export async function ufw(testbed: Testbed): Promise<Checks> {
@@ -100,7 +100,7 @@ export async function ufw(testbed: Testbed): Promise<Checks> {
     ufw logging off
     ufw --force enable`,
   );
-  return firewallChecks(testbed);
+  return firewallChecks(testbed, "ufw reload");
 }
 
 export async function keepalived({ router, nodes, client }: Testbed): Promise<Checks> {

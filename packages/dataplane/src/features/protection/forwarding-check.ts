@@ -28,6 +28,8 @@ import { type PodProbe, podProbes } from "./pod-probes.ts";
 
 /** Interval between host firewall checks. Polling is needed because iptables-legacy has no change notifications. */
 const POLL_MS = 2000;
+/** How long a new drop must last before it is reported. firewalld and ufw drop new connections while they reload. */
+const RELOAD_GRACE_MS = 15_000;
 /**
  * Maximum age of the cached sample pod connections that are evaluated against the host firewall. They must expire
  * because there is no notification when another CNI plugin changes routes.
@@ -78,6 +80,8 @@ export class ForwardingCheck implements Reconciler {
   #generation: number | undefined;
   #nftProblems: readonly ProtectionProblem[] = [];
   #problems: readonly ProtectionProblem[] = [];
+  /** The monotonic time from which each dropping chain is reported, by subject. Undefined until pods were checked. */
+  #dueMs: ReadonlyMap<string, number> | undefined;
   #failures = 0;
   /** True after the first apply. Before that, the pods have no routes to probe. */
   #applied = false;
@@ -135,8 +139,9 @@ export class ForwardingCheck implements Reconciler {
     const before = this.#problems;
     try {
       this.#refreshProbes();
-      this.#problems =
-        this.#probes.length === 0 ? [] : [...this.#checkNftables(firewall), ...this.#check(firewall.readLegacy(HOOKS))];
+      const hasPods = this.#probes.length > 0;
+      const found = hasPods ? [...this.#checkNftables(firewall), ...this.#check(firewall.readLegacy(HOOKS))] : [];
+      if (hasPods || this.#dueMs !== undefined) this.#problems = this.#lasting(found);
       this.#failures = 0;
     } catch (error) {
       if (++this.#failures === FAILURES_BEFORE_WARNING)
@@ -145,6 +150,15 @@ export class ForwardingCheck implements Reconciler {
         });
     }
     return !isDeepStrictEqual(before, this.#problems);
+  }
+
+  /** Leaves out the drops that may be part of a reload. The first check has no delay, so a blocked node starts unready. */
+  #lasting(found: readonly ProtectionProblem[]): ProtectionProblem[] {
+    const nowMs = this.#host.clock.monotonicMs();
+    const before = this.#dueMs;
+    const dueOf = (subject: string): number => (before ? (before.get(subject) ?? nowMs + RELOAD_GRACE_MS) : nowMs);
+    this.#dueMs = new Map(found.map(({ subject }) => [subject, dueOf(subject)]));
+    return found.filter(({ subject }) => dueOf(subject) <= nowMs);
   }
 
   #refreshProbes(): void {
