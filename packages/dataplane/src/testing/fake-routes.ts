@@ -183,9 +183,13 @@ export class FakeRoutes implements RouteAccess {
 
   /** Creates or updates a link and notifies the monitors. Setting a link down deletes its routes. */
   setLink(index: number, name: string, up = true, mtu = 1500, mac?: string): void {
-    const link: Link = { index, name, up, running: up, flags: 0, mtu, ...(mac === undefined ? {} : { mac }) };
-    this.#links.set(index, link);
-    if (!up) this.#dropRoutesOf(index);
+    this.putLink({ index, name, up, running: up, flags: 0, mtu, ...(mac === undefined ? {} : { mac }) });
+  }
+
+  /** Like {@link setLink}, for a link with any attributes. */
+  putLink(link: Link): void {
+    this.#links.set(link.index, link);
+    if (!link.up) this.#dropRoutesOf(link.index);
     this.emit({ kind: "link", link });
   }
 

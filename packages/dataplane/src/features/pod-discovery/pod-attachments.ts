@@ -14,6 +14,7 @@ import type { Kernel } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { endpointDigest } from "../policy/render/binding-record.ts";
+import { isWithin } from "../policy/render/without-overlaps.ts";
 import { singleAddress } from "../routes/address-owners.ts";
 import { bindEndpoints, type Binding, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes, verifySummary } from "./host-links.ts";
@@ -272,8 +273,12 @@ export class PodAttachments implements Reconciler {
   #adopt(links: HostLinks, kernel: Kernel): void {
     const previous = links.all.some((link) => links.mayCarryPods(link)) ? readPreviousRun(kernel.nft) : undefined;
     if (previous === undefined) return;
+    const inPodCidr = isWithin(this.#node.podCidrs);
     for (const { index, kind, name } of links.all) {
-      if (!previous.podInterfaces.has(name)) continue;
+      // A bridge in the pod CIDRs needs no record, which would outlast the proof that it is another program's.
+      const isGateway =
+        kind === "bridge" && [...(this.#host.interfaces.byIndex(index)?.addresses ?? [])].some(inPodCidr);
+      if (!previous.podInterfaces.has(name) || isGateway) continue;
       this.#used.add(index);
       if (kind === "bridge") this.#cniBridges.add(index);
     }
@@ -540,6 +545,9 @@ export class PodAttachments implements Reconciler {
       notices.push(notice.reusedAddress(name, addresses, CNIResultDir));
       explained.add(binding.veth.name);
     }
+    const guests = links.all.filter((link) => link.kind === "tun" || links.isBridgedVeth(link));
+    for (const { index, name } of new Set(guests.flatMap((link) => links.bridgeOf(link) ?? [])))
+      if (network.bridges.includes(name) && !this.#used.has(index)) notices.push(notice.overlappingBridge(name));
     const podLinks = new Set([...network.interfaces, ...network.podPorts]);
     for (const link of links.all) {
       const { index, kind, name } = link;

@@ -52,6 +52,17 @@ export function unknownInterface(name: string, resultDirectory: string): PodNoti
   };
 }
 
+/** A bridge counts as a pod bridge only because of its address, and has ports that no pod has used. */
+export function overlappingBridge(name: string): PodNotice {
+  return {
+    kind: "BlockedPod",
+    subject: name,
+    message: `Bridge ${name} has no known pod, but an address in the Node's pod CIDRs, so its guests are blocked as unknown pods`,
+    remedy:
+      "If the bridge belongs to another program, such as libvirt or Docker, give it a subnet outside the pod CIDRs",
+  };
+}
+
 export function reusedAddress(workload: string, addresses: readonly string[], resultDirectory: string): PodNotice {
   return {
     kind: "BlockedPod",
