@@ -16,6 +16,9 @@ const port = (number: number) => ({ first: number, last: number });
 /**
  * Opens connections that policy denies while the nftables rules are missing, and checks that restoring the rules
  * terminates them.
+ *
+ * Each test has its own denied port. A terminated connection stays on the blocklist for a minute, which would reset a
+ * later connection to the same port if the kernel chose the same source port.
  */
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
@@ -60,7 +63,7 @@ kernelTests(import.meta.filename, () => {
     // A separate table keeps conntrack enabled while Bulrush's tables are deleted, as kube-proxy's rules would.
     for (const family of ["ip", "ip6"])
       lab.nft(`table ${family} other { chain c { type filter hook forward priority 10; ct state new counter; }; }`);
-    await Promise.all([lab.serve("a", 80, 81), lab.serve("ext", 82)]);
+    await Promise.all([lab.serve("a", 80, 81, 83, 84, 85), lab.serve("ext", 82)]);
     await start();
   });
   after(async () => {
@@ -94,19 +97,19 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual(tracked(), [80, 82]);
   });
 
-  for (const [condition, change] of [
-    ["the table was flushed", "flush table ip calico;"],
-    ["the table was dormant", "table ip calico { flags dormant; }"],
+  for (const [condition, change, deniedPort] of [
+    ["the table was flushed", "flush table ip calico;", 83],
+    ["the table was dormant", "table ip calico { flags dormant; }", 84],
   ] as const)
     it(`startup terminates a denied connection that was opened while ${condition}`, async () => {
       const allowed = await lab.openConnection("ext", A, 80);
       assert.equal(await allowed("one"), "one");
       await dataplane.stop();
       lab.nft(change);
-      const denied = await lab.openConnection("ext", A, 81);
+      const denied = await lab.openConnection("ext", A, deniedPort);
       assert.equal(await denied("one"), "one");
       await start();
-      await waitFor("the denied connection is no longer tracked", () => !tracked().includes(81));
+      await waitFor("the denied connection is no longer tracked", () => !tracked().includes(deniedPort));
       assert.equal(await allowed("two"), "two");
       assert.equal(await denied("two"), "");
     });
@@ -121,7 +124,7 @@ kernelTests(import.meta.filename, () => {
         !text.includes("dormant") && text.includes("chain filter-INPUT") && /filter-FORWARD \{[^}]*jump/.test(text)
       );
     });
-    assert.equal(await lab.connect("ext", A, 81), "timeout");
+    assert.equal(await lab.connect("ext", A, 85), "timeout");
     assert.equal(await lab.connect("ext", A, 80), "connected");
   });
 
