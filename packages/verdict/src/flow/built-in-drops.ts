@@ -42,7 +42,8 @@ const TABLE = {
   "router-message": { drops: "router advertisements, redirects and MLD queries from or to a bridged pod" },
   "bridge-source": {
     drops: "frames from a bridged pod that do not have one of its addresses as their source",
-    remedy: "If the pod routes for other addresses, route them to the pod on its node, or masquerade them in the pod.",
+    remedy:
+      "If the pod routes for other addresses, route them to the pod on its node, or masquerade them in the pod. The annotation allowedSourcePrefixes has no effect on a bridge.",
   },
   "bridge-link-local": {
     drops: "link-local packets from a bridged pod whose egress a policy selects",

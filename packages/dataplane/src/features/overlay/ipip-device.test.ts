@@ -108,6 +108,8 @@ describe("IpipDevice", () => {
     await host.send(dataplane, { msg: "RouteRemove", dst: "10.65.0.0/32" }, localTunnelRoute("10.65.0.64/32"));
     await host.advance(1000);
     assert.deepEqual(addresses(), ["10.65.0.64/32"]);
+    // Only the first address may have been another program's.
+    assert.equal(host.logs.filter((line) => line.startsWith("warn Removing an address")).length, 1);
     await dataplane.stop();
   });
 

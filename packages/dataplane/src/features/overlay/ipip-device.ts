@@ -20,6 +20,8 @@ const RESYNC_INTERVAL_MS = 10_000;
 /** Errors from link creation that mean the kernel does not support IPIP. */
 const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "ENOENT"] as const;
 
+const FOREIGN_ADDRESS = `Removing an address in no IP pool from ${IPIP_DEVICE}; put a load balancer's address on lo instead`;
+
 /**
  * Reconciles the IPIP device's link state, MTU and tunnel address, whether Bulrush or BIRD programs the routes.
  *
@@ -31,6 +33,8 @@ export class IpipDevice implements Reconciler {
   readonly #underlay: Underlay;
   /** This node's IPIP tunnel addresses, as CIDRs. There is more than one only while the address is changing. */
   readonly #addresses = new Set<string>();
+  /** Every tunnel address that this node has had since the agent started. Its pool may be gone. */
+  readonly #knownAddresses = new Set<string>();
   /** The CIDR of each IP pool, by ID. */
   readonly #pools = new Map<string, string>();
   #enabled: boolean | undefined;
@@ -65,6 +69,7 @@ export class IpipDevice implements Reconciler {
       if (isOwn === this.#addresses.has(message.dst)) return;
       if (isOwn) this.#addresses.add(message.dst);
       else this.#addresses.delete(message.dst);
+      this.#knownAddresses.add(message.dst);
       this.#isDirty = true;
     } else if (message.msg === "RouteRemove") this.#isDirty = this.#addresses.delete(message.dst) || this.#isDirty;
   }
@@ -106,6 +111,9 @@ export class IpipDevice implements Reconciler {
     } catch (error) {
       context.fail(`configure ${IPIP_DEVICE}`, error);
     }
+    for (const operation of written)
+      if (operation.kind === "delete-address" && this.#isForeign(operation.address.address))
+        context.log("warn", FOREIGN_ADDRESS, { address: operation.address.address });
     if (!this.#isDirty && !isUnsupported && !this.#isUnsupported) context.repaired(deviceDrift(IPIP_DEVICE, written));
     this.#isResyncDue = false;
     this.#isDirty = context.hasFailed;
@@ -121,7 +129,14 @@ export class IpipDevice implements Reconciler {
     return [];
   }
 
-  /** Without IPIP, the device may be another program's, such as a load balancer's with direct server return. */
+  #isForeign(cidr: string): boolean {
+    return !this.#knownAddresses.has(cidr) && !areWithin([cidr], [...this.#pools.values()]);
+  }
+
+  /**
+   * Without IPIP, the device may be another program's, such as a load balancer's with direct server return. With IPIP,
+   * the kernel could choose any of its addresses as the source of the node's traffic to remote pods.
+   */
   #owns(cidr: string): boolean {
     if (cidr.includes(":")) return false;
     return this.#wasEnabled || areWithin([cidr], [...this.#pools.values()]);
