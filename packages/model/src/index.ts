@@ -27,6 +27,7 @@ export {
   hasPorts,
   isNumericPort,
   LINK_LOCAL_TYPES,
+  SECOND_VETH_CIDRS,
   parsePort,
   parseProtocol,
   type Port,

@@ -1,3 +1,4 @@
+import { SECOND_VETH_CIDRS } from "@bulrush/model";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 
 /** The IP-in-IP device. The kernel creates it when the module loads, and it cannot be deleted. IPv4 only. */
@@ -30,7 +31,7 @@ export function isWorkloadInterface(name: string, prefixes: readonly string[]): 
  * That veth has a random name, so only its address identifies it until the agent has seen the pod's sandbox.
  */
 export function secondVethCidrs(prefixes: readonly string[]): string[] {
-  return prefixes.includes("eni") ? ["169.254.172.0/22", "fd00::ac:0/118"] : [];
+  return prefixes.includes("eni") ? Object.values(SECOND_VETH_CIDRS) : [];
 }
 
 /** Returns true if the interface's addresses are ignored, given the setting `InterfaceExclude`. */

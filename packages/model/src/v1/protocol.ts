@@ -24,6 +24,9 @@ export const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
  */
 export const LINK_LOCAL_TYPES: readonly number[] = [130, 131, 132, 133, 134, 135, 136, 143];
 
+/** The fixed ranges from which the AWS VPC CNI numbers a pod's second veth, for egress in the IP version that it lacks. */
+export const SECOND_VETH_CIDRS = { 4: "169.254.172.0/22", 6: "fd00::ac:0/118" } as const;
+
 /** The protocols for which rules can match ports: TCP, UDP and SCTP. */
 const PROTOCOLS_WITH_PORTS: ReadonlySet<number> = new Set([6, 17, 132]);
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hostEndpoint, type KV, profileRules, update, workload } from "@bulrush/calc/testing";
+import { hostEndpoint, type KV, labelMap, profileRules, update, workload } from "@bulrush/calc/testing";
 import { Explainer } from "./explainer.ts";
 import type { Flow } from "./flow.ts";
 
@@ -69,4 +69,35 @@ test("a pod whose address a Node lists counts as a node for tunnel packets", () 
 test("host endpoint policy does not apply to the port of an enabled WireGuard device", () => {
   const flow = { source: OUTSIDE, destination: { host: "one" }, protocol: "udp", port: 51820 };
   assert.deepEqual([verdictOf(flow), verdictOf(flow, setting("WireguardEnabled", "true"))], ["deny", "allow"]);
+});
+
+test("a pod's egress in an IP version that it lacks gets the policy's verdict if it may have a second veth", () => {
+  const egress = [
+    { action: "deny", src_selector: "app == 'six'", dst_nets: ["192.0.2.9/32"] },
+    { action: "allow" },
+  ] as const;
+  const cluster = [
+    ...CLUSTER,
+    profileRules("six", [], [...egress]),
+    profileRules("from-one", [{ action: "allow", src_nets: ["192.168.0.1/32"] }], []),
+    hostEndpoint("eth0", { name: "eth0", profile_ids: ["from-one"] }, "two"),
+    workload(
+      "six",
+      { profile_ids: ["six"], labels: labelMap({ app: "six" }), ipv4_nets: [], ipv6_nets: ["fd00::6/128"] },
+      "one",
+    ),
+  ];
+  const explainer = new Explainer();
+  explainer.update(cluster.map(({ key, value }) => update(key, value)));
+  for (const [from, destination, verdict, note] of [
+    ["six", { address: "192.0.2.10" }, "allow", /deny if the pod has no second veth/],
+    ["six", { address: "192.168.0.2" }, "allow", /node one masquerades/],
+    ["six", OUTSIDE, "deny", /^$/],
+    ["six", { address: "10.0.1.1" }, "deny", /^$/],
+    ["a", { address: "2001:db8:9::9" }, "deny", /allow if the pod has a second veth/],
+  ] as const) {
+    const result = explainer.explain({ source: { workload: from }, destination, protocol: "tcp", port: 443 });
+    assert.equal(result.verdict, verdict, destination.address);
+    assert.match(result.notes?.join() ?? "", note, destination.address);
+  }
 });

@@ -1,6 +1,7 @@
 import { assert, getOrInsert } from "@bulrush/base";
 import type { IpSetDescription, DataplaneState, LabeledItem, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
+import { SECOND_VETH_CIDRS } from "@bulrush/model";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
 import { builtIn, builtInVerdicts } from "./built-in.ts";
 import type { Decision, Direction, Flow, FlowVerdict, NodeEnd, SideVerdict } from "./flow.ts";
@@ -12,7 +13,7 @@ import { explainKubernetesRules } from "./kubernetes-rules.ts";
 import type { MatchContext } from "./match-rule.ts";
 import { type NodeSettings, nodeSettings } from "./node-settings.ts";
 import { type NodeSource, sourceToOwnPod, sourceToRemotePod } from "./node-source.ts";
-import { type Packet, type ResolvedFlow, resolveFlow } from "./packet.ts";
+import { endAddresses, type Packet, type ResolvedFlow, resolveFlow } from "./packet.ts";
 import { evaluateWhatIfs } from "./what-if.ts";
 
 /** Optional inputs that add detail to an explanation. */
@@ -45,7 +46,7 @@ let defaultSettings: NodeSettings | undefined;
  * reach its local workloads, from any of its addresses.
  *
  * A named host sends from the address that the kernel would choose. A note says so if the verdict depends on an address
- * that the datastore does not show.
+ * that the datastore does not show, such as that of a pod's second veth.
  *
  * @param state The output of a calculation graph. Use the hostname "*" to include all hosts.
  * @throws FlowError if the flow is malformed or names an unknown endpoint.
@@ -53,9 +54,10 @@ let defaultSettings: NodeSettings | undefined;
 export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainDetails = {}): FlowVerdict {
   const resolved = resolveFlow(state, flow);
   const { packet, source, destination } = resolved;
+  const veth = secondVeth(state, resolved);
   const from = (address = packet.source): FlowVerdict =>
-    evaluateFlow(state, { ...resolved, packet: { ...packet, source: address } }, details);
-  const { address = packet.source, role, alternative } = nodeSource(state, resolved, details);
+    evaluateFlow(state, { ...resolved, packet: { ...packet, ...veth?.packet, source: address } }, details);
+  const { address = packet.source, role, alternative } = veth?.source ?? nodeSource(state, resolved, details);
   const result = from(address);
   const notes = [...(result.notes ?? []), ...localAddressNotes(state, resolved, result, details)];
   if (dependsOnLookup(state, resolved, result, details))
@@ -82,6 +84,28 @@ function nodeSource(state: DataplaneState, flow: ResolvedFlow, { nodeOf }: Expla
   const node = name === undefined ? undefined : nodeOf?.(name);
   if (node === undefined || peer === undefined || pod === undefined) return {};
   return peer === name ? sourceToOwnPod(state, node, pod) : sourceToRemotePod(state, node, nodeOf?.(peer), pod);
+}
+
+/**
+ * Returns the source of a pod's egress in an IP version of which it has no published address. Only its own node knows
+ * whether it has a second veth for that. The AWS VPC CNI adds one for IPv4 by default, and one for IPv6 on request.
+ */
+function secondVeth(
+  state: DataplaneState,
+  { packet, source, destination, original }: ResolvedFlow,
+): { source: NodeSource; packet: Pick<Packet, "isMember"> } | undefined {
+  // The graph of a single host has the addresses of second veths, and its endpoints name no host.
+  if (packet.source || source.workload?.id.hostname === undefined || destination.workload || original) return undefined;
+  const primary = endAddresses(state, source)[packet.ipVersion === 4 ? 6 : 4];
+  const address = parseCidr(SECOND_VETH_CIDRS[packet.ipVersion]);
+  if (primary === undefined || address === undefined) return undefined;
+  const isMember: Packet["isMember"] = (id, member) =>
+    member === address
+      ? state.ipSets.get(id)?.findAddress(primary) !== undefined
+      : packet.isMember?.(id, member) === true;
+  const ipv4 = { address, alternative: { condition: "the pod has no second veth for IPv4 egress, as it has on EKS" } };
+  const ipv6 = { alternative: { address, condition: "the pod has a second veth for IPv6 egress, as it can on EKS" } };
+  return { source: packet.ipVersion === 4 ? ipv4 : ipv6, packet: { isMember } };
 }
 
 /**

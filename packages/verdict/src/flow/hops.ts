@@ -1,13 +1,16 @@
 /** Follows a packet through the nodes on its path, and translates its addresses where their kernels do. */
 import type { DataplaneState } from "@bulrush/calc";
 import { type Address, compareAddresses, parseAddress } from "@bulrush/ip";
-import type { NodeResource } from "@bulrush/model";
+import { type NodeResource, SECOND_VETH_CIDRS } from "@bulrush/model";
 import type { Flow, FlowEnd } from "./flow.ts";
 import { addressOfHost, isNodeAddress, type ResolvedEnd } from "./host-endpoints.ts";
+import { inNets } from "./net-list.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { type NodeSource, poolOf, sourceToRemotePod } from "./node-source.ts";
 import type { Packet, ResolvedFlow } from "./packet.ts";
 import type { KernelTunnels } from "./kernel-tunnels.ts";
+
+const SECOND_VETHS = Object.values(SECOND_VETH_CIDRS);
 
 /** The inputs of a path besides the dataplane state. An `Explainer` is one. */
 export interface NodeLookup {
@@ -97,7 +100,7 @@ function outerFlow(
   return { source: host(node), destination: host(peer), ipVersion, ...traffic };
 }
 
-/** Applies the masquerading of kube-proxy, of the agent's tunnels, or of the source's IP pool. */
+/** Applies the masquerading of kube-proxy, of the agent's tunnels, of a second veth's plugin, or of the source's IP pool. */
 function masqueradeOf(state: DataplaneState, hop: Hop, flow: ResolvedFlow, route: NodeSource): Hop["masquerade"] {
   const { ipVersion, source, destination } = hop.packet;
   const primary = (): Address | undefined => addressOfHost(state, hop.node, undefined, ipVersion);
@@ -107,6 +110,7 @@ function masqueradeOf(state: DataplaneState, hop: Hop, flow: ResolvedFlow, route
   const isOwnTunnel = route.tunnel?.startsWith("flannel") === false && route.alternative === undefined;
   if (given && route.address && isOwnTunnel && compareAddresses(given, route.address) !== 0)
     return { source: route.address };
+  if (hop.from === "workload" && inNets(SECOND_VETHS, source)) return { source: primary() };
   if (hop.from !== "workload" || !source || !destination || poolOf(state, source)?.masquerade !== true)
     return undefined;
   const { NATOutgoingAddress, NATOutgoingExclusions } = hop.settings;
