@@ -7,11 +7,11 @@ const LAYERS = [
   ["config", "netlink", "selector"],
   ["model", "nftables", "service"],
   ["convert", "kube", "proto"],
-  ["calc", "datastore", "sync-client"],
+  ["calc", "datastore", "server", "sync-client"],
   ["verdict"],
   ["analysis", "dataplane", "ipam"],
   ["typha"],
-  ["agent", "bgp", "console", "ctl"],
+  ["agent", "bgp", "console", "ctl", "manager"],
 ];
 
 /** Folders of `src` from the lowest to the highest, for packages that have layers of their own. */

@@ -13,12 +13,10 @@ import {
   ROUTES,
   type StatusView,
 } from "@bulrush/proto/admin";
+import { type AdminAuthorizer, createHttpApp, type HttpApp, requestListener, type UserInfo } from "@bulrush/server";
 import { FairPool, type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
-import type { UserInfo } from "../auth/access-reviewer.ts";
-import type { AdminAuthorizer } from "../auth/admin-authorizer.ts";
 import type { Fleet } from "../fleet/fleet.ts";
 import type { FlowRoutes } from "../flows/create-flows.ts";
-import { createHttpApp, type HttpApp, requestListener } from "../server/http-app.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { snapshotBody, type SnapshotView } from "./snapshot-body.ts";
 

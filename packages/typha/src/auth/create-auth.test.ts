@@ -9,7 +9,7 @@ import { createMetrics, HealthAggregator, silentLogger as logger } from "@bulrus
 import { ManualClock, tempDirectory, testRandom } from "@bulrush/testkit";
 import { loadTyphaConfig, RANDOM_PORT } from "../config/load-typha-config.ts";
 import { createTypha } from "../create-typha.ts";
-import { API_AUDIENCE, FakeCluster } from "../testing/fake-cluster.ts";
+import { API_AUDIENCE, FakeCluster } from "@bulrush/server/testing";
 import { dial, testHello } from "../testing/websocket-client.ts";
 import { createAuth } from "./create-auth.ts";
 

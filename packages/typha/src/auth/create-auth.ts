@@ -1,10 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import type { KubeTransport } from "@bulrush/kube";
+import { AccessReviewer, AdminAuthorizer, identifyNode, type KubeFetch, TokenVerifier } from "@bulrush/server";
 import type { TyphaConfig } from "../config/typha-table.ts";
-import { AccessReviewer } from "./access-reviewer.ts";
-import { AdminAuthorizer } from "./admin-authorizer.ts";
-import { identifyNode } from "./node-identity.ts";
-import { type KubeFetch, TokenVerifier } from "./token-verifier.ts";
 
 export interface AuthDependencies {
   readonly clock: Clock;
@@ -27,13 +24,13 @@ export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInClu
   };
   const verifier = new TokenVerifier(fetch, clock);
   const reviewer = new AccessReviewer(fetch, clock);
-  const agentUser = `system:serviceaccount:${namespace}:${account}`;
+  const user = `system:serviceaccount:${namespace}:${account}`;
+  const agents = { user, audience: "bulrush-typha", setting: "TyphaTokenFile" };
   const protectsAdmin = mode === "kubernetes" || (mode === "auto" && isInCluster === true);
   return {
     /** Sends a request to the API server, over the transport that `close` closes. */
     fetch: fetch as KubeFetch,
-    identifyNode:
-      account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, agentUser, header),
+    identifyNode: account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, agents, header),
     reviewer,
     authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, reviewer, clock, namespace }) : undefined,
     start(stopping: AbortSignal): void {

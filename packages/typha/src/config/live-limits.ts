@@ -11,8 +11,8 @@ import {
   parseLimits,
   tunedLimits,
 } from "@bulrush/proto/admin";
+import type { KubeFetch } from "@bulrush/server";
 import type { Logger } from "@bulrush/service";
-import type { KubeFetch } from "../auth/token-verifier.ts";
 import type { TyphaConfig } from "./typha-table.ts";
 
 /** The settings that SIGHUP applies. All others need a restart. */

@@ -1,5 +1,5 @@
+import type { UserInfo } from "@bulrush/server";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
-import type { UserInfo } from "../auth/access-reviewer.ts";
 
 export interface FlowQueryOptions {
   /** Callers share the capacity for queries fairly. */

@@ -8,8 +8,7 @@ import {
   matchesQuery,
   type RecordedFlow,
 } from "@bulrush/proto/flows";
-import type { UserInfo } from "../auth/access-reviewer.ts";
-import { httpError } from "../server/http-app.ts";
+import { httpError, type UserInfo } from "@bulrush/server";
 import type { FlowAccess } from "./flow-access.ts";
 import { FlowMerger } from "./flow-merger.ts";
 import { inTurns, type NextTurn } from "./turns.ts";

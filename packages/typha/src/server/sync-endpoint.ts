@@ -13,13 +13,18 @@ import {
   type ServerLoad,
   TOKEN_HEADER,
 } from "@bulrush/proto/admin";
+import {
+  type AdminAuthorizer,
+  createHttpApp,
+  type HttpApp,
+  httpError,
+  type NodeIdentity,
+  requestListener,
+  type UserInfo,
+} from "@bulrush/server";
 import type { Logger } from "@bulrush/service";
-import type { UserInfo } from "../auth/access-reviewer.ts";
-import type { AdminAuthorizer } from "../auth/admin-authorizer.ts";
-import type { NodeIdentity } from "../auth/node-identity.ts";
 import type { FlowRoutes } from "../flows/create-flows.ts";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
-import { createHttpApp, type HttpApp, httpError, requestListener } from "./http-app.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { peerName } from "./peer-name.ts";
 import type { ServerMetrics } from "./server-metrics.ts";

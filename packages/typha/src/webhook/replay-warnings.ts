@@ -3,7 +3,7 @@ import type { BrokenConnection } from "@bulrush/analysis/replay";
 import { type Clock, pluralize, printable, truncate, withTimeout } from "@bulrush/base";
 import { formatDeadline } from "@bulrush/model";
 import { isUnread, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
-import type { UserInfo } from "../auth/access-reviewer.ts";
+import type { UserInfo } from "@bulrush/server";
 import type { FlowAccess } from "../flows/flow-access.ts";
 import { visibleFlows } from "../flows/tenant-view.ts";
 import { prepareReplay, writeOf } from "./replay-state.ts";

@@ -1,18 +1,23 @@
 import * as v from "valibot";
 import { messageOf } from "@bulrush/base";
-import type { Transport } from "../server/transport.ts";
 import { bearerToken, type TokenVerifier } from "./token-verifier.ts";
 
-/** The node that a sync client has proved to run on, or the reason to reject the client. */
-export interface NodeIdentity extends Pick<Transport, "node"> {
+/** The node that a client has proved to run on, or the reason to reject the client. */
+export interface NodeIdentity {
+  readonly node?: string | undefined;
   readonly refusal?: string | undefined;
 }
 
-/**
- * Audience of the tokens that agents present to Typha. The API server refuses tokens with this audience, so Typha
- * cannot use them to impersonate an agent.
- */
-const AUDIENCE = "bulrush-typha";
+/** The tokens that a server accepts from agents. */
+interface AgentTokens {
+  /** The agents' ServiceAccount, as `system:serviceaccount:NAMESPACE:NAME`. */
+  readonly user: string;
+  /** Each server has its own, so that it cannot present an agent's token to another server or to the API server. */
+  readonly audience: string;
+  /** The agent's setting that names the token file. */
+  readonly setting: string;
+}
+
 const NODE_CLAIM = v.object({ "kubernetes.io": v.object({ node: v.object({ name: v.string() }) }) });
 
 /**
@@ -21,14 +26,14 @@ const NODE_CLAIM = v.object({ "kubernetes.io": v.object({ node: v.object({ name:
  */
 export async function identifyNode(
   verifier: TokenVerifier,
-  user: string,
+  { user, audience, setting }: AgentTokens,
   authorization: string | undefined,
 ): Promise<NodeIdentity> {
   const token = bearerToken(authorization);
   if (token === undefined)
-    return { refusal: `A ServiceAccount token with audience ${AUDIENCE} is required; set TyphaTokenFile` };
+    return { refusal: `A ServiceAccount token with audience ${audience} is required; set ${setting}` };
   try {
-    const claims = await verifier.verify(token, AUDIENCE);
+    const claims = await verifier.verify(token, audience);
     if (claims.sub !== user) return { refusal: `The token belongs to ${claims.sub}, not to ${user}` };
     if (!v.is(NODE_CLAIM, claims)) return { refusal: "The token names no node; it must be bound to a Pod or Node" };
     return { node: claims["kubernetes.io"].node.name };

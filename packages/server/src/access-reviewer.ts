@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { type Clock, messageOf, putRecent } from "@bulrush/base";
 import { FairPool } from "@bulrush/service";
-import { httpError } from "../server/http-app.ts";
+import { httpError } from "./http-app.ts";
 import type { KubeFetch } from "./token-verifier.ts";
 
 /** A Kubernetes user, as in an AdmissionReview or a TokenReview. */
