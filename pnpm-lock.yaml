@@ -668,6 +668,64 @@ importers:
         specifier: 8.18.2
         version: 8.18.2
 
+  packages/manager:
+    dependencies:
+      '@bulrush/analysis':
+        specifier: workspace:*
+        version: link:../analysis
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../datastore
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../kube
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
+      '@bulrush/server':
+        specifier: workspace:*
+        version: link:../server
+      '@bulrush/service':
+        specifier: workspace:*
+        version: link:../service
+      '@bulrush/sync-client':
+        specifier: workspace:*
+        version: link:../sync-client
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../verdict
+      fastify:
+        specifier: 5.12.8
+        version: 5.12.8
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
+
   packages/model:
     dependencies:
       '@bulrush/base':
@@ -733,6 +791,34 @@ importers:
       quick-lru:
         specifier: 8.0.0
         version: 8.0.0
+
+  packages/server:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../kube
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/service':
+        specifier: workspace:*
+        version: link:../service
+      fastify:
+        specifier: 5.12.8
+        version: 5.12.8
+      jose:
+        specifier: 6.3.1
+        version: 6.3.1
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/service:
     dependencies:
@@ -828,6 +914,9 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+      '@bulrush/server':
+        specifier: workspace:*
+        version: link:../server
       '@bulrush/service':
         specifier: workspace:*
         version: link:../service
@@ -846,9 +935,6 @@ importers:
       fastify:
         specifier: 5.12.8
         version: 5.12.8
-      jose:
-        specifier: 6.3.1
-        version: 6.3.1
       valibot:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)

@@ -58,5 +58,5 @@ export type {
   Rollout,
   RolloutRequest,
 } from "./fleet-schemas.ts";
-export { flowQuery, flowRecord, recordedFlow } from "../flows/schemas.ts";
+export { flowQuery, flowRecord, flowUpload, recordedFlow } from "../flows/schemas.ts";
 export type { Infer } from "../schema.ts";

@@ -14,6 +14,16 @@ export {
   peerName,
   withoutSignatures,
 } from "./flows.ts";
-export type { FlowDecision, FlowGap, FlowPeer, FlowQuery, FlowRecord, RecordedFlow } from "./schemas.ts";
+export type {
+  FlowCoverage,
+  FlowDecision,
+  FlowGap,
+  FlowPeer,
+  FlowQuery,
+  FlowRecord,
+  FlowUpload,
+  RecordedFlow,
+  UploadedFlow,
+} from "./schemas.ts";
 export type { FlowName, NameLookup } from "./names.ts";
 export { recordLines } from "./record-lines.ts";

@@ -86,6 +86,15 @@ const gap = v.object({
 /** A period for which flows may be missing. */
 export type FlowGap = Infer<typeof gap>;
 
+const coverage = v.object({
+  namespace: doc(v.string(), "Empty for the flows of hosts, whose running time is that of the nodes."),
+  fromMs: doc(unixMs, "When the record of this namespace began, or the start of the query's period if that is later."),
+  runningMs: doc(count, "The sum of the pods' running times since then."),
+  observedMs: doc(count, "The part of runningMs whose flows are in the record."),
+});
+/** How much of a namespace's life the record has seen. */
+export type FlowCoverage = Infer<typeof coverage>;
+
 const name = v.pipe(v.string(), v.maxLength(600));
 const names = v.pipe(v.array(name), v.maxLength(1000));
 
@@ -107,6 +116,40 @@ export const flowRecord = v.object({
   nodes: doc(count, "Nodes that answered."),
   flows: doc(v.array(recordedFlow), "Latest first."),
   gaps: v.array(gap),
+  coverage: v.optional(
+    doc(v.array(coverage), "For each namespace of the query, or else for each one that the caller may read."),
+  ),
 });
 /** The answer to a {@link FlowQuery}, from one node or from all. */
 export type FlowRecord = Infer<typeof flowRecord>;
+
+const uploadedEnd = v.object({
+  address: doc(v.string(), "Canonical, without a prefix length."),
+  primary: optionalText("For a pod's second veth, the address by which the datastore knows the pod."),
+  peer: v.exactOptional(doc(flowPeer, "The agent's name for its own pod or host. The manager names other ends.")),
+  uidHash: v.exactOptional(doc(count, "Tells an own pod from an earlier one with the same name.")),
+});
+
+const uploadedFlow = v.object({
+  ...v.omit(recordedFlow, ["node", "unverified"]).entries,
+  source: uploadedEnd,
+  destination: uploadedEnd,
+  resolver: optionalText("The address that resolved the domain, if the agent cannot tell whether it is trusted."),
+  isOngoing: v.exactOptional(doc(v.literal(true), "The counts are lower bounds of the totals, not increments.")),
+});
+/** The totals of like connections between two addresses, since the upload that last had them. */
+export type UploadedFlow = Infer<typeof uploadedFlow>;
+
+export const flowUpload = v.object({
+  node: v.string(),
+  stream: doc(v.string(), "Random. Each process of an agent has its own."),
+  sequence: doc(count, "Increases within a stream. The manager ignores an upload that is not newer than the last."),
+  sentMs: doc(unixMs, "The agent's clock at this attempt. The manager shifts all times by its offset."),
+  fromMs: doc(unixMs, "Start of the period in which the agent recorded these flows."),
+  toMs: unixMs,
+  trustedResolvers: doc(v.array(v.string()), "The Services in DNSTrustedServers, as NAMESPACE/NAME."),
+  flows: v.array(uploadedFlow),
+  gaps: doc(v.array(v.omit(gap, ["node"])), "What the agent knows to be missing from the period."),
+});
+/** What an agent sends to the manager. A retry differs only in `sentMs`. */
+export type FlowUpload = Infer<typeof flowUpload>;
