@@ -25,6 +25,11 @@ const PROGRAMS = {
     entry: "packages/agent/bin/bulrush-agent.ts",
     defaults: { FELIX_LOGFILEPATH: "none", FELIX_LOGSEVERITYSYS: "none" },
   },
+  "bulrush-manager": {
+    entry: "packages/manager/bin/bulrush-manager.ts",
+    // Every caller sets MANAGER_STATEDIR or MANAGER_DATABASEURL.
+    defaults: { MANAGER_ADMINAUTHENTICATION: "none", MANAGER_LOGFILEPATH: "none" },
+  },
   "bulrush-bgp": { entry: "packages/bgp/bin/bulrush-bgp.ts", defaults: {} },
 } as const;
 

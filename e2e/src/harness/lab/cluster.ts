@@ -2,6 +2,9 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import type { Resource, Update } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
+import { fetchReadiness } from "../endpoints.ts";
+import { MANAGER_HEALTH_PORT, managerEnv } from "../manager.ts";
 import { agentTlsEnv, issueSyncTls, type SyncTls, typhaTlsEnv } from "../tls.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "./network.ts";
 import { type LabPlan, planLab } from "./plan.ts";
@@ -37,6 +40,8 @@ export interface ClusterOptions {
  *   manifests ─watch─> Typha (fabric, 198.18.255.1:5473) ─mTLS─> agent (host oak) ─netlink─> kernel of host oak
  *                        └ admin 127.0.0.1:9097 <─ the test     agent (host elm) ─netlink─> kernel of host elm
  * ```
+ *
+ * Tests of the flow record also call {@link LabCluster.startManager}.
  */
 export class LabCluster {
   readonly network: LabNetwork;
@@ -45,6 +50,7 @@ export class LabCluster {
   readonly store: LabStore;
   readonly #options: ClusterOptions;
   #typha: Program | undefined;
+  #manager: Program | undefined;
   readonly #agents = new Map<string, Program>();
 
   private constructor(options: ClusterOptions, network: LabNetwork, store: LabStore) {
@@ -67,6 +73,10 @@ export class LabCluster {
   get typha(): Program {
     if (this.#typha === undefined) throw new Error("Typha was not started");
     return this.#typha;
+  }
+
+  get manager(): Program {
+    return must(this.#manager, "a started manager");
   }
 
   hasAgent(host: string): boolean {
@@ -98,6 +108,30 @@ export class LabCluster {
         ...env,
       },
     });
+  }
+
+  /**
+   * Starts the manager beside Typha, where the agents look for it, and waits until it is ready. Its API is at
+   * `MANAGER_URL`, and its database outlasts a restart. `env` overrides environment variables for this process only.
+   */
+  async startManager(env: Readonly<Record<string, string>> = {}): Promise<Program> {
+    const manager = Program.start({
+      name: "bulrush-manager",
+      bundle: this.#options.bundle,
+      logFile: join(this.#options.workDir, "manager.log"),
+      env: {
+        ...this.store.typhaEnv,
+        ...managerEnv({ host: FABRIC_ADDRESS, port: SYNC_PORT }, this.tls),
+        MANAGER_SERVERHOST: FABRIC_ADDRESS,
+        MANAGER_STATEDIR: join(this.#options.workDir, "state-manager"),
+        MANAGER_PROMETHEUSMETRICSENABLED: "true",
+        ...env,
+      },
+    });
+    this.#manager = manager;
+    const isReady = async (): Promise<boolean> => (await fetchReadiness(MANAGER_HEALTH_PORT)).ready;
+    await waitFor("the manager is ready", isReady, manager.whileRunning);
+    return manager;
   }
 
   /** Starts an agent on `host`. `env` overrides environment variables for this process only. */
@@ -136,9 +170,10 @@ export class LabCluster {
     return plan;
   }
 
-  /** Stops the agents, Typha and the datastore, and removes the network. */
+  /** Stops the agents, the manager, Typha and the datastore, and removes the network. */
   async stop(): Promise<void> {
     await Promise.all([...this.#agents.values()].map((agent) => agent.stop()));
+    await this.#manager?.stop();
     await this.#typha?.stop();
     await this.store.stop();
     this.prober.close();
@@ -149,6 +184,7 @@ export class LabCluster {
   logs(): string {
     const parts = [...this.#agents].map(([host, agent]) => `--- agent ${host}\n${agent.logTail()}`);
     if (this.#typha !== undefined) parts.push(`--- typha\n${this.#typha.logTail()}`);
+    if (this.#manager !== undefined) parts.push(`--- manager\n${this.#manager.logTail()}`);
     return parts.join("\n");
   }
 }

@@ -7,8 +7,9 @@ import { json } from "node:stream/consumers";
 import { must } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
-import { waitFor, type WaitOptions } from "@bulrush/testkit";
-import { getInside } from "../cluster/namespace-http.ts";
+import { FaultProxy, waitFor, type WaitOptions } from "@bulrush/testkit";
+import { connectInside, getInside } from "../cluster/namespace-http.ts";
+import { MANAGER_HEALTH_PORT, MANAGER_PORT } from "../manager.ts";
 import { type ExpectedProbe, waitForVerdicts } from "./cells.ts";
 import { LabNetwork } from "./network.ts";
 import type { HostPlan } from "./plan.ts";
@@ -43,6 +44,7 @@ export class StandaloneAgentLab {
   readonly #wait: WaitOptions;
   readonly #bundle: string | undefined;
   readonly #agents = new Map<string, Program>();
+  readonly #managers: { readonly program: Program; readonly api: FaultProxy }[] = [];
 
   /** Creates the hosts. By default the agent runs on the first host. */
   constructor(
@@ -108,6 +110,34 @@ export class StandaloneAgentLab {
     this.#agents.set(host, agent);
   }
 
+  /**
+   * Starts a manager on the first host, as the package's unit does, and waits until it is ready. `api` forwards a port
+   * of this process's namespace to its API.
+   */
+  async startManager(env: Readonly<Record<string, string>> = {}): Promise<{ program: Program; api: FaultProxy }> {
+    const { namespace } = must(this.network.host(this.#host), this.#host);
+    const program = Program.start({
+      name: "bulrush-manager",
+      bundle: this.#bundle,
+      namespace,
+      logFile: join(WORK_DIR, "manager.log"),
+      env: {
+        DATASTORE_TYPE: "file",
+        BULRUSH_DATASTORE_DIR: this.directory,
+        MANAGER_SERVERHOST: "127.0.0.1",
+        MANAGER_HEALTHENABLED: "true",
+        MANAGER_STATEDIR: join(WORK_DIR, "state-manager"),
+        ...env,
+      },
+    });
+    const api = await FaultProxy.start(MANAGER_PORT, { dial: (port) => connectInside(namespace, port) });
+    this.#managers.push({ program, api });
+    const isReady = async (): Promise<boolean> =>
+      (await getInside(namespace, MANAGER_HEALTH_PORT, "/readiness")).status === 200;
+    await waitFor("the manager is ready", isReady, { ...this.#wait, ...program.whileRunning });
+    return { program, api };
+  }
+
   /** Kills the agent on `host`, starts a new one, and waits until it is ready. */
   async restart(host: string = this.#host): Promise<void> {
     await this.agentOf(host).stop("SIGKILL");
@@ -146,6 +176,7 @@ export class StandaloneAgentLab {
 
   async stop(): Promise<void> {
     await Promise.all([...this.#agents.values()].map((agent) => agent.stop()));
+    for (const { program, api } of this.#managers) await program.stop().finally(() => api.close());
     this.prober.close();
     this.network.close();
   }

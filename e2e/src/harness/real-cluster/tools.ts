@@ -124,6 +124,12 @@ export function frrPackages(): Promise<string> {
   return unpackedDebianPackages("frr", ["frr", "libc-ares2", "libjson-c5", "libreadline8", "libyang2"]);
 }
 
+/** Returns the root directory of the unpacked PostgreSQL and its libraries. Installing the package would start it. */
+export function postgresPackages(): Promise<string> {
+  const libraries = ["libpq5", "libicu72", "libldap-2.5-0", "libsasl2-2", "libxml2", "libreadline8"];
+  return unpackedDebianPackages("postgres", ["postgresql-15", "postgresql-client-15", ...libraries]);
+}
+
 function unpackedDebianPackages(name: string, packages: readonly string[]): Promise<string> {
   return cached(name, packages, (directory) => unpackDebianPackages(directory, packages));
 }
