@@ -22,6 +22,9 @@ importers:
       '@bulrush/e2e':
         specifier: workspace:*
         version: link:e2e
+      '@bulrush/manager':
+        specifier: workspace:*
+        version: link:packages/manager
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:packages/testkit
@@ -797,6 +800,12 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../datastore
       '@bulrush/kube':
         specifier: workspace:*
         version: link:../kube

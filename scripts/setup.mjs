@@ -10,7 +10,18 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const PNPM = "12.21.0";
 const STAMP = join(ROOT, "node_modules", ".bulrush-stamp");
-const BINS = ["node", "pnpm", "tsc", "oxlint", "biome", "knip", "bulrush-typha", "bulrush-agent", "bulrushctl"];
+const BINS = [
+  "node",
+  "pnpm",
+  "tsc",
+  "oxlint",
+  "biome",
+  "knip",
+  "bulrush-typha",
+  "bulrush-manager",
+  "bulrush-agent",
+  "bulrushctl",
+];
 
 /** Programs that the tests call, with the Debian package of each. */
 const PROGRAMS = {

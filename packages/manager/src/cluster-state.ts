@@ -1,4 +1,5 @@
-import type { SyncStatus, Update } from "@bulrush/model";
+import { setOrDelete } from "@bulrush/base";
+import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 
 /** Follows the cluster's state. Both callbacks run on the main thread and must not wait. */
 export interface ClusterListener {
@@ -19,4 +20,35 @@ export interface ClusterState {
   values(): Iterable<Update>;
   /** Adds a listener. Call it before the state starts to load. */
   subscribe(listener: ClusterListener): void;
+}
+
+/** A `ClusterState` that a syncer, a sync client or a test fills through the callbacks. */
+export class ClusterStore implements ClusterState, SyncerCallbacks {
+  status: SyncStatus = "wait-for-ready";
+  readonly #updates = new Map<string, Update>();
+  readonly #listeners: ClusterListener[] = [];
+
+  get(path: string): Update | undefined {
+    return this.#updates.get(path);
+  }
+
+  values(): Iterable<Update> {
+    return this.#updates.values();
+  }
+
+  subscribe(listener: ClusterListener): void {
+    this.#listeners.push(listener);
+  }
+
+  onUpdates(updates: readonly Update[]): void {
+    for (const listener of this.#listeners) listener.onUpdates(updates);
+    for (const update of updates)
+      setOrDelete(this.#updates, update.path, update.value === undefined ? undefined : update);
+  }
+
+  onStatusUpdated(status: SyncStatus): void {
+    if (status === this.status) return;
+    this.status = status;
+    for (const listener of this.#listeners) listener.onStatusUpdated(status);
+  }
 }

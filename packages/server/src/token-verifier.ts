@@ -105,7 +105,7 @@ export class TokenVerifier {
       this.#keys = createLocalJWKSet((await this.#get("/openid/v1/jwks")) as JSONWebKeySet);
       this.#keysProblem = undefined;
     } catch (error) {
-      this.#keysProblem = `Typha cannot load the cluster's signing keys: ${messageOf(error)}`;
+      this.#keysProblem = `Cannot load the cluster's signing keys: ${messageOf(error)}`;
     }
   }
 

@@ -1,7 +1,6 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
-import { parseArgs } from "node:util";
-import { runDaemon } from "../src/daemon/run-daemon.ts";
-import { programVersion } from "@bulrush/service";
+import { readCommandLine } from "@bulrush/server";
+import { runTypha } from "../src/daemon/run-daemon.ts";
 
 const HELP = `Usage: bulrush-typha [--config-file PATH]
 
@@ -36,33 +35,4 @@ Exit codes:
 With invalid settings, Typha keeps running, reports the errors and rereads the settings every second.
 `;
 
-interface Arguments {
-  readonly help?: boolean;
-  readonly version?: boolean;
-  readonly "config-file"?: string;
-}
-
-function readArguments(): Arguments {
-  try {
-    const { values, positionals } = parseArgs({
-      allowPositionals: true,
-      options: {
-        help: { type: "boolean", short: "h" },
-        version: { type: "boolean", short: "v" },
-        "config-file": { type: "string", short: "c" },
-      },
-    });
-    const [command, ...rest] = positionals;
-    if (command === "version" && rest.length === 0) return { ...values, version: true };
-    if (command !== undefined) throw new Error(`Unexpected argument "${command}"`);
-    return values;
-  } catch (error) {
-    console.error(`${(error as Error).message}\nTry bulrush-typha --help`);
-    process.exit(2);
-  }
-}
-
-const args = readArguments();
-if (args.help === true) console.log(HELP);
-else if (args.version === true) console.log(programVersion());
-else process.exit(await runDaemon({ env: process.env, configFile: args["config-file"] }));
+process.exit(await runTypha(process.env, readCommandLine("bulrush-typha", HELP)));

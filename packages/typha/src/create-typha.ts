@@ -5,12 +5,12 @@ import { assert, type Clock, must } from "@bulrush/base";
 import type { LoadedConfig } from "@bulrush/config";
 import { createSyncers, type DatastoreConfig, type DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
+import { type AuthDependencies, createAuth } from "@bulrush/server";
 import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
 import { serveAdminApi } from "./admin/admin-api.ts";
 import { createFleet } from "./admin/create-fleet.ts";
 import { TyphaHealth } from "./admin/health.ts";
 import { adminViews } from "./admin/views.ts";
-import { type AuthDependencies, createAuth } from "./auth/create-auth.ts";
 import { BgpFeed } from "./bgp/bgp-feed.ts";
 import { LiveLimits } from "./config/live-limits.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
@@ -264,7 +264,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   const tlsFiles = (): TlsMaterial | undefined => listener.tlsMaterial();
   const fleet = createFleet({ ...components, config, instance, views, history, service, tlsFiles });
 
-  const auth = createAuth(config, deps);
+  const auth = createAuth(config, { audience: "bulrush-typha", setting: "TyphaTokenFile" }, deps);
   const signingKey = config.FlowSigningKeyFile === "" ? undefined : readFileSync(config.FlowSigningKeyFile);
   const flows = createFlows({
     clock,

@@ -10,7 +10,7 @@ const RELOAD: Readonly<Record<ReloadClass, string>> = {
 };
 
 /** Renders a settings table as Markdown, for comparison with a SETTINGS.md golden file. */
-export function renderReference(program: string, prefix: "FELIX_" | "TYPHA_", table: SettingsTable): string {
+export function renderReference(program: string, prefix: string, table: SettingsTable): string {
   const fields = new Map([...FELIX_FIELDS].map(([field, { name }]) => [name, `\`${field}\``]));
   const header = ["Setting", "Type", "Default", "Description"];
   if (prefix === "FELIX_") header.push("FelixConfiguration field", "Reload");

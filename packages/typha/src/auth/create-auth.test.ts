@@ -5,16 +5,17 @@ import { must, systemClock } from "@bulrush/base";
 import { openDatastore } from "@bulrush/datastore";
 import type { KubeTransport } from "@bulrush/kube";
 import { ADMIN_AUDIENCE, ROUTES } from "@bulrush/proto/admin";
+import { createAuth } from "@bulrush/server";
 import { createMetrics, HealthAggregator, silentLogger as logger } from "@bulrush/service";
 import { ManualClock, tempDirectory, testRandom } from "@bulrush/testkit";
 import { loadTyphaConfig, RANDOM_PORT } from "../config/load-typha-config.ts";
 import { createTypha } from "../create-typha.ts";
 import { API_AUDIENCE, FakeCluster } from "@bulrush/server/testing";
 import { dial, testHello } from "../testing/websocket-client.ts";
-import { createAuth } from "./create-auth.ts";
 
 const AGENT = "system:serviceaccount:kube-system:agent";
 const AUDIENCE = "bulrush-typha";
+const TOKENS = { audience: AUDIENCE, setting: "TyphaTokenFile" };
 const boundTo = (name: string) => ({ "kubernetes.io": { node: { name } } });
 
 async function start(t: TestContext) {
@@ -98,7 +99,7 @@ test("the settings and the environment decide which ports need a token", () => {
     ["none", true, false],
   ] as const) {
     const { values, errors } = loadTyphaConfig({ env: { TYPHA_ADMINAUTHENTICATION: mode } });
-    const { authorizer, identifyNode } = createAuth(values, { clock: systemClock(), isInCluster });
+    const { authorizer, identifyNode } = createAuth(values, TOKENS, { clock: systemClock(), isInCluster });
     assert.deepEqual([errors, authorizer !== undefined, identifyNode], [[], isProtected, undefined], mode);
   }
 });
@@ -108,7 +109,7 @@ test("with node identity, the signing keys are loaded before the first agent con
     const [clock, stopping, fetch] = [new ManualClock(0), new AbortController(), t.mock.fn(new FakeCluster().fetch)];
     const { values } = loadTyphaConfig({ env: { TYPHA_AGENTSERVICEACCOUNT: account } });
     const openKubernetes = async () => ({ fetch }) as unknown as KubeTransport;
-    createAuth(values, { clock, openKubernetes }).start(stopping.signal);
+    createAuth(values, TOKENS, { clock, openKubernetes }).start(stopping.signal);
     await clock.advance(0);
     stopping.abort();
     assert.equal(fetch.mock.callCount() > 0, account !== "");

@@ -1,6 +1,7 @@
 import { SYNC_PORT } from "@bulrush/proto";
 import { tryParseSelector } from "@bulrush/selector";
-import { type ConfigSources, incompleteTls, loadConfig, type LoadedConfig } from "@bulrush/config";
+import { type ConfigSources, loadConfig, type LoadedConfig } from "@bulrush/config";
+import { serverTlsProblems } from "@bulrush/server";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { TYPHA_TABLE, type TyphaConfig } from "./typha-table.ts";
@@ -23,10 +24,8 @@ export function loadTyphaConfig(sources: ConfigSources): LoadedConfig<TyphaConfi
 /** Validates the node selector, the rebalancing mode and the completeness of the TLS settings. Returns error messages. */
 function typhaRules(config: TyphaConfig): readonly string[] {
   const selector = tryParseSelector(config.AgentNodeSelector);
-  const { ServerKeyFile, ServerCertFile, CAFile, ClientCN, ClientURISAN, WebhookCertFile, WebhookKeyFile } = config;
   return [
-    ...incompleteTls({ ServerKeyFile, ServerCertFile, CAFile, "ClientCN or ClientURISAN": ClientCN + ClientURISAN }),
-    ...incompleteTls({ WebhookCertFile, WebhookKeyFile }),
+    ...serverTlsProblems(config),
     ...(config.ConnectionRebalancingMode === "peers" && config.Peers.length === 0
       ? ["ConnectionRebalancingMode peers needs the addresses of the replicas in Peers"]
       : []),

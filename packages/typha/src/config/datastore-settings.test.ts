@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadTyphaConfig } from "../config/load-typha-config.ts";
-import { datastoreConfig } from "./read-settings.ts";
+import { datastoreConfig } from "@bulrush/server";
+import { loadTyphaConfig } from "./load-typha-config.ts";
 
 type Env = Readonly<Record<string, string>>;
 
@@ -10,7 +10,7 @@ function datastoreOf(env: Env, file = ""): string {
   const { values, errors } = loadTyphaConfig({ env, fileText: file, fileExists: () => true });
   if (errors.length > 0) return errors.map(({ message }) => message).join();
   try {
-    const config = datastoreConfig(env, values);
+    const config = datastoreConfig(env, values, "bulrush-typha");
     return config.type === "etcdv3" ? `etcdv3 at ${config.endpoints?.join(" ") ?? "none"}` : config.type;
   } catch (error) {
     return (error as Error).message;

@@ -1,18 +1,35 @@
 import type { Clock } from "@bulrush/base";
 import type { KubeTransport } from "@bulrush/kube";
-import { AccessReviewer, AdminAuthorizer, identifyNode, type KubeFetch, TokenVerifier } from "@bulrush/server";
-import type { TyphaConfig } from "../config/typha-table.ts";
+import { AccessReviewer } from "./access-reviewer.ts";
+import { AdminAuthorizer } from "./admin-authorizer.ts";
+import { identifyNode } from "./node-identity.ts";
+import { type KubeFetch, TokenVerifier } from "./token-verifier.ts";
+
+interface AuthSettings {
+  readonly AdminAuthentication: string;
+  readonly AgentServiceAccount: string;
+  readonly K8sNamespace: string;
+}
+
+export type Auth = ReturnType<typeof createAuth>;
 
 export interface AuthDependencies {
   readonly clock: Clock;
-  /** Connects to the API server that issues tokens. Typha closes the transport. If absent, no token is accepted. */
+  /** Connects to the API server that issues tokens. The server closes the transport. If absent, no token is accepted. */
   readonly openKubernetes?: () => Promise<KubeTransport>;
   /** Whether `AdminAuthentication: auto` requires a token. */
   readonly isInCluster?: boolean;
 }
 
-/** Creates the authenticators for Typha's sync port and admin API. Each is undefined if the settings disable it. */
-export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInCluster }: AuthDependencies) {
+/**
+ * Creates a server's authenticators for agents and for its API. Each is undefined if the settings disable it.
+ * `tokens` has the audience of the agents' tokens, and the agents' setting that names the token file.
+ */
+export function createAuth(
+  config: AuthSettings,
+  tokens: { readonly audience: string; readonly setting: string },
+  { clock, openKubernetes, isInCluster }: AuthDependencies,
+) {
   const { AdminAuthentication: mode, AgentServiceAccount: account, K8sNamespace: namespace } = config;
   let transport: KubeTransport | undefined;
   const fetch: KubeFetch = async (request) => {
@@ -25,7 +42,7 @@ export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInClu
   const verifier = new TokenVerifier(fetch, clock);
   const reviewer = new AccessReviewer(fetch, clock);
   const user = `system:serviceaccount:${namespace}:${account}`;
-  const agents = { user, audience: "bulrush-typha", setting: "TyphaTokenFile" };
+  const agents = { user, ...tokens };
   const protectsAdmin = mode === "kubernetes" || (mode === "auto" && isInCluster === true);
   return {
     /** Sends a request to the API server, over the transport that `close` closes. */

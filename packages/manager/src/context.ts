@@ -1,0 +1,31 @@
+import type { Clock } from "@bulrush/base";
+import type { DatastoreConfig } from "@bulrush/datastore";
+import type { Auth, AuthDependencies } from "@bulrush/server";
+import type { HealthAggregator, Logger, Metrics } from "@bulrush/service";
+import type { ClusterState } from "./cluster-state.ts";
+import type { ManagerConfig } from "./config/manager-table.ts";
+
+/** What the host process provides to the manager. The caller owns all of it. */
+export interface ManagerDependencies extends AuthDependencies {
+  /** The process's environment, for the standard `OTEL_*` variables and the Kubernetes client. */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Read only if no Typha is configured. */
+  readonly datastore: DatastoreConfig;
+  readonly clock: Clock;
+  /** Returns a number in [0, 1). */
+  readonly random: () => number;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly health: HealthAggregator;
+}
+
+/** What every component of the manager is given. */
+export interface Context extends ManagerDependencies {
+  /** `StateDir` is never "auto". In tests, a port is -1 for any free port. */
+  readonly config: ManagerConfig;
+  readonly state: ClusterState;
+  /** Authenticates agents and users, and sends requests to the API server. */
+  readonly auth: Auth;
+  /** Aborts when the manager begins to stop. */
+  readonly signal: AbortSignal;
+}

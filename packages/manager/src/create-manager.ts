@@ -1,0 +1,35 @@
+import { createAuth, stateDirectory } from "@bulrush/server";
+import { ClusterStore } from "./cluster-state.ts";
+import { usesTypha } from "./config/load-manager-config.ts";
+import type { ManagerConfig } from "./config/manager-table.ts";
+import type { Context, ManagerDependencies } from "./context.ts";
+import { followDatastore, followTypha } from "./state-source.ts";
+
+/**
+ * Creates, connects and starts the components. The caller handles signals and loads the settings.
+ *
+ * ```
+ *  Typha, or the datastore --> state source --> ClusterStore
+ * ```
+ */
+export function createManager(settings: ManagerConfig, deps: ManagerDependencies) {
+  const config = { ...settings, StateDir: stateDirectory(deps.env, settings.StateDir, "bulrush-manager") };
+  const stopping = new AbortController();
+  const state = new ClusterStore();
+  const auth = createAuth(config, { audience: "bulrush-manager", setting: "ManagerTokenFile" }, deps);
+  const context: Context = { ...deps, config, state, auth, signal: stopping.signal };
+  auth.start(stopping.signal);
+
+  // Components subscribe to the state above this line, before it starts to load.
+  const source = (usesTypha(config) ? followTypha : followDatastore)(context, state);
+
+  return {
+    state,
+    /** Stops all components. Call once. */
+    async stop(): Promise<void> {
+      stopping.abort(new Error("The manager is stopping"));
+      await source.stop();
+      auth.close();
+    },
+  };
+}

@@ -1,0 +1,76 @@
+import { hostname } from "node:os";
+import { messageOf, sleep } from "@bulrush/base";
+import { createWireValidator } from "@bulrush/convert";
+import { createSyncer, openDatastore } from "@bulrush/datastore";
+import type { SyncStatus } from "@bulrush/model";
+import { kubernetesConfig } from "@bulrush/server";
+import { programVersion } from "@bulrush/service";
+import { createSyncClient, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
+import type { ClusterStore } from "./cluster-state.ts";
+import type { Context } from "./context.ts";
+
+/** Fills a `ClusterStore`, and retries every failure. */
+export interface StateSource {
+  /** Returns the last reason for which the source could not be read. */
+  lastError(): string | undefined;
+  stop(): Promise<void>;
+}
+
+const RETRY_MS = 1000;
+
+/** Starts reading Typha's full stream. */
+export function followTypha(context: Context, store: ClusterStore): StateSource {
+  const { config, clock, random, logger, env, datastore } = context;
+  const discovery = typhaDiscovery(context, () => kubernetesConfig(env, datastore))();
+  const tls = typhaTls(config);
+  const validate = createWireValidator(({ path }) => logger.warn("Received an invalid value from Typha", { path }));
+  let status: SyncStatus = "wait-for-ready";
+  const report = (): void => {
+    const { phase, mayMissPods } = client.state();
+    store.onStatusUpdated(status === "in-sync" && (phase !== "streaming" || mayMissPods) ? "resync" : status);
+  };
+  const client = createSyncClient({
+    ...(tls && { tls }),
+    servers: discovery.servers,
+    hostname: hostname(),
+    info: "bulrush-manager",
+    programVersion: programVersion(),
+    syncer: "felix",
+    clock,
+    random,
+    logger,
+    onStateChange: report,
+    callbacks: {
+      onUpdates: (updates) => store.onUpdates(validate(updates)),
+      onStatusUpdated(next) {
+        status = next;
+        report();
+      },
+    },
+  });
+  client.start();
+  return { lastError: () => client.state().lastError?.message, stop: () => client.stop().finally(discovery.close) };
+}
+
+/** Starts reading the datastore. */
+export function followDatastore({ datastore, clock, logger, signal }: Context, store: ClusterStore): StateSource {
+  let lastError: string | undefined;
+  async function open() {
+    while (!signal.aborted) {
+      try {
+        const driver = await openDatastore(datastore, { clock, logger });
+        const syncer = createSyncer("felix", { driver, clock, logger, budget: datastore.budget, callbacks: store });
+        syncer.start();
+        lastError = undefined;
+        return () => syncer.stop().finally(() => driver.close());
+      } catch (error) {
+        if (messageOf(error) !== lastError) logger.error("Failed to open the datastore; retrying", { error });
+        lastError = messageOf(error);
+        await sleep(clock, RETRY_MS, signal).catch(() => {});
+      }
+    }
+    return undefined;
+  }
+  const opened = open();
+  return { lastError: () => lastError, stop: async () => (await opened)?.() };
+}
