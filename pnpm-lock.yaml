@@ -724,6 +724,9 @@ importers:
       valibot:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)
+      workerpool:
+        specifier: 10.0.3
+        version: 10.0.3
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
@@ -824,6 +827,9 @@ importers:
       valibot:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)
+      workerpool:
+        specifier: 10.0.3
+        version: 10.0.3
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
@@ -947,6 +953,9 @@ importers:
       valibot:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)
+      workerpool:
+        specifier: 10.0.3
+        version: 10.0.3
       ws:
         specifier: 8.23.0
         version: 8.23.0
@@ -3591,6 +3600,9 @@ packages:
     engines: {node: '>=22'}
     hasBin: true
 
+  workerpool@10.0.3:
+    resolution: {integrity: sha512-6z2Iis68Wqth93/G/wJP9u+R3O+d2XTlgWChGCwuT1qLbBsOYueGRZuJ++v3mtDP5KjYdy+WzvWC+VWETSVXJA==}
+
   wrap-ansi@7.0.0:
     resolution: {integrity: sha512-YVGIj2kamLSTxw6NsZjoBxfSwsn0ycdesmc4p+Q21c5zPuZ1pl+NfxVdxPtdHvmNVOQ6XSYG4AUtyt/Fi7D16Q==}
     engines: {node: '>=10'}
@@ -6060,6 +6072,8 @@ snapshots:
   webdriver-bidi-protocol@1.0.2: {}
 
   which-command@0.1.0: {}
+
+  workerpool@10.0.3: {}
 
   wrap-ansi@7.0.0:
     dependencies:
