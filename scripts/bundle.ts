@@ -34,7 +34,6 @@ const BUILDS: readonly Record<string, string>[] = [
   { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts", "bulrush-bgp": "packages/bgp/bin/bulrush-bgp.ts" },
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
   { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
-  { "flow-worker": "packages/agent/src/flows/flow-worker.ts" },
   { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...CTL_BUILD },
 ];
 const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-typha", "bulrushctl"];

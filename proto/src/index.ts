@@ -99,11 +99,3 @@ export { hashValue } from "./sync/value-hash.ts";
 export { isToolClient, SHADOW_AGENT_INFO } from "./sync/message.ts";
 export { BGP_INFO, bgpReport } from "./sync/bgp-report.ts";
 export { NODE_REPORT_LIMITS, type NodeReport, type Report } from "./sync/reports.ts";
-export {
-  type AgedLookup,
-  FLOW_LIMITS,
-  type FlowPage,
-  type FlowRequest,
-  type NameReply,
-  type NameRequest,
-} from "./sync/flow-messages.ts";

@@ -22,8 +22,6 @@ import { Agent, type AgentListener, EXIT_RESTART } from "./agent.ts";
 import { waitForFelixToStop } from "./cleanup/running-agent.ts";
 import { EffectiveSettings } from "./config/effective-settings.ts";
 import { isShadowMode, type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";
-import { startFlowExport } from "./flows/export/flow-export.ts";
-import { FlowRecorder } from "./flows/flow-recorder.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
 import { enterEnforcingMode } from "./mode/enforcing-mode.ts";
 import { shadowMode } from "./mode/shadow-mode.ts";
@@ -124,26 +122,12 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     },
   };
 
-  const flows = new FlowRecorder({
-    ...context,
-    node: config.FelixHostname,
-    directory: initial.settings.flowDirectory,
-    flowExport: startFlowExport(context),
-  });
-  shutdown.onStop("flow record", () => flows.stop());
-
   const agent = new Agent({
     ...context,
     ...components,
-    source: flows.attach(source),
+    source,
     log,
-    listeners: [
-      servers,
-      flows,
-      collectAfterStart(clock, releaseMemory),
-      notifySystemd(options.env, logger),
-      ...listeners,
-    ],
+    listeners: [servers, collectAfterStart(clock, releaseMemory), notifySystemd(options.env, logger), ...listeners],
   });
   const handlers = attach(agent);
   if (config.AdminSocketPath !== "") {
@@ -153,7 +137,6 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       path: config.AdminSocketPath,
       report: () => agent.dataplane?.report(),
       standalone: (withKeys) => agent.standalone(withKeys),
-      flows: (query) => flows.query(query, true),
       graph: () => agent.dataplane,
       rejected: () => agent.rejected.list(),
       explain: (flow, resolutions) => agent.explain(flow, resolutions),

@@ -1,12 +1,10 @@
 import { assert, Backoff, CodedError, messageOf } from "@bulrush/base";
-import type { FlowName, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
 import { Delivery } from "./delivery.ts";
 import { type DialFailure, type DialOutcome, DialRace, type DialAttempt } from "./dial-race.ts";
 import { SyncClientError } from "./errors.ts";
-import { FlowChannel } from "./flow-channel.ts";
 import { Link } from "./link.ts";
 import type { RestoredState, SyncClient, SyncClientCallbacks, SyncClientOptions, SyncClientState } from "./options.ts";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
@@ -93,8 +91,6 @@ class Client implements SyncClient {
    * current connection is lost.
    */
   #race: DialRace | undefined;
-  /** Undefined before the first connection. */
-  #flows: FlowChannel | undefined;
   /** The monotonic time from which a ping of the stale server starts a search for another. */
   #leaveStaleAtMs: number | undefined;
   #badKeyWarnedMs: number | undefined;
@@ -158,7 +154,7 @@ class Client implements SyncClient {
     this.#abort.abort(new SyncClientError("SYNC_CLIENT_CLOSED", "The sync client was stopped"));
     this.#race?.stop();
     this.#link?.connection.close();
-    this.#detach();
+    this.#reports.disconnect();
     this.#enter({ type: "none", delayMs: 0 });
     await this.#delivery.stop();
     await this.#loop;
@@ -183,11 +179,6 @@ class Client implements SyncClient {
 
   report(report: Report): void {
     this.#reports.report(report);
-  }
-
-  async lookUpNames(lookups: readonly NameLookup[]): Promise<(FlowName | undefined)[]> {
-    const names = await this.#flows?.lookUpNames(lookups);
-    return lookups.map((_, i) => names?.[i]);
   }
 
   ack(sequence: number, isClean?: boolean): void {
@@ -328,7 +319,6 @@ class Client implements SyncClient {
       onPing: (ping) => this.#onPing(ping),
       onGoodbye: () => this.#onGoodbye(link),
       onReceived: (message) => {
-        if (message.type === "name-reply" || message.type === "flow-request") this.#flows?.onMessage(message);
         this.#state.recordMessage(message);
         this.#delivery.kick();
         // A held snapshot cannot drain until the rest of it has been read.
@@ -357,8 +347,7 @@ class Client implements SyncClient {
     const previous = this.#link;
     previous?.connection.close();
     this.#enter({ type: "following", link, ended: Promise.withResolvers() });
-    this.#detach();
-    this.#flows = new FlowChannel(this.#options, (each) => link.connection.send(each));
+    this.#reports.disconnect();
     this.#reports.connect(link.connection);
     this.#state.recordWelcome(link.address, welcome, previous !== undefined);
     if (previous !== undefined)
@@ -398,7 +387,7 @@ class Client implements SyncClient {
 
   #onLost(link: Link, error: Error): void {
     this.#enter({ type: "none", delayMs: this.#reconnect.delayAfter(link.address, error, this.#isStable(link)) });
-    this.#detach();
+    this.#reports.disconnect();
     this.#state.recordFailure(error);
     // Servers routinely disconnect clients to drain or rebalance, so log those disconnects at info level.
     const isPlanned = ["draining", "rebalancing"].some((code) => code === link.goodbye?.data?.["goodbye"]);
@@ -407,12 +396,6 @@ class Client implements SyncClient {
       error,
     });
     if (this.#race !== undefined) this.#state.set({ phase: "connecting" });
-  }
-
-  /** Stops the senders that belong to one connection. */
-  #detach(): void {
-    this.#reports.disconnect();
-    this.#flows?.close();
   }
 
   #isStable(link: Link): boolean {

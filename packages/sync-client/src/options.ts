@@ -1,7 +1,6 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
 import type { AddressChange, KindPosition, ScopeRequest, SyncerType, Report } from "@bulrush/proto";
-import type { FlowName, FlowQuery, FlowRecord, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import type { ServerAddress } from "./server-address.ts";
 import type { Servers } from "./server-source.ts";
@@ -63,8 +62,6 @@ export interface SyncClientOptions {
   readonly maxPendingUpdates?: number;
   /** The maximum random delay before leaving a stale server, which spreads out reconnects. Defaults to 60 s. */
   readonly staleLeaveMs?: number;
-  /** Answers the server's queries of this node's flow record. The server reports a rejection's message as a gap. */
-  readonly queryFlows?: ((query: FlowQuery) => Promise<FlowRecord>) | undefined;
   /** Called whenever the connection phase changes. */
   readonly onStateChange?: (state: SyncClientState) => void;
 }
@@ -151,9 +148,4 @@ export interface SyncClient {
    * after 100 ms.
    */
   report(report: Report): void;
-  /**
-   * Asks the server for names, and resolves with one result per lookup. Never rejects. A result is undefined if the
-   * caller should ask again later: the name has not settled, or no server has answered.
-   */
-  lookUpNames(lookups: readonly NameLookup[]): Promise<(FlowName | undefined)[]>;
 }

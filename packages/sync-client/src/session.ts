@@ -143,10 +143,6 @@ export class Session {
         if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
         this.#onPosition(message.position);
         return;
-      case "name-reply":
-      case "flow-request":
-        if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
-        return;
       case "reject":
         this.#expect("handshake", message);
         throw disconnectError("SYNC_CLIENT_REJECTED", "rejected this client", message);

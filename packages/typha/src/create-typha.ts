@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, type Clock, must } from "@bulrush/base";
@@ -16,7 +15,6 @@ import { LiveLimits } from "./config/live-limits.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
 import type { TyphaConfig } from "./config/typha-table.ts";
 import { History } from "./fleet/history.ts";
-import { createFlows } from "./flows/create-flows.ts";
 import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore-connection.ts";
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
@@ -80,14 +78,14 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   const stopping = new AbortController();
   const adminListening = Promise.withResolvers<AddressInfo | undefined>();
   const parts = wire(config, deps, stopping.signal);
-  const { datastore, listener, balancer, history, fleet, flows, health, auth, limits } = parts;
+  const { datastore, listener, balancer, history, fleet, health, auth, limits } = parts;
   let lifecycle: Lifecycle = { name: "created" };
   let webhook: Promise<HttpServerHandle> | undefined;
 
   /** Loads the webhook on demand, so that a Typha without it does not pay for the lint checks. */
   async function startWebhook(): Promise<HttpServerHandle> {
     const { serveWebhook } = await import("./webhook/webhook-server.ts");
-    return serveWebhook({ ...deps, config, pipeline: parts.felix, flows: flows.access });
+    return serveWebhook({ ...deps, config, pipeline: parts.felix });
   }
 
   function serveAdmin(): HttpServerHandle | undefined {
@@ -96,7 +94,6 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       ...parts.views,
       state: () => fleet.local.state(),
       fleet: fleet.fleet,
-      flows: flows.routes,
       host: config.AdminHost || "0.0.0.0",
       port: config.AdminPort === RANDOM_PORT ? 0 : config.AdminPort,
       tls: syncTlsSettings(config),
@@ -167,7 +164,6 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
  *       +----------------------------- /v1/load -----------------------------+
  *
  *  SyncServer, Balancer --> History ----> /v1/state <-- Fleet of any replica <------- admin API
- *  SyncServer <-----------> AgentFlows --> /v1/flows <-- FleetFlows of any replica <-- admin API, webhook
  * ```
  * TyphaHealth and the admin views only read component state. Pipelines adapt batching and compression to the server's
  * load.
@@ -241,7 +237,6 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     logger,
     metrics: serverMetrics,
     suggestPeers: () => balancer?.suggestPeers() ?? [],
-    onNameRequest: (session, request) => void flows.agents.onNameRequest(session, request),
     onShed: ({ hello }, cause, reason) =>
       history.record("shed", cause, `Shed ${hello?.hostname} (${hello?.syncer}): ${reason}`),
   });
@@ -265,17 +260,6 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   const fleet = createFleet({ ...components, config, instance, views, history, service, tlsFiles });
 
   const auth = createAuth(config, { audience: "bulrush-typha", setting: "TyphaTokenFile" }, deps);
-  const signingKey = config.FlowSigningKeyFile === "" ? undefined : readFileSync(config.FlowSigningKeyFile);
-  const flows = createFlows({
-    clock,
-    felix,
-    fleet: fleet.fleet,
-    reviewer: auth.reviewer,
-    tls: syncTlsSettings(config),
-    signingKey: () => signingKey ?? tlsFiles()?.key,
-    sessions: () => server.sessions(),
-    nodes: () => nodes.agentNodes(),
-  });
   const listener: SyncListener = new SyncListener({
     host: config.ServerHost,
     port: syncPort(config),
@@ -291,7 +275,6 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
     load: balancer && ((reserve) => balancer.load(reserve)),
     peerViews: fleet.local,
-    flows: flows.routes,
     authorizer: auth.authorizer,
   });
   metrics.gaugeFrom(
@@ -316,5 +299,5 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     streams: () => server.sessions().length,
   });
 
-  return { ...components, felix, listener, service, history, fleet, flows, health, views, auth };
+  return { ...components, felix, listener, service, history, fleet, health, views, auth };
 }

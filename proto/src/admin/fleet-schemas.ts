@@ -1,6 +1,5 @@
 /** Schemas of the admin API routes that cover all replicas, and the types derived from them. */
 import * as v from "valibot";
-import { flowQuery } from "../flows/schemas.ts";
 import { doc, type Infer } from "../schema.ts";
 import { client, count, propagation, status, timestamp } from "./schemas.ts";
 
@@ -153,14 +152,6 @@ export const fleetState = v.object({
   nodes: v.optional(doc(v.array(v.string()), "The Nodes that should run an agent. Absent until they have been read.")),
 });
 export type FleetState = Infer<typeof fleetState>;
-
-export const peerFlowQuery = v.object({
-  query: flowQuery,
-  caller: doc(v.string(), "The user, whose share of the replica's capacity the query takes."),
-  nodes: doc(v.array(v.string()), "The nodes to read."),
-  timeoutMs: v.pipe(count, v.maxValue(60_000)),
-});
-export type PeerFlowQuery = Infer<typeof peerFlowQuery>;
 
 export const rolloutRequest = v.object({
   policies: doc(v.pipe(v.array(v.string()), v.maxLength(1000)), "Key paths."),

@@ -51,7 +51,6 @@ export type {
   FleetProblem,
   FleetState,
   FleetView,
-  PeerFlowQuery,
   PeerState,
   PolicyVersion,
   ReplicaReport,

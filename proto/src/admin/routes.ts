@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { flowQuery, flowRecord } from "../flows/schemas.ts";
 import { doc } from "../schema.ts";
-import { fleet, fleetClients, fleetState, peerFlowQuery, peerState, rollout, rolloutRequest } from "./fleet-schemas.ts";
+import { fleet, fleetClients, fleetState, peerState, rollout, rolloutRequest } from "./fleet-schemas.ts";
 import {
   caches,
   clients,
@@ -155,30 +155,6 @@ export const ROUTES = {
       summary: "Get the status and clients of this replica",
       querystring: v.object({ brief: v.optional(doc(v.string(), "If set, the clients and objects are omitted.")) }),
       response: { 200: peerState, 403: error("The certificate is not a replica's.") },
-    },
-  },
-  peerFlowNodes: {
-    method: "GET",
-    url: "/v1/flows/nodes",
-    schema: {
-      tags: ["sync"],
-      summary: "List the nodes whose agents are connected to this replica",
-      response: { 200: v.array(v.string()), 403: error("The certificate is not a replica's.") },
-    },
-  },
-  peerFlows: {
-    method: "POST",
-    url: "/v1/flows",
-    bodyLimit: 4_000_000,
-    schema: {
-      tags: ["sync"],
-      summary: "Query the flow records of this replica's agents",
-      body: peerFlowQuery,
-      produces: ["application/x-ndjson", "application/json"],
-      response: {
-        200: doc(v.unknown(), "JSON lines, as in the flow-page message."),
-        403: error("The certificate is not a replica's."),
-      },
     },
   },
   tenantFlows: {

@@ -57,15 +57,6 @@ export function localEnd(flow: RecordedFlow): FlowPeer {
   return flow.direction === "egress" ? flow.source : flow.destination;
 }
 
-/** Removes the signatures of a flow's ends, which are only for Typha and the recording node. */
-export function withoutSignatures(flow: RecordedFlow): RecordedFlow {
-  return { ...flow, source: unsigned(flow.source), destination: unsigned(flow.destination) };
-}
-
-function unsigned({ signature: _signature, ...peer }: FlowPeer): FlowPeer {
-  return peer;
-}
-
 /** Returns true if a gap stands for recorded flows that the query did not read. A check must not pass on such an answer. */
 export function isUnread({ kind }: FlowGap): boolean {
   return kind === "no-answer" || kind === "truncated";

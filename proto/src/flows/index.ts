@@ -12,7 +12,6 @@ export {
   matchesQuery,
   peerKey,
   peerName,
-  withoutSignatures,
 } from "./flows.ts";
 export type {
   FlowCoverage,
@@ -26,4 +25,3 @@ export type {
   UploadedFlow,
 } from "./schemas.ts";
 export type { FlowName, NameLookup } from "./names.ts";
-export { recordLines } from "./record-lines.ts";

@@ -23,7 +23,6 @@ const flowPeer = v.object({
   ports: v.exactOptional(
     doc(v.array(v.object({ name: v.string(), protocol: v.string(), port: count })), "That pod's named ports."),
   ),
-  signature: optionalText("Only in a node's own record: Typha's proof that the node ran this workload."),
 });
 /** One end of a flow, as of the time of the flow. */
 export type FlowPeer = Infer<typeof flowPeer>;

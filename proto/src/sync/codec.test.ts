@@ -96,7 +96,6 @@ const BAD_FRAMES: readonly (readonly [string, Buffer, ProtoErrorCode, string?])[
   ["scope as text", uncheckedFrame([6, "all"]), "PROTO_BAD_FIELD", "scope.scope"],
   ["scope as array", uncheckedFrame([6, [true, []]]), "PROTO_BAD_FIELD", "scope.scope.allPeers"],
   ["scope as map", uncheckedFrame([6, new Map([["allPeers", true]])]), "PROTO_BAD_FIELD", "scope.scope.allPeers"],
-  ["257 lookups", uncheckedFrame([7, 1, Array(257).fill(0)]), "PROTO_TOO_BIG", "name-request.lookups"],
   [
     "address with a control character",
     uncheckedFrame([19, 1, 2, [], 0, [{ address: "\n", isOwned: true }]]),

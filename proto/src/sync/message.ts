@@ -1,7 +1,6 @@
 import * as v from "valibot";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/model";
 import type { Infer } from "../schema.ts";
-import { flowPage, flowRequest, nameReply, nameRequest } from "./flow-messages.ts";
 import type { KV } from "./kv.ts";
 import { report } from "./reports.ts";
 import { ascii, list, milliseconds, openEnum, text, truncated, uint } from "./schema.ts";
@@ -20,7 +19,6 @@ import { ascii, list, milliseconds, openEnum, text, truncated, uint } from "./sc
  *    |  <-- ping --   pong, ack {sequence applied to the kernel}  ->
  *    |  scope (if the stream is scoped)  ->
  *    |  report  ->
- *    |  name-request  ->  <-- name-reply      <-- flow-request  flow-page  ->
  *    |  <-----------  goodbye {code, reason, retryAfterMs, peers}, close
  * ```
  */
@@ -30,9 +28,9 @@ export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
 /** The default sync port, the same as in Calico's Typha. */
 export const SYNC_PORT = 5473;
 /** Increment when a message or a value changes shape. See "Versions" in proto/README.md. */
-export const PROTOCOL_VERSION = 4;
+export const PROTOCOL_VERSION = 5;
 /** The oldest protocol version that clients and servers still support. */
-export const MIN_PROTOCOL_VERSION = 4;
+export const MIN_PROTOCOL_VERSION = 5;
 /** The maximum length of `ScopeRequest.namespaces`. */
 export const MAX_SCOPE_NAMESPACES = 32;
 /** The maximum length of `Delta.addresses`. */
@@ -262,7 +260,7 @@ export type Goodbye = Infer<typeof goodbye>;
 
 /** The messages of each side, by their number on the wire. Never reuse a number for another message. */
 export const MESSAGES = {
-  client: { 1: hello, 2: pong, 3: ack, 4: report, 6: scopeUpdate, 7: nameRequest, 8: flowPage },
+  client: { 1: hello, 2: pong, 3: ack, 4: report, 6: scopeUpdate },
   server: {
     16: welcome,
     17: snapshotChunk,
@@ -272,8 +270,6 @@ export const MESSAGES = {
     21: ping,
     22: reject,
     23: goodbye,
-    24: nameReply,
-    25: flowRequest,
     26: position,
   },
 };

@@ -38,12 +38,6 @@ export const EXAMPLE_MESSAGES: { readonly [M in SyncMessage as M["type"]]: M } =
     },
   },
   scope: { type: "scope", scope },
-  "name-request": {
-    type: "name-request",
-    id: 1,
-    lookups: [{ address: "::1", fromAgeMs: 5, toAgeMs: 2, service: { protocol: "tcp", port: 80 } }],
-  },
-  "flow-page": { type: "flow-page", id: 1, text: "{", isLast: false },
   welcome: {
     type: "welcome",
     version: 9999,
@@ -88,7 +82,5 @@ export const EXAMPLE_MESSAGES: { readonly [M in SyncMessage as M["type"]]: M } =
   ping: { type: "ping", sentAtMs: TIMESTAMP_MS, staleSinceMs: 1 },
   reject: { type: "reject", code: "identity", reason: "no", retryAfterMs: 5000, peers: ["10.0.0.2:5473"] },
   goodbye: { type: "goodbye", code: "draining", reason: "rollout", retryAfterMs: 0, peers: ["[fd00::2]:5473"] },
-  "name-reply": { type: "name-reply", id: 1, names: ["{}", ""] },
-  "flow-request": { type: "flow-request", id: 1, query: "{}" },
   position: { type: "position", position },
 };

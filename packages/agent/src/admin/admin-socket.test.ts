@@ -8,7 +8,6 @@ import { HealthAggregator } from "@bulrush/service";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import { type AdminSocketOptions, serveAdminSocket } from "./admin-socket.ts";
-import { testFlow } from "../testing/flows.ts";
 
 const REPORT: DriftReport = {
   ready: true,
@@ -44,7 +43,6 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<TestSer
     standalone: () => undefined,
     explain: () => undefined,
     resolutions: () => undefined,
-    flows: () => Promise.reject(new Error("Recording is disabled")),
     ...options,
   });
   await waitFor(() => socketExists(path));
@@ -141,9 +139,6 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
       ["GET", "/api/v1/drift", 503, /has not started/],
       ["GET", "/api/v1/endpoints", 503, /has not started/],
       ["GET", "/api/v1/explain?from=a/b&to=10.0.0.1&port=80", 503, /has not started/],
-      ["GET", "/api/v1/flows", 409, /Recording is disabled/],
-      ["GET", "/api/v1/flows?query={", 400, /Invalid JSON/],
-      ["GET", '/api/v1/flows?query={"limit":-1}', 400, /limit/],
       ["GET", "/else", 404, /\/api\/v1\/drift/],
       ["POST", "/api/v1/drift", 405, /Only GET/],
       ["GET", "//", 400, /Invalid request path/],
@@ -167,13 +162,6 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     assert.ok(logger.records.some(({ message }) => message === "Failed to handle HTTP request"));
     fails = false;
     assert.equal((await get(path, "/api/v1/drift")).statusCode, 200);
-    await close();
-  });
-
-  it("passes a flow query on and returns the record", async () => {
-    const record = { fromMs: 1, toMs: 2, nodes: 1, flows: [testFlow(), testFlow({ port: 81 })], gaps: [] };
-    const { close, path } = await serve({ flows: async ({ sinceMs = 0 }) => ({ ...record, fromMs: sinceMs }) });
-    assert.deepEqual(JSON.parse(await readBody(await get(path, '/api/v1/flows?query={"sinceMs":1}'))), record);
     await close();
   });
 

@@ -1,6 +1,4 @@
-import { Readable } from "node:stream";
-import { setImmediate } from "node:timers/promises";
-import { type Clock, messageOf } from "@bulrush/base";
+import type { Clock } from "@bulrush/base";
 import type { Rejection } from "@bulrush/calc";
 import type { FlowText } from "@bulrush/verdict";
 import type { DriftReport, HostReport, Resolution, ShadowReport, StandaloneReport } from "@bulrush/dataplane";
@@ -13,8 +11,6 @@ import {
   simpleRouter,
   textReply,
 } from "@bulrush/service";
-import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
-import * as v from "valibot";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import { type GraphOutput, graphReply } from "./graph-stream.ts";
 
@@ -39,8 +35,6 @@ export interface AdminSocketOptions {
   readonly explain: (flow: FlowText, resolutions?: readonly Resolution[]) => HostExplanation | undefined;
   /** Returns the addresses that the local pods have resolved, or undefined until the dataplane has started. */
   readonly resolutions: () => Promise<readonly Resolution[]> | undefined;
-  /** Queries the flow record. Rejects if recording is disabled. */
-  readonly flows: (query: FlowQuery) => Promise<FlowRecord>;
   /** Evaluates the agent's rules against current connections. Present only in shadow mode. */
   readonly shadow?: () => Promise<ShadowResult>;
 }
@@ -57,7 +51,6 @@ export interface AdminSocketOptions {
  *     GET /api/v1/rejected          policies that failed closed on this node, with the reasons
  *     GET /api/v1/shadow            connections that the agent would deny, in shadow mode
  *     GET /api/v1/standalone        the state of a standalone host, or null; `keys` adds what the agent has read
- *     GET /api/v1/flows?query=JSON  the FlowRecord that answers a FlowQuery
  */
 export function serveAdminSocket(options: AdminSocketOptions): () => Promise<void> {
   const { clock, logger, path, shadow } = options;
@@ -84,7 +77,6 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
       return "problem" in result ? textReply(503, `${result.problem}\n`) : jsonReply(result);
     },
     "/api/v1/standalone": (query) => jsonReply(options.standalone(query.has("keys")) ?? null),
-    "/api/v1/flows": (query) => flowsReply(query.get("query") ?? "{}", options),
   };
   const server = serveUnixSocket(path, { name: "admin", handler: simpleRouter(routes, logger), clock, logger });
   return () => server.close();
@@ -93,23 +85,4 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
 function jsonReply(report: object | null | undefined): Reply {
   if (report === undefined) return textReply(503, "The dataplane has not started\n");
   return { status: 200, contentType: "application/json", body: `${JSON.stringify(report)}\n` };
-}
-
-async function flowsReply(text: string, { flows }: AdminSocketOptions): Promise<Reply> {
-  // Most agents never need the schemas.
-  const { flowQuery } = await import("@bulrush/proto/admin");
-  const query = v.safeParse(v.pipe(v.string(), v.parseJson(), flowQuery), text);
-  if (!query.success) return textReply(400, `Invalid flow query: ${v.summarize(query.issues)}\n`);
-  try {
-    return { status: 200, contentType: "application/json", body: Readable.from(jsonParts(await flows(query.output))) };
-  } catch (error) {
-    return textReply(409, `${messageOf(error)}\n`);
-  }
-}
-
-/** Encodes one flow per turn of the event loop, so that a large record delays no update. */
-async function* jsonParts({ flows, ...rest }: FlowRecord): AsyncGenerator<string> {
-  yield '{"flows":[';
-  for (const [i, flow] of flows.entries()) yield setImmediate((i > 0 ? "," : "") + JSON.stringify(flow));
-  yield `],${JSON.stringify(rest).slice(1)}\n`;
 }

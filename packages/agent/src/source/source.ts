@@ -1,6 +1,6 @@
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
 import type { AddressChange, KindPosition, NodeReport } from "@bulrush/proto";
-import type { ServerAddress, SyncClient, SyncClientOptions } from "@bulrush/sync-client";
+import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
 import type { DirectoryState } from "./directory-tracker.ts";
 
 /** The state that a previous run of the agent saved and that this run has already loaded. */
@@ -12,7 +12,7 @@ export interface RestoredState {
 }
 
 /** Callbacks of an update source. The source calls them one at a time and awaits a returned promise. */
-export interface SourceCallbacks extends SyncerCallbacks, Pick<SyncClientOptions, "queryFlows"> {
+export interface SourceCallbacks extends SyncerCallbacks {
   /** Called when all updates up to `sequence` have been delivered. Only Typha and a directory have sequence numbers. */
   onSequence(sequence: number): void | Promise<void>;
   /** Receives the workload addresses that changed owner anywhere in the cluster. Only a scoped stream has them. */
@@ -60,8 +60,6 @@ export interface Source {
   reportNode?(report: NodeReport): void;
   /** Returns the position to save with the updates. Absent without Typha. */
   readonly position?: SyncClient["position"];
-  /** Names the addresses of flows. Absent without Typha. */
-  readonly lookUpNames?: SyncClient["lookUpNames"];
   /** Returns the connection status. Must be cheap, because every metrics scrape calls it. */
   report(): SourceReport;
 }

@@ -54,7 +54,6 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       programVersion: programVersion(),
       syncer,
       ...(syncer === "felix" && { scope: { allPeers, namespaces: [] } }),
-      queryFlows: callbacks.queryFlows,
       callbacks,
       clock,
       random,
@@ -79,7 +78,6 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
         client.setScope({ allPeers, namespaces: namespaces.slice(0, MAX_SCOPE_NAMESPACES) });
       },
       reportNode: (nodeReport) => client.report({ nodeReport }),
-      lookUpNames: (lookups) => client.lookUpNames(lookups),
       position: () => client.position(),
       report() {
         const state = client.state();

@@ -69,7 +69,7 @@ const STARTUP = settings(
     AdminSocketPath: {
       type: text("path"),
       default: "/var/run/calico/bulrush-agent.sock",
-      doc: "Unix socket for `bulrushctl debug drift` and `bulrushctl flows`, accessible only to root; `none` disables it.",
+      doc: "Unix socket for `bulrushctl status` and `bulrushctl debug`, accessible only to root; `none` disables it.",
     },
     HandOverOnStop: {
       type: bool(),
@@ -131,33 +131,6 @@ const STARTUP = settings(
       default: "/opt/bulrush/cni",
       nonZero: true,
       doc: "Directory from which the gate and the standard CNI plugins are installed.",
-    },
-  },
-);
-
-/** These are local settings, because a FelixConfiguration must not choose where the agent writes as root. */
-const FLOW_EXPORT = settings(
-  {},
-  {
-    FlowLogsFileEnabled: {
-      type: bool(),
-      doc: "[Export flows](../../docs/how-to/export-flows.md) as JSON lines to `flows.log`.",
-    },
-    FlowLogsFileDirectory: {
-      type: felix.absolutePath,
-      default: "/var/log/calico/flowlogs",
-      nonZero: true,
-      doc: "Directory of `flows.log`.",
-    },
-    FlowLogsFileMaxFileSizeMB: {
-      type: felix.positive(100_000),
-      default: 100,
-      doc: "Size in MiB at which `flows.log` is rotated.",
-    },
-    FlowLogsFileMaxFiles: { type: felix.positive(1000), default: 5, doc: "Number of rotated flow logs to keep." },
-    FlowLogsOTLPEndpoint: {
-      type: felix.httpUrl,
-      doc: "Base URL of an OTLP/HTTP receiver to which flows are exported, such as `http://127.0.0.1:4318`.",
     },
   },
 );
@@ -399,7 +372,6 @@ const GRAPH = settings(
 
 const SUPPORTED = {
   ...STARTUP,
-  ...FLOW_EXPORT,
   ...commonSettings({ logFile: "/var/log/calico/felix.log", healthPort: 9099, metricsPort: 9091 }),
   ...REPORTING,
   ...ENFORCEMENT,

@@ -44,12 +44,6 @@ export const uint32 = int({ min: 0, max: UINT32_MAX });
 export const mtu = int({ min: 0, max: 65_535 });
 export const routePriority = positive(2_147_483_646);
 export const absolutePath = matching("absolute path", /^\//);
-/** Credentials are refused, because the agent logs its settings. */
-export const httpUrl = refine(
-  text("URL"),
-  (url) => /^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url),
-  "is not an http or https URL without credentials or a query",
-);
 export const interfaceName = matching("interface name", /^[^\s/*]{1,15}$/);
 export const interfacePrefixes = refine(
   listOf(matching("interface prefix", /^[\w-]{1,15}$/)),

@@ -157,7 +157,11 @@ export const UNSUPPORTED: SettingsTable = {
     LocalSubnetL2ReachabilityRefreshInterval: seconds(),
   }),
   ...unsupported("kernel features are always probed", { FeatureGates: text() }),
-  ...unsupported("flows are recorded on each node, not by Goldmane", {
+  ...unsupported("bulrush-manager writes flow logs (`MANAGER_FLOWLOGSFILEENABLED`, `MANAGER_FLOWLOGSFILEDIRECTORY`)", {
+    FlowLogsFileEnabled: { type: bool(), field: false },
+    FlowLogsFileDirectory: { type: text("path"), field: false },
+  }),
+  ...unsupported("flows go to bulrush-manager (`ManagerAddr`), not to Goldmane", {
     FlowLogsCollectorDebugTrace: bool(),
     FlowLogsGoldmaneServer: text(),
     FlowLogsPolicyEvaluationMode: text(),

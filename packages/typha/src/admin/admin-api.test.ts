@@ -49,7 +49,6 @@ const OPTIONS: AdminApiOptions = {
     view: () => assert.fail(),
     clients: () => assert.fail(),
   },
-  flows: { query: () => assert.fail() },
   state: () => assert.fail(),
   clients: () => ({ clients: [] }),
   caches: () => ({ caches: [] }),

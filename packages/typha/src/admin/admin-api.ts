@@ -16,7 +16,6 @@ import {
 import { type AdminAuthorizer, createHttpApp, type HttpApp, requestListener, type UserInfo } from "@bulrush/server";
 import { FairPool, type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
 import type { Fleet } from "../fleet/fleet.ts";
-import type { FlowRoutes } from "../flows/create-flows.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { snapshotBody, type SnapshotView } from "./snapshot-body.ts";
 
@@ -32,7 +31,6 @@ export interface AdminViews {
 export interface AdminApiOptions extends AdminViews {
   readonly state: () => PeerState;
   readonly fleet: Pick<Fleet, "state" | "view" | "clients">;
-  readonly flows: Pick<FlowRoutes, "query">;
   readonly host: string;
   /** Port to listen on, or 0 for any free port. */
   readonly port: number;
@@ -107,9 +105,7 @@ function requireToken(app: HttpApp, authorizer: AdminAuthorizer): void {
       proceed();
       return;
     }
-    // The flows route authorizes each namespace itself.
-    const check = request.routeOptions.url === ROUTES.flows.url ? "authenticate" : "authorize";
-    void authorizer[check](request.headers.authorization, request.ip).then((decision) => {
+    void authorizer.authorize(request.headers.authorization, request.ip).then((decision) => {
       // Skip the route handler if the client disconnected during authorization. The handler would miss the close event
       // and never release its resources.
       if (request.socket.destroyed) return;
@@ -132,10 +128,6 @@ function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {
   app.route({ ...ROUTES.fleetState, handler: () => views.fleet.state() });
   app.route({ ...ROUTES.fleet, handler: () => views.fleet.view() });
   app.route({ ...ROUTES.fleetClients, handler: () => views.fleet.clients() });
-  app.route({
-    ...ROUTES.flows,
-    handler: (request, reply) => views.flows.query(request.body, request.getDecorator("user"), reply),
-  });
   // The OpenAPI document is rarely requested, so its libraries are loaded on demand.
   app.route({ ...ROUTES.openApi, handler: async () => (await import("./open-api.ts")).openApiDocument() });
   app.route({ ...ROUTES.forecast, handler: ({ query }) => forecastLimit(query) });

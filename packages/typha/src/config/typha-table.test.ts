@@ -143,7 +143,6 @@ const ROWS: readonly Row[] = [
   ["AdminPort", PORT, 9097],
   ["WebhookPort", PORT, 5475],
   ["WebhookTokenFile", TEXT, ""],
-  ["FlowSigningKeyFile", TEXT, ""],
   ["AgentNodeSelector", TEXT, "kubernetes.io/os != 'windows'"],
   ["Peers", { valid: [["a:1, [fd00::1]:2", ["a:1", "[fd00::1]:2"]]], invalid: ["a", "a:1,http://b:2"], none: [] }, []],
   ["ReplicaName", TEXT, ""],

@@ -89,10 +89,6 @@ export const TYPHA_TABLE = {
   },
   ServerHost: { type: host(), critical: true, doc: "Address of the sync server. Defaults to all addresses." },
   ServerPort: { type: port(), default: 0, doc: "Port of the sync server; 0 means 5473." },
-  FlowSigningKeyFile: {
-    type: existingFile(),
-    doc: "A secret, equal on all replicas, that [verifies recorded flows](../../docs/design/flows.md#compromised-nodes). If unset, `ServerKeyFile` is used. Set it if that key changes regularly.",
-  },
   ServerKeyFile: { type: existingFile(), critical: true, doc: "Key of the server certificate." },
   ServerCertFile: { type: existingFile(), critical: true, doc: "Certificate of the sync server." },
   CAFile: { type: existingFile(), critical: true, doc: "CA that client certificates must chain to." },

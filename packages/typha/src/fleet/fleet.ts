@@ -80,7 +80,7 @@ export class Fleet {
   }
 
   /** Returns the other known replicas, which include this one until it has recognized itself. */
-  async otherReplicas(): Promise<{ replicas: readonly TyphaReplica[]; discoveryError: string | undefined }> {
+  async #otherReplicas(): Promise<{ replicas: readonly TyphaReplica[]; discoveryError: string | undefined }> {
     const discoveryError = await this.#discover();
     const replicas = this.#replicas
       .filter(({ id }) => id !== this.#self?.id)
@@ -129,7 +129,7 @@ export class Fleet {
   /** Returns one result per replica, including this one, even if the list has several entries for a replica. */
   async #queryAll(path: string): Promise<{ results: readonly ReplicaResult[]; discoveryError: string | undefined }> {
     const { instance, name, local } = this.#options;
-    const { replicas: others, discoveryError } = await this.otherReplicas();
+    const { replicas: others, discoveryError } = await this.#otherReplicas();
     const results = await Promise.all(others.map((replica) => this.#query(replica, path)));
     const seen = new Set([instance]);
     const distinct = results.filter(

@@ -4,7 +4,6 @@ import type { Problem } from "@bulrush/convert";
 import { formatKey, rollbackOf, type SyncStatus, type Update } from "@bulrush/model";
 import { frameMessage, type SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
-import { AddressHistory } from "@bulrush/verdict/history";
 import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { FeaturesInUse } from "./features-in-use.ts";
@@ -54,8 +53,6 @@ export class Pipeline {
   readonly type: SyncerType;
   readonly cache: SnapshotCache;
   readonly policies: PolicyVersions;
-  /** Empty unless this is the Felix stream. */
-  readonly addresses: AddressHistory;
   readonly stream: ServedStream;
   /** Describes the syncer to create for `start`. */
   readonly consumer: SyncerConsumer;
@@ -94,8 +91,6 @@ export class Pipeline {
     const scopes =
       type === "felix" ? new ScopedStreams(this.cache, clock, yieldToEventLoop, options.maxMessageKVs) : undefined;
     this.policies = new PolicyVersions(this.cache);
-    this.addresses = new AddressHistory(clock);
-    let published = this.cache.head.snapshot;
     this.#feeder = new CacheFeeder({
       cache: this.cache,
       clock,
@@ -105,9 +100,6 @@ export class Pipeline {
       onPublished: (result, updates) => {
         metrics.onPublished(result);
         this.policies.onPublished(updates);
-        if (type === "felix") this.addresses.onUpdates(updates, (path) => published.get(path)?.value);
-        this.addresses.onStatusUpdated(this.status);
-        published = this.cache.head.snapshot;
       },
     });
     this.consumer = {

@@ -1,15 +1,11 @@
-import { abortable, formatList, hasCode, messageOf, Throttle } from "@bulrush/base";
+import { formatList, hasCode, messageOf, Throttle } from "@bulrush/base";
 import {
   type ClientMessage,
   decodeClientMessage,
-  type FlowPage,
-  type FlowRequest,
   frameMessage,
   type GoodbyeCode,
   type Hello,
   MIN_PROTOCOL_VERSION,
-  type NameReply,
-  type NameRequest,
   type Report,
   PROTOCOL_VERSION,
   ProtoError,
@@ -33,8 +29,6 @@ const ADMISSION_POLL_MS = 100;
 /** The rate limit of a client's messages and WebSocket pings. A normal client sends a few per second. */
 const INBOUND_BURST = 500;
 const INBOUND_INTERVAL_MS = 10;
-/** Flow messages are dropped while this much waits for a client that does not read. */
-const MAX_QUEUED_BYTES = 128 * 1024;
 /** Final frame for a client that has already received its goodbye message. */
 const EMPTY_FRAME: Buffer = Buffer.alloc(0);
 /** WebSocket close codes for "going away" and "policy violation" (RFC 6455 section 7.4.1). */
@@ -68,7 +62,6 @@ export interface SessionContext extends StreamContext {
   ): Promise<Opening | undefined>;
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   sourceOf(type: SyncerType): StreamSource;
-  onNameRequest(session: ClientSession, request: NameRequest): void;
   /** Called when the server sheds a healthy client. `cause` is a stable identifier, and `reason` a sentence. */
   onShed(session: ClientSession, cause: string, reason: string): void;
   onStreaming(session: ClientSession): void;
@@ -125,8 +118,6 @@ export class ClientSession {
   readonly connectedAtMs: number;
   readonly #context: SessionContext;
   readonly #throttle: Throttle;
-  /** The flow pages that the client owes, by query ID. */
-  readonly #pages = new Map<number, PromiseWithResolvers<FlowPage>>();
   #state: State;
   #hello: Hello | undefined;
   #stream: ClientStream | undefined;
@@ -170,22 +161,6 @@ export class ClientSession {
       onViolation: (violation, detail) => this.#onViolation(violation, detail),
       onClose: () => this.#onClose(),
     });
-  }
-
-  /** Sends a flow message after the pending updates, unless the client has left or does not read. */
-  send(message: NameReply | FlowRequest): void {
-    if (this.state === "streaming" && this.#stream !== undefined && this.#stream.queuedBytes < MAX_QUEUED_BYTES)
-      this.#stream.send(frameMessage(message, { compressFromBytes: 4096 }));
-  }
-
-  /** Asks for a page of the client's flow record. Rejects if `signal` aborts or the client disconnects first. */
-  async requestPage(request: FlowRequest, signal: AbortSignal): Promise<FlowPage> {
-    signal.throwIfAborted();
-    if (this.state !== "streaming") throw new Error("the agent has disconnected");
-    const page = Promise.withResolvers<FlowPage>();
-    this.#pages.set(request.id, page);
-    this.send(request);
-    return abortable(page.promise, signal).finally(() => this.#pages.delete(request.id));
   }
 
   /** Sends a reject message and closes the connection. Does nothing after the welcome message. */
@@ -286,12 +261,6 @@ export class ClientSession {
       this.#onUndecodable(error);
       return;
     }
-    if (message.type === "flow-page" && this.#pages.has(message.id)) {
-      // The server sets the pace of the pages that it asks for, so they do not count against the rate limit.
-      this.#pages.get(message.id)?.resolve(message);
-      this.#pages.delete(message.id);
-      return;
-    }
     if (this.#enforceRateLimit()) return;
     if (this.state === "hello") this.#onHello(message);
     else this.#onStreamMessage(message);
@@ -380,8 +349,6 @@ export class ClientSession {
     } else if (message.type === "report") {
       const { type: _, ...report } = message;
       this.#report = report;
-    } else if (message.type === "name-request") {
-      this.#context.onNameRequest(this, message);
     } else if (message.type === "hello") {
       this.goodbye("bad-message", "Received a second hello message");
     } else if (message.type === "scope" || message.type === "ack") {
@@ -425,7 +392,6 @@ export class ClientSession {
     const wasStreaming = this.#stream !== undefined;
     this.#stream?.stop();
     this.#state = { type: "closed" };
-    for (const page of this.#pages.values()) page.reject(new Error("the agent has disconnected"));
     if (wasStreaming) this.#context.logger.info("Client disconnected", this.describe());
     this.#context.onClosed(this);
   }

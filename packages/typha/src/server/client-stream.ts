@@ -126,11 +126,6 @@ export class ClientStream {
     return this.#write !== undefined;
   }
 
-  /** The size of the frames from `send` that wait for the socket. */
-  get queuedBytes(): number {
-    return this.#controlFrames.reduce((sum, { length }) => sum + length, 0);
-  }
-
   /** Sends the `welcome` message to the client and starts streaming updates. Call once. */
   begin({ sequence, frames, cursor }: Opening, connectionId: string, version: number): void {
     const { epoch, syncer } = this.#cache;

@@ -32,16 +32,9 @@ export async function fetchReplica<T>(options: ReplicaRequest<T>): Promise<T> {
   return body.output;
 }
 
-/** Sends a GET request, or a POST request with `body` as JSON. Rejects unless the response has status 200. */
-export async function requestReplica(
-  { address, path, name, tls, signal }: Omit<ReplicaRequest<unknown>, "schema" | "maxBytes">,
-  body?: object,
-): Promise<IncomingMessage> {
-  const options = {
-    agent: false,
-    signal,
-    ...(body && { method: "POST", headers: { "content-type": "application/json" } }),
-  };
+/** Sends a GET request. Rejects unless the response has status 200. */
+async function requestReplica({ address, path, name, tls, signal }: ReplicaRequest<unknown>): Promise<IncomingMessage> {
+  const options = { agent: false, signal };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request =
       tls === undefined
@@ -49,7 +42,7 @@ export async function requestReplica(
         : httpsRequest(`https://${address}${path}`, { ...options, ...tlsOptions(tls) });
     request.on("response", resolve);
     request.on("error", reject);
-    request.end(body && JSON.stringify(body));
+    request.end();
   });
   if (response.statusCode === 200) return response;
   response.destroy();

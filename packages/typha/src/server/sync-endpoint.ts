@@ -5,25 +5,9 @@ import type { TLSSocket } from "node:tls";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
-import {
-  type PeerState,
-  type Rollout,
-  type RolloutRequest,
-  ROUTES,
-  type ServerLoad,
-  TOKEN_HEADER,
-} from "@bulrush/proto/admin";
-import {
-  type AdminAuthorizer,
-  createHttpApp,
-  type HttpApp,
-  httpError,
-  type NodeIdentity,
-  requestListener,
-  type UserInfo,
-} from "@bulrush/server";
+import { type PeerState, type Rollout, type RolloutRequest, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
+import { type AdminAuthorizer, createHttpApp, httpError, type NodeIdentity, requestListener } from "@bulrush/server";
 import type { Logger } from "@bulrush/service";
-import type { FlowRoutes } from "../flows/create-flows.ts";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { peerName } from "./peer-name.ts";
@@ -55,8 +39,7 @@ export interface SyncEndpointOptions {
     readonly state: () => PeerState;
     readonly rollout: (request: RolloutRequest) => Rollout;
   };
-  readonly flows?: FlowRoutes;
-  /** Checks bearer tokens. If absent, a client certificate suffices for `/v1/rollout`, and tenants have no route. */
+  /** Checks bearer tokens. If absent, a client certificate suffices for `/v1/rollout`. */
   readonly authorizer?: AdminAuthorizer | undefined;
 }
 
@@ -74,8 +57,6 @@ interface Peer {
   requestProblem?: string;
   /** True if the peer sent Calico's sync protocol instead of HTTP. */
   isCalico?: boolean;
-  /** True if the peer has authenticated as a tenant, which needs no certificate. */
-  hasToken?: boolean;
 }
 
 const MAX_HEAD_BYTES = 8 * 1024;
@@ -84,7 +65,7 @@ const MAX_ROLLOUT_BYTES = 512 * 1024;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
- * upgrade, `/v1/load`, `/v1/rollout` or a route for replicas or tenants. `SyncListener` listens and enforces deadlines.
+ * upgrade, `/v1/load`, `/v1/rollout` or a route for replicas. `SyncListener` listens and enforces deadlines.
  *
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
@@ -214,7 +195,6 @@ export class SyncEndpoint {
         handler: ({ body }) => peerViews.rollout(body),
       });
     }
-    this.#addFlowRoutes(app);
     app.setNotFoundHandler(({ socket, url }, reply) => {
       const error = `Expected a WebSocket upgrade at ${SYNC_PATH}`;
       const peer = this.#peers.get(socket);
@@ -231,28 +211,6 @@ export class SyncEndpoint {
     if (this.#peers.get(socket)?.isReplica !== true) throw httpError(403, "A Typha certificate is required");
   };
 
-  #addFlowRoutes(app: HttpApp): void {
-    const { flows, authorizer } = this.#options;
-    if (flows === undefined) return;
-    const onRequest = this.#requireReplica;
-    app.route({ ...ROUTES.peerFlowNodes, onRequest, handler: () => flows.nodes() });
-    app.route({ ...ROUTES.peerFlows, onRequest, handler: ({ body }, reply) => flows.queryAgents(body, reply) });
-    if (authorizer === undefined) return;
-    app.decorateRequest("user", undefined);
-    app.route({
-      ...ROUTES.tenantFlows,
-      onRequest: async (request) => {
-        const decision = await authorizer.authenticateSigned(String(request.headers[TOKEN_HEADER]), request.ip);
-        if ("error" in decision) throw httpError(decision.status, decision.error);
-        request.setDecorator("user", decision.user);
-        const peer = this.#peers.get(request.socket);
-        if (peer !== undefined) peer.hasToken = true;
-      },
-      handler: (request, reply) =>
-        flows.query(request.body, must(request.getDecorator<UserInfo>("user"), "the user"), reply),
-    });
-  }
-
   #track(socket: Socket, peer: Peer): void {
     this.#peers.set(socket, peer);
     // Node.js responds to a malformed HTTP request itself, then destroys the socket with the parser's error.
@@ -262,7 +220,7 @@ export class SyncEndpoint {
       peer.isCalico ||= error.rawPacket !== undefined && isCalicoProtocol(error.rawPacket);
     });
     socket.once("close", () => {
-      if (this.#peers.has(socket) && peer.hasToken !== true) this.#reportRefusal(peer);
+      if (this.#peers.has(socket)) this.#reportRefusal(peer);
     });
   }
 

@@ -43,7 +43,6 @@ export interface SyncServerOptions {
   readonly metrics: ServerMetrics;
   /** Returns other replicas to suggest to a departing client, best first. By default none are suggested. */
   readonly suggestPeers?: () => readonly string[];
-  readonly onNameRequest?: SessionContext["onNameRequest"];
   readonly onShed?: SessionContext["onShed"];
 }
 
@@ -158,7 +157,6 @@ export class SyncServer {
       sourceOf: (type) => this.#streams.get(type)?.source ?? NO_SOURCE,
       staleness: (type) => this.#staleness(type),
       propagation: (type) => this.propagation(type),
-      onNameRequest: options.onNameRequest ?? (() => {}),
       onShed: options.onShed ?? (() => {}),
       onStreaming: (session) => this.#onStreaming(session),
       onClosed: (session) => this.#onClosed(session),
