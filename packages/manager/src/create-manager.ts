@@ -3,7 +3,10 @@ import { ClusterStore } from "./cluster-state.ts";
 import { usesTypha } from "./config/load-manager-config.ts";
 import type { ManagerConfig } from "./config/manager-table.ts";
 import type { Context, ManagerDependencies } from "./context.ts";
+import { type LeaderTask, runAsLeader } from "./leader/run-as-leader.ts";
+import { writeStatus } from "./policy-status/write-status.ts";
 import { followDatastore, followTypha } from "./state-source.ts";
+import { linkToTypha } from "./typha/typha-link.ts";
 
 /**
  * Creates, connects and starts the components. The caller handles signals and loads the settings.
@@ -20,15 +23,22 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
   const context: Context = { ...deps, config, state, auth, signal: stopping.signal };
   auth.start(stopping.signal);
 
+  const typha = usesTypha(config) ? linkToTypha(context) : undefined;
+
+  const leaderTasks: LeaderTask[] = [];
+  if (typha && config.PolicyStatus !== "off") leaderTasks.push((term) => writeStatus(context, typha, term));
+  const leadership = runAsLeader(context, leaderTasks);
+
   // Components subscribe to the state above this line, before it starts to load.
-  const source = (usesTypha(config) ? followTypha : followDatastore)(context, state);
+  const source = typha ? followTypha(context, typha, state) : followDatastore(context, state);
 
   return {
     state,
     /** Stops all components. Call once. */
     async stop(): Promise<void> {
       stopping.abort(new Error("The manager is stopping"));
-      await source.stop();
+      await Promise.all([source.stop(), leadership]);
+      typha?.close();
       auth.close();
     },
   };

@@ -6,6 +6,8 @@ import { createManager } from "./create-manager.ts";
 
 /** Runs the manager's process and resolves with its exit code. */
 export function runManager(env: NodeJS.ProcessEnv, configFile = "/etc/bulrush/manager.cfg"): Promise<number> {
+  // SIGHUP would otherwise end the process.
+  process.on("SIGHUP", () => {});
   return runDaemon({
     program: "bulrush-manager",
     env,

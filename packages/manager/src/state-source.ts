@@ -3,11 +3,11 @@ import { messageOf, sleep } from "@bulrush/base";
 import { createWireValidator } from "@bulrush/convert";
 import { createSyncer, openDatastore } from "@bulrush/datastore";
 import type { SyncStatus } from "@bulrush/model";
-import { kubernetesConfig } from "@bulrush/server";
 import { programVersion } from "@bulrush/service";
-import { createSyncClient, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
+import { createSyncClient } from "@bulrush/sync-client";
 import type { ClusterStore } from "./cluster-state.ts";
 import type { Context } from "./context.ts";
+import type { TyphaLink } from "./typha/typha-link.ts";
 
 /** Fills a `ClusterStore`, and retries every failure. */
 export interface StateSource {
@@ -19,10 +19,11 @@ export interface StateSource {
 const RETRY_MS = 1000;
 
 /** Starts reading Typha's full stream. */
-export function followTypha(context: Context, store: ClusterStore): StateSource {
-  const { config, clock, random, logger, env, datastore } = context;
-  const discovery = typhaDiscovery(context, () => kubernetesConfig(env, datastore))();
-  const tls = typhaTls(config);
+export function followTypha(
+  { clock, random, logger }: Context,
+  { servers, tls }: TyphaLink,
+  store: ClusterStore,
+): StateSource {
   const validate = createWireValidator(({ path }) => logger.warn("Received an invalid value from Typha", { path }));
   let status: SyncStatus = "wait-for-ready";
   const report = (): void => {
@@ -31,7 +32,7 @@ export function followTypha(context: Context, store: ClusterStore): StateSource 
   };
   const client = createSyncClient({
     ...(tls && { tls }),
-    servers: discovery.servers,
+    servers,
     hostname: hostname(),
     info: "bulrush-manager",
     programVersion: programVersion(),
@@ -49,7 +50,7 @@ export function followTypha(context: Context, store: ClusterStore): StateSource 
     },
   });
   client.start();
-  return { lastError: () => client.state().lastError?.message, stop: () => client.stop().finally(discovery.close) };
+  return { lastError: () => client.state().lastError?.message, stop: () => client.stop() };
 }
 
 /** Starts reading the datastore. */

@@ -192,11 +192,6 @@ const HIDDEN: Groups = {
       summary: "Run a probe pod for helm test",
       load: async () => (await import("../install/serve-probe.ts")).serveProbe,
     },
-    {
-      name: "write-status",
-      summary: "Write the status of every policy to the Kubernetes API",
-      load: async () => (await import("../policy-status/write-status.ts")).writeStatus,
-    },
   ],
 };
 

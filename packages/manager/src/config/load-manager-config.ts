@@ -12,6 +12,9 @@ function managerRules(config: ManagerConfig): readonly string[] {
   return [
     ...serverTlsProblems(config),
     ...incompleteTls({ TyphaKeyFile, TyphaCertFile, TyphaCAFile, "TyphaCN or TyphaURISAN": TyphaCN + TyphaURISAN }),
+    ...(config.PolicyStatus !== "off" && !usesTypha(config)
+      ? ["PolicyStatus needs TyphaAddr or TyphaK8sServiceName"]
+      : []),
     ...(TyphaTokenFile !== "" && TyphaKeyFile === "" ? ["TyphaTokenFile needs the TLS settings for Typha"] : []),
   ];
 }

@@ -13,7 +13,7 @@ import {
 } from "@bulrush/model";
 import type { PolicyStatus } from "@bulrush/proto/admin";
 import type { CoreV1Event, V1ObjectMeta } from "@kubernetes/client-node";
-import { type ClusterAccess, microTime } from "./lease.ts";
+import { type ClusterAccess, microTime } from "../leader/lease.ts";
 import type { PolicyObject, StatusWriter } from "./status-writer.ts";
 
 export interface PolicySource {

@@ -1,0 +1,38 @@
+import { messageOf, putRecent } from "@bulrush/base";
+import { openTransport } from "@bulrush/kube";
+import { kubernetesConfig } from "@bulrush/server";
+import type { Context } from "../context.ts";
+import { type ClusterAccess, whileElected } from "./lease.ts";
+
+/** Work that only one replica may do. It starts with each term, ends when the signal aborts, and never rejects. */
+export type LeaderTask = (term: ClusterAccess) => Promise<void>;
+
+const LEASE = "bulrush-manager";
+/** Above the status writer's own limit, so that its writes never delay the renewal of the Lease. */
+const REQUESTS_PER_SECOND = 200;
+const LOG_INTERVAL_MS = 60_000;
+
+/** Runs `tasks` while this replica holds the Lease. Resolves once the manager has stopped and released it. */
+export async function runAsLeader(context: Context, tasks: readonly LeaderTask[]): Promise<void> {
+  if (tasks.length === 0) return;
+  const { config, env, datastore, clock, logger, signal } = context;
+  const loggedAtMs = new Map<string, number>();
+  const warn = (error: unknown): void => {
+    const problem = messageOf(error);
+    if (clock.monotonicMs() - (loggedAtMs.get(problem) ?? -LOG_INTERVAL_MS) < LOG_INTERVAL_MS) return;
+    putRecent(loggedAtMs, problem, clock.monotonicMs(), 1000);
+    logger.warn("Request failed; retrying", { problem });
+  };
+  try {
+    const transport = await openTransport({ ...kubernetesConfig(env, datastore), qps: REQUESTS_PER_SECOND }, clock);
+    const path = `/apis/coordination.k8s.io/v1/namespaces/${config.K8sNamespace}/leases/${LEASE}`;
+    await whileElected({ transport, clock, signal, warn }, path, (term) => {
+      logger.info("Acquired the Lease", { path });
+      term.addEventListener("abort", () => logger.info("No longer holding the Lease", { path }));
+      for (const task of tasks) void task({ transport, clock, signal: term, warn });
+    });
+    transport.close();
+  } catch (error) {
+    logger.error("Cannot configure the Kubernetes client; not writing status or restoring policies", { error });
+  }
+}
