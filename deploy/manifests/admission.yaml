@@ -69,7 +69,7 @@ roleRef:
   name: bulrush-status-annotation
 subjects:
   - kind: ServiceAccount
-    name: bulrush-status
+    name: bulrush-manager
     namespace: "kube-system"
 ---
 # Source: bulrush/templates/admission/early-addresses.yaml
@@ -2124,6 +2124,39 @@ spec:
       message: The object has an unknown field; run bulrushctl validate to find it
       messageExpression: variables.root.substring(1)
 ---
+# Source: bulrush/templates/admission/mirror-pods.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-mirror-pods
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [pods, pods/status]
+  matchConditions:
+    # NodeRestriction keeps a kubelet from relabeling its other pods, but a cluster can run without that plugin.
+    - name: mirror-or-relabeled-by-kubelet
+      expression: >-
+        'kubernetes.io/config.mirror' in object.metadata.?annotations.orValue({}) ||
+        request.userInfo.username.startsWith('system:node:') &&
+        (oldObject == null || object.metadata.?labels.orValue({}) != oldObject.metadata.?labels.orValue({}))
+  validations:
+    - expression: >-
+        object.metadata.?labels[?'app.kubernetes.io/name'].orValue('') != 'bulrush' &&
+        !object.metadata.?labels[?'k8s-app'].orValue('').matches('^(calico-typha$|bulrush-)')
+      message: A kubelet may not give a pod the labels of Bulrush. Change the labels k8s-app and app.kubernetes.io/name of the static pod
+      reason: Forbidden
+---
 # Source: bulrush/templates/admission/own-ipam.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -2406,7 +2439,7 @@ spec:
   # Matches the account in any namespace, so that the writer stays confined if a tool such as Kustomize moves it.
   matchConditions:
     - name: status-writer
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-status$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$')
   variables:
     - name: key
       expression: "'bulrush.io/status'"
@@ -2434,6 +2467,38 @@ spec:
         old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue() &&
         !entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue()))
       message: The status writer may not use server-side apply on a NetworkPolicy
+      reason: Forbidden
+---
+# Source: bulrush/templates/admission/status-events.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-status-events
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [events]
+    # An Event of events.k8s.io has other fields, and the manager has no permission in that group.
+    matchPolicy: Exact
+  matchConditions:
+    - name: manager
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$')
+  validations:
+    - expression: >-
+        object.metadata.name.startsWith('bulrush.') &&
+        object.involvedObject.?apiVersion.orValue('').matches('^((crd[.])?projectcalico[.]org|(policy[.])?networking[.]k8s[.]io)/') &&
+        object.involvedObject.?kind.orValue('').endsWith('NetworkPolicy')
+      message: The manager may write only its own Events, which are named bulrush.* and concern a network policy
       reason: Forbidden
 ---
 # Source: bulrush/templates/admission/tiers.yaml
@@ -2876,6 +2941,21 @@ spec:
   policyName: bulrush-fields-tiers
   validationActions: [Deny]
 ---
+# Source: bulrush/templates/admission/mirror-pods.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-mirror-pods
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-mirror-pods
+  validationActions: [Deny]
+---
 # Source: bulrush/templates/admission/own-ipam.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -2949,6 +3029,21 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 spec:
   policyName: bulrush-status-annotation
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/status-events.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-status-events
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-status-events
   validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/tiers.yaml

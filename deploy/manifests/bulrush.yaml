@@ -147,7 +147,7 @@ rules:
     - get
     - list
     - watch
-  # Lets Typha check the tokens of agents and admin API clients. Reviews store nothing.
+  # For checking the tokens of agents and API clients. Reviews store nothing.
   - nonResourceURLs: [/openid/v1/jwks]
     verbs: [get]
   - apiGroups: [authentication.k8s.io]
@@ -234,25 +234,6 @@ rules:
     resources: [configmaps]
     resourceNames: [bulrush-typha-limits]
     verbs: [get]
----
-# Source: bulrush/templates/typha/rbac.yaml
-# Lets a tenant's bulrushctl reach Typha, which authorizes each flow query itself. The chart binds it to nobody.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: bulrush-flows
-  namespace: "kube-system"
-  labels:
-    k8s-app: calico-typha
-    app.kubernetes.io/name: bulrush
-    app.kubernetes.io/instance: "bulrush"
-    app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.1.0"
-rules:
-  - apiGroups: [""]
-    resources: [services/proxy]
-    resourceNames: ["https:calico-typha:calico-typha"]
-    verbs: [create]
 ---
 # Source: bulrush/templates/typha/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -410,10 +391,12 @@ spec:
               value: kubernetes.io/os == 'linux'
             - name: TYPHA_SHUTDOWNTIMEOUTSECS
               value: "280"
-            - name: TYPHA_AGENTSERVICEACCOUNT
-              value: bulrush-agent
+            - name: TYPHA_MANAGERSERVICEACCOUNT
+              value: bulrush-manager
             - name: TYPHA_ADMINAUTHENTICATION
               value: kubernetes
+            - name: TYPHA_AGENTSERVICEACCOUNT
+              value: bulrush-agent
             - name: BULRUSH_ADMIN_TOKEN_FILE
               value: /etc/bulrush/token/token
             - name: TYPHA_CAFILE
@@ -430,14 +413,14 @@ spec:
                   key: uri-san
                   name: node-certs
                   optional: true
-            - name: TYPHA_WEBHOOKPORT
-              value: "5475"
             - name: TYPHA_WEBHOOKCERTFILE
               value: /etc/bulrush/webhook/tls.crt
             - name: TYPHA_WEBHOOKKEYFILE
               value: /etc/bulrush/webhook/tls.key
             - name: TYPHA_WEBHOOKTOKENFILE
               value: /etc/bulrush/webhook/token
+            - name: TYPHA_WEBHOOKPORT
+              value: "5475"
           ports:
             - name: calico-typha
               containerPort: 5473
@@ -487,12 +470,11 @@ spec:
         - name: token
           projected:
             sources:
-              # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
+              # A long lifetime lets a node that is cut off from the API server keep reconnecting.
               - serviceAccountToken: {path: token, audience: bulrush-admin, expirationSeconds: 86400}
         - name: webhook
           projected:
             defaultMode: 288 # 0440
-            # Typha starts without these Secrets, and serves the webhook once it has the certificate.
             sources:
               - secret: {name: typha-webhook-certs, optional: true}
               - secret: {name: typha-webhook-token, optional: true}
@@ -647,6 +629,10 @@ spec:
               value: calico-typha
             - name: FELIX_TYPHATOKENFILE
               value: /etc/bulrush/token/token
+            - name: FELIX_MANAGERK8SSERVICENAME
+              value: bulrush-manager
+            - name: FELIX_MANAGERTOKENFILE
+              value: /etc/bulrush/token/manager
             - name: FELIX_TYPHACAFILE
               value: /etc/bulrush/tls/ca.crt
             - name: FELIX_TYPHACERTFILE
@@ -707,7 +693,8 @@ spec:
         - name: token
           projected:
             sources:
-              # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
+              # A long lifetime lets a node that is cut off from the API server keep reconnecting.
+              - serviceAccountToken: {path: manager, audience: bulrush-manager, expirationSeconds: 86400}
               - serviceAccountToken: {path: token, audience: bulrush-typha, expirationSeconds: 86400}
         - name: state
           hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
@@ -724,31 +711,40 @@ spec:
         - name: tmp
           emptyDir: {}
 ---
-# Source: bulrush/templates/policy-status.yaml
+# Source: bulrush/templates/manager/rbac.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   labels:
-    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/version: 0.1.0
-    k8s-app: bulrush-status
-  name: bulrush-status
+    k8s-app: bulrush-manager
+  name: bulrush-manager
   namespace: kube-system
 ---
-# Source: bulrush/templates/policy-status.yaml
+# Source: bulrush/templates/manager/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   labels:
-    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/version: 0.1.0
-    k8s-app: bulrush-status
-  name: bulrush-status
+    k8s-app: bulrush-manager
+  name: bulrush-manager
 rules:
+  # For checking the tokens of agents and API clients. Reviews store nothing.
+  - nonResourceURLs: [/openid/v1/jwks]
+    verbs: [get]
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+  - apiGroups: [authorization.k8s.io]
+    resources: [subjectaccessreviews]
+    verbs: [create]
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [networkpolicies, globalnetworkpolicies]
     verbs: [list, watch]
@@ -761,6 +757,7 @@ rules:
   - apiGroups: [policy.networking.k8s.io]
     resources: [clusternetworkpolicies/status, adminnetworkpolicies/status, baselineadminnetworkpolicies/status]
     verbs: [patch]
+  # admission/status-events.yaml confines the writes.
   - apiGroups: [""]
     resources: [events]
     verbs: [list, create, update]
@@ -768,37 +765,37 @@ rules:
     resources: [typha-admin]
     verbs: [get]
 ---
-# Source: bulrush/templates/policy-status.yaml
+# Source: bulrush/templates/manager/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   labels:
-    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/version: 0.1.0
-    k8s-app: bulrush-status
-  name: bulrush-status
+    k8s-app: bulrush-manager
+  name: bulrush-manager
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: bulrush-status
+  name: bulrush-manager
 subjects:
   - kind: ServiceAccount
-    name: bulrush-status
+    name: bulrush-manager
     namespace: "kube-system"
 ---
-# Source: bulrush/templates/policy-status.yaml
+# Source: bulrush/templates/manager/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   labels:
-    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/version: 0.1.0
-    k8s-app: bulrush-status
-  name: bulrush-status
+    k8s-app: bulrush-manager
+  name: bulrush-manager
   namespace: kube-system
 rules:
   - apiGroups: [discovery.k8s.io]
@@ -806,60 +803,105 @@ rules:
     verbs: [list, watch]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [bulrush-status]
+    resourceNames: [bulrush-manager]
     verbs: [get, update]
 ---
-# Source: bulrush/templates/policy-status.yaml
+# Source: bulrush/templates/manager/rbac.yaml
+# Lets a tenant's bulrushctl reach the manager, which authorizes each flow query itself. The chart binds it to nobody.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: bulrush-flows
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-manager
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-manager
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - apiGroups: [""]
+    resources: [services/proxy]
+    resourceNames: ["https:bulrush-manager:uploads"]
+    verbs: [create]
+---
+# Source: bulrush/templates/manager/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   labels:
-    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/version: 0.1.0
-    k8s-app: bulrush-status
-  name: bulrush-status
+    k8s-app: bulrush-manager
+  name: bulrush-manager
   namespace: kube-system
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: bulrush-status
+  name: bulrush-manager
 subjects:
   - kind: ServiceAccount
-    name: bulrush-status
+    name: bulrush-manager
     namespace: "kube-system"
 ---
-# Source: bulrush/templates/policy-status.yaml
+# Source: bulrush/templates/manager/service.yaml
+# Agents find the manager through this Service's EndpointSlices.
+apiVersion: v1
+kind: Service
+metadata:
+  name: bulrush-manager
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-manager
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-manager
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  selector:
+    k8s-app: bulrush-manager
+  ports:
+    - {name: uploads, port: 5474, protocol: TCP, targetPort: uploads}
+    - {name: webhook, port: 5476, protocol: TCP, targetPort: webhook}
+---
+# Source: bulrush/templates/manager/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: bulrush-status
+  name: bulrush-manager
   namespace: "kube-system"
   labels:
-    k8s-app: bulrush-status
+    k8s-app: bulrush-manager
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
-    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/version: "0.1.0"
+  annotations:
+    bulrush.io/storage: ephemeral
 spec:
   replicas: 1
   revisionHistoryLimit: 2
   selector:
     matchLabels:
-      k8s-app: bulrush-status
+      k8s-app: bulrush-manager
+  strategy:
+    type: RollingUpdate
+    # Without a spare node, a new replica can start only after an old one has released the host ports.
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
   template:
     metadata:
       labels:
-        k8s-app: bulrush-status
+        app.kubernetes.io/component: bulrush-manager
+        app.kubernetes.io/instance: bulrush
         app.kubernetes.io/name: bulrush
-        app.kubernetes.io/instance: "bulrush"
-        app.kubernetes.io/component: bulrush-status
+        k8s-app: bulrush-manager
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
     spec:
-      serviceAccountName: bulrush-status
-      terminationGracePeriodSeconds: 10
+      serviceAccountName: bulrush-manager
+      terminationGracePeriodSeconds: 30
       hostNetwork: true
       dnsPolicy: Default
       enableServiceLinks: false
@@ -891,13 +933,9 @@ spec:
           operator: Exists
           tolerationSeconds: 30
       containers:
-        - name: bulrush-status
+        - name: bulrush-manager
           image: "bulrush-typha:0.1.0"
-          command: [bulrushctl]
-          args:
-            - write-status
-            - --bulrush-namespace=kube-system
-            - --annotate
+          command: [bulrush-manager]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -913,25 +951,117 @@ spec:
           env:
             - name: DATASTORE_TYPE
               value: kubernetes
-            - {name: FELIX_TYPHACAFILE, value: /etc/bulrush/tls/ca.crt}
-            - {name: FELIX_TYPHACERTFILE, value: /etc/bulrush/tls/tls.crt}
-            - {name: FELIX_TYPHAKEYFILE, value: /etc/bulrush/tls/tls.key}
-            - {name: FELIX_TYPHACN, value: "typha-server"}
-            - name: FELIX_TYPHAURISAN
+            - name: MANAGER_LOGSEVERITYSCREEN
+              value: INFO
+            - name: MANAGER_HEALTHENABLED
+              value: "true"
+            - name: MANAGER_HEALTHPORT
+              value: "9086"
+            - name: MANAGER_K8SNAMESPACE
+              value: kube-system
+            - name: MANAGER_TYPHAK8SNAMESPACE
+              value: kube-system
+            - name: MANAGER_TYPHAK8SSERVICENAME
+              value: calico-typha
+            - name: MANAGER_TYPHATOKENFILE
+              value: /etc/bulrush/token/typha
+            - name: MANAGER_TYPHACAFILE
+              value: /etc/bulrush/client-tls/ca.crt
+            - name: MANAGER_TYPHACERTFILE
+              value: /etc/bulrush/client-tls/tls.crt
+            - name: MANAGER_TYPHAKEYFILE
+              value: /etc/bulrush/client-tls/tls.key
+            - name: MANAGER_TYPHACN
+              value: typha-server
+            - name: MANAGER_TYPHAURISAN
               valueFrom:
-                secretKeyRef: {name: typha-certs, key: uri-san, optional: true}
-            - {name: BULRUSH_ADMIN_TOKEN_FILE, value: /etc/bulrush/token/token}
+                secretKeyRef:
+                  key: uri-san
+                  name: typha-certs
+                  optional: true
+            - name: MANAGER_SERVERPORT
+              value: "5474"
+            - name: MANAGER_ADMINAUTHENTICATION
+              value: kubernetes
+            - name: MANAGER_AGENTSERVICEACCOUNT
+              value: bulrush-agent
+            - name: BULRUSH_ADMIN_TOKEN_FILE
+              value: /etc/bulrush/token/token
+            - name: MANAGER_CAFILE
+              value: /etc/bulrush/tls/ca.crt
+            - name: MANAGER_SERVERCERTFILE
+              value: /etc/bulrush/tls/tls.crt
+            - name: MANAGER_SERVERKEYFILE
+              value: /etc/bulrush/tls/tls.key
+            - name: MANAGER_CLIENTCN
+              value: typha-client
+            - name: MANAGER_CLIENTURISAN
+              valueFrom:
+                secretKeyRef:
+                  key: uri-san
+                  name: node-certs
+                  optional: true
+            - name: MANAGER_WEBHOOKCERTFILE
+              value: /etc/bulrush/webhook/tls.crt
+            - name: MANAGER_WEBHOOKKEYFILE
+              value: /etc/bulrush/webhook/tls.key
+            - name: MANAGER_WEBHOOKTOKENFILE
+              value: /etc/bulrush/webhook/token
+            - name: MANAGER_WEBHOOKPORT
+              value: "5476"
+            - name: MANAGER_STATEDIR
+              value: /var/lib/bulrush-manager
+            - name: SQLITE_TMPDIR
+              value: /var/lib/bulrush-manager
+            - name: MANAGER_STATEDIRISEPHEMERAL
+              value: "true"
+            - name: MANAGER_POLICYSTATUS
+              value: annotations
+          ports:
+            - {name: uploads, containerPort: 5474, protocol: TCP}
+            - {name: webhook, containerPort: 5476, protocol: TCP}
+          livenessProbe:
+            httpGet:
+              host: localhost
+              path: /liveness
+              port: 9086
+            initialDelaySeconds: 30
+            periodSeconds: 30
+            timeoutSeconds: 10
+          readinessProbe:
+            httpGet:
+              host: localhost
+              path: /readiness
+              port: 9086
+            periodSeconds: 5
+            timeoutSeconds: 10
           resources:
             limits:
-              memory: 1Gi
+              memory: 2Gi
             requests:
-              cpu: 20m
-              memory: 160Mi
+              cpu: 50m
+              memory: 256Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: client-tls, mountPath: /etc/bulrush/client-tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
+            - {name: webhook, mountPath: /etc/bulrush/webhook, readOnly: true}
+            - {name: state, mountPath: /var/lib/bulrush-manager}
       volumes:
         - name: tls
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              - secret:
+                  name: typha-certs
+                  items:
+                    - {key: tls.crt, path: tls.crt}
+                    - {key: tls.key, path: tls.key}
+              - configMap:
+                  name: typha-ca
+                  items:
+                    - {key: caBundle, path: ca.crt}
+        - name: client-tls
           projected:
             defaultMode: 288 # 0440
             sources:
@@ -947,20 +1077,29 @@ spec:
         - name: token
           projected:
             sources:
-              # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
+              # A long lifetime lets a node that is cut off from the API server keep reconnecting.
               - serviceAccountToken: {path: token, audience: bulrush-admin, expirationSeconds: 86400}
+              - serviceAccountToken: {path: typha, audience: bulrush-typha, expirationSeconds: 86400}
+        - name: webhook
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              - secret: {name: typha-webhook-certs, optional: true}
+              - secret: {name: typha-webhook-token, optional: true}
+        - name: state
+          emptyDir: {}
 ---
-# Source: bulrush/templates/policy-status.yaml
-# The chart creates the Lease, so that the writer may change no other and an uninstall removes it.
+# Source: bulrush/templates/manager/rbac.yaml
+# The chart creates the Lease, so that the manager may change no other and an uninstall removes it.
 apiVersion: coordination.k8s.io/v1
 kind: Lease
 metadata:
-  name: bulrush-status
+  name: bulrush-manager
   namespace: "kube-system"
   labels:
-    k8s-app: bulrush-status
+    k8s-app: bulrush-manager
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
-    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/version: "0.1.0"
     helm.sh/chart: bulrush-0.1.0

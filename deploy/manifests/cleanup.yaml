@@ -231,11 +231,8 @@ metadata:
 rules:
   - apiGroups: [apps]
     resources: [daemonsets]
-    verbs: [create]
-  - apiGroups: [apps]
-    resources: [daemonsets]
     resourceNames: [bulrush-node-cleanup]
-    verbs: [get, delete]
+    verbs: [get, create, patch, delete]
   - apiGroups: [batch]
     resources: [jobs]
     resourceNames: [bulrush-cleanup]

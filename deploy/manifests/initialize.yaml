@@ -44,6 +44,52 @@ rules:
     verbs: [get, update]
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
+    resourceNames:
+      - bgpconfigurations.crd.projectcalico.org
+      - bgpconfigurations.projectcalico.org
+      - bgpfilters.crd.projectcalico.org
+      - bgpfilters.projectcalico.org
+      - bgppeers.crd.projectcalico.org
+      - bgppeers.projectcalico.org
+      - blockaffinities.crd.projectcalico.org
+      - blockaffinities.projectcalico.org
+      - caliconodestatuses.crd.projectcalico.org
+      - caliconodestatuses.projectcalico.org
+      - clusterinformations.crd.projectcalico.org
+      - clusterinformations.projectcalico.org
+      - clusternetworkpolicies.policy.networking.k8s.io
+      - felixconfigurations.crd.projectcalico.org
+      - felixconfigurations.projectcalico.org
+      - globalnetworkpolicies.crd.projectcalico.org
+      - globalnetworkpolicies.projectcalico.org
+      - globalnetworksets.crd.projectcalico.org
+      - globalnetworksets.projectcalico.org
+      - hostendpoints.crd.projectcalico.org
+      - hostendpoints.projectcalico.org
+      - ipamblocks.crd.projectcalico.org
+      - ipamblocks.projectcalico.org
+      - ipamconfigs.crd.projectcalico.org
+      - ipamconfigurations.projectcalico.org
+      - ipamhandles.crd.projectcalico.org
+      - ipamhandles.projectcalico.org
+      - ippools.crd.projectcalico.org
+      - ippools.projectcalico.org
+      - ipreservations.crd.projectcalico.org
+      - ipreservations.projectcalico.org
+      - kubecontrollersconfigurations.crd.projectcalico.org
+      - kubecontrollersconfigurations.projectcalico.org
+      - networkpolicies.crd.projectcalico.org
+      - networkpolicies.projectcalico.org
+      - networksets.crd.projectcalico.org
+      - networksets.projectcalico.org
+      - stagedglobalnetworkpolicies.crd.projectcalico.org
+      - stagedglobalnetworkpolicies.projectcalico.org
+      - stagedkubernetesnetworkpolicies.crd.projectcalico.org
+      - stagedkubernetesnetworkpolicies.projectcalico.org
+      - stagednetworkpolicies.crd.projectcalico.org
+      - stagednetworkpolicies.projectcalico.org
+      - tiers.crd.projectcalico.org
+      - tiers.projectcalico.org
     verbs: [get, create, patch]
   # Detects which API group holds the policies.
   - apiGroups: [crd.projectcalico.org, projectcalico.org]

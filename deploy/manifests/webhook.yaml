@@ -31,6 +31,53 @@ webhooks:
     rules:
       - apiGroups: [networking.k8s.io]
         apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [networkpolicies]
+      - apiGroups: [policy.networking.k8s.io]
+        apiVersions: [v1alpha1, v1alpha2, v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [adminnetworkpolicies, baselineadminnetworkpolicies, clusternetworkpolicies]
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [CREATE, UPDATE]
+        resources:
+          - globalnetworkpolicies
+          - globalnetworksets
+          - networkpolicies
+          - networksets
+          - tiers
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [CREATE, UPDATE]
+        resources:
+          - bgpconfigurations
+          - bgpfilters
+          - bgppeers
+          - felixconfigurations
+          - hostendpoints
+          - ippools
+          - stagedglobalnetworkpolicies
+          - stagedkubernetesnetworkpolicies
+          - stagednetworkpolicies
+  - name: advise.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 3
+    clientConfig:
+      service: {namespace: "kube-system", name: bulrush-manager, port: 5476, path: /advise/tokenplaceholder}
+      caBundle: cGxhY2Vob2xkZXI=
+    matchConditions:
+      - name: not-a-component
+        expression: >-
+          !request.userInfo.username.matches('^system:serviceaccount:(kube-system:bulrush-(agent|initialize)|' +
+          '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
+      - name: not-garbage-collection
+        expression: >-
+          !request.userInfo.username.matches('^system:(kube-controller-manager|serviceaccount:kube-system:(namespace-controller|generic-garbage-collector))$')
+    rules:
+      - apiGroups: [networking.k8s.io]
+        apiVersions: [v1]
         operations: [CREATE, UPDATE, DELETE]
         resources: [networkpolicies]
       - apiGroups: [policy.networking.k8s.io]

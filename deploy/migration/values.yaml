@@ -8,6 +8,8 @@ migration:
 typha:
   port: 5474
   healthPort: 9095
+manager:
+  port: 5477
 monitoring:
   typhaPort: 9094
 

@@ -70,11 +70,13 @@ cleanupTimeoutSeconds: 180
 # How long "helm test" waits for the agents to be ready and connected.
 testTimeoutSeconds: 120
 
-# Reject unknown fields, and restrict CNI annotations, tiers, performance hints and the agents' writes.
+# Reject unknown fields, and restrict CNI annotations, tiers, performance hints, mirror pods and Bulrush's own writes.
 admissionPolicies:
   enabled: true
+  # Admit a static pod outside the host network only in a Namespace labeled bulrush.io/mirror-pods=allowed.
+  mirrorPodConsent: false
 
-# Refuse invalid policies when they are written. Off while migration.enabled is true.
+# Refuse invalid policies when they are written, and warn about likely mistakes. Off while migration.enabled is true.
 # See docs/reference/admission.md#validating-webhook.
 webhook:
   enabled: true
@@ -109,20 +111,54 @@ certs:
 # See docs/reference/budgets.md.
 budget: {}
 
-# Agents prove their node name to Typha with a ServiceAccount token.
+# Agents prove their node name to Typha and the manager with a ServiceAccount token.
 nodeIdentity:
   enabled: true
 
 # Report in kubectl whether each policy is enforced. See docs/how-to/policy-status.md. Off during a migration.
 policyStatus:
   enabled: true
-  # The writer is scheduled like Typha.
+
+# The manager records flows, answers queries, and writes policy status. It is scheduled like Typha.
+manager:
+  # More than one requires PostgreSQL. Each needs a node of its own.
+  replicas: 1
+  # Where SQLite keeps the flow record. See docs/how-to/storage.md.
+  storage:
+    # volume, or ephemeral for a record that is lost with the pod. At the first install, auto selects volume if the
+    # cluster has a default StorageClass. An upgrade keeps that choice.
+    type: auto
+    # Empty uses the default StorageClass.
+    className: ""
+    # Empty requests 10Gi, and keeps the size of an existing volume.
+    size: ""
+  postgresql:
+    # A Secret whose key "uri" is the URL of a PostgreSQL database. If set, the database replaces SQLite.
+    secret: ""
+  # See docs/how-to/export-flows.md.
+  flowExport:
+    # Write JSON lines to /var/log/calico/flowlogs on the manager's node.
+    file: false
+    # Base URL of an OTLP/HTTP receiver, such as http://collector.monitoring.svc:4318.
+    otlpEndpoint: ""
+    # A Secret with certificates for that receiver, mounted at /etc/bulrush/otlp.
+    otlpSecret: ""
+  # Default or ClusterFirstWithHostNet. Empty uses cluster DNS only with PostgreSQL or an OTLP receiver.
+  dnsPolicy: ""
+  # Host ports to which agents upload flows, and which the API server calls for warnings.
+  port: 5474
+  webhookPort: 5476
+  logLevel: INFO
+  extraEnv: []
+  podLabels: {}
+  podAnnotations: {}
   resources:
     requests:
-      cpu: 20m
-      memory: 160Mi
+      cpu: 50m
+      memory: 256Mi
+    # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
-      memory: 1Gi
+      memory: 2Gi
 
 typha:
   # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
@@ -153,7 +189,7 @@ typha:
   extraEnv: []
   podLabels: {}
   podAnnotations: {}
-  # Merged into the security context of every pod that runs without root: Typha, the status writer and the hooks.
+  # Merged into the security context of every pod that runs without root: Typha, the manager and the hooks.
   podSecurityContext:
     seccompProfile:
       type: RuntimeDefault
@@ -184,16 +220,8 @@ agent:
   wireguard: false
   # Terminate the established connections that a change of policy, labels or sets denies.
   terminateDeniedConnections: false
-  # Record 30 days of allowed and denied flows on each node, for bulrushctl and the console.
+  # Report allowed and denied flows to the manager, for bulrushctl and the console.
   flowLogs: true
-  # See docs/how-to/export-flows.md.
-  flowExport:
-    # Write JSON lines to /var/log/calico/flowlogs on each node.
-    file: false
-    # Base URL of an OTLP/HTTP receiver, such as http://$(NODE_IP):4318. The agent cannot resolve Service names.
-    otlpEndpoint: ""
-    # A Secret with certificates for that receiver, mounted at /etc/bulrush/otlp.
-    otlpSecret: ""
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.
   maxUnavailable: 10%
   logLevel: INFO
@@ -234,6 +262,7 @@ monitoring:
   # Enable the metrics endpoints, their Services and the Grafana dashboards.
   enabled: false
   typhaPort: 9093
+  managerPort: 9085
   agentPort: 9091
   bgpPort: 9088
   # Create PodMonitors and a PrometheusRule. Requires the Prometheus operator's CRDs.

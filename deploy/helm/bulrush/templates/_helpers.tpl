@@ -166,12 +166,6 @@ readinessProbe:
             - {key: tls.key, path: tls.key}
       {{- if eq (first .).Values.certs.from "cert-manager" }}
             - {key: ca.crt, path: ca.crt}
-      {{- if eq (last .) "typha-certs" }}
-      - secret:
-          name: typha-flow-key
-          items:
-            - {key: tls.key, path: flows.key}
-      {{- end }}
       {{- else }}
       - configMap:
           name: typha-ca
@@ -193,33 +187,74 @@ readinessProbe:
 {{- end }}
 {{- end }}
 
-{{/* Non-empty if the status writer runs. During a migration, Calico enforces policy on some nodes. */}}
-{{- define "bulrush.policyStatus.enabled" -}}
-{{ if and .Values.policyStatus.enabled (not .Values.migration.enabled) }}true{{ end }}
+{{/* The settings that Typha and the manager share as servers. Arguments: root, the prefix of the variables. */}}
+{{- define "bulrush.serverEnv" -}}
+{{- $root := first . }}
+{{- $prefix := last . -}}
+- {name: {{ $prefix }}_ADMINAUTHENTICATION, value: kubernetes}
+{{- if $root.Values.nodeIdentity.enabled }}
+- {name: {{ $prefix }}_AGENTSERVICEACCOUNT, value: bulrush-agent}
+{{- end }}
+# For "kubectl exec ... bulrushctl".
+- {name: BULRUSH_ADMIN_TOKEN_FILE, value: /etc/bulrush/token/token}
+- {name: {{ $prefix }}_CAFILE, value: /etc/bulrush/tls/ca.crt}
+- {name: {{ $prefix }}_SERVERCERTFILE, value: /etc/bulrush/tls/tls.crt}
+- {name: {{ $prefix }}_SERVERKEYFILE, value: /etc/bulrush/tls/tls.key}
+- {name: {{ $prefix }}_CLIENTCN, value: {{ $root.Values.certs.node.commonName | quote }}}
+{{- if eq $root.Values.certs.from "existing" }}
+- name: {{ $prefix }}_CLIENTURISAN
+  valueFrom:
+    secretKeyRef: {name: node-certs, key: uri-san, optional: true}
+{{- end }}
+{{- if include "bulrush.webhook.enabled" $root }}
+- {name: {{ $prefix }}_WEBHOOKCERTFILE, value: /etc/bulrush/webhook/tls.crt}
+- {name: {{ $prefix }}_WEBHOOKKEYFILE, value: /etc/bulrush/webhook/tls.key}
+- {name: {{ $prefix }}_WEBHOOKTOKENFILE, value: /etc/bulrush/webhook/token}
+{{- end }}
 {{- end }}
 
-{{/* Non-empty if Typha serves the validating webhook. During a migration, every write that Calico accepts must succeed. */}}
+{{/* Non-empty unless the chart is rendered without access to the cluster, as by "helm template" and Argo CD. */}}
+{{- define "bulrush.seesCluster" -}}
+{{ if lookup "v1" "Namespace" "" "kube-system" }}true{{ end }}
+{{- end }}
+
+{{/* Non-empty if Typha and the manager serve their webhooks. During a migration, every write that Calico accepts must succeed. */}}
 {{- define "bulrush.webhook.enabled" -}}
 {{ if and .Values.webhook.enabled (not .Values.migration.enabled) }}true{{ end }}
 {{- end }}
 
-{{/* The volume with a ServiceAccount token that only Typha accepts. Argument: the audience. */}}
+{{/* The volume with the webhooks' certificate and token. A server starts without them, and listens once it has them. */}}
+{{- define "bulrush.webhookVolume" -}}
+- name: webhook
+  projected:
+    defaultMode: 288 # 0440
+    sources:
+      - secret: {name: typha-webhook-certs, optional: true}
+      - secret: {name: typha-webhook-token, optional: true}
+{{- end }}
+
+{{/* The volume with ServiceAccount tokens that only Bulrush accepts. Argument: a dict of audiences by file name. */}}
 {{- define "bulrush.tokenVolume" -}}
 - name: token
   projected:
     sources:
-      # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
-      - serviceAccountToken: {path: token, audience: {{ . }}, expirationSeconds: 86400}
+      # A long lifetime lets a node that is cut off from the API server keep reconnecting.
+      {{- range $path, $audience := . }}
+      - serviceAccountToken: {path: {{ $path }}, audience: {{ $audience }}, expirationSeconds: 86400}
+      {{- end }}
 {{- end }}
 
 {{/*
 A ServiceAccount with its roles and bindings. Takes a dict: root, name, and optionally component, Role and ClusterRole
-(rules as YAML) and hook (the Helm events during which the objects exist).
+(rules as YAML), hook (the Helm events during which the objects exist) and argoPhase (which Argo CD uses instead).
 */}}
 {{- define "bulrush.rbac" -}}
 {{- $metadata := include "bulrush.metadata" (list .root .name (.component | default .name)) | fromYaml }}
 {{- with .hook }}
   {{- $_ := set $metadata "annotations" (include "bulrush.hookDependency" . | fromYaml) }}
+{{- end }}
+{{- with .argoPhase }}
+  {{- $_ := set $metadata.annotations "argocd.argoproj.io/hook" . }}
 {{- end -}}
 apiVersion: v1
 kind: ServiceAccount
@@ -303,7 +338,7 @@ volumes:
 {{- end }}
 {{- end }}
 
-{{/* The Job of an idempotent hook. Takes the dict of bulrush.hookPod, with hook (the Helm events). */}}
+{{/* The Job of an idempotent hook. Takes the dict of bulrush.hookPod, with hook (the Helm events) and optionally argoPhase. */}}
 {{- define "bulrush.hookJob" -}}
 apiVersion: batch/v1
 kind: Job
@@ -313,6 +348,9 @@ metadata:
     helm.sh/hook: {{ .hook }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
+    {{- with .argoPhase }}
+    argocd.argoproj.io/hook: {{ . }}
+    {{- end }}
 spec:
   backoffLimit: 3
   activeDeadlineSeconds: 900

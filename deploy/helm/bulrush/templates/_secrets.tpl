@@ -2,7 +2,7 @@
 The certificates and the token that the values do not provide, and that the initialize hook therefore creates. Returns
 YAML with their KIND/NAME lists, by their name in the hook's --generate option.
 
-The chart itself generates nothing, so that "helm template" is deterministic.
+Without access to the cluster, the chart itself generates nothing, so that "helm template" is deterministic.
 */}}
 {{- define "bulrush.secrets" -}}
 {{- $groups := dict }}
@@ -39,4 +39,24 @@ The chart itself generates nothing, so that "helm template" is deterministic.
   verbs: [{{ last $ }}]
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* Non-empty if the result of a lookup is missing, or is an object that Bulrush created. */}}
+{{- define "bulrush.secrets.isOwn" -}}
+{{ if or (not .) (eq (dig "metadata" "labels" "app.kubernetes.io/name" "" .) "bulrush") }}true{{ end }}
+{{- end }}
+
+{{/* The header of a hook that replaces a generated object. Arguments: root, KIND/NAME, the Helm events. */}}
+{{- define "bulrush.secrets.hook" -}}
+apiVersion: v1
+kind: {{ dir (index . 1) }}
+metadata:
+  name: {{ base (index . 1) }}
+  namespace: {{ (first .).Release.Namespace | quote }}
+  labels:
+    app.kubernetes.io/name: bulrush
+  annotations:
+    helm.sh/hook: {{ last . }}
+    helm.sh/hook-weight: "-2"
+    helm.sh/hook-delete-policy: before-hook-creation{{ if eq (last .) "post-delete" }},hook-succeeded,hook-failed{{ end }}
 {{- end }}

@@ -31,23 +31,6 @@ metadata:
 spec:
   ca:
     secretName: bulrush-ca
-{{- /* Only the key is used. It signs flow records, which must outlast the renewal of typha-certs. */}}
----
-apiVersion: cert-manager.io/v1
-kind: Certificate
-metadata:
-  {{- include "bulrush.metadata" (list . "typha-flow-key" "calico-typha") | nindent 2 }}
-spec:
-  commonName: typha-flow-key
-  secretName: typha-flow-key
-  duration: 87600h
-  privateKey:
-    algorithm: ECDSA
-    size: 256
-    rotationPolicy: Never
-  issuerRef:
-    kind: Issuer
-    name: bulrush-self-signed
 {{- range $name, $identity := dict "typha-certs" .Values.certs.typha "node-certs" .Values.certs.node }}
 ---
 apiVersion: cert-manager.io/v1

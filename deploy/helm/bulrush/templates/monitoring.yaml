@@ -7,7 +7,7 @@ metadata:
     grafana_dashboard: "1"
 data:
   {{- (.Files.Glob "files/*.json").AsConfig | nindent 2 }}
-{{- $ports := dict "calico-typha" $monitoring.typhaPort "bulrush-agent" $monitoring.agentPort }}
+{{- $ports := dict "calico-typha" $monitoring.typhaPort "bulrush-manager" $monitoring.managerPort "bulrush-agent" $monitoring.agentPort }}
 {{- if include "bulrush.bgp" . }}{{ $_ := set $ports "bulrush-bgp" $monitoring.bgpPort }}{{ end }}
 {{- range $component, $port := $ports }}
 ---

@@ -49,7 +49,7 @@
   {{- fail "monitoring.operator requires monitoring.enabled=true" }}
 {{- end }}
 
-{{- $hostPorts := dict "9097" "Typha's admin API" "9099" "the agent's health server" }}
+{{- $hostPorts := dict "9097" "Typha's admin API" "9099" "the agent's health server" "9086" "the manager's health server" "9087" "the manager's API" }}
 {{- if .Values.migration.enabled }}
   {{- $hint := "; pass -f deploy/migration/values.yaml" }}
   {{- $_ := merge $hostPorts (dict "9096" "the shadow agent's health server" "5473" (print "Calico's Typha" $hint) "9098" (print "Calico's Typha" $hint)) }}
@@ -62,7 +62,7 @@
     {{- end }}
   {{- end }}
 {{- end }}
-{{- $portFields := list "typha.port" "typha.healthPort" "webhook.port" "monitoring.typhaPort" "monitoring.agentPort" }}
+{{- $portFields := list "typha.port" "typha.healthPort" "webhook.port" "manager.port" "manager.webhookPort" "monitoring.typhaPort" "monitoring.managerPort" "monitoring.agentPort" }}
 {{- if eq $mode "bgp" }}
   {{- $_ := set $hostPorts "9089" "the health server of bulrush-bgp" }}
   {{- $portFields = append $portFields "monitoring.bgpPort" }}
@@ -75,10 +75,10 @@
   {{- end }}
   {{- $_ := set $hostPorts $port $field }}
 {{- end }}
-{{- $export := .Values.agent.flowExport | default dict }}
-{{- if and (or $export.file $export.otlpEndpoint) (not .Values.agent.flowLogs) }}
-  {{- fail "agent.flowExport needs agent.flowLogs=true" }}
+{{- $manager := .Values.manager }}
+{{- if and (or $manager.flowExport.file $manager.flowExport.otlpEndpoint) (not .Values.agent.flowLogs) }}
+  {{- fail "manager.flowExport needs agent.flowLogs=true" }}
 {{- end }}
-{{- if regexMatch `^https?://[^/]+\.svc(\.cluster\.local\.?)?([:/]|$)` ($export.otlpEndpoint | default "") }}
-  {{- fail "agent.flowExport.otlpEndpoint: the agent cannot resolve Service names; use the Service's cluster IP, or $(NODE_IP) and a host port" }}
+{{- if and (gt (int $manager.replicas) 1) (not $manager.postgresql.secret) }}
+  {{- fail "manager.replicas must be 1 without manager.postgresql.secret, because replicas cannot share SQLite" }}
 {{- end }}

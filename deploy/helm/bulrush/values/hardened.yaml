@@ -1,4 +1,5 @@
 # Prefers protection to availability. Add it after a distribution's file. See docs/how-to/distributions.md#hardened-profile.
+# To keep Typha and the manager off untrusted nodes, also add trusted-nodes.yaml.
 
 # After a reboot, no pod starts until policy is enforced.
 cniGate:
@@ -7,6 +8,10 @@ cniGate:
 agent:
   # A change of policy also ends the established connections that it denies.
   terminateDeniedConnections: true
+
+# A kubelet cannot pose as a workload by registering a static pod with its labels.
+admissionPolicies:
+  mirrorPodConsent: true
 
 # Every container has a memory limit.
 hooks:

@@ -8,7 +8,7 @@ const HELM_METADATA = /^(?: +annotations:\n)?(?: +(?:helm\.sh\/.*|app\.kubernete
 /** Chart templates to render into each manifest file. Hooks get their own files because they are applied separately. */
 const FILES = {
   "initialize.yaml": ["hooks/initialize.yaml"],
-  "bulrush.yaml": ["typha/*", "agent/*", "policy-status.yaml"],
+  "bulrush.yaml": ["typha/*", "agent/*", "manager/*"],
   "admission.yaml": ["admission/*"],
   "webhook.yaml": ["webhook.yaml"],
   "cleanup.yaml": ["hooks/cleanup.yaml"],

@@ -10,3 +10,10 @@ test("accepts a generated certificate until it expires after ten years", async (
   assert.equal(isIssuedIn(2029), true);
   assert.equal(isIssuedIn(2031), false);
 });
+
+test("does not accept a certificate that lacks one of the DNS names", async () => {
+  const ca = await createAuthority("ca", 0);
+  const pair = await ca.issue("webhook", ["a.n1.svc", "b.n1.svc"]);
+  assert.equal(isIssued(pair, "webhook", ca.certificate, 0, ["b.n1.svc", "a.n1.svc"]), true);
+  assert.equal(isIssued(pair, "webhook", ca.certificate, 0, ["a.n1.svc", "b.n10.svc"]), false);
+});

@@ -23,7 +23,7 @@ export interface Authority {
   /** The CA's certificate in PEM. */
   readonly certificate: string;
   /** Issues a certificate for server and client authentication. */
-  issue(commonName: string, dnsName?: string): Promise<KeyPair>;
+  issue(commonName: string, dnsNames?: readonly string[]): Promise<KeyPair>;
 }
 
 /** Creates a CA whose key exists only in memory. Certificates are valid for ten years from `nowMs`, in Unix time. */
@@ -49,12 +49,13 @@ export async function createAuthority(name: string, nowMs: number): Promise<Auth
       new BasicConstraintsExtension(true, 0, true),
       new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
     ]),
-    async issue(commonName, dnsName) {
+    async issue(commonName, dnsNames = []) {
       const keys = await newKeys();
+      const names = dnsNames.map((value) => ({ type: "dns" as const, value }));
       const certificate = await sign(commonName, keys, [
         new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
         new ExtendedKeyUsageExtension([ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]),
-        ...(dnsName === undefined ? [] : [new SubjectAlternativeNameExtension([{ type: "dns", value: dnsName }])]),
+        ...(names.length === 0 ? [] : [new SubjectAlternativeNameExtension(names)]),
       ]);
       const key = KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" });
       return { "tls.crt": certificate, "tls.key": String(key) };
@@ -64,19 +65,21 @@ export async function createAuthority(name: string, nowMs: number): Promise<Auth
 
 /**
  * Returns whether a TLS Secret's files hold a certificate for `commonName` from a CA in `caBundle`, and its key.
- * A certificate that has expired at `nowMs`, in Unix time, does not count.
+ * A certificate that has expired at `nowMs`, in Unix time, or that lacks one of `dnsNames`, does not count.
  */
 export function isIssued(
   files: Partial<KeyPair> | undefined,
   commonName: string,
   caBundle: string | undefined,
   nowMs: number,
+  dnsNames: readonly string[] = [],
 ): boolean {
   try {
     const certificate = new X509Certificate(files?.["tls.crt"] ?? "");
     const authorities = caBundle?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
     return (
       certificate.toLegacyObject().subject.CN === commonName &&
+      dnsNames.every((name) => certificate.checkHost(name)) &&
       nowMs <= Date.parse(certificate.validTo) &&
       certificate.checkPrivateKey(createPrivateKey(files?.["tls.key"] ?? "")) &&
       authorities.some((pem) => certificate.verify(new X509Certificate(pem).publicKey))

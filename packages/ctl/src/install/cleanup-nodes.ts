@@ -7,7 +7,9 @@ import {
   CoreV1Api,
   loadYaml,
   NetworkingV1Api,
+  PatchStrategy,
   RbacAuthorizationV1Api,
+  setHeaderOptions,
   type V1DaemonSet,
   type V1OwnerReference,
 } from "@kubernetes/client-node";
@@ -19,7 +21,7 @@ import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { podName } from "../cluster/pods.ts";
-import { connect, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
+import { connect, FIELD_MANAGER, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
 import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 180;
@@ -67,7 +69,10 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   // Delete any cleanup DaemonSet left by an interrupted run, because its ready pods do not prove that the nodes are
   // still clean.
   await deleteDaemonSet();
-  await request(`create DaemonSet ${namespace}/${name}`, apps.createNamespacedDaemonSet({ namespace, body }));
+  // RBAC can restrict a creation by name only if it uses server-side apply.
+  const apply = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
+  const creation = apps.patchNamespacedDaemonSet({ namespace, name, body, fieldManager: FIELD_MANAGER }, apply);
+  await request(`create DaemonSet ${namespace}/${name}`, creation);
   try {
     const uncleaned = await waitFor(io, timeoutMs, () => observeCleanup(kube, namespace, name));
     if (uncleaned.length === 0) return 0;

@@ -44,6 +44,7 @@ const NAME_LABEL = "app.kubernetes.io/name";
 const OWNER = "bulrush-typha";
 
 function groupsOf({ namespace, typhaName, nodeName }: SecretOptions): Record<SecretGroup, Group> {
+  const dnsNames = ["calico-typha", "bulrush-manager"].map((service) => `${service}.${namespace}.svc`);
   return {
     certificates: {
       names: [CA, "typha-certs", "node-certs"],
@@ -56,10 +57,10 @@ function groupsOf({ namespace, typhaName, nodeName }: SecretOptions): Record<Sec
     },
     "webhook-certificate": {
       names: [WEBHOOK_CERTIFICATE],
-      isUsable: ([files], nowMs) => isIssued(files, "typha-webhook", files?.["ca.crt"], nowMs),
+      isUsable: ([files], nowMs) => isIssued(files, "typha-webhook", files?.["ca.crt"], nowMs, dnsNames),
       async generate(nowMs) {
         const ca = await createAuthority("bulrush-webhook-ca", nowMs);
-        return [{ "ca.crt": ca.certificate, ...(await ca.issue("typha-webhook", `calico-typha.${namespace}.svc`)) }];
+        return [{ "ca.crt": ca.certificate, ...(await ca.issue("typha-webhook", dnsNames)) }];
       },
     },
     "webhook-token": {
@@ -99,7 +100,7 @@ export async function generateSecrets(io: CommandIo, options: SecretOptions): Pr
 }
 
 /**
- * Makes the release the owner of the generated objects, and adds the webhook's CA and token to its registration.
+ * Makes the release the owner of the generated objects, and adds the webhooks' CA and token to their registration.
  *
  * @throws CtlError if a request fails or an object is missing.
  */
@@ -113,15 +114,15 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
     core.readNamespacedServiceAccount({ namespace, name: OWNER }),
   );
   const ownerReferences = [{ apiVersion: "v1", kind: "ServiceAccount", name: OWNER, uid: owner.metadata?.uid }];
-  const clientConfig: { caBundle?: string; service?: { path: string } } = {};
+  let caBundle: string | undefined, token: string | undefined;
   for (const name of options.groups.flatMap((group) => groupsOf(options)[group].names)) {
     const stored = await store.read(name);
     if (stored === undefined) throw inputError(`${store.describe(name)} is missing. Run helm upgrade to create it.`);
     if (stored.isOwn) await store.patch(name, { metadata: { ownerReferences } }, PatchStrategy.MergePatch);
-    if (name === WEBHOOK_CERTIFICATE) clientConfig.caBundle = btoa(stored.files["ca.crt"] ?? "");
-    if (name === WEBHOOK_TOKEN) clientConfig.service = { path: `/validate/${stored.files["token"] ?? ""}` };
+    if (name === WEBHOOK_CERTIFICATE) caBundle = btoa(stored.files["ca.crt"] ?? "");
+    if (name === WEBHOOK_TOKEN) token = stored.files["token"];
   }
-  if (Object.keys(clientConfig).length === 0) return;
+  if (caBundle === undefined && token === undefined) return;
   const admission = kube.makeApiClient(AdmissionregistrationV1Api);
   const patch = (body: object, strategy: PatchStrategy) =>
     request(
@@ -131,7 +132,10 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
         setHeaderOptions("Content-Type", strategy),
       ),
     );
-  const webhooks = [{ name: "validate.bulrush.io", clientConfig }];
+  const webhooks = ["validate", "advise"].map((verb) => ({
+    name: `${verb}.bulrush.io`,
+    clientConfig: { caBundle, service: token && { path: `/${verb}/${token}` } },
+  }));
   const { metadata } = await patch({ webhooks }, PatchStrategy.StrategicMergePatch);
   // Give up the fields, or Helm 4's server-side apply would conflict once the values provide a CA or a token.
   const index = metadata?.managedFields?.findIndex(({ manager }) => manager === FIELD_MANAGER) ?? -1;

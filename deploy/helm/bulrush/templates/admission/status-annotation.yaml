@@ -16,7 +16,7 @@ spec:
   # Matches the account in any namespace, so that the writer stays confined if a tool such as Kustomize moves it.
   matchConditions:
     - name: status-writer
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-status$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$')
   variables:
     - name: key
       expression: "'bulrush.io/status'"
@@ -63,6 +63,6 @@ roleRef:
   name: {{ $name }}
 subjects:
   - kind: ServiceAccount
-    name: bulrush-status
+    name: bulrush-manager
     namespace: {{ .Release.Namespace | quote }}
 {{- end }}

@@ -104,18 +104,11 @@ resources:
 - {name: FELIX_TYPHAK8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
 - {name: FELIX_TYPHAK8SSERVICENAME, value: calico-typha}
 - {name: FELIX_TYPHATOKENFILE, value: /etc/bulrush/token/token}
+- {name: FELIX_MANAGERK8SSERVICENAME, value: bulrush-manager}
+- {name: FELIX_MANAGERTOKENFILE, value: /etc/bulrush/token/manager}
 {{ include "bulrush.clientTlsEnv" . }}
 {{- if not .Values.agent.flowLogs }}
 - {name: FELIX_FLOWLOGSLOCALREPORTER, value: Disabled}
-{{- end }}
-{{- if (.Values.agent.flowExport).file }}
-- {name: FELIX_FLOWLOGSFILEENABLED, value: "true"}
-{{- end }}
-{{- with (.Values.agent.flowExport).otlpEndpoint }}
-- name: NODE_IP
-  valueFrom:
-    fieldRef: {fieldPath: status.hostIP}
-- {name: FELIX_FLOWLOGSOTLPENDPOINT, value: {{ quote . }}}
 {{- end }}
 {{- if .Values.agent.terminateDeniedConnections }}
 - {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "true"}
@@ -166,28 +159,13 @@ resources:
   emptyDir: {}
 {{- end }}
 
-{{- define "bulrush.agent.exportMounts" -}}
-{{- if (.Values.agent.flowExport).file }}
-- {name: flow-logs, mountPath: /var/log/calico/flowlogs}
-{{- end }}
-{{- if (.Values.agent.flowExport).otlpSecret }}
-- {name: otlp, mountPath: /etc/bulrush/otlp, readOnly: true}
-{{- end }}
+{{/* The volumes with the credentials for Typha and the manager. */}}
+{{- define "bulrush.agent.credentials" -}}
+{{ include "bulrush.tlsVolume" (list . "node-certs") }}
+{{ include "bulrush.tokenVolume" (dict "token" "bulrush-typha" "manager" "bulrush-manager") }}
 {{- end }}
 
-{{- define "bulrush.agent.exportVolumes" -}}
-{{- if (.Values.agent.flowExport).file }}
-- name: flow-logs
-  hostPath: {path: /var/log/calico/flowlogs, type: DirectoryOrCreate}
-{{- end }}
-{{- /* A missing Secret must not keep the agent from starting. */}}
-{{- with (.Values.agent.flowExport).otlpSecret }}
-- name: otlp
-  secret: {secretName: {{ quote . }}, optional: true}
-{{- end }}
-{{- end }}
-
-{{/* Lets the agent find Typha. Its permission on pods is in admission/early-addresses.yaml. */}}
+{{/* Lets the agent find Typha and the manager. Its permission on pods is in admission/early-addresses.yaml. */}}
 {{- define "bulrush.agent.rules" -}}
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]

@@ -43,10 +43,7 @@ spec:
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
-            {{- with include "bulrush.agent.exportMounts" . }}{{ trim . | nindent 12 }}{{ end }}
             {{- include "bulrush.agent.volumeMounts" . | nindent 12 }}
       volumes:
-        {{- include "bulrush.tlsVolume" (list . "node-certs") | nindent 8 }}
-        {{- include "bulrush.tokenVolume" "bulrush-typha" | nindent 8 }}
-        {{- with include "bulrush.agent.exportVolumes" . }}{{ trim . | nindent 8 }}{{ end }}
+        {{- include "bulrush.agent.credentials" . | nindent 8 }}
         {{- include "bulrush.agent.volumes" . | nindent 8 }}

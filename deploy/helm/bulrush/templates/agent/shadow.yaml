@@ -56,15 +56,12 @@ spec:
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
-            {{- with include "bulrush.agent.exportMounts" . }}{{ trim . | nindent 12 }}{{ end }}
             - {name: flows, mountPath: /var/lib/bulrush/flows}
             - {name: admin-socket, mountPath: /var/run/calico}
             # For "bulrushctl preflight --host".
             - {name: cni-conf, mountPath: /host/etc/cni/net.d, readOnly: true}
       volumes:
-        {{- include "bulrush.tlsVolume" (list . "node-certs") | nindent 8 }}
-        {{- include "bulrush.tokenVolume" "bulrush-typha" | nindent 8 }}
-        {{- with include "bulrush.agent.exportVolumes" . }}{{ trim . | nindent 8 }}{{ end }}
+        {{- include "bulrush.agent.credentials" . | nindent 8 }}
         - name: state
           hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
         - name: flows

@@ -6,11 +6,8 @@ DaemonSet hooks and would leave one behind if interrupted.
 {{- define "bulrush.cleanup.rules" -}}
 - apiGroups: [apps]
   resources: [daemonsets]
-  verbs: [create]
-- apiGroups: [apps]
-  resources: [daemonsets]
   resourceNames: [bulrush-node-cleanup]
-  verbs: [get, delete]
+  verbs: [get, create, patch, delete]
 - apiGroups: [batch]
   resources: [jobs]
   resourceNames: [bulrush-cleanup]
@@ -83,7 +80,7 @@ data:
                 {{- /* Helm has already deleted the certificates, and an incomplete set of Typha's TLS settings is an error. */}}
                 {{- $extraEnv := list }}
                 {{- range .Values.agent.extraEnv }}
-                  {{- if not (upper .name | hasPrefix "FELIX_TYPHA") }}{{ $extraEnv = append $extraEnv . }}{{ end }}
+                  {{- if not (upper .name | regexMatch "^FELIX_(TYPHA|MANAGER)") }}{{ $extraEnv = append $extraEnv . }}{{ end }}
                 {{- end }}
                 {{- include "bulrush.mergeEnv" (list (include "bulrush.agent.nodeEnv" .) $extraEnv) | nindent 16 }}
               volumeMounts:

@@ -24,6 +24,14 @@ would add a second API group next to the one that holds Calico's policies.
 {{- if .Values.crds.install }}
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
+  resourceNames:
+    {{- range $plural, $check := .Files.Get "files/field-checks.yaml" | fromYaml }}
+    {{- range $check.resourceRules }}
+    {{- range .apiGroups }}
+    - {{ $plural }}.{{ . }}
+    {{- end }}
+    {{- end }}
+    {{- end }}
   verbs: [get, create, patch]
 # Detects which API group holds the policies.
 - apiGroups: [crd.projectcalico.org, projectcalico.org]

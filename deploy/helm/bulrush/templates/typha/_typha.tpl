@@ -48,7 +48,7 @@ The Deployment then has no count, so that applying it does not scale Typha down.
 {{- $replicas := 1 }}
 {{- if ne (toString $typha.replicas) "auto" }}
   {{- $replicas = $typha.replicas }}
-{{- else if not (lookup "v1" "Namespace" "" "kube-system") }}
+{{- else if not (include "bulrush.seesCluster" .) }}
   {{- $replicas = 0 }}
 {{- else if not (toJson $typha.affinity | contains "requiredDuringScheduling") }}
   {{- $tolerations := include "bulrush.typha.tolerations" . | fromYamlArray }}
@@ -86,29 +86,10 @@ The Deployment then has no count, so that applying it does not scale Typha down.
 {{- end }}
 # The shutdown timeout is shorter than the grace period, so that Typha drains its clients before it is killed.
 - {name: TYPHA_SHUTDOWNTIMEOUTSECS, value: "280"}
-{{- if .Values.nodeIdentity.enabled }}
-- {name: TYPHA_AGENTSERVICEACCOUNT, value: bulrush-agent}
-{{- end }}
-- {name: TYPHA_ADMINAUTHENTICATION, value: kubernetes}
-# For "kubectl exec ... bulrushctl".
-- {name: BULRUSH_ADMIN_TOKEN_FILE, value: /etc/bulrush/token/token}
-- {name: TYPHA_CAFILE, value: /etc/bulrush/tls/ca.crt}
-- {name: TYPHA_SERVERCERTFILE, value: /etc/bulrush/tls/tls.crt}
-- {name: TYPHA_SERVERKEYFILE, value: /etc/bulrush/tls/tls.key}
-{{- if eq .Values.certs.from "cert-manager" }}
-- {name: TYPHA_FLOWSIGNINGKEYFILE, value: /etc/bulrush/tls/flows.key}
-{{- end }}
-- {name: TYPHA_CLIENTCN, value: {{ .Values.certs.node.commonName | quote }}}
-{{- if eq .Values.certs.from "existing" }}
-- name: TYPHA_CLIENTURISAN
-  valueFrom:
-    secretKeyRef: {name: node-certs, key: uri-san, optional: true}
-{{- end }}
+- {name: TYPHA_MANAGERSERVICEACCOUNT, value: bulrush-manager}
+{{ include "bulrush.serverEnv" (list . "TYPHA") }}
 {{- if include "bulrush.webhook.enabled" . }}
 - {name: TYPHA_WEBHOOKPORT, value: {{ .Values.webhook.port | quote }}}
-- {name: TYPHA_WEBHOOKCERTFILE, value: /etc/bulrush/webhook/tls.crt}
-- {name: TYPHA_WEBHOOKKEYFILE, value: /etc/bulrush/webhook/tls.key}
-- {name: TYPHA_WEBHOOKTOKENFILE, value: /etc/bulrush/webhook/token}
 {{- end }}
 {{- if .Values.monitoring.enabled }}
 - {name: TYPHA_PROMETHEUSMETRICSENABLED, value: "true"}

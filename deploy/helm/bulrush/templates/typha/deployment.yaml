@@ -75,15 +75,9 @@ spec:
       {{- /* No emptyDir: it would make "kubectl drain" refuse the node without an extra flag. */}}
       volumes:
         {{- include "bulrush.tlsVolume" (list . "typha-certs") | nindent 8 }}
-        {{- include "bulrush.tokenVolume" "bulrush-admin" | nindent 8 }}
+        {{- include "bulrush.tokenVolume" (dict "token" "bulrush-admin") | nindent 8 }}
         {{- if $hasWebhook }}
-        - name: webhook
-          projected:
-            defaultMode: 288 # 0440
-            # Typha starts without these Secrets, and serves the webhook once it has the certificate.
-            sources:
-              - secret: {name: typha-webhook-certs, optional: true}
-              - secret: {name: typha-webhook-token, optional: true}
+        {{- include "bulrush.webhookVolume" . | nindent 8 }}
         {{- end }}
 {{- if and $typha.podDisruptionBudget.enabled (or $typha.autoscaler.enabled (ge $replicas 3)) }}
 ---

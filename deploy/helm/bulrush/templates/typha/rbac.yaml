@@ -3,15 +3,8 @@
   resources: [typha-admin]
   verbs: [get]
 {{- end }}
-{{- define "bulrush.typha.namespaceRules" -}}
-- apiGroups: [""]
-  resources: [configmaps]
-  resourceNames: [bulrush-typha-limits]
-  verbs: [get]
-{{- end }}
-{{- define "bulrush.typha.rules" -}}
-{{ (.Files.Get "files/typha-role.yaml" | fromYaml).rules | toYaml }}
-# Lets Typha check the tokens of agents and admin API clients. Reviews store nothing.
+{{- define "bulrush.reviewer.rules" -}}
+# For checking the tokens of agents and API clients. Reviews store nothing.
 - nonResourceURLs: [/openid/v1/jwks]
   verbs: [get]
 - apiGroups: [authentication.k8s.io]
@@ -20,20 +13,19 @@
 - apiGroups: [authorization.k8s.io]
   resources: [subjectaccessreviews]
   verbs: [create]
+{{- end }}
+{{- define "bulrush.typha.namespaceRules" -}}
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [bulrush-typha-limits]
+  verbs: [get]
+{{- end }}
+{{- define "bulrush.typha.rules" -}}
+{{ (.Files.Get "files/typha-role.yaml" | fromYaml).rules | toYaml }}
+{{ include "bulrush.reviewer.rules" . }}
 # Lets bulrushctl in a Typha pod read the admin API.
 {{ include "bulrush.viewer.rules" . }}
 {{- end -}}
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-typha" "component" "calico-typha" "Role" (include "bulrush.typha.namespaceRules" .) "ClusterRole" (include "bulrush.typha.rules" .)) }}
 ---
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-viewer" "ClusterRole" (include "bulrush.viewer.rules" .)) }}
----
-# Lets a tenant's bulrushctl reach Typha, which authorizes each flow query itself. The chart binds it to nobody.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  {{- include "bulrush.metadata" (list . "bulrush-flows" "calico-typha") | nindent 2 }}
-rules:
-  - apiGroups: [""]
-    resources: [services/proxy]
-    resourceNames: ["https:calico-typha:calico-typha"]
-    verbs: [create]

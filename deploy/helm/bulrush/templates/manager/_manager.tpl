@@ -1,0 +1,79 @@
+{{/*
+Where the record is kept: postgresql, volume or ephemeral. "auto" keeps what is installed, so that an upgrade never loses
+the record. It resolves to ephemeral in "helm template", which cannot see the cluster.
+*/}}
+{{- define "bulrush.manager.storage" -}}
+{{- $storage := .Values.manager.storage }}
+{{- $installed := dig "metadata" "annotations" "bulrush.io/storage" "" (lookup "apps/v1" "Deployment" .Release.Namespace "bulrush-manager") }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager" }}
+{{- if .Values.manager.postgresql.secret }}postgresql
+{{- else if ne $storage.type "auto" }}{{ $storage.type }}
+{{- else if eq $installed "postgresql" }}
+  {{- fail "manager.postgresql.secret is empty, but the record is in PostgreSQL; set it again, or set manager.storage.type to start a new record" }}
+{{- else if $storage.className }}volume
+{{- else if $installed }}{{ $installed }}
+{{- else if or (eq (dig "status" "phase" "" $claim) "Bound") (include "bulrush.hasDefaultClass" .) }}volume
+{{- else }}ephemeral
+{{- end }}
+{{- end }}
+
+{{/* Non-empty if the cluster has a default StorageClass. */}}
+{{- define "bulrush.hasDefaultClass" -}}
+{{- range (lookup "storage.k8s.io/v1" "StorageClass" "" "").items }}
+  {{- $marks := pick (.metadata.annotations | default dict) "storageclass.kubernetes.io/is-default-class" "storageclass.beta.kubernetes.io/is-default-class" }}
+  {{- /* EKS clusters from before 1.30 have the default class gp2, but its driver is an optional add-on. */}}
+  {{- $lacksDriver := and (eq .provisioner "kubernetes.io/aws-ebs") (not (lookup "storage.k8s.io/v1" "CSIDriver" "" "ebs.csi.aws.com")) }}
+  {{- if and (has "true" (values $marks)) (not $lacksDriver) }}true{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Non-empty if the manager writes policy status. During a migration, Calico enforces policy on some nodes. */}}
+{{- define "bulrush.policyStatus.enabled" -}}
+{{ if and .Values.policyStatus.enabled (not .Values.migration.enabled) }}true{{ end }}
+{{- end }}
+
+{{- define "bulrush.manager.env" -}}
+{{- $manager := .Values.manager -}}
+{{ include "bulrush.datastoreEnv" . }}
+- {name: MANAGER_LOGSEVERITYSCREEN, value: {{ $manager.logLevel }}}
+- {name: MANAGER_HEALTHENABLED, value: "true"}
+- {name: MANAGER_HEALTHPORT, value: "9086"}
+- {name: MANAGER_K8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
+- {name: MANAGER_TYPHAK8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
+- {name: MANAGER_TYPHAK8SSERVICENAME, value: calico-typha}
+- {name: MANAGER_TYPHATOKENFILE, value: /etc/bulrush/token/typha}
+{{ include "bulrush.clientTlsEnv" . | replace "FELIX_" "MANAGER_" | replace "/etc/bulrush/tls/" "/etc/bulrush/client-tls/" }}
+- {name: MANAGER_SERVERPORT, value: {{ $manager.port | quote }}}
+{{ include "bulrush.serverEnv" (list . "MANAGER") }}
+{{- if include "bulrush.webhook.enabled" . }}
+- {name: MANAGER_WEBHOOKPORT, value: {{ $manager.webhookPort | quote }}}
+{{- end }}
+{{- with $manager.postgresql.secret }}
+- name: MANAGER_DATABASEURL
+  valueFrom:
+    secretKeyRef: {name: {{ quote . }}, key: uri}
+{{- else }}
+- {name: MANAGER_STATEDIR, value: /var/lib/bulrush-manager}
+# SQLite needs files for large sorts, and the root file system is read-only.
+- {name: SQLITE_TMPDIR, value: /var/lib/bulrush-manager}
+{{- end }}
+{{- if eq (include "bulrush.manager.storage" .) "ephemeral" }}
+- {name: MANAGER_STATEDIRISEPHEMERAL, value: "true"}
+{{- end }}
+{{- if include "bulrush.policyStatus.enabled" . }}
+- {name: MANAGER_POLICYSTATUS, value: {{ ternary "annotations" "events" .Values.admissionPolicies.enabled }}}
+{{- end }}
+{{- if $manager.flowExport.file }}
+- {name: MANAGER_FLOWLOGSFILEENABLED, value: "true"}
+{{- end }}
+{{- with $manager.flowExport.otlpEndpoint }}
+- name: NODE_IP
+  valueFrom:
+    fieldRef: {fieldPath: status.hostIP}
+- {name: OTEL_EXPORTER_OTLP_ENDPOINT, value: {{ quote . }}}
+{{- end }}
+{{- if .Values.monitoring.enabled }}
+- {name: MANAGER_PROMETHEUSMETRICSENABLED, value: "true"}
+- {name: MANAGER_PROMETHEUSMETRICSPORT, value: {{ .Values.monitoring.managerPort | quote }}}
+{{- end }}
+{{- end }}

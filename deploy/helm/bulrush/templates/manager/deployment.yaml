@@ -1,0 +1,113 @@
+{{- $manager := .Values.manager }}
+{{- $export := $manager.flowExport }}
+{{- $storage := include "bulrush.manager.storage" . }}
+{{- $hasWebhook := include "bulrush.webhook.enabled" . }}
+{{- /* Cluster DNS needs the pod network, so only a manager that may have to resolve a Service's name depends on it. */}}
+{{- $dnsPolicy := $manager.dnsPolicy | default (empty (or $manager.postgresql.secret $export.otlpEndpoint) | ternary "Default" "ClusterFirstWithHostNet") -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "bulrush.metadata" (list . "bulrush-manager") | nindent 2 }}
+  annotations:
+    bulrush.io/storage: {{ $storage }}
+spec:
+  replicas: {{ $manager.replicas }}
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      k8s-app: bulrush-manager
+  strategy:
+    {{- if eq $storage "volume" }}
+    # The database must have one writer, even on a volume that two nodes can mount.
+    type: Recreate
+    {{- else }}
+    type: RollingUpdate
+    # Without a spare node, a new replica can start only after an old one has released the host ports.
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
+    {{- end }}
+  template:
+    metadata:
+      labels:
+        {{- merge (include "bulrush.podLabels" (list . "bulrush-manager") | fromYaml) ($manager.podLabels | default dict) | toYaml | nindent 8 }}
+      annotations:
+        {{- merge dict ($manager.podAnnotations | default dict) (dict "cluster-autoscaler.kubernetes.io/safe-to-evict" "true") | toYaml | nindent 8 }}
+    spec:
+      serviceAccountName: bulrush-manager
+      terminationGracePeriodSeconds: 30
+      {{- include "bulrush.helperPod" (list . list) | replace "dnsPolicy: Default" (print "dnsPolicy: " $dnsPolicy) | nindent 6 }}
+      {{- if $export.file }}
+      initContainers:
+        # The kubelet creates the directory for root. If this fails, the manager reports that it cannot export.
+        - name: own-flow-logs
+          image: {{ include "bulrush.image" (list . "bulrush-typha") }}
+          command: [sh, -c, "chown -hR 10001:10001 /var/log/calico/flowlogs || true"]
+          {{- $root := dict "securityContext" (dict "runAsUser" 0 "runAsNonRoot" false) }}
+          {{- merge $root (include "bulrush.containerDefaults" (list . (list "CHOWN" "DAC_OVERRIDE")) | fromYaml) | toYaml | nindent 10 }}
+          resources:
+            {{- toYaml .Values.hooks.resources | nindent 12 }}
+          volumeMounts:
+            - {name: flow-logs, mountPath: /var/log/calico/flowlogs}
+      {{- end }}
+      containers:
+        - name: bulrush-manager
+          image: {{ include "bulrush.image" (list . "bulrush-typha") }}
+          command: [bulrush-manager]
+          {{- include "bulrush.containerDefaults" (list . list) | nindent 10 }}
+          env:
+            {{- include "bulrush.mergeEnv" (list (include "bulrush.manager.env" .) $manager.extraEnv) | nindent 12 }}
+          ports:
+            - {name: uploads, containerPort: {{ $manager.port }}, protocol: TCP}
+            {{- if $hasWebhook }}
+            - {name: webhook, containerPort: {{ $manager.webhookPort }}, protocol: TCP}
+            {{- end }}
+            {{- if .Values.monitoring.enabled }}
+            - {name: metrics, containerPort: {{ .Values.monitoring.managerPort }}, protocol: TCP}
+            {{- end }}
+          {{- include "bulrush.probes" 9086 | nindent 10 }}
+          resources:
+            {{- toYaml $manager.resources | nindent 12 }}
+          volumeMounts:
+            - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: client-tls, mountPath: /etc/bulrush/client-tls, readOnly: true}
+            - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
+            {{- if $hasWebhook }}
+            - {name: webhook, mountPath: /etc/bulrush/webhook, readOnly: true}
+            {{- end }}
+            {{- if ne $storage "postgresql" }}
+            - {name: state, mountPath: /var/lib/bulrush-manager}
+            {{- else }}
+            - {name: postgresql, mountPath: /etc/bulrush/postgresql, readOnly: true}
+            {{- end }}
+            {{- if $export.file }}
+            - {name: flow-logs, mountPath: /var/log/calico/flowlogs}
+            {{- end }}
+            {{- if $export.otlpSecret }}
+            - {name: otlp, mountPath: /etc/bulrush/otlp, readOnly: true}
+            {{- end }}
+      volumes:
+        {{- include "bulrush.tlsVolume" (list . "typha-certs") | nindent 8 }}
+        {{- include "bulrush.tlsVolume" (list . "node-certs") | replace "- name: tls" "- name: client-tls" | nindent 8 }}
+        {{- include "bulrush.tokenVolume" (dict "token" "bulrush-admin" "typha" "bulrush-typha") | nindent 8 }}
+        {{- if $hasWebhook }}
+        {{- include "bulrush.webhookVolume" . | nindent 8 }}
+        {{- end }}
+        {{- if eq $storage "volume" }}
+        - name: state
+          persistentVolumeClaim: {claimName: bulrush-manager}
+        {{- else if eq $storage "ephemeral" }}
+        - name: state
+          emptyDir: {}
+        {{- else }}
+        # For the certificate files that the URI names.
+        - name: postgresql
+          secret: {secretName: {{ quote $manager.postgresql.secret }}, defaultMode: 288} # 0440
+        {{- end }}
+        {{- if $export.file }}
+        - name: flow-logs
+          hostPath: {path: /var/log/calico/flowlogs, type: DirectoryOrCreate}
+        {{- end }}
+        {{- /* A missing Secret must not keep the manager from starting. */}}
+        {{- with $export.otlpSecret }}
+        - name: otlp
+          secret: {secretName: {{ quote . }}, optional: true}
+        {{- end }}

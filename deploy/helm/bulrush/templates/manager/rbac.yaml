@@ -1,0 +1,50 @@
+{{- define "bulrush.manager.rules" -}}
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [list, watch]
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [bulrush-manager]
+  verbs: [get, update]
+{{- end }}
+{{- define "bulrush.manager.clusterRules" -}}
+{{ include "bulrush.reviewer.rules" . }}
+{{- if include "bulrush.policyStatus.enabled" . }}
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [networkpolicies, globalnetworkpolicies]
+  verbs: [list, watch]
+- apiGroups: [networking.k8s.io]
+  resources: [networkpolicies]
+  verbs: [list, watch]
+- apiGroups: [policy.networking.k8s.io]
+  resources: [clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]
+  verbs: [list, watch]
+- apiGroups: [policy.networking.k8s.io]
+  resources: [clusternetworkpolicies/status, adminnetworkpolicies/status, baselineadminnetworkpolicies/status]
+  verbs: [patch]
+# admission/status-events.yaml confines the writes.
+- apiGroups: [""]
+  resources: [events]
+  verbs: [list, create, update]
+{{- end }}
+{{ include "bulrush.viewer.rules" . }}
+{{- end -}}
+{{ include "bulrush.rbac" (dict "root" . "name" "bulrush-manager"
+  "Role" (include "bulrush.manager.rules" .) "ClusterRole" (include "bulrush.manager.clusterRules" .)) }}
+---
+# The chart creates the Lease, so that the manager may change no other and an uninstall removes it.
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata:
+  {{- include "bulrush.metadata" (list . "bulrush-manager") | nindent 2 }}
+---
+# Lets a tenant's bulrushctl reach the manager, which authorizes each flow query itself. The chart binds it to nobody.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "bulrush.metadata" (list . "bulrush-flows" "bulrush-manager") | nindent 2 }}
+rules:
+  - apiGroups: [""]
+    resources: [services/proxy]
+    resourceNames: ["https:bulrush-manager:uploads"]
+    verbs: [create]
