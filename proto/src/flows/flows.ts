@@ -1,5 +1,5 @@
 /** Identity, selection and sums of recorded flows. Agents, Typha, bulrushctl and the console share these. */
-import type { FlowGap, FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
+import type { FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
 
 /** The number of flows in an answer, unless the query has a limit. */
 export const DEFAULT_FLOW_LIMIT = 10_000;
@@ -55,11 +55,6 @@ export function addFlows(a: RecordedFlow | undefined, b: RecordedFlow): Recorded
 /** Returns the end at which a flow was recorded. Its namespace owns the flow, for limits and for authorization. */
 export function localEnd(flow: RecordedFlow): FlowPeer {
   return flow.direction === "egress" ? flow.source : flow.destination;
-}
-
-/** Returns true if a gap stands for recorded flows that the query did not read. A check must not pass on such an answer. */
-export function isUnread({ kind }: FlowGap): boolean {
-  return kind === "no-answer" || kind === "truncated";
 }
 
 /** Returns true for the drops that every rollout causes: late packets of a closed connection or for a deleted pod. */

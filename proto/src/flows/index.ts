@@ -1,4 +1,5 @@
 /** The entry point `@bulrush/proto/flows`. The schemas are in `@bulrush/proto/admin`, so that agents need not load them. */
+export { coverageText, MIN_COVERAGE_PERCENT, whyIncomplete } from "./coverage.ts";
 export {
   addFlows,
   type Connection,
@@ -6,7 +7,6 @@ export {
   DEFAULT_FLOW_LIMIT,
   flowKey,
   isRoutineDrop,
-  isUnread,
   lastingLabels,
   localEnd,
   matchesQuery,

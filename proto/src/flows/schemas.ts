@@ -115,9 +115,7 @@ export const flowRecord = v.object({
   nodes: doc(count, "Nodes that answered."),
   flows: doc(v.array(recordedFlow), "Latest first."),
   gaps: v.array(gap),
-  coverage: v.optional(
-    doc(v.array(coverage), "For each namespace of the query, or else for each one that the caller may read."),
-  ),
+  coverage: doc(v.array(coverage), "For each namespace of the query, or else for each one that the caller may read."),
 });
 /** The answer to a {@link FlowQuery}, from one node or from all. */
 export type FlowRecord = Infer<typeof flowRecord>;

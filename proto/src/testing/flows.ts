@@ -25,5 +25,5 @@ export function testFlow(source: FlowPeer, destination: FlowPeer, fields: Partia
 }
 
 export function testRecord(flows: readonly RecordedFlow[]): FlowRecord {
-  return { fromMs: 1000, toMs: 2000, nodes: 1, flows, gaps: [] };
+  return { fromMs: 1000, toMs: 2000, nodes: 1, flows, gaps: [], coverage: [] };
 }

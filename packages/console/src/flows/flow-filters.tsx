@@ -1,5 +1,5 @@
 import { formatList } from "@bulrush/base";
-import type { FlowRecord } from "@bulrush/proto/flows";
+import { coverageText, type FlowRecord, whyIncomplete } from "@bulrush/proto/flows";
 import type { ComponentChildren, JSX } from "preact";
 import { useMemo, useRef } from "preact/hooks";
 import { NodeLink } from "../components/node-link.tsx";
@@ -88,12 +88,18 @@ export function FlowFilters({ query, flows, children }: Props): JSX.Element {
         {flows.value !== undefined && (
           <span class="dim small">
             {flows.value.nodes === 0
-              ? "No node has answered with a flow record."
-              : `Observed by ${formatQuantity(flows.value.nodes, "node")} from ${formatTime(flows.value.fromMs)} to ${formatTime(flows.value.toMs)}.`}
+              ? "No node has reported flows in this period."
+              : `Observed by ${formatQuantity(flows.value.nodes, "node")} from ${formatTime(flows.value.fromMs)} to ${formatTime(flows.value.toMs)}, ${coverageText(flows.value.coverage)}.`}
           </span>
         )}
       </div>
       <Pending polled={flows} what="the flows" />
+      {flows.value &&
+        whyIncomplete({ ...flows.value, gaps: [] }).map((reason) => (
+          <p key={reason} class="notice warn small">
+            Incomplete: {reason}
+          </p>
+        ))}
       <Gaps gaps={flows.value?.gaps ?? []} />
     </>
   );

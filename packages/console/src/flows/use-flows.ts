@@ -14,7 +14,7 @@ export const PERIODS = [
   { id: "30d", text: "30 days", hours: 720 },
 ] as const;
 
-/** Every node answers each query, so flows are polled less often than other data. */
+/** A query can be large, so flows are polled less often than other data. */
 const PAUSE_MS = [3000, 30_000] as const;
 
 export interface Flows extends Polled<FlowRecord> {
@@ -36,7 +36,7 @@ export function useFlows(parameters: URLSearchParams, node?: string): Flows {
     ...(workload && { workload }),
     ...(policy && { policy }),
     ...(node && { node }),
-    // Whether a connection is allowed depends on both ends, so only denials can be selected by the nodes.
+    // Whether a connection is allowed depends on both ends, so only denials can be selected by the query.
     ...(verdict === "denied" && { verdict: "deny" }),
     ...(verdict === "staged" && { verdict: "staged-deny" }),
   };

@@ -7,7 +7,7 @@ import { comparisonMarkdown, replayMarkdown } from "../diff/markdown.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readStates } from "../diff/read-states.ts";
-import { lostHistory, replayExitCode, replayRecord, replayText } from "../diff/replay.ts";
+import { replayExitCode, replayRecord, replayText } from "../diff/replay.ts";
 import { applyChange } from "../diff/state-change.ts";
 import { RECORD_OPTIONS } from "../flows/read-record.ts";
 import { NAMESPACE_OPTION, NO_FILE } from "../input/manifests.ts";
@@ -33,7 +33,7 @@ export const diff: Command = withOutputFormat({
     "A workload such as a Deployment stands for its pods. If the baseline has running pods of a workload in -f, they take the labels, ports and service account of its pod template.",
     "With --enforce-staged, the proposed state enforces all staged policies, including those from -f. Each staged policy replaces the policy of the same name, or deletes it if stagedAction is Delete.",
     "With --live or --flows, the output also lists the recorded connections that the change breaks, with their counts and last-seen times. A connection is listed as unknown if its verdict depends on something that the record does not show. If --live cannot read the record, the output says so.",
-    "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete, for example because an invalid manifest or a HelmRelease changed or the record lost flows, and if there is nothing to compare.",
+    "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete, for example because an invalid manifest or a HelmRelease changed or the coverage of a namespace that the change affects is below --min-coverage, and if there is nothing to compare.",
   ],
   options: [
     { name: "against", value: "PATH", doc: "Manifests of the baseline." },
@@ -75,7 +75,7 @@ async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[
   const { before, after: applied, incomplete: omitted, unevaluated } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
   const replay = await replayRecord(before, after, args, io);
-  const unread = [...omitted, ...lostHistory(replay, before, after)];
+  const unread = [...omitted, ...(replay && "incomplete" in replay ? replay.incomplete : [])];
   if (replay && args.has("recorded-only")) {
     if (format === "text") await io.out.write(replayText(replay, io.out));
     else if (format === "markdown") await io.out.write(replayMarkdown(replay, unread));

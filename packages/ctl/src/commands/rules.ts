@@ -7,7 +7,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
 import { type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
-import { readRecord, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
+import { minCoverage, readRecord, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
 import { ruleUsage } from "../flows/unused-rules.ts";
 import { readVisibleState } from "../flows/visible-state.ts";
 import { readAnalysisState } from "../input/repository.ts";
@@ -44,7 +44,7 @@ export const rules: Command = withOutputFormat({
   ],
   async run(args, io, format) {
     if (args.has("unused")) return printUnused(args, io, format);
-    const stray = ["since", "until", "flows"].find((name) => args.has(name));
+    const stray = ["since", "until", "flows", "min-coverage"].find((name) => args.has(name));
     if (stray !== undefined) throw usageError(`--${stray} requires --unused`);
     const shown = selectPolicies(await readPolicies(args, io), args.positionals);
     const rows = shown.flatMap(([policy, manifest]) =>
@@ -64,13 +64,13 @@ async function printUnused(args: Arguments, io: CommandIo, format: "text" | Stru
     ({ resource }) => policyKeyOf(resource) && (namespace === undefined || resource.metadata.namespace === namespace),
   );
   const manifests = args.has("file") ? policies : policies.map(({ resource }) => ({ resource }));
-  const usage = ruleUsage(selectPolicies(manifests, args.positionals), updates, record);
+  const usage = ruleUsage(selectPolicies(manifests, args.positionals), updates, record, minCoverage(args));
   const { used = [], unused = [], unknown = [] } = Object.groupBy(usage, ({ status }) => status);
   const rows = [...unused, ...unknown];
   const cells = rows.map((row) => [policyName(row.policy), sourceText(row), row.action, row.status, row.reason ?? "-"]);
   if (format !== "text") await printItems(io.out, format, rows);
   else if (rows.length > 0) await printRows(io.out, ["POLICY", "RULE", "ACTION", "STATUS", "REASON"], cells);
-  await reportCoverage(record, io);
+  await reportCoverage(record, args, io);
   const counts = `${used.length} used, ${unused.length} unused, ${unknown.length} unknown`;
   await io.err.write(`${pluralize(usage.length, "rule")}: ${counts}.\n`);
   return 0;

@@ -52,29 +52,45 @@ test("a TCP attempt that never succeeded does not fail the check", async () => {
   assert.match(out, /breaks 0 of 1 .*\nNot counted as broken: 1 TCP connection /);
 });
 
-test("diff --recorded-only passes only if the whole record was read", async () => {
-  assert.equal((await diff([FLOW], "--recorded-only")).code, 0);
-  const gap = { kind: "no-answer", node: "b", fromMs: 0, toMs: FLOW.lastMs, message: "timeout" };
-  const { code, out } = await diff([FLOW, { gap }], "--recorded-only");
-  assert.equal(code, 2);
-  assert.match(out, /may be missing on b .*timeout/);
-});
-
-test("diff is incomplete if the record lost flows that the change could break", async () => {
-  const period = { node: "b", fromMs: 0, toMs: FLOW.firstMs, message: "cause" };
+test("diff is incomplete if a file without coverage lost much of the period in a namespace that the change affects", async () => {
+  const week = { node: "b", fromMs: FLOW.firstMs, toMs: FLOW.lastMs - 86_400_000, message: "cause" };
   for (const [gap, expected, ...options] of [
     [{ kind: "storage" }, 2],
-    [{ kind: "storage" }, 2, "--recorded-only"],
-    [{ kind: "storage" }, 0, "--recorded-only", "--since", "2026-01-02"],
-    [{ kind: "lost-events" }, 2, "--recorded-only"],
+    [{ kind: "not-recording" }, 2, "--recorded-only"],
+    [{ kind: "not-recording" }, 0, "--recorded-only", "--since", "2026-01-07"],
+    [{ kind: "not-recording" }, 0, "--recorded-only", "--min-coverage", "10"],
+    [{ kind: "lost-events", toMs: FLOW.firstMs + 656 }, 0, "--recorded-only"],
     [{ kind: "over-limit", namespace: "shop" }, 2, "--recorded-only"],
     [{ kind: "over-limit", namespace: "other" }, 0, "--recorded-only"],
-    [{ kind: "not-recording" }, 0, "--recorded-only"],
+    [{ kind: "partial" }, 0, "--recorded-only"],
   ] as const) {
-    const { code, out, err } = await diff([FLOW, { gap: { ...period, ...gap } }], ...options);
+    const { code, out, err } = await diff([FLOW, { gap: { ...week, ...gap } }], ...options);
     assert.equal(code, expected, JSON.stringify([gap, options]));
-    assert.equal(/incomplete.*lost flows until 2026-01-01/is.test(out + err), expected === 2);
+    assert.equal(/incomplete.*below 95%: 14.2% in namespace shop/is.test(out + err), expected === 2);
   }
+});
+
+test("diff judges a record that states its coverage by that number, and states it in every format", async () => {
+  const { firstMs: fromMs, lastMs: toMs } = FLOW;
+  const gaps = [{ kind: "storage", node: "b", fromMs, toMs, message: "cause" }];
+  const record = (shop: number, other: number, fields = {}) => {
+    const coverage = Object.entries({ shop, other }).map(([namespace, observedMs]) => ({
+      namespace,
+      fromMs,
+      runningMs: 100,
+      observedMs,
+    }));
+    return [{ fromMs, toMs, nodes: 50, flows: [FLOW], gaps, coverage, ...fields }];
+  };
+  assert.equal((await diff(record(95, 0), "--recorded-only")).code, 0);
+  assert.equal((await diff(record(94, 100), "--recorded-only")).code, 2);
+  assert.equal((await diff(record(100, 100, { namespaces: ["other"] }), "--recorded-only")).code, 2);
+  assert.equal(
+    (await diff(record(100, 100, { gaps: [{ ...gaps[0], kind: "truncated" }] }), "--recorded-only")).code,
+    2,
+  );
+  for (const format of ["text", "markdown"])
+    assert.match((await diff(record(98, 98), "-o", format)).out, /Observed 2026.{1,2}01.{1,2}01.* coverage 98%/);
 });
 
 test("the comment escapes recorded names and keeps its size limit", async () => {
@@ -86,7 +102,7 @@ test("the comment escapes recorded names and keeps its size limit", async () => 
 });
 
 test("diff --live compares without a reachable record, and says so", async () => {
-  const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: SHOP, TYPHA_ADMINPORT: "1" };
+  const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: SHOP, MANAGER_ADMINPORT: "1" };
   const { code, out } = await runCli(["diff", "--live", "-f", SHOP], "", env);
   assert.equal(code, 0);
   assert.match(out, /^no flow changes.*\n\nRecorded connections were not checked\n.*localhost:1/);

@@ -1,21 +1,24 @@
 /** Replays the flow record against the change that `diff` compares. */
 import { type BrokenConnection, replayChange, type ReplayResult } from "@bulrush/analysis/replay";
-import { addCount, hasCode, messageOf, pluralize, printable } from "@bulrush/base";
-import { sameValue, type Update } from "@bulrush/model";
-import { type FlowGap, type FlowRecord, isUnread } from "@bulrush/proto/flows";
+import { addCount, formatList, hasCode, messageOf, pluralize, printable } from "@bulrush/base";
+import { type Key, sameValue, SERVICE_ACCOUNT_PROFILE_PREFIX, type Update } from "@bulrush/model";
+import { whyIncomplete } from "@bulrush/proto/flows";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
-import { gapTexts, periodText, readRecord, timeText } from "../flows/read-record.ts";
+import type { SavedRecord } from "../flows/flow-file.ts";
+import { gapTexts, minCoverage, periodText, readRecord, timeText } from "../flows/read-record.ts";
 import { analysisInput, type ClusterState } from "../input/cluster-state.ts";
 
 /** Unanswered connections that are listed from one source, and to one port of a destination. More are likely a scan. */
 const MAX_UNANSWERED = 5;
-/** Gaps in which a recording node lost flows. Downtime is not among them, because every restart leaves a gap. */
-const LOSSES: ReadonlySet<FlowGap["kind"]> = new Set(["storage", "over-limit", "lost-events"]);
+/** The most that a query may name. */
+const MAX_NAMESPACES = 1000;
 
 /** The field `replay` of the JSON output. */
-export type Replay = (ReplayResult & Omit<FlowRecord, "flows">) | { readonly unavailable: string };
+export type Replay =
+  | (ReplayResult & Omit<SavedRecord, "flows"> & { readonly incomplete: readonly string[] })
+  | { readonly unavailable: string };
 
 /**
  * Replays the record that the options select, if any.
@@ -28,34 +31,49 @@ export async function replayRecord(
   args: Arguments,
   io: CommandIo,
 ): Promise<Replay | undefined> {
-  const isNamed = ["flows", "admin", "socket"].some((option) => args.has(option));
+  const isNamed = args.has("flows") || args.has("admin");
   if (!isNamed && !args.has("live")) {
-    const stray = ["since", "until", "recorded-only"].find((option) => args.has(option));
+    const stray = ["since", "until", "min-coverage", "recorded-only"].find((option) => args.has(option));
     if (stray !== undefined) throw usageError(`--${stray} needs --flows or --live`);
     return undefined;
   }
-  let record: FlowRecord;
+  const affected = affectedNamespaces(before, after);
+  // The whole record of a large cluster does not fit in an answer.
+  const isScoped =
+    !args.has("flows") && affected !== undefined && affected.length > 0 && affected.length <= MAX_NAMESPACES;
+  const scope = isScoped ? { namespaces: affected } : {};
+  let record: SavedRecord;
   try {
-    record = await readRecord(args, io, { verdict: "allow" });
+    record = { ...scope, ...(await readRecord(args, io, { verdict: "allow", ...scope })) };
   } catch (error) {
     if (hasCode(error, "CTL_USAGE") || !args.has("live") || args.has("flows")) throw error;
     return { unavailable: messageOf(error) };
   }
-  const { flows, ...coverage } = record;
-  return { ...coverage, ...replayChange(analysisInput(before), analysisInput(after), flows) };
+  const { flows, ...period } = record;
+  // No policy applies to a host without a HostEndpoint.
+  const hasHosts = [before, after].some(({ updates }) => updates.some(({ key }) => key.type === "HostEndpoint"));
+  const coverage = period.coverage.filter(({ namespace }) => namespace !== "" || hasHosts);
+  const unsaved = affected?.filter((namespace) => period.namespaces?.includes(namespace) === false) ?? [];
+  const incomplete = [
+    ...whyIncomplete({ ...period, coverage }, affected, minCoverage(args)),
+    ...(unsaved.length > 0 ? [`the record was not saved for namespace ${formatList(unsaved)}`] : []),
+  ];
+  return { ...period, incomplete, ...replayChange(analysisInput(before), analysisInput(after), flows) };
 }
 
-/** Returns a reason if the record lost flows that the change could break. One tenant's flood fails no other's check. */
-export function lostHistory(replay: Replay | undefined, before: ClusterState, after: ClusterState): string[] {
-  const losses = replay && "gaps" in replay ? replay.gaps.filter(({ kind }) => LOSSES.has(kind)) : [];
-  if (losses.length === 0) return [];
-  const changed = [...differing(before, after), ...differing(after, before)];
-  // Anything but a namespaced policy can affect the flows of every namespace.
-  const scopes = new Set(changed.map(({ key }) => (key.type === "Policy" ? key.namespace : "")));
-  const relevant = losses.filter(({ namespace }) => namespace === undefined || scopes.has("") || scopes.has(namespace));
-  if (relevant.length === 0) return [];
-  const untilMs = relevant.reduce((latest, { toMs }) => Math.max(latest, toMs), 0);
-  return [`the record lost flows until ${timeText(untilMs)}; set --since to check only a later period`];
+/** Returns namespaces that have an end of every flow whose verdict can change, or undefined if any flow's can. */
+function affectedNamespaces(before: ClusterState, after: ClusterState): string[] | undefined {
+  const namespaces = new Set([...differing(before, after), ...differing(after, before)].map(({ key }) => scopeOf(key)));
+  return namespaces.has("") ? undefined : [...namespaces];
+}
+
+/** Returns "" for the objects that rules of other namespaces can use as peers, such as NetworkSets and Services. */
+function scopeOf(key: Key): string {
+  if (key.type === "Policy") return key.namespace;
+  if (key.type === "WorkloadEndpoint") return /^([^/]+)\//.exec(key.workload)?.[1] ?? "";
+  const isProfile =
+    key.type === "ProfileRules" || key.type === "ProfileLabels" || (key.type === "Resource" && key.kind === "Profile");
+  return isProfile && key.name.startsWith(SERVICE_ACCOUNT_PROFILE_PREFIX) ? (key.name.split(".")[1] ?? "") : "";
 }
 
 function differing(state: ClusterState, other: ClusterState): Update[] {
@@ -67,8 +85,9 @@ function differing(state: ClusterState, other: ClusterState): Update[] {
 export function replayExitCode(replay: Replay): number {
   if ("unavailable" in replay) return 2;
   if (replay.broken.length > 0) return 1;
-  const isPartial = replay.gaps.some(isUnread);
-  return isPartial || replay.unknown.length > 0 || replay.replayed === 0 ? 2 : 0;
+  // A namespace may have no connections, as before its first deployment, but a cluster has.
+  const isEmpty = replay.replayed === 0 && (replay.namespaces === undefined || replay.nodes === 0);
+  return isEmpty || replay.unknown.length > 0 ? 2 : 0;
 }
 
 /** The parts of a report, in plain text. Only `title` is free of text from the record. */

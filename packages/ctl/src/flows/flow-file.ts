@@ -3,10 +3,12 @@ import { isObject } from "@bulrush/model";
 import { flowQuery, flowRecord, recordedFlow } from "@bulrush/proto/admin";
 import {
   addFlows,
+  type FlowCoverage,
   type FlowGap,
   flowKey,
   type FlowQuery,
   type FlowRecord,
+  localEnd,
   matchesQuery,
   type RecordedFlow,
 } from "@bulrush/proto/flows";
@@ -16,7 +18,11 @@ import { inputError } from "../errors.ts";
 import { readLines } from "../input/lines.ts";
 
 const MAX_DOCUMENT_CHARS = 400_000_000;
-const savedRecord = v.object({ ...flowRecord.entries, namespaces: flowQuery.entries.namespaces });
+const savedRecord = v.object({
+  ...flowRecord.entries,
+  coverage: v.optional(flowRecord.entries.coverage, []),
+  namespaces: flowQuery.entries.namespaces,
+});
 
 /** A record that may come from a file. With `namespaces`, it has only the flows from and to these. */
 export type SavedRecord = FlowRecord & Pick<FlowQuery, "namespaces">;
@@ -30,6 +36,10 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
   const { sinceMs = 0, untilMs = Infinity, limit = Infinity } = query;
   const flows = new Map<string, RecordedFlow>();
   const gaps: FlowGap[] = [];
+  const coverage: FlowCoverage[] = [];
+  /** The gaps of the parts that do not state their coverage. */
+  const unmeasured: FlowGap[] = [];
+  const seen = new Set(query.namespaces);
   const losses = new Map<string, FlowGap["kind"]>();
   const nodeNames = new Set<string>();
   let namespaces: readonly string[] | undefined = [];
@@ -41,8 +51,11 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
       nodes = Math.max(nodes, part.nodes);
       namespaces &&= part.namespaces && [...new Set([...namespaces, ...part.namespaces])];
       pushAll(gaps, part.gaps);
+      pushAll(coverage, part.coverage);
+      if (part.coverage.length === 0) pushAll(unmeasured, part.gaps);
       for (const flow of part.flows) {
         nodeNames.add(flow.node);
+        seen.add(localEnd(flow).namespace ?? "");
         if (!matchesQuery(flow, query)) continue;
         const key = flowKey(flow);
         if (flows.size < limit || flows.has(key)) flows.set(key, addFlows(flows.get(key), flow));
@@ -62,7 +75,25 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
       ...Array.from(losses, ([message, kind]) => ({ kind, node: "", fromMs, toMs, message })),
       ...gaps.filter((gap) => gap.toMs >= sinceMs && gap.fromMs <= untilMs),
     ],
+    coverage: [
+      ...coverage,
+      ...[...seen].flatMap((namespace) => estimateCoverage(namespace, unmeasured, fromMs, toMs)),
+    ].filter(({ namespace }) => query.namespaces?.includes(namespace) ?? true),
   };
+}
+
+/** Returns the coverage that gaps leave. They do not say which pods a node had, so each counts for all of them. */
+function estimateCoverage(namespace: string, gaps: readonly FlowGap[], fromMs: number, toMs: number): FlowCoverage[] {
+  // These two kinds describe the answer and the node's abilities, and not a time without observation.
+  const losses = gaps.filter(
+    (gap) => (gap.namespace ?? namespace) === namespace && !["partial", "truncated"].includes(gap.kind),
+  );
+  let [lostMs, countedMs] = [0, fromMs];
+  for (const gap of losses.sort((a, b) => a.fromMs - b.fromMs)) {
+    lostMs += Math.max(0, Math.min(gap.toMs, toMs) - Math.max(gap.fromMs, countedMs));
+    countedMs = Math.max(countedMs, gap.toMs);
+  }
+  return lostMs > 0 ? [{ namespace, fromMs, runningMs: toMs - fromMs, observedMs: toMs - fromMs - lostMs }] : [];
 }
 
 /** Yields each JSON value of a file as a record. A value is one line, or is indented between the lines `{` and `}`. */
@@ -96,8 +127,8 @@ function asRecord(value: unknown): SavedRecord {
   if (isObject(value) && "gap" in value) {
     const gaps = v.parse(flowRecord.entries.gaps, [value["gap"]]);
     // A gap does not extend the observed period.
-    return { fromMs: Infinity, toMs: 0, nodes: 0, flows: [], gaps };
+    return { fromMs: Infinity, toMs: 0, nodes: 0, flows: [], gaps, coverage: [] };
   }
   const flow = v.parse(recordedFlow, value);
-  return { fromMs: flow.firstMs, toMs: flow.lastMs, nodes: 0, flows: [flow], gaps: [] };
+  return { fromMs: flow.firstMs, toMs: flow.lastMs, nodes: 0, flows: [flow], gaps: [], coverage: [] };
 }

@@ -31,7 +31,10 @@ test("flows prints one row for both ends of a connection, and the period with it
     "batch/job|shop/web|80/TCP|-|deny|3|59s|no rule",
     "shop/web|192.0.2.7|443/TCP|api.example.com|allow (no reply)|1|59s|unknown",
   ]);
-  assert.match(err, /^Observed 1970-01-01T00:00:01Z to \S+02Z \(1s\) on 2 nodes\.\n.* on b .*the agent was down\n$/);
+  assert.match(
+    err,
+    /^Observed 1970-01-01T00:00:01Z to \S+02Z \(1s\) on 2 nodes, coverage 0%\.\n.* on b .*the agent was down\n$/,
+  );
 });
 
 test("flows filters by time, workload, verdict, policy and node", async () => {

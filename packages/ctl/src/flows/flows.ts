@@ -18,7 +18,7 @@ const FOLLOW_HISTORY_MS = 60_000;
 export const flows: Command = withOutputFormat({
   usage: ["flows [-n NAMESPACE | -A] [--since TIME] [--follow] [FILTERS] [-o FORMAT]"],
   description: [
-    "List the allowed and denied connections that the nodes recorded, latest last, with the Service or domain name, the verdict and the deciding rule. The observed period and its gaps go to standard error.",
+    "List the allowed and denied connections that the nodes recorded, latest last, with the Service or domain name, the verdict and the deciding rule. The observed period, its coverage and its gaps go to standard error.",
     "COUNT is the number of connections, or for a denial, of sampled packets. With --follow, a row is printed again when it changes.",
     "The default namespace does not apply to a file, on a standalone host, or if a filter names a namespace, a node or an address.",
     "-o json prints the record, which the --flows option of this command, diff, suggest and rules can read. With --follow, it prints the totals of each changed flow on one line.",
@@ -58,7 +58,10 @@ export const flows: Command = withOutputFormat({
       const scope = query.namespaces === undefined ? "" : ` in namespace ${query.namespaces[0]}`;
       await io.err.write(`${isFollowing ? "Waiting for flows" : "No flows found"}${scope}.\n`);
     }
-    if (isFollowing) return follow(record, read, format === "text", io);
+    if (isFollowing) {
+      await reportCoverage(record, args, io);
+      return follow(record, read, format === "text", io);
+    }
     if (format === "json")
       await printValue(io.out, format, { ...(query.namespaces && { namespaces: query.namespaces }), ...record });
     else if (format === "ndjson")
@@ -67,7 +70,7 @@ export const flows: Command = withOutputFormat({
       const rows = connectionsOf(record.flows).map((each) => connectionCells(each, (ms) => ageText(Date.now() - ms)));
       await printRows(io.out, TITLES, rows.reverse());
     }
-    await reportCoverage(record, io);
+    await reportCoverage(record, args, io);
     return 0;
   },
 });
@@ -81,7 +84,6 @@ async function follow(
 ): Promise<never> {
   const version = (flow: RecordedFlow): string => [flowKey(flow), flow.lastMs, flow.answered].join();
   const cause = ({ kind, node, namespace }: FlowGap): string => [kind, node, namespace].join();
-  await reportCoverage(first, io);
   let previous: FlowRecord = { ...first, flows: [] };
   let widths: readonly number[] | undefined;
   for (let record = first; ; record = await readAgain(read, io)) {

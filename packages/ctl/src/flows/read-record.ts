@@ -1,9 +1,6 @@
-/** Reads the flow record from a cluster, from the agent on this host, or from files. */
-import { existsSync } from "node:fs";
+/** Reads the flow record from the manager or from files. */
 import { formatList, parseDurationNs, pluralize, printable, systemClock } from "@bulrush/base";
-import type { FlowGap, FlowQuery } from "@bulrush/proto/flows";
-import { DEFAULT_SOCKET, queryAgent, SOCKET_OPTION } from "../agent/agent-client.ts";
-import { namesCluster } from "../cli/cluster-options.ts";
+import { coverageText, type FlowGap, type FlowQuery, MIN_COVERAGE_PERCENT, whyIncomplete } from "@bulrush/proto/flows";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
@@ -11,7 +8,7 @@ import { reportWarnings } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
 import { flowReader } from "../fleet/flow-reader.ts";
-import { addressesLocalHost, needsDirectory } from "../standalone/find-host.ts";
+import { addressesLocalHost } from "../standalone/find-host.ts";
 import { readFlowFiles, type SavedRecord } from "./flow-file.ts";
 
 /** The largest limit that a query may have. */
@@ -31,7 +28,11 @@ export const RECORD_OPTIONS: readonly OptionSpec[] = [
     value: "FILE",
     doc: 'Read flows from the output of "flows -o json" or from exported JSON lines, or - for standard input. Can be repeated.',
   },
-  SOCKET_OPTION,
+  {
+    name: "min-coverage",
+    value: "PERCENT",
+    doc: `Treat the record as incomplete if it observed less of a namespace's pod running time. Default: ${MIN_COVERAGE_PERCENT}.`,
+  },
   ...ADMIN_OPTIONS,
 ];
 
@@ -43,8 +44,8 @@ export interface RecordSource {
 
 /** Returns the source that {@link RECORD_OPTIONS} select. Throws CTL_USAGE if they are invalid. */
 export async function openRecord(args: Arguments, io: CommandIo): Promise<RecordSource> {
-  const sources = ["flows", "socket", "admin"].filter((name) => args.has(name));
-  if (sources.length > 1) throw usageError(`--${sources[0]} cannot be used with --${sources[1]}`);
+  if (args.has("flows") && args.has("admin")) throw usageError("--flows cannot be used with --admin");
+  minCoverage(args);
   const [sinceMs, untilMs] = [timeOption(args, "since"), timeOption(args, "until")];
   if ((sinceMs ?? 0) > (untilMs ?? Date.now())) throw usageError("--since must be in the past, and before --until");
   const defaults = {
@@ -58,17 +59,19 @@ export async function openRecord(args: Arguments, io: CommandIo): Promise<Record
     read: (query) => withProgress(io.err, clock, () => "Reading the flow record", read({ ...defaults, ...query })),
   });
   if (args.has("flows")) return source("file", (query) => readFlowFiles(args.all("flows"), query, io));
-  const hasNoCluster = !args.has("admin") && !namesCluster(args) && needsDirectory(io.env);
-  if ((hasNoCluster && existsSync(DEFAULT_SOCKET)) || (await addressesLocalHost(args, io)))
-    return source("host", (query) =>
-      queryAgent(args, `/api/v1/flows?query=${encodeURIComponent(JSON.stringify(query))}`),
-    );
-  return source("cluster", flowReader(args, io));
+  return source((await addressesLocalHost(args, io)) ? "host" : "cluster", flowReader(args, io));
 }
 
 /** Reads the record once. See {@link openRecord}. */
 export async function readRecord(args: Arguments, io: CommandIo, query: FlowQuery = {}): Promise<SavedRecord> {
   return (await openRecord(args, io)).read(query);
+}
+
+/** Returns the value of --min-coverage. Throws CTL_USAGE if it is invalid. */
+export function minCoverage(args: Arguments): number {
+  const text = args.get("min-coverage") ?? String(MIN_COVERAGE_PERCENT);
+  if (/^\d+(?:\.\d+)?%?$/.test(text) && Number.parseFloat(text) <= 100) return Number.parseFloat(text);
+  throw usageError(`--min-coverage ${text} is not a percentage from 0 to 100`);
 }
 
 function timeOption(args: Arguments, name: string): number | undefined {
@@ -93,10 +96,10 @@ export function ageText(ms: number): string {
   return `${Math.max(0, Math.floor(ms / size))}${unit}`;
 }
 
-/** Returns "FROM to TO (7d) on 3 nodes". */
-export function periodText({ fromMs, toMs, nodes, namespaces }: Omit<SavedRecord, "flows">): string {
+/** Returns "FROM to TO (7d) on 3 nodes, coverage 99.9%". */
+export function periodText({ fromMs, toMs, nodes, namespaces, coverage }: Omit<SavedRecord, "flows">): string {
   const scope = namespaces ? printable(`, only from and to namespace ${formatList(namespaces)}`) : "";
-  return `${timeText(fromMs)} to ${timeText(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}${scope}`;
+  return `${timeText(fromMs)} to ${timeText(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}${scope}, ${printable(coverageText(coverage))}`;
 }
 
 /** Describes gaps in a few lines, one for each cause, that are safe to print to a terminal. */
@@ -118,9 +121,10 @@ export function gapTexts(gaps: readonly FlowGap[]): string[] {
   return [...lines.slice(0, MAX_GAP_LINES), `"bulrushctl flows -o json" lists all ${gaps.length} gaps`];
 }
 
-/** Prints the observed period and the gaps to standard error. */
-export async function reportCoverage(record: SavedRecord, io: CommandIo): Promise<void> {
+/** Prints the observed period, its coverage and its gaps to standard error. */
+export async function reportCoverage(record: SavedRecord, args: Arguments, io: CommandIo): Promise<void> {
   await io.out.flush();
   await io.err.write(`Observed ${periodText(record)}.\n`);
-  await reportWarnings(gapTexts(record.gaps), io);
+  const low = whyIncomplete({ ...record, gaps: [] }, undefined, minCoverage(args));
+  await reportWarnings([...low.map((reason) => printable(`Incomplete: ${reason}`)), ...gapTexts(record.gaps)], io);
 }

@@ -45,7 +45,7 @@ export const suggest: Command = {
     if (kind === undefined) throw usageError(`--kind ${args.get("kind")} is neither kubernetes nor calico`);
     const namespace = await selectedNamespace(args, io);
     const record = await readRecord(args, io, { namespaces: [namespace] });
-    await reportCoverage(record, io);
+    await reportCoverage(record, args, io);
     if (record.namespaces?.includes(namespace) === false)
       throw inputError(
         `The record was not saved for namespace ${namespace}. Use -n ${printable(record.namespaces.join(" or -n "))}`,

@@ -80,6 +80,8 @@ test("reports a rule that the record cannot judge as unknown", async () => {
   ]);
   const truncated: FlowGap = { kind: "truncated", node: "", fromMs: 1000, toMs: 2000, message: "too many flows" };
   assert.equal((await listed(policies, flows, { gaps: [truncated] }))[3], "main spec.ingress[2] unknown");
+  const week = { toMs: 7e8, coverage: [{ namespace: "shop", fromMs: 0, runningMs: 7e8, observedMs: 1e8 }] };
+  assert.equal((await listed(policies, flows, week))[3], "main spec.ingress[2] unknown");
   const mixed = [policy("mixed", { ingress: [rule(8), { ...rule(9), action: "Deny" }] })];
   assert.deepEqual(await listed(mixed, flows, { gaps: [{ ...truncated, kind: "partial" }] }), [
     "mixed spec.ingress[0] unused",

@@ -2,7 +2,7 @@
 import { Replayer } from "@bulrush/analysis/replay";
 import type { Update } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { isUnread, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import { localEnd, type RecordedFlow, whyIncomplete } from "@bulrush/proto/flows";
 import { type PolicyManifest, type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
 import type { SavedRecord } from "./flow-file.ts";
 
@@ -20,6 +20,7 @@ export function ruleUsage(
   policies: readonly (readonly [string, PolicyManifest])[],
   updates: readonly Update[],
   record: SavedRecord,
+  minCoverage: number,
 ): RuleUsage[] {
   const replayer = new Replayer({ updates });
   const [certain, possible] = [new Set<string>(), new Set<string>()];
@@ -30,18 +31,18 @@ export function ruleUsage(
     for (const match of matches) (match.isCertain ? certain : possible).add(ruleKey(match.policy, match));
   }
   const partial = record.gaps.find(({ kind }) => kind === "partial");
-  const recordDoubt = doubtsOf(record);
+  const recordDoubt = doubtsOf(record, minCoverage);
   return policies.flatMap(([policy, manifest]) => {
     const { namespace } = manifest.resource.metadata;
     const enforced = replayer.state.policies.get(policy)?.policy;
+    const namespaceDoubt = recordDoubt(namespace);
     const doubt = (each: SourcedRule): string | undefined => {
       const rule = enforced?.[each.direction === "ingress" ? "inbound_rules" : "outbound_rules"][each.rule];
       if (rule === undefined) return "the policy is not enforced";
       if (enforced?.untracked) return "untracked traffic is not recorded";
       if ((manifest.resource.spec as { applyOnForward?: boolean } | undefined)?.applyOnForward)
         return "the record does not show at which host endpoints a flow was forwarded";
-      if (each.direction === "egress" && mayBeForDns(rule))
-        return "pods may resolve names only when they start, or at a node-local cache, which is not recorded";
+      if (each.direction === "egress" && mayBeForDns(rule)) return "pods may resolve names only when they start";
       const mayMatch = (flow: RecordedFlow): boolean =>
         flow.direction === each.direction &&
         (namespace === undefined || (localEnd(flow).namespace ?? namespace) === namespace) &&
@@ -50,7 +51,7 @@ export function ruleUsage(
         return "a flow may match, but the record lacks its peer, source port or domain name";
       // The node may be blind to denied packets, which are all that such a rule may have matched.
       if (rule.action !== "allow" && partial !== undefined) return `the record is incomplete: ${partial.message}`;
-      return recordDoubt(namespace);
+      return namespaceDoubt;
     };
     // The rules of an invalid policy's fallback have no source.
     const written = Map.groupBy(sourcedRules(manifest), ({ source }) => source?.field.replace(/\].*/, "]"));
@@ -69,14 +70,13 @@ function ruleKey(policy: string, { direction, rule }: Pick<SourcedRule, "directi
 }
 
 /** Returns a function that says why the record cannot prove the rules of a namespace, or global ones, unused. */
-function doubtsOf({ flows, gaps, namespaces }: SavedRecord): (namespace: string | undefined) => string | undefined {
+function doubtsOf(record: SavedRecord, minCoverage: number): (namespace: string | undefined) => string | undefined {
+  const { flows, namespaces } = record;
   const observed = new Set(flows.map((flow) => localEnd(flow).namespace));
   const isPartial = flows.some(({ source, destination }) => source.kind === "hidden" || destination.kind === "hidden");
-  // These gaps lose flows of the whole period, and not of a part of it.
-  const lasting = gaps.filter((gap) => isUnread(gap) || gap.kind === "over-limit");
   return (namespace) => {
-    const gap = lasting.find((each) => namespace === undefined || (each.namespace ?? namespace) === namespace);
-    if (gap !== undefined) return `the record is incomplete: ${gap.message}`;
+    const [reason] = whyIncomplete(record, namespace === undefined ? undefined : [namespace], minCoverage);
+    if (reason !== undefined) return reason;
     if (namespaces?.includes(namespace ?? "") === false) return "the record was saved for other namespaces";
     if (flows.length === 0) return "the record has no flows";
     if (namespace === undefined) return isPartial ? "you may not read the flows of all namespaces" : undefined;
