@@ -24,6 +24,8 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import {
+  type AddressChange,
+  type NodeProblem,
   ADDRESS_CHANGES,
   type ConfigUpdate,
   type Encapsulation,
@@ -96,6 +98,8 @@ export interface AgentOptions {
   /** Returns whether the kernel has rules from a previous run. Assumed true when absent. */
   readonly hasRules?: () => boolean;
   readonly listeners?: readonly AgentListener[];
+  /** Lists the notices of other components, for the node report. Call `reportNode` when they change. */
+  readonly notices?: () => readonly NodeProblem[];
 }
 
 /**
@@ -108,6 +112,8 @@ export interface AgentListener extends Pick<SourceCallbacks, "onServers"> {
    * node's scope, which lacks remote workload endpoints and most policies, profiles and Services.
    */
   onUpdates?(updates: readonly Update[]): void;
+  /** Receives the addresses of pods that changed owner anywhere in the cluster. Only a scoped stream has them. */
+  onAddressChanges?(changes: readonly AddressChange[]): void;
   /** Called when the source restarts. All keys follow, but no deletions for those that have disappeared. */
   onReset?(): void;
   /** Called after the listener has received all keys. */
@@ -206,7 +212,7 @@ export class Agent {
       clock,
       validate: (updates) => {
         const valid = validate(updates);
-        if (this.rejected.update("validation", [...this.#invalidPolicies.values()])) this.#reportNode();
+        if (this.rejected.update("validation", [...this.#invalidPolicies.values()])) this.reportNode();
         return this.#trackPendingPods(this.#trackCluster(valid), hostname);
       },
       store: options.state,
@@ -217,12 +223,16 @@ export class Agent {
       onServers: async (role, servers) => {
         for (const listener of this.#listeners) await listener.onServers?.(role, servers);
       },
+      onAddressChanges: (changes) => {
+        for (const listener of this.#listeners) listener.onAddressChanges?.(changes);
+        return this.#driver.onAddressChanges(changes);
+      },
       onDirectoryChange: () => this.dataplane?.republishStatus(),
     });
     this.#health = new AgentHealth({ health, clock, graph: () => this.#readiness() });
     this.#protectionLog = new ProtectionLog(logger.child({ part: "dataplane" }), clock);
     if (options.state === undefined) return;
-    options.state.onChange = () => this.#reportNode();
+    options.state.onChange = () => this.reportNode();
     options.state.position = () => this.#positionToSave();
   }
 
@@ -253,7 +263,21 @@ export class Agent {
       syncProblem: this.syncProblem(),
       rejected: this.rejected.list(),
     });
-    return withKeys ? { ...report, keys: directory.digests(this.#options.clock.nowMs()) } : report;
+    const keys = withKeys && { keys: directory.digests(this.#options.clock.nowMs()) };
+    const notices = [...(report.notices ?? []), ...(this.#options.notices?.() ?? [])];
+    return { ...report, ...(notices.length > 0 && { notices }), ...keys };
+  }
+
+  /** Sends the node report to Typha. A shadow agent enforces nothing, so it reports only the other components' notices. */
+  reportNode(): void {
+    const { FlowLogsLocalReporter, ShadowMode } = this.#options.settings.current.values;
+    const { protection = NOT_ASSESSED, notices = [] } = this.#health.dataplaneStatus ?? {};
+    const flowLogs = FlowLogsLocalReporter === "Enabled";
+    const stateError = this.#options.state?.report().detail;
+    const all = [...notices, ...(this.#options.notices?.() ?? [])];
+    this.#source.reportNode?.(
+      nodeReport(flowLogs, protection, ShadowMode ? [] : this.rejected.list(), all, stateError),
+    );
   }
 
   /** Replaces the pod sandboxes that the container runtime has on this host. */
@@ -568,7 +592,7 @@ export class Agent {
       },
       onFlushed: (messages) => {
         this.#metrics.onFlushed(messages);
-        if (this.rejected.update("graph", this.#driver.rejections())) this.#reportNode();
+        if (this.rejected.update("graph", this.#driver.rejections())) this.reportNode();
       },
       onReverted: (updates) => {
         for (const { path } of updates)
@@ -602,15 +626,6 @@ export class Agent {
         }
       },
     };
-  }
-
-  #reportNode(): void {
-    const { FlowLogsLocalReporter, ShadowMode } = this.#options.settings.current.values;
-    if (ShadowMode) return;
-    const { protection = NOT_ASSESSED, notices = [] } = this.#health.dataplaneStatus ?? {};
-    const flowLogs = FlowLogsLocalReporter === "Enabled";
-    const stateError = this.#options.state?.report().detail;
-    this.#source.reportNode?.(nodeReport(flowLogs, protection, this.rejected.list(), notices, stateError));
   }
 
   /** Leaves out the address changes whose cleanup is under way, so that Typha repeats them after a crash. */
@@ -647,7 +662,7 @@ export class Agent {
         this.#protectionLog.update(protection.problems, status.notices ?? []);
         const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));
         if (rejections !== undefined) this.rejected.update("dataplane", rejections);
-        this.#reportNode();
+        this.reportNode();
       },
       onFlows: (batch) => {
         for (const listener of this.#listeners) listener.onFlows?.(batch);

@@ -22,6 +22,8 @@ import { Agent, type AgentListener, EXIT_RESTART } from "./agent.ts";
 import { waitForFelixToStop } from "./cleanup/running-agent.ts";
 import { EffectiveSettings } from "./config/effective-settings.ts";
 import { isShadowMode, type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";
+import { FlowRecorder } from "./flows/flow-recorder.ts";
+import { ManagerClient } from "./flows/manager-client.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
 import { enterEnforcingMode } from "./mode/enforcing-mode.ts";
 import { shadowMode } from "./mode/shadow-mode.ts";
@@ -42,7 +44,7 @@ const STOP_TIMEOUT_MS = 10_000;
  * ```
  *
  * The mode supplies the dataplane, the controllers and the StateStore; shadow mode has none that write.
- * Both modes keep the flow record. In enforcing mode,
+ * Both modes upload flows to the manager. In enforcing mode,
  * on a host without rules, workload traffic is blocked before anything else can fail.
  * The health server starts next, so that probes can report invalid settings. These are reread every second until they
  * are corrected. Components stop in reverse order.
@@ -122,12 +124,28 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     },
   };
 
+  const flows: FlowRecorder = new FlowRecorder({
+    ...context,
+    node: config.FelixHostname,
+    directory: initial.settings.flowDirectory,
+    client: new ManagerClient({ ...context, config, env: options.env }),
+    onNotices: () => agent.reportNode(),
+  });
+  shutdown.onStop("flow uploads", () => flows.stop());
+
   const agent = new Agent({
     ...context,
     ...components,
     source,
     log,
-    listeners: [servers, collectAfterStart(clock, releaseMemory), notifySystemd(options.env, logger), ...listeners],
+    notices: () => flows.notices(),
+    listeners: [
+      servers,
+      flows,
+      collectAfterStart(clock, releaseMemory),
+      notifySystemd(options.env, logger),
+      ...listeners,
+    ],
   });
   const handlers = attach(agent);
   if (config.AdminSocketPath !== "") {

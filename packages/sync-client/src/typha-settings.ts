@@ -7,7 +7,7 @@ import { serviceServers } from "./discovery/service-servers.ts";
 import { sliceFeed } from "./discovery/slice-feed.ts";
 import type { ServerAddress } from "./server-address.ts";
 import type { ServerSource } from "./server-source.ts";
-import { tlsFromParameters, type TLSSource } from "./tls.ts";
+import { tlsFromParameters, type TLSMaterial } from "./tls.ts";
 
 /** Name of the sync port in Typha's Service. No setting changes it. */
 const PORT_NAME = "calico-typha";
@@ -31,11 +31,13 @@ interface Discovery {
  * Returns a function that starts discovering TyphaAddr or, without it, the endpoints of Typha's Service.
  *
  * @param kubernetesConfig Called only if TyphaAddr is unset.
+ * @param portName The name of the Service's port, for a server other than Typha.
  * @throws SYNC_CLIENT_BAD_ADDRESS, or an error from `kubernetesConfig`.
  */
 export function typhaDiscovery(
   { config, clock, random, logger }: DiscoveryOptions,
   kubernetesConfig: () => KubeSettings,
+  portName: string = PORT_NAME,
 ): () => Discovery {
   const { TyphaAddr, TyphaK8sServiceName: serviceName, TyphaK8sNamespace: namespace } = config;
   if (TyphaAddr !== "") {
@@ -45,7 +47,7 @@ export function typhaDiscovery(
   const kube = kubernetesConfig();
   const watch = (): Discovery => {
     const feed = sliceFeed({ kube, namespace, serviceName, clock });
-    const servers = serviceServers({ feed, serviceName, portName: PORT_NAME, clock, random, logger });
+    const servers = serviceServers({ feed, serviceName, portName, clock, random, logger });
     const close = (): void => {
       servers.close();
       feed.close();
@@ -95,7 +97,7 @@ export function observeServers(
 /** Returns undefined if no TLS setting is set. @throws SYNC_CLIENT_TLS_INCOMPLETE. */
 export function typhaTls(
   config: Settings<"CAFile" | "CertFile" | "KeyFile" | "CN" | "URISAN" | "TokenFile">,
-): TLSSource | undefined {
+): (() => Promise<TLSMaterial>) | undefined {
   return tlsFromParameters({
     caFile: config.TyphaCAFile,
     certFile: config.TyphaCertFile,

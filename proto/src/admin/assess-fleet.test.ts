@@ -333,3 +333,18 @@ test("a missing BGP process or mesh session fails the installation test, but not
     assert.partialDeepStrictEqual(assess(replicas, {}, OWN), { healthy: true, problems: [{ kind }] });
   }
 });
+
+test("agents that cannot upload for the same reason share one warning, also in shadow mode", () => {
+  const failing = (node: string, message: string, info = "bulrush-agent"): ClientView => {
+    const notice = { kind: "UploadFailing", subject: "10.0.0.1:5474", message, remedy: "Open the port" };
+    return agent(node, { info, ...testReport({ notices: { listed: [notice], omitted: 0 } }) });
+  };
+  const agents = [failing("a", "down"), failing("b", "down"), failing("c", "blocked", SHADOW_AGENT_INFO)];
+  const { problems } = assess([serving(...agents)], { nodes: ["a", "b"] });
+  assert.deepEqual(
+    problems
+      .flatMap(({ kind, severity, message }) => (kind === "UploadFailing" ? `${severity} ${message}` : []))
+      .sort(),
+    ["warning Node c: blocked", "warning Nodes a, b: down"],
+  );
+});

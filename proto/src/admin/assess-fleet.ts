@@ -104,6 +104,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     ...lagging.map(laggingAgent),
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
     ...processes.flatMap(agentProblems),
+    ...uploadProblems(clients),
     // Routing does not decide whether manifests are enforced.
     ...(bgp?.problems ?? []).map((problem) => (scope.manifests ? withinScope(problem, scope) : problem)),
     ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
@@ -407,11 +408,27 @@ function rolloutProblems({ name, value, compared }: Replica, counts: (client: Cl
 
 /** A kind that only newer agents know is a warning. */
 function noticeProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
-  return (nodeReport?.notices?.listed ?? []).map(({ kind, subject, message, remedy }) =>
+  const notices = nodeReport?.notices?.listed.filter(({ kind }) => kind !== "UploadFailing") ?? [];
+  return notices.map(({ kind, subject, message, remedy }) =>
     kind === "BlockedPod"
       ? error(kind, subject, `Node ${hostname}: ${message}`, remedy)
       : warning(kind, hostname, `Node ${hostname}: ${message}`, remedy),
   );
+}
+
+/** Returns one warning for all agents that fail alike, as they do when the manager is down. Shadow agents count too. */
+function uploadProblems(agents: readonly ClientView[]): FleetProblem[] {
+  const failures = agents.flatMap(
+    ({ hostname, nodeReport }) =>
+      nodeReport?.notices?.listed.flatMap((each) => (each.kind === "UploadFailing" ? { hostname, ...each } : [])) ?? [],
+  );
+  return [...Map.groupBy(failures, ({ message }) => message).values()].flatMap((group) => {
+    const nodes = [...new Set(group.map(({ hostname }) => hostname))].sort();
+    const where = `${nodes.length === 1 ? "Node" : "Nodes"} ${formatList(nodes)}`;
+    return group
+      .slice(0, 1)
+      .map(({ kind, subject, message, remedy }) => warning(kind, subject, `${where}: ${message}`, remedy));
+  });
 }
 
 /** Returns a warning for each change that is pending at `nowMs` (Unix time), and an error for each that has expired. */

@@ -142,7 +142,7 @@ export const flowUpload = v.object({
   stream: doc(v.string(), "Random. Each process of an agent has its own."),
   sequence: doc(count, "Increases within a stream. The manager ignores an upload that is not newer than the last."),
   sentMs: doc(unixMs, "The agent's clock at this attempt. The manager shifts all times by its offset."),
-  fromMs: doc(unixMs, "Start of the period in which the agent recorded these flows."),
+  fromMs: doc(unixMs, "Start of the period that is now observed. Flows and gaps can lie outside it."),
   toMs: unixMs,
   trustedResolvers: doc(v.array(v.string()), "The Services in DNSTrustedServers, as NAMESPACE/NAME."),
   flows: v.array(uploadedFlow),

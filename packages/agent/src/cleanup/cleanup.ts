@@ -123,7 +123,7 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   await step("WireGuard keys in the datastore", withdrawWireguardKeys);
   await step("status reports in the datastore", deleteStatusReports);
   if (config.StateDir !== "")
-    await step("flow record", () => removeFiles([join(config.StateDir, FLOWS_DIRECTORY)], { recursive: true }));
+    await step("flow spool", () => removeFiles([join(config.StateDir, FLOWS_DIRECTORY)], { recursive: true }));
   // If cleanup failed, keep the agent's state directory, so that the next cleanup uses the same saved settings.
   if (failures.length === 0)
     await step(`saved state in ${config.StateDir}`, async () =>

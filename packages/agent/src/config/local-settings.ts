@@ -27,7 +27,7 @@ export interface ProcessOptions {
 export interface LocalSettings extends SettingsReadResult {
   readonly sources: ConfigSources;
   readonly loaded: LoadedConfig<FelixConfig>;
-  /** The directory of the flow record, which shadow mode also writes. Empty if StateDir is `none`. */
+  /** The directory of the flow spool, which shadow mode also writes. Empty if StateDir is `none`. */
   readonly flowDirectory: string;
 }
 

@@ -20,7 +20,7 @@ import type { Mode } from "./mode.ts";
 
 /**
  * Enters the mode in which the agent enforces policy. Every component that writes to the kernel, the datastore or the
- * state directory is created here, except the flow record.
+ * state directory is created here, except the flow spool.
  * On a host without rules, this call blocks workload traffic.
  *
  * @param local The local settings, which may still be invalid.

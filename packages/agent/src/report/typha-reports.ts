@@ -1,5 +1,5 @@
 import type { Rejection } from "@bulrush/calc";
-import { countUnprotected, type PodNotice, type Protection } from "@bulrush/dataplane";
+import { countUnprotected, type Protection } from "@bulrush/dataplane";
 import { objectName } from "@bulrush/model";
 import {
   CLIENT_MESSAGE_LIMITS,
@@ -15,6 +15,7 @@ import {
 /** Most nodes have the same notices of these kinds, so each lists only a few. */
 const LISTED_KINDS = [
   "StateNotSaved",
+  "UploadFailing",
   "PacketsDropped",
   "AddressRefused",
   "ConnectionsKept",
@@ -31,7 +32,7 @@ export function nodeReport(
   flowLogs: boolean,
   protection: Protection,
   rejections: readonly Rejection[],
-  notices: readonly PodNotice[],
+  notices: readonly NodeProblem[],
   stateError = "",
 ): NodeReport {
   const limits = NODE_REPORT_LIMITS;

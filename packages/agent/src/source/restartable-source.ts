@@ -14,7 +14,7 @@ export interface RestartableSource extends Source {
 export function restartableSource(
   create: SourceFactory,
   callbacks: SourceCallbacks,
-  observers: Pick<SourceCallbacks, "onServers" | "onDirectoryChange"> = {},
+  observers: Pick<SourceCallbacks, "onServers" | "onAddressChanges" | "onDirectoryChange"> = {},
 ): RestartableSource {
   let offset = 0;
   let lastSequence = 0;
@@ -23,7 +23,6 @@ export function restartableSource(
   const shifted: SourceCallbacks = {
     onUpdates: (updates) => callbacks.onUpdates(updates),
     onStatusUpdated: (status) => callbacks.onStatusUpdated(status),
-    onAddressChanges: (changes) => callbacks.onAddressChanges?.(changes),
     onSequence: (sequence) => callbacks.onSequence((lastSequence = offset + sequence)),
     ...observers,
   };

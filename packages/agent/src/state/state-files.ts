@@ -37,7 +37,7 @@ export const SCOPE_FILE = "workloads.json";
 export const SERVERS_FILE = "servers.json";
 /** Name of the directory in which the file datastore saves the last good version of each manifest. */
 export const MANIFESTS_DIRECTORY = "manifests";
-/** Holds the flow record. */
+/** Holds the flow spool. */
 export const FLOWS_DIRECTORY = "flows";
 const SET_ASIDE_PREFIX = "rejected.";
 export const MAX_RECORD_UPDATES = 500;

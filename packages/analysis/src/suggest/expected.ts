@@ -55,25 +55,22 @@ export function flowsToOtherBackends(
   return expected.filter((flow) => !drafted.has(flowText(flow)) && current.replay(flow).verdict !== "deny");
 }
 
-/**
- * Returns the rule for lookups that the record cannot show: those at NodeLocal DNSCache, which bypasses connection
- * tracking, and those of a client that resolved its Services before `fromMs`.
- */
+/** Returns the rule for the lookups of a client that resolved its Services before `fromMs`. */
 export function unrecordedDnsRule(
   { flows, workload: { startedMs = -Infinity } }: Subject,
   fromMs: number,
-  { dnsCache, workloads }: Surroundings,
+  { nodeResolvers, workloads }: Surroundings,
   current: Replayer,
 ): Rule | undefined {
   const egress = flows.filter(({ direction }) => direction === "egress");
-  const blocks = parseNetworks(dnsCache).map((cidr) => ({ cidr }));
-  if (egress.length > 0 && blocks.length > 0) {
-    const warnings = ["lookups at NodeLocal DNSCache are not recorded; check that the rule has the cache's addresses"];
-    return { peers: { blocks }, traffic: DNS, comment: "NodeLocal DNSCache", warnings };
-  }
   // Clients take the API server's address from their environment.
   const byName = egress.find(({ service, domain }) => (service ? service.name !== API_SERVER : domain !== undefined));
   if (byName === undefined || startedMs >= fromMs || egress.some(isLookup)) return undefined;
+  const warnings = [
+    "no lookup was recorded, but a rule allows DNS, because the pods may resolve names only when they start",
+  ];
+  const blocks = parseNetworks(nodeResolvers).map((cidr) => ({ cidr }));
+  if (blocks.length > 0) return { peers: { blocks }, traffic: DNS, comment: "the resolver of other pods", warnings };
 
   const { namespace, label } = CLUSTER_DNS;
   const selector = termsOf([label]);
@@ -88,8 +85,5 @@ export function unrecordedDnsRule(
     labels: Object.fromEntries([label]),
   };
   if (current.replay({ ...rest, destination, protocol: "udp", port: 53 }).verdict === "deny") return undefined;
-  const warnings = [
-    "no lookup was recorded, but a rule allows DNS, because the pods may resolve names only when they start",
-  ];
   return { peers: { namespace, selectors: [selector] }, traffic: DNS, comment: "cluster DNS", warnings };
 }

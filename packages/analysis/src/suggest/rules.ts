@@ -4,7 +4,7 @@ import { isHostCidr } from "@bulrush/ip";
 import { type FlowPeer, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { isDomainName } from "@bulrush/verdict";
 import { type Block, blockContains, blockText, MAX_LISTED, parseNetworks } from "./networks.ts";
-import { isLinkLocal, type Surroundings } from "./surroundings.ts";
+import { isLinkLocal, isLookupAtNode, type Surroundings } from "./surroundings.ts";
 import { selects, type Term } from "./workloads.ts";
 
 export const API_SERVER = "default/kubernetes";
@@ -143,6 +143,9 @@ function relatedAddresses(
     if (flow.service === undefined || service?.isLocal === true) return { comment: "external clients" };
     return { comment: "external clients, and the nodes that forward them", others: nodes.all, warning };
   }
+  // A cache at an address that no Node lists, such as a cluster IP, has that address on every node.
+  if (isLookupAtNode(flow) && hasNodes && !observed.some((each) => nodes.all.has(each)))
+    return { comment: "the node's resolver" };
   if (kind === "node" && name !== API_SERVER) {
     const others = observed.every((each) => nodes.own.has(each)) ? nodes.own : nodes.all;
     return { comment: "nodes and host-network pods", others, warning };

@@ -11,14 +11,10 @@ import {
 } from "@bulrush/model";
 import type { RecordedFlow } from "@bulrush/proto/flows";
 import { listOf } from "../lint/policy-view.ts";
-import { CLUSTER_DNS } from "../peers/cluster-dns.ts";
 import { objectAt } from "../repository/object-at.ts";
 import type { RepositoryResource } from "../repository/repository.ts";
 import { addressCover, type Block, parseNetworks } from "./networks.ts";
 import { selectsAnyPod, termsOf, type Workload, Workloads } from "./workloads.ts";
-
-/** The address of NodeLocal DNSCache in the Kubernetes documentation. */
-const NODE_LOCAL_DNS = "169.254.20.10";
 
 export interface KnownState {
   /** The resources that could be read, with a stand-in Pod for each controller. */
@@ -47,8 +43,8 @@ export interface Surroundings {
   readonly hasNodes: boolean;
   /** The nodes' own addresses, and all their addresses, including those of tunnels and gateways. */
   readonly nodes: { readonly own: ReadonlySet<string>; readonly all: ReadonlySet<string> };
-  /** The addresses of NodeLocal DNSCache, if the cluster has it. */
-  readonly dnsCache: readonly string[];
+  /** The addresses at which recorded lookups went to a node, as with NodeLocal DNSCache. */
+  readonly nodeResolvers: readonly string[];
   readonly cover: (addresses: readonly Cidr[]) => Block[];
 }
 
@@ -80,10 +76,6 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
     };
     return [`${namespace}/${name}`, service];
   });
-  const ofSystem = (kind: string) =>
-    ofKind(kind).filter(({ metadata }) => metadata.namespace === CLUSTER_DNS.namespace);
-  const hasDnsCache = ofSystem("Pod").some(({ metadata }) => metadata.labels?.["k8s-app"] === "node-local-dns");
-  const dns = ofSystem("Service").find(({ metadata }) => metadata.name === CLUSTER_DNS.service);
   const podNetworks = [
     ...addressesOf("workload"),
     ...nodes.flatMap(({ status }) => listOf(status, "podCIDRs").map(String)),
@@ -97,10 +89,14 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
       own: new Set(nodes.map(nodeAddresses).flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
       all: new Set([...recorded, ...nodes.flatMap(allNodeAddresses)]),
     },
-    // In kube-proxy's iptables mode, the cache also listens at the Service's address.
-    dnsCache: hasDnsCache ? [NODE_LOCAL_DNS, String(objectAt(dns?.spec)["clusterIP"])] : [],
+    nodeResolvers: [...new Set(flows.filter(isLookupAtNode).map(({ destination }) => destination.address))],
     cover: addressCover(parseNetworks(podNetworks)),
   };
+}
+
+/** Returns true for a pod's lookup at an address of its own node. */
+export function isLookupAtNode({ source, destination, port, answered, service }: RecordedFlow): boolean {
+  return port === 53 && answered > 0 && !service && destination.kind === "node" && destination.name === source.node;
 }
 
 /** Returns true for an address that means the same on every node, such as a DNS cache or a metadata server. */

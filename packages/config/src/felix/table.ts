@@ -15,7 +15,7 @@ const STARTUP = settings(
     FelixHostname: { type: text(), nonZero: true, doc: "Name of this Node. Defaults to the lowercase host name." },
     ShadowMode: {
       type: bool(),
-      doc: "Run beside another policy agent, write nothing but the flow record, and report the connections that would be denied. See [Shadow mode](../../docs/how-to/shadow-mode.md).",
+      doc: "Run beside another policy agent, write nothing but the flow spool, and report the connections that would be denied. See [Shadow mode](../../docs/how-to/shadow-mode.md).",
     },
     TyphaAddr: {
       type: authority({ ipv6: true }),
@@ -38,6 +38,22 @@ const STARTUP = settings(
     TyphaTokenFile: {
       type: existingFile(),
       doc: "ServiceAccount token that proves this node's name to Typha. Read before each connection. Requires TLS.",
+    },
+    // Enforcement must not wait for these, so none is critical.
+    ManagerAddr: {
+      type: authority({ ipv6: true }),
+      critical: false,
+      doc: "Address to which [flows are uploaded](../../docs/design/flows.md#upload), with the TLS settings of Typha. Without this or `ManagerK8sServiceName`, it is port 5474 of the host in `TyphaAddr`, or else of localhost.",
+    },
+    ManagerK8sServiceName: {
+      type: text(),
+      critical: false,
+      doc: "Name of the manager's Service in `TyphaK8sNamespace`. The agent watches its ready endpoints.",
+    },
+    ManagerTokenFile: {
+      type: text("path"),
+      critical: false,
+      doc: "ServiceAccount token that proves this node's name to the manager. Read before each upload. Requires TLS.",
     },
     MaxRulesetCost: {
       type: felix.positive(1_000_000_000),
@@ -64,7 +80,7 @@ const STARTUP = settings(
     StateDir: {
       type: text("path"),
       default: "/var/lib/bulrush",
-      doc: "Directory for the last good settings and manifests, the flow record, and the state that the agent starts from when its source is unreachable; `none` disables it.",
+      doc: "Directory for the last good settings and manifests, the flow spool, and the state that the agent starts from when its source is unreachable; `none` disables it.",
     },
     AdminSocketPath: {
       type: text("path"),
@@ -152,7 +168,11 @@ const REPORTING = settings(
       doc: "Timeouts of health reporters, as durations or seconds: `CalculationGraph=1m30s,InternalDataplaneMainLoop=120`.",
     },
     DataplaneWatchdogTimeout: { type: seconds(), default: 90, doc: "Liveness timeout of the dataplane; at least 20." },
-    FlowLogsFlushInterval: { type: seconds(), default: 15, doc: "Interval at which flows are exported; at least 1." },
+    FlowLogsFlushInterval: {
+      type: seconds(),
+      default: 300,
+      doc: "Longest wait until the totals of repeated flows are uploaded to the manager, which exports them. A new flow does not wait.",
+    },
     PrometheusWireGuardMetricsEnabled: { type: bool(), default: true, doc: "Export `wireguard_*` metrics." },
   },
 );
@@ -329,7 +349,7 @@ const NETWORKING = settings(
     FlowLogsLocalReporter: {
       type: felix.toggle,
       default: "Enabled",
-      doc: "Keep 30 days of totals of allowed and denied flows in `StateDir`, for `bulrushctl flows`, `suggest`, `diff` and the console. Without a writable `StateDir`, the last hour is kept in memory.",
+      doc: "Record allowed and denied flows and upload them to the manager, for `bulrushctl flows`, `suggest`, `diff` and the console.",
     },
     DeviceRouteProtocol: { type: felix.positive(255), default: 3, doc: "Protocol number of the agent's routes." },
     DeviceRouteSourceAddress: { type: felix.address(4), doc: "Preferred source address of IPv4 workload routes." },

@@ -126,11 +126,16 @@ test("a manual run of a CronJob counts as that CronJob's traffic", async () => {
   assert.doesNotMatch(out + err, /by-hand/);
 });
 
-test("a draft allows NodeLocal DNSCache, whose traffic is not in the record", async () => {
-  const metadata = { name: "cache", namespace: "kube-system", labels: { "k8s-app": "node-local-dns" } };
-  writeFileSync(DRAFT, JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata, spec: { hostNetwork: true } }));
-  assert.match((await suggest(FLOWS, "-f", DRAFT)).out, /169\.254\.20\.10\/32/);
-});
+for (const cache of ["169.254.25.10", "10.96.0.10"])
+  test(`a draft allows a DNS cache at ${cache} of the node, also for a pod that resolved before the record`, async () => {
+    const [web, worker] = [{ ...WEB, node: "a" }, peer("worker", { app: "worker" })];
+    const lookUp = (from: FlowPeer) => testFlow(from, node("a", cache), { protocol: "udp", port: 53 });
+    const flows = [lookUp(web), ...both(worker, DB, { port: 5432, ...via("shop/db") })];
+    const old = podOf(worker, { creationTimestamp: "1969-01-01T00:00:00Z" });
+    const { out, broken } = await tryDraft([old], flows, [lookUp(web), lookUp(worker)]);
+    assert.deepEqual(broken, []);
+    assert.deepEqual(out.match(/cidr: [^/]*/g), [`cidr: ${cache}`, `cidr: ${cache}`]);
+  });
 
 test("suggest drafts from a saved record without a cluster, and says what it lacks", async () => {
   const saved = JSON.stringify({ ...testRecord(both(WEB, DB)), namespaces: ["shop"] });

@@ -42,7 +42,8 @@ export function ruleUsage(
       if (enforced?.untracked) return "untracked traffic is not recorded";
       if ((manifest.resource.spec as { applyOnForward?: boolean } | undefined)?.applyOnForward)
         return "the record does not show at which host endpoints a flow was forwarded";
-      if (each.direction === "egress" && mayBeForDns(rule)) return "pods may resolve names only when they start";
+      if (each.direction === "egress" && hasPort(rule, 53) === true)
+        return "pods may resolve names only when they start";
       const mayMatch = (flow: RecordedFlow): boolean =>
         flow.direction === each.direction &&
         (namespace === undefined || (localEnd(flow).namespace ?? namespace) === namespace) &&
@@ -88,8 +89,4 @@ function doubtsOf(record: SavedRecord, minCoverage: number): (namespace: string 
 function hasPort({ dst_ports, dst_named_port_ip_set_ids }: DataplaneRule, port = 0): boolean | undefined {
   if (!dst_ports?.length || dst_named_port_ip_set_ids?.length) return undefined;
   return dst_ports.some(({ first, last }) => first <= port && port <= last);
-}
-
-function mayBeForDns(rule: DataplaneRule): boolean {
-  return hasPort(rule, 53) ?? rule.dst_net?.some((net) => net.startsWith("169.254.")) === true;
 }

@@ -32,6 +32,8 @@ export interface ObservedFlow extends Omit<RecordedFlow, "source" | "destination
   readonly workload?: string;
   /** The workload at the other end, if that was also on this host. */
   readonly peerWorkload?: string;
+  /** The ends that have an address of this host. The datastore lacks some, such as those of a pod bridge or a DNS cache. */
+  readonly hostEnds?: readonly ("source" | "destination")[];
   /** For an end on a pod's second veth, the pod's primary address. The datastore knows the pod only by that. */
   readonly primary?: { readonly [End in "source" | "destination"]?: string };
   /** The address of the Service that resolved `domain`, if the dataplane cannot tell whether it is trusted. */

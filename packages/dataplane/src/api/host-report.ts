@@ -1,3 +1,4 @@
+import type { NodeProblem } from "@bulrush/proto";
 import type { PodNotice, ProtectionProblem } from "./protection.ts";
 import type { DataplaneStatus, EndpointStatus } from "./status.ts";
 
@@ -14,7 +15,9 @@ export interface HostReport {
 }
 
 /** The state of an agent that reads a directory of manifests itself, as served on its admin socket. */
-export interface StandaloneReport extends HostReport {
+export interface StandaloneReport extends Omit<HostReport, "notices"> {
+  /** The notices of the dataplane and of the rest of the agent. */
+  readonly notices?: readonly NodeProblem[];
   readonly hostname: string;
   /** The absolute path of the directory. */
   readonly directory: string;

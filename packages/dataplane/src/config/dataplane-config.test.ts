@@ -42,6 +42,7 @@ describe("dataplaneConfig()", () => {
       "tcp:2379",
       "tcp:2380",
       "tcp:5473",
+      "tcp:5474",
       "tcp:6443",
       "tcp:6666",
       "tcp:6667",
@@ -49,7 +50,18 @@ describe("dataplaneConfig()", () => {
     ]);
     assert.deepEqual(
       new Set(text(config.FailsafeOutboundHostPorts)),
-      new Set(["udp:53", "udp:67", "tcp:179", "tcp:2379", "tcp:2380", "tcp:5473", "tcp:6443", "tcp:6666", "tcp:6667"]),
+      new Set([
+        "udp:53",
+        "udp:67",
+        "tcp:179",
+        "tcp:2379",
+        "tcp:2380",
+        "tcp:5473",
+        "tcp:5474",
+        "tcp:6443",
+        "tcp:6666",
+        "tcp:6667",
+      ]),
     );
   });
 

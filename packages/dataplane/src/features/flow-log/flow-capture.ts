@@ -29,6 +29,7 @@ const MAX_WAITING = 2000;
 const EVENTS_SYSCTL = "net/netfilter/nf_conntrack_events";
 /** IPS_SEEN_REPLY (enum ip_conntrack_status). */
 const SEEN_REPLY = 2;
+const ENDS = ["source", "destination"] as const;
 
 /** A subscription to kernel events. It is opened again after a failure. */
 export interface Source {
@@ -213,7 +214,12 @@ export class FlowCapture {
 
   #send(): void {
     const { report = toObservedFlow } = this.#options;
-    this.#emit(this.#outbox.splice(0, BATCH_FLOWS).flatMap((tally) => report(tally)));
+    const withHostEnds = (flow: ObservedFlow): ObservedFlow => {
+      const hostEnds = ENDS.filter((end) => this.judge.evaluator.localAddresses.has(flow[end]));
+      return hostEnds.length > 0 ? { ...flow, hostEnds } : flow;
+    };
+    const flows = this.#outbox.splice(0, BATCH_FLOWS).flatMap((tally) => report(tally));
+    this.#emit(flows.map(withHostEnds));
   }
 
   #emit(flows: readonly ObservedFlow[]): void {

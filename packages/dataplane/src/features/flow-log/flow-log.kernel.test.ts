@@ -304,6 +304,36 @@ kernelTests(import.meta.filename, () => {
     },
   );
 
+  it("records the untracked lookups at a cache on the node, and none that another host invents", options, async () => {
+    const cache = "169.254.25.10";
+    lab.run("ip -batch -", `link add cache type bridge\naddress add ${cache}/32 dev cache\n`);
+    lab.nft(`table ip cache {
+      chain in { type filter hook prerouting priority raw; ip daddr ${cache} notrack; ip saddr ${EXT} udp sport set 53 notrack; }
+      chain out { type filter hook output priority raw; ip saddr ${cache} notrack; }
+    }`);
+    const resolver = createSocket("udp4").bind(53, cache);
+    resolver.on("message", (query, { address, port }) => resolver.send(query, port, address));
+    const server = createServer((socket) => socket.end("answer")).listen(53, cache);
+    const traffic = async () => {
+      const socket = udpSocket("a");
+      for (let i = 0; i < 3; i++) {
+        socket.send("query", 53, cache);
+        await once(socket, "message");
+      }
+      await lab.connect("a", cache, 53);
+      udpSocket("ext").send("forged", socket.address().port, A);
+      await once(socket, "message");
+    };
+    const flows = await record(PODS, traffic, { DefaultEndpointToHostAction: "Accept" }).finally(() => {
+      for (const each of [resolver, server]) each.close();
+      lab.nft("delete table ip cache");
+    });
+    assert.deepEqual(
+      totals(flows, (flow) => [flow.workload, flow.direction, flow.destination, flow.protocol, flow.hostEnds?.join()]),
+      { [`default/a egress ${cache} udp destination`]: "3/3", [`default/a egress ${cache} tcp destination`]: "1/1" },
+    );
+  });
+
   it("finds open connections at a restart, and takes none without a handshake for answered", options, async () => {
     const pickedUp = await lab.openConnection("a", EXT, 81);
     flush();

@@ -8,19 +8,21 @@ import { addressesOf } from "../../core/workload-endpoints.ts";
 import type { FlowSockets } from "../../kernel/kernel.ts";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import type { DomainNames } from "../domain-names/domain-names.ts";
+import { parseSegment } from "../domain-names/segment.ts";
 import type { EnforcedPolicy } from "../flow-recheck/enforced-policy.ts";
 import type { DroppedPacket, DropWatch } from "../policy/drop-watch.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
 import { DeniedNames } from "./denied-names.ts";
 import { FlowCapture, type Source } from "./flow-capture.ts";
 import { ObservedNames } from "./observed-names.ts";
-import { REPLY_GROUP, ReplyTable } from "./reply-table.ts";
+import { REPLY_GROUP, ReplyTable, UNTRACKED_REPLY } from "./reply-table.ts";
 import { FIRST_EPHEMERAL_PORT, packetKey, type Tally, toObservedFlow } from "./tally.ts";
 
 /** The most DNS replies to read ahead for a verdict that depends on a name. */
 const READ_AHEAD = 100;
 /** The sources with which every interface configures itself: the unspecified and IPv6 link-local addresses. */
 const AUTOCONFIGURATION = /^(?:fe80:|::$|0\.0\.0\.0$)/;
+const TCP = 6;
 
 interface FlowLogOptions {
   readonly sockets: FlowSockets;
@@ -63,10 +65,7 @@ export class FlowLog implements Reconciler {
         return sockets.openPacketLog({ groups, onPacket, onLost });
       },
     });
-    this.#replies = source("DNS replies", [REPLY_GROUP], ({ bytes, destination }) => {
-      const pod = this.#capture.pods.at(destination);
-      if (pod !== undefined) this.#names.onReply(pod, bytes, host.clock.monotonicMs());
-    });
+    this.#replies = source("DNS replies", [REPLY_GROUP], (packet) => this.#onReply(packet));
     const denials = source("denied packets", Object.values(FLOW_LOG_GROUPS), (packet) => this.#onLogged(packet));
     this.#capture = new FlowCapture({
       ...host,
@@ -136,12 +135,22 @@ export class FlowLog implements Reconciler {
     else this.#add(packet.prefix, packet, rule);
   }
 
+  /** Learns a name from a DNS reply. An untracked reply of this node, as from NodeLocal DNSCache, also shows a lookup. */
+  #onReply({ bytes, destination, destinationPort = 0, prefix, protocol, source }: LogPacket): void {
+    const { judge, pods, window } = this.#capture;
+    const pod = pods.at(destination);
+    if (pod === undefined) return;
+    this.#names.onReply(pod, bytes, this.#host.clock.monotonicMs());
+    // Any other sender could invent a lookup, and a TCP connection counts once.
+    const isLookup = prefix === UNTRACKED_REPLY && judge.evaluator.localAddresses.has(source);
+    if (!isLookup || (protocol === TCP && parseSegment(bytes)?.tcp?.isSyn !== true)) return;
+    const ports = { sourcePort: destinationPort, destinationPort: 53 };
+    const flow = flowOf({ protocol, source: destination, destination: source, ...ports });
+    window.add(`${prefix} ${packetKey(flow)}`, 1, 1, () => flow);
+  }
+
   #add(ruleKey: string, packet: DroppedPacket, rule: FlowSource): void {
-    const { destination, destinationPort, icmp, protocol, source, sourcePort = 0 } = packet;
-    const hasPorts = destinationPort !== undefined;
-    const original = { source, destination, ...(hasPorts && { sourcePort, destinationPort }), ...(icmp && { icmp }) };
-    const reply = { source: destination, destination: source, ...(hasPorts && { sourcePort: destinationPort }) };
-    const flow: Flow = { family: familyOf(source), protocol, original, reply, status: 0, mark: 0, zone: 0 };
+    const flow = flowOf(packet);
     // A packet that matches a Log rule is counted when it is allowed or denied.
     const count = rule.verdict === "deny" ? 1 : 0;
     this.#capture.window.add(`${ruleKey} ${packetKey(flow)}`, count, 0, () => flow, rule);
@@ -157,7 +166,7 @@ export class FlowLog implements Reconciler {
 
   /**
    * A node learns the addresses of the trusted Services only once a rule has domain names. Until then, any Service
-   * counts here, and the agent checks the flow's `resolver`.
+   * counts here, and the manager checks the flow's `resolver`.
    */
   #isTrusted(resolver: string, isService: boolean): boolean {
     const { DNSTrustedServers: servers } = this.#host.config;
@@ -185,4 +194,12 @@ export class FlowLog implements Reconciler {
       answered: share(flow.answered, i),
     }));
   }
+}
+
+/** Returns the conntrack entry that a first packet would create without NAT. */
+function flowOf({ destination, destinationPort, icmp, protocol, source, sourcePort = 0 }: DroppedPacket): Flow {
+  const hasPorts = destinationPort !== undefined;
+  const original = { source, destination, ...(hasPorts && { sourcePort, destinationPort }), ...(icmp && { icmp }) };
+  const reply = { source: destination, destination: source, ...(hasPorts && { sourcePort: destinationPort }) };
+  return { family: familyOf(source), protocol, original, reply, status: 0, mark: 0, zone: 0 };
 }

@@ -15,10 +15,19 @@ import {
 /** The NFLOG group of DNS replies. It is arbitrary, and far from the low numbers that other programs use. */
 export const REPLY_GROUP = 25_353;
 
-/** Each address has its own limit, so that no pod can hide the lookups of another. */
-const COPY = rule(
-  { kind: "limit", rate: 50, unit: "second", burst: 500, over: false },
-  { kind: "nflog", group: REPLY_GROUP, prefix: "dns", snaplen: 4096 },
+/** The NFLOG prefix of a reply that conntrack does not know, and whose lookup therefore causes no event. */
+export const UNTRACKED_REPLY = "dns-untracked";
+
+/** Each address has its own limits, so that no pod can hide the lookups of another. */
+const COPIES = [
+  { state: inDirection("reply"), prefix: "dns" },
+  { state: withoutFlow(), prefix: UNTRACKED_REPLY },
+].map(({ state, prefix }) =>
+  rule(
+    state,
+    { kind: "limit", rate: 50, unit: "second", burst: 500, over: false },
+    { kind: "nflog", group: REPLY_GROUP, prefix, snaplen: 4096 },
+  ),
 );
 const FAMILIES = [4, 6] as const;
 
@@ -38,7 +47,7 @@ export class ReplyTable {
     this.#addresses = addresses;
     for (const text of changed) {
       const name = chainOf(text);
-      if (addresses.has(text)) this.#table.registerChain(name, () => ({ name, rules: [COPY] }));
+      if (addresses.has(text)) this.#table.registerChain(name, () => ({ name, rules: COPIES }));
       else this.#table.unregisterChain(name);
     }
     for (const family of FAMILIES) {
@@ -51,10 +60,8 @@ export class ReplyTable {
 
   /** The hook follows policy and the reversal of DNAT. The replies of NodeLocal DNSCache are untracked. */
   #addHook(): void {
-    const toPods = FAMILIES.flatMap((family) =>
-      [inDirection("reply"), withoutFlow()].map((state) =>
-        rule(state, { kind: "vmap", key: address("dst", family), map: `pods-v${family}` }),
-      ),
+    const toPods = FAMILIES.map((family) =>
+      rule({ kind: "vmap", key: address("dst", family), map: `pods-v${family}` }),
     );
     this.#table.registerChain("to-pods", () => ({ name: "to-pods", rules: toPods }));
     this.#table.registerBaseChain({

@@ -34,7 +34,7 @@ export function createShadowDataplane(
     // The state has already lost the policies of a pod that is being removed.
     hasPolicyOf: ({ id }) => state().workloadEndpoints.has(workloadIdText(id)),
     blindSpot: () =>
-      "Shadow mode records no denials, no domain names, and no pod that ends before its address is known",
+      "Shadow mode records no denials, no domain names, no lookups at a node-local DNS cache, and no pod that ends before its address is known",
     log: (level, message, fields = {}) => onLog?.(level, message, fields),
     onFlows: (batch) => onFlows?.(batch),
   });

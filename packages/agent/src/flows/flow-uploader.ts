@@ -1,0 +1,135 @@
+import { randomUUID } from "node:crypto";
+import { gunzipSync } from "node:zlib";
+import { Backoff, type Clock, Throttle } from "@bulrush/base";
+import type { NodeProblem } from "@bulrush/proto";
+import type { FlowUpload } from "@bulrush/proto/flows";
+import type { Logger } from "@bulrush/service";
+import type { ManagerClient } from "./manager-client.ts";
+import type { Batch, Spool } from "./spool.ts";
+
+/** An upload without flows tells the manager that the node was observed. */
+const HEARTBEAT_MS = 55_000;
+/** New flows are uploaded at once this many times, and then at this interval. */
+const NEW_FLOWS = { burst: 60, intervalMs: 10_000 } as const;
+/** Repeated flows wait in proportion to their number, so that a node sends about two per second. */
+const REPEATS = { minMs: 5000, perFlowMs: 500 } as const;
+/** A shorter failure, such as a restart of the manager, is not reported. */
+const NOTICE_AFTER_MS = 30_000;
+
+/** An upload that the manager may already have stored, and that therefore cannot change. */
+interface Upload extends Omit<FlowUpload, "sentMs" | "flows"> {
+  readonly batch: Batch;
+}
+
+/** The progress that the next process continues. Supports structured cloning. */
+export interface Progress {
+  /** The end of the period that earlier uploads have covered. */
+  coveredMs: number;
+  pending: Upload | undefined;
+}
+
+interface UploaderOptions {
+  readonly node: string;
+  readonly spool: Spool;
+  readonly progress: Progress;
+  readonly client: Pick<ManagerClient, "upload" | "isExpected">;
+  /** The clock of the flows' times. It never steps. */
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly random: () => number;
+  readonly logger: Logger;
+  readonly trustedResolvers: () => string[];
+  /** Awaited before flows move from the spool into an upload. Must not reject. */
+  readonly beforeTake: () => Promise<void>;
+}
+
+/** Decides when to upload, and sends the spool's flows in order, one upload at a time. */
+export class FlowUploader {
+  /** The number of attempts that failed. */
+  errors = 0;
+  /** Set while uploads keep failing. */
+  notice: NodeProblem | undefined;
+  readonly #options: UploaderOptions;
+  readonly #stream = randomUUID();
+  readonly #throttle: Throttle;
+  readonly #backoff: Backoff;
+  readonly #lastMs = { upload: -Infinity, repeats: -Infinity };
+  #sequence = 0;
+  #failure: { readonly sinceMs: number; readonly retryAtMs: number } | undefined;
+  #sending: Promise<void> | undefined;
+
+  constructor(options: UploaderOptions) {
+    this.#options = options;
+    this.#throttle = new Throttle(options.clock.nowMs(), NEW_FLOWS.burst, NEW_FLOWS.intervalMs, NEW_FLOWS.burst);
+    this.#backoff = new Backoff({ initialMs: 1000, maxMs: 15_000 }, options.random);
+  }
+
+  get isFailing(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /** Starts the uploads that are due. Repeated flows wait for `maxWaitMs` at most. Call it about once a second. */
+  poll(maxWaitMs: number): void {
+    const { clock, spool } = this.#options;
+    const nowMs = clock.nowMs();
+    if (this.#sending !== undefined || nowMs < (this.#failure?.retryAtMs ?? 0)) return;
+    const waitMs = Math.min(maxWaitMs, Math.max(REPEATS.minMs, spool.size * REPEATS.perFlowMs));
+    const hasRepeats = spool.size > 0 && nowMs - this.#lastMs.repeats >= waitMs;
+    if (hasRepeats) {
+      spool.flush();
+      this.#lastMs.repeats = nowMs;
+    }
+    const isDue = hasRepeats || this.isFailing || spool.bytes > 0 || nowMs - this.#lastMs.upload >= HEARTBEAT_MS;
+    if (isDue || (spool.newSinceMs < Infinity && this.#throttle.take(nowMs) === 0)) void this.#send();
+  }
+
+  /** Tries to upload everything now, on up to three replicas. Never rejects. */
+  async flush(): Promise<void> {
+    this.#options.spool.flush();
+    await this.#sending;
+    for (let attempt = 0; attempt === 0 || (attempt < 3 && this.isFailing); attempt++) await this.#send();
+  }
+
+  #send(): Promise<void> {
+    return (this.#sending = this.#drain().finally(() => (this.#sending = undefined)));
+  }
+
+  /** Sends uploads until one fails or they cover the present. */
+  async #drain(): Promise<void> {
+    const { beforeTake, client, clock, progress, spool } = this.#options;
+    const startMs = (this.#lastMs.upload = clock.nowMs());
+    do {
+      if (progress.pending === undefined) await beforeTake();
+      const { batch, ...upload } = (progress.pending ??= this.#nextUpload());
+      const result = await client.upload(() => {
+        const head = JSON.stringify({ ...upload, sentMs: clock.nowMs() });
+        return `${head.slice(0, -1)},"flows":${gunzipSync(batch.data).toString()}}`;
+      });
+      if (result.status !== "retry") progress.pending = undefined;
+      if (result.status === "refused") spool.drop(batch, result.problem.message);
+      if (result.status !== "stored") return this.#onFailure(result.problem, startMs);
+      if (this.notice !== undefined) this.#options.logger.info("Resumed uploading flows");
+      [this.#failure, this.notice] = [undefined, undefined];
+      this.#backoff.reset();
+    } while (progress.coveredMs < startMs || spool.newSinceMs <= startMs);
+  }
+
+  #nextUpload(): Upload {
+    const { clock, node, progress, spool, trustedResolvers } = this.#options;
+    const batch = spool.take();
+    // A period counts as observed only once its new flows have left the node.
+    const fromMs = progress.coveredMs;
+    const toMs = (progress.coveredMs = Math.max(fromMs, Math.min(clock.nowMs(), spool.newSinceMs)));
+    const identity = { node, stream: this.#stream, sequence: ++this.#sequence };
+    return { ...identity, fromMs, toMs, trustedResolvers: trustedResolvers(), gaps: spool.gaps.take(), batch };
+  }
+
+  #onFailure(problem: NodeProblem, startMs: number): void {
+    const { client, clock, logger } = this.#options;
+    const sinceMs = this.#failure?.sinceMs ?? startMs;
+    this.errors++;
+    this.#failure = { sinceMs, retryAtMs: clock.nowMs() + this.#backoff.nextMs() };
+    if (!client.isExpected || clock.nowMs() - sinceMs < NOTICE_AFTER_MS) return;
+    if (this.notice === undefined) logger.warn("Failed to upload flows", { ...problem });
+    this.notice = problem;
+  }
+}

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import { systemClock } from "@bulrush/base";
+import { loadFelixConfig } from "@bulrush/config";
+import { CertificateAuthority, recordingLogger, tempDirectory } from "@bulrush/testkit";
+import { ManagerClient } from "./manager-client.ts";
+
+async function upload(env: Record<string, string>) {
+  const config = loadFelixConfig({ env }).values;
+  const client = new ManagerClient({ config, env, clock: systemClock(), random: () => 0, logger: recordingLogger() });
+  const result = await client.upload(() => "{}").finally(() => client.close());
+  return "problem" in result ? `${result.status}: ${result.problem.message}. ${result.problem.remedy}` : result.status;
+}
+
+test("an upload carries the manager's token only to a server with Typha's identity", async (t) => {
+  const directory = tempDirectory();
+  const file = (name: string, content: string): string => {
+    writeFileSync(join(directory, name), content);
+    return join(directory, name);
+  };
+  const authority = new CertificateAuthority();
+  const [own, client] = [authority.issue({ commonName: "typha" }), authority.issue({ commonName: "agent" })];
+  const tokens: unknown[] = [];
+  let status = 204;
+  const server = createServer({ ...own, requestCert: true }, (request, response) => {
+    tokens.push(request.headers.authorization);
+    response.writeHead(status).end();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const env = {
+    FELIX_MANAGERADDR: address,
+    FELIX_MANAGERTOKENFILE: file("manager", "for-manager\n"),
+    FELIX_TYPHATOKENFILE: file("typha", "for-typha"),
+    FELIX_TYPHACAFILE: client.caFile,
+    FELIX_TYPHACERTFILE: client.certFile,
+    FELIX_TYPHAKEYFILE: client.keyFile,
+    FELIX_TYPHACN: "typha",
+  };
+  assert.equal(await upload(env), "stored");
+  assert.match(await upload({ ...env, FELIX_TYPHACN: "typha2" }), /^retry: .*identity mismatch/);
+  assert.deepEqual(tokens, ["Bearer for-manager"]);
+  for (const [code, outcome] of [
+    [400, /^refused/],
+    [401, /^retry: .*HTTP 401.*ManagerTokenFile/],
+    [503, /^retry: .*HTTP 503/],
+  ] as const) {
+    status = code;
+    assert.match(await upload(env), outcome);
+  }
+});
+
+test("a failure names the address and the port, and an invalid setting fails only the upload", async () => {
+  assert.match(
+    await upload({ FELIX_MANAGERADDR: "127.0.0.1:1" }),
+    /^retry: .* at 127\.0\.0\.1:1: ECONNREFUSED.*firewalls/,
+  );
+  assert.match(await upload({ FELIX_TYPHAADDR: "127.0.57.1:5473" }), / at 127\.0\.57\.1:5474: /);
+  assert.match(await upload({ FELIX_MANAGERADDR: "127.0.0.1:1", FELIX_MANAGERTOKENFILE: "/t" }), /Incomplete TLS/);
+});

@@ -1,0 +1,222 @@
+import { gzipSync } from "node:zlib";
+import { addCount, putRecent } from "@bulrush/base";
+import { ANY_ADDRESS } from "@bulrush/proto";
+import type { UploadedFlow } from "@bulrush/proto/flows";
+import { GapList } from "./gaps.ts";
+
+/** The totals that are kept as objects. Beyond this number, the largest account's are compressed. */
+const MAX_TOTALS = 8192;
+/** The compressed size of all batches. A flow takes about 25 bytes. */
+const MAX_SPOOL_BYTES = 16 * 1024 * 1024;
+/** A batch ends with the flow that takes its JSON past this size. */
+const BATCH_BYTES = 256 * 1024;
+/** Longer than a flow takes from its first packet to the spool. */
+const CHANGE_MEMORY_MS = 45_000;
+const MAX_CHANGES = 16_384;
+
+/** Flows for one upload. */
+export interface Batch {
+  /** A JSON array of `UploadedFlow`, compressed with gzip. */
+  readonly data: Uint8Array;
+  readonly size: number;
+  /** The namespaces of the local ends, with "" for the host. */
+  readonly namespaces: readonly string[];
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+interface Total {
+  flow: UploadedFlow;
+  readonly account: string;
+  /** Set unless the manager has already received such a flow. */
+  isNew: boolean;
+  /** Set once further connections must start another total. */
+  readonly isClosed?: true;
+}
+
+/** The contents of a spool. Supports structured cloning. */
+export interface SpoolContents {
+  readonly totals: readonly Total[];
+  /** By account, oldest first. */
+  readonly batches: ReadonlyMap<string, readonly Batch[]>;
+}
+
+/**
+ * Sums flows, and holds them within fixed bounds until they are uploaded. Times are in milliseconds, by one clock.
+ *
+ * ```
+ *  add ──> totals ──too many──> compressed batches ──too large──> gaps
+ *            └───────> take <─────────┘
+ * ```
+ *
+ * Each flow is charged to an account, and both bounds cost only the largest one. The namespace that opened the connections
+ * pays if it is on this node, and otherwise the one that received them. Unanswered flows have accounts of their own.
+ */
+export class Spool {
+  readonly gaps: GapList = new GapList();
+  /** The number of flows that were dropped. */
+  dropped = 0;
+  readonly #maxBytes: number;
+  readonly #totals = new Map<string, Total>();
+  readonly #totalCounts = new Map<string, number>();
+  readonly #batches = new Map<string, Batch[]>();
+  readonly #batchBytes = new Map<string, number>();
+  /** The keys of the flows that were uploaded lately, each with whether it was answered. */
+  readonly #known = new Map<string, boolean>();
+  /** When each address, or `ANY_ADDRESS`, last changed its owner. */
+  readonly #changes = new Map<string, number>();
+  #closedCount = 0;
+
+  constructor(maxBytes: number = MAX_SPOOL_BYTES) {
+    this.#maxBytes = maxBytes;
+  }
+
+  /** The number of totals that are not in a batch. */
+  get size(): number {
+    return this.#totals.size;
+  }
+
+  get bytes(): number {
+    return this.#batchBytes.values().reduce((sum, bytes) => sum + bytes, 0);
+  }
+
+  /** The first time of any flow that may be new to the manager, or Infinity if there is none. */
+  get newSinceMs(): number {
+    let sinceMs = Infinity;
+    for (const [first] of this.#batches.values()) sinceMs = Math.min(sinceMs, first?.fromMs ?? Infinity);
+    for (const { flow, isNew } of this.#totals.values()) if (isNew) sinceMs = Math.min(sinceMs, flow.firstMs);
+    return sinceMs;
+  }
+
+  /** Adds a flow to the total of its key. Flows with the same key differ only in their counts and times. */
+  add(key: string, flow: UploadedFlow): void {
+    this.#closeIfChanged(key);
+    const total = this.#totals.get(key) ?? this.#insert(key, { flow, account: accountOf(flow), isNew: false });
+    if (total.flow !== flow) total.flow = sum(total.flow, flow);
+    const wasAnswered = this.#known.get(key);
+    total.isNew ||= wasAnswered === undefined || (!wasAnswered && flow.answered > 0);
+    if (this.#totals.size <= MAX_TOTALS) return;
+    const account = largest(this.#totalCounts);
+    const batch = this.#pack((each) => each.account === account);
+    this.#store(account, batch);
+  }
+
+  /** Keeps every total from spanning this time at an address, so that the manager can name it. */
+  onOwnerChanged(address: string, nowMs: number): void {
+    this.#changes.set(this.#changes.size < MAX_CHANGES ? address : ANY_ADDRESS, nowMs);
+  }
+
+  /** Applies the changes of owners to all totals. Call it about once a second. */
+  sweep(nowMs: number): void {
+    if (this.#changes.size === 0) return;
+    for (const key of this.#totals.keys()) this.#closeIfChanged(key);
+    for (const [address, atMs] of this.#changes) if (nowMs - atMs > CHANGE_MEMORY_MS) this.#changes.delete(address);
+  }
+
+  /** Makes the repeated flows as urgent as the new ones. */
+  flush(): void {
+    for (const total of this.#totals.values()) total.isNew = true;
+  }
+
+  /** Removes the most urgent flows, which may be none. The accounts without a backlog go first, then the smallest. */
+  take(): Batch {
+    const batch = this.#pack(({ account, isNew }) => isNew && !this.#batches.has(account));
+    const [account] = [...this.#batchBytes].sort(([, a], [, b]) => a - b)[0] ?? [];
+    return batch.size > 0 || account === undefined ? batch : this.#remove(account, 0);
+  }
+
+  /** Records the loss of a batch that is no longer in the spool. */
+  drop({ namespaces, fromMs, toMs, size }: Batch, message: string): void {
+    this.dropped += size;
+    for (const namespace of namespaces) this.gaps.add({ kind: "over-limit", namespace, fromMs, toMs, message });
+    // The next flow like a lost one must not wait.
+    this.#known.clear();
+  }
+
+  contents(): SpoolContents {
+    return { totals: [...this.#totals.values()], batches: this.#batches };
+  }
+
+  /** Adds the contents of a previous process's spool. */
+  restore({ totals, batches }: SpoolContents): void {
+    for (const total of totals) this.#insert(String(this.#closedCount++), { ...total, isNew: true, isClosed: true });
+    for (const [account, list] of batches) for (const batch of list) this.#store(account, batch);
+  }
+
+  #insert(key: string, total: Total): Total {
+    this.#totals.set(key, total);
+    addCount(this.#totalCounts, total.account, 1);
+    return total;
+  }
+
+  #closeIfChanged(key: string): void {
+    const total = this.#totals.get(key);
+    if (total === undefined || total.isClosed) return;
+    const { source, destination, firstMs } = total.flow;
+    const hasChanged = (address: string): boolean => (this.#changes.get(address) ?? -Infinity) >= firstMs;
+    const isReleased = [source, destination].some(({ address, primary }) => hasChanged(primary ?? address));
+    if (!isReleased && !hasChanged(ANY_ADDRESS)) return;
+    this.#totals.delete(key);
+    // No connection will follow those of a pod that is gone, and its node may be next.
+    this.#totals.set(String(this.#closedCount++), { ...total, isNew: total.isNew || isReleased, isClosed: true });
+    if (isReleased) this.#known.delete(key);
+  }
+
+  /** Removes the oldest of the selected totals, as many as fit in a batch. */
+  #pack(isSelected: (total: Total) => boolean): Batch {
+    const texts: string[] = [];
+    const namespaces = new Set<string>();
+    let [bytes, fromMs, toMs] = [0, Infinity, -Infinity];
+    for (const [key, total] of this.#totals) {
+      if (bytes > BATCH_BYTES) break;
+      if (!isSelected(total)) continue;
+      const { account, flow, isClosed } = total;
+      this.#totals.delete(key);
+      addCount(this.#totalCounts, account, -1);
+      if (!isClosed) putRecent(this.#known, key, flow.answered > 0 || this.#known.get(key) === true, MAX_TOTALS);
+      const text = JSON.stringify(flow);
+      texts.push(text);
+      namespaces.add((flow.direction === "egress" ? flow.source : flow.destination).peer?.namespace ?? "");
+      [bytes, fromMs, toMs] = [bytes + text.length, Math.min(fromMs, flow.firstMs), Math.max(toMs, flow.lastMs)];
+    }
+    // The copy releases the rest of zlib's output buffer.
+    const data = new Uint8Array(gzipSync(`[${texts.join()}]`));
+    return { data, size: texts.length, namespaces: [...namespaces], fromMs, toMs };
+  }
+
+  #store(account: string, batch: Batch): void {
+    this.#batches.set(account, [...(this.#batches.get(account) ?? []), batch]);
+    addCount(this.#batchBytes, account, batch.data.length);
+    // The newest batch goes, so that an account's losses are few long gaps.
+    while (this.bytes > this.#maxBytes)
+      this.drop(this.#remove(largest(this.#batchBytes), -1), "The agent's spool overflowed before the manager took it");
+  }
+
+  #remove(account: string, index: 0 | -1): Batch {
+    const list = this.#batches.get(account) ?? [];
+    const [batch] = list.splice(index, 1) as [Batch];
+    if (list.length === 0) this.#batches.delete(account);
+    addCount(this.#batchBytes, account, -batch.data.length);
+    return batch;
+  }
+}
+
+function accountOf({ source, destination, answered }: UploadedFlow): string {
+  const origin = source.peer?.namespace;
+  return `${origin === undefined ? `to ${destination.peer?.namespace}` : `from ${origin}`} ${answered > 0}`;
+}
+
+function largest(amounts: ReadonlyMap<string, number>): string {
+  return amounts.entries().reduce((a, b) => (b[1] > a[1] ? b : a))[0];
+}
+
+function sum(a: UploadedFlow, b: UploadedFlow): UploadedFlow {
+  const add = b.isOngoing ? Math.max : (x: number, y: number) => x + y;
+  return {
+    ...a,
+    count: add(a.count, b.count),
+    answered: add(a.answered, b.answered),
+    firstMs: Math.min(a.firstMs, b.firstMs),
+    lastMs: Math.max(a.lastMs, b.lastMs),
+  };
+}
