@@ -505,6 +505,9 @@ importers:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)
     devDependencies:
+      '@bulrush/manager':
+        specifier: workspace:*
+        version: link:../manager
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit
@@ -706,6 +709,9 @@ importers:
       '@bulrush/verdict':
         specifier: workspace:*
         version: link:../verdict
+      '@fastify/static':
+        specifier: 11.0.0
+        version: 11.0.0
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -722,6 +728,9 @@ importers:
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit
+      '@bulrush/typha':
+        specifier: workspace:*
+        version: link:../typha
 
   packages/model:
     dependencies:
@@ -929,9 +938,6 @@ importers:
       '@bulrush/verdict':
         specifier: workspace:*
         version: link:../verdict
-      '@fastify/static':
-        specifier: 11.0.0
-        version: 11.0.0
       '@fastify/swagger':
         specifier: 9.9.5
         version: 9.9.5(supports-color@7.2.0)

@@ -52,7 +52,7 @@ export {
 } from "./sync/codec.ts";
 export { ProtoError } from "./sync/errors.ts";
 export { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "./sync/identity.ts";
-export type { KV } from "./sync/kv.ts";
+export { type KV, type Lifetime, lifetimeOf } from "./sync/kv.ts";
 export { CLIENT_MESSAGE_LIMITS, SERVER_MESSAGE_LIMITS } from "./sync/limits.ts";
 export {
   degradedIdentitySummary,
@@ -96,6 +96,6 @@ export { CALICO_PREFIX_BYTES, calicoProbe, isCalicoProtocol } from "./sync/calic
 export * as gob from "./sync/gob.ts";
 export { isOlder, newest, parseRevision, type Revision } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
-export { isToolClient, SHADOW_AGENT_INFO } from "./sync/message.ts";
+export { isToolClient, MANAGER_INFO, SHADOW_AGENT_INFO } from "./sync/message.ts";
 export { BGP_INFO, bgpReport } from "./sync/bgp-report.ts";
 export { NODE_REPORT_LIMITS, type NodeReport, type Report } from "./sync/reports.ts";

@@ -1,4 +1,4 @@
-import type { StatusView } from "@bulrush/proto/admin";
+import type { ManagerStatus } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { usePolled } from "./data/use-polled.ts";
@@ -27,16 +27,22 @@ const TITLES: Readonly<Record<Page, string>> = {
   explain: "Explain",
 };
 
-/** Renders the web console that any Typha serves for the whole fleet. The package's README has the data flow. */
+/** The pages about Typha and its clients. */
+const FLEET_PAGES: readonly Page[] = ["overview", "clients", "limit", "streams"];
+
+/** Renders the web console that the manager serves. The package's README has the data flow. */
 export function App(): JSX.Element {
-  const { page, query } = useRoute();
-  const status = usePolled<StatusView>("/api/v1/status");
+  const { page: requested, query } = useRoute();
+  const status = usePolled<ManagerStatus>("/api/v1/manager");
+  const hasTypha = status.value?.hasTypha !== false;
+  const pages = PAGES.filter((name) => hasTypha || !FLEET_PAGES.includes(name));
+  const page = hasTypha || !FLEET_PAGES.includes(requested) ? requested : "map";
   const title = page === "node" ? `${TITLES.node} ${query.get("name") ?? ""}` : TITLES[page];
   const main = useRef<HTMLElement>(null);
-  useKeyboardShortcuts();
+  useKeyboardShortcuts(pages);
   useEffect(() => {
-    document.title = `${title} · ${status.value?.name ?? "Bulrush"}`;
-  }, [title, status.value?.name]);
+    document.title = `${title} · Bulrush`;
+  }, [title]);
   if (status.needsToken === true) return <SignInPage reason={status.error} />;
   return (
     <>
@@ -45,7 +51,7 @@ export function App(): JSX.Element {
       </a>
       <ServerHeader status={status} />
       <nav aria-label="Pages">
-        {PAGES.map((name, i) => (
+        {pages.map((name, i) => (
           <a
             key={name}
             href={routeHash(name)}
@@ -61,9 +67,9 @@ export function App(): JSX.Element {
         {page === "overview" && <OverviewPage />}
         {page === "map" && <MapPage query={query} />}
         {page === "flows" && <FlowsPage query={query} />}
-        {page === "node" && <NodePage query={query} />}
+        {page === "node" && <NodePage query={query} hasTypha={hasTypha} />}
         {page === "clients" && <ClientsPage />}
-        {page === "limit" && <LimitPage status={status.value} />}
+        {page === "limit" && <LimitPage />}
         {page === "streams" && <StreamsPage />}
         {page === "policies" && <PoliciesPage query={query} />}
         {page === "explain" && <ExplainPage query={query} />}
@@ -73,11 +79,11 @@ export function App(): JSX.Element {
 }
 
 /** Installs keyboard shortcuts: number keys switch pages, and "/" focuses the first input field. */
-function useKeyboardShortcuts(): void {
+function useKeyboardShortcuts(pages: readonly Page[]): void {
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent): void => {
       if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
-      const page = PAGES[Number(event.key) - 1];
+      const page = pages[Number(event.key) - 1];
       if (page !== undefined) location.hash = routeHash(page);
       else if (event.key === "/") {
         const field = document.querySelector<HTMLInputElement>("main input");
@@ -88,7 +94,7 @@ function useKeyboardShortcuts(): void {
     };
     window.addEventListener("keydown", onKeyDown);
     return () => window.removeEventListener("keydown", onKeyDown);
-  }, []);
+  }, [pages.length]);
 }
 
 function isTyping(target: EventTarget | null): boolean {

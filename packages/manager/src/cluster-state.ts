@@ -25,6 +25,8 @@ export interface ClusterState {
 /** A `ClusterState` that a syncer, a sync client or a test fills through the callbacks. */
 export class ClusterStore implements ClusterState, SyncerCallbacks {
   status: SyncStatus = "wait-for-ready";
+  /** Increases with each change. */
+  sequence = 0;
   readonly #updates = new Map<string, Update>();
   readonly #listeners: ClusterListener[] = [];
 
@@ -41,6 +43,7 @@ export class ClusterStore implements ClusterState, SyncerCallbacks {
   }
 
   onUpdates(updates: readonly Update[]): void {
+    this.sequence++;
     for (const listener of this.#listeners) listener.onUpdates(updates);
     for (const update of updates)
       setOrDelete(this.#updates, update.path, update.value === undefined ? undefined : update);
@@ -49,6 +52,7 @@ export class ClusterStore implements ClusterState, SyncerCallbacks {
   onStatusUpdated(status: SyncStatus): void {
     if (status === this.status) return;
     this.status = status;
+    this.sequence++;
     for (const listener of this.#listeners) listener.onStatusUpdated(status);
   }
 }

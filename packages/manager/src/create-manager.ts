@@ -1,4 +1,6 @@
-import { createAuth, stateDirectory } from "@bulrush/server";
+import { createAuth, httpError, stateDirectory } from "@bulrush/server";
+import { flowRoutes } from "./api/flow-routes.ts";
+import { serveApi } from "./api/serve-api.ts";
 import { ClusterStore } from "./cluster-state.ts";
 import { usesTypha } from "./config/load-manager-config.ts";
 import type { ManagerConfig } from "./config/manager-table.ts";
@@ -6,6 +8,7 @@ import type { Context, ManagerDependencies } from "./context.ts";
 import { type LeaderTask, runAsLeader } from "./leader/run-as-leader.ts";
 import { writeStatus } from "./policy-status/write-status.ts";
 import { followDatastore, followTypha } from "./state-source.ts";
+import { trackStatus } from "./status.ts";
 import { linkToTypha } from "./typha/typha-link.ts";
 
 /**
@@ -25,6 +28,15 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
 
   const typha = usesTypha(config) ? linkToTypha(context) : undefined;
 
+  // To be replaced by createRecord(), whose upload server also calls flows.addForTenants(app).
+  const record = { query: () => Promise.reject(httpError(503, "No flow record")), problems: () => [] };
+  const flows = flowRoutes(auth, record);
+  const status = trackStatus(context, state, {
+    lastError: () => source.lastError(),
+    problems: () => record.problems(),
+  });
+  const api = serveApi(context, { state, typha, flows, status });
+
   const leaderTasks: LeaderTask[] = [];
   if (typha && config.PolicyStatus !== "off") leaderTasks.push((term) => writeStatus(context, typha, term));
   const leadership = runAsLeader(context, leaderTasks);
@@ -34,10 +46,12 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
 
   return {
     state,
+    /** Resolves with the address of the API, or is undefined if that is disabled. */
+    apiListening: api?.listening,
     /** Stops all components. Call once. */
     async stop(): Promise<void> {
       stopping.abort(new Error("The manager is stopping"));
-      await Promise.all([source.stop(), leadership]);
+      await Promise.all([source.stop(), leadership, api?.close()]);
       typha?.close();
       auth.close();
     },

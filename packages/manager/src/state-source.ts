@@ -3,6 +3,7 @@ import { messageOf, sleep } from "@bulrush/base";
 import { createWireValidator } from "@bulrush/convert";
 import { createSyncer, openDatastore } from "@bulrush/datastore";
 import type { SyncStatus } from "@bulrush/model";
+import { MANAGER_INFO } from "@bulrush/proto";
 import { programVersion } from "@bulrush/service";
 import { createSyncClient } from "@bulrush/sync-client";
 import type { ClusterStore } from "./cluster-state.ts";
@@ -20,7 +21,7 @@ const RETRY_MS = 1000;
 
 /** Starts reading Typha's full stream. */
 export function followTypha(
-  { clock, random, logger }: Context,
+  { clock, random, logger, signal }: Context,
   { servers, tls }: TyphaLink,
   store: ClusterStore,
 ): StateSource {
@@ -34,7 +35,7 @@ export function followTypha(
     ...(tls && { tls }),
     servers,
     hostname: hostname(),
-    info: "bulrush-manager",
+    info: MANAGER_INFO,
     programVersion: programVersion(),
     syncer: "felix",
     clock,
@@ -50,6 +51,12 @@ export function followTypha(
     },
   });
   client.start();
+  // A ping can change `mayMissPods`, and causes no callback.
+  const poll = (): void => {
+    report();
+    if (!signal.aborted) clock.after(RETRY_MS, poll);
+  };
+  poll();
   return { lastError: () => client.state().lastError?.message, stop: () => client.stop() };
 }
 

@@ -8,6 +8,7 @@ import { type KubeFetch, TokenVerifier } from "./token-verifier.ts";
 interface AuthSettings {
   readonly AdminAuthentication: string;
   readonly AgentServiceAccount: string;
+  readonly ManagerServiceAccount?: string;
   readonly K8sNamespace: string;
 }
 
@@ -41,8 +42,9 @@ export function createAuth(
   };
   const verifier = new TokenVerifier(fetch, clock);
   const reviewer = new AccessReviewer(fetch, clock);
-  const user = `system:serviceaccount:${namespace}:${account}`;
-  const agents = { user, ...tokens };
+  const userOf = (name: string): string => `system:serviceaccount:${namespace}:${name}`;
+  const manager = config.ManagerServiceAccount ? userOf(config.ManagerServiceAccount) : undefined;
+  const agents = { user: userOf(account), manager, ...tokens };
   const protectsAdmin = mode === "kubernetes" || (mode === "auto" && isInCluster === true);
   return {
     /** Sends a request to the API server, over the transport that `close` closes. */

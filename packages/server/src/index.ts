@@ -1,5 +1,6 @@
 export { AccessReviewer, tenantOf, type UserInfo } from "./access-reviewer.ts";
 export { AdminAuthorizer } from "./admin-authorizer.ts";
+export { type AdminServerOptions, serveAdmin } from "./admin-server.ts";
 export { type Auth, type AuthDependencies, createAuth } from "./create-auth.ts";
 export { type Daemon, readCommandLine, runDaemon } from "./daemon.ts";
 export { datastoreConfig, kubernetesConfig, stateDirectory } from "./datastore-settings.ts";

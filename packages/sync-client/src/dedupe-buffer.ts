@@ -1,6 +1,6 @@
 import { copyString, must } from "@bulrush/base";
 import type { SyncStatus } from "@bulrush/model";
-import { type AddressChange, hashValue, type KV, mergeAddressChanges } from "@bulrush/proto";
+import { type AddressChange, hashValue, type KV, type Lifetime, mergeAddressChanges } from "@bulrush/proto";
 
 /** Backpressure applies long before this limit, except while a snapshot is held. Further addresses are dropped. */
 const MAX_PENDING_ADDRESSES = 1_000_000;
@@ -12,6 +12,7 @@ export interface BufferedUpdate {
   readonly value: unknown;
   readonly revision: string;
   readonly type: "new" | "updated" | "deleted";
+  readonly lifetime?: Lifetime;
 }
 
 /** A unit of delivery: a batch of updates, or the address changes, status and mark (progress number) that follow it. */
@@ -32,6 +33,7 @@ interface PendingKV {
   /** The hash of the value, or undefined for a deletion. */
   hash: string | undefined;
   revision: string;
+  lifetime: Lifetime | undefined;
   /** The control entry that precedes this KV in the queue. A KV never moves past a control entry. */
   readonly after: Control | undefined;
 }
@@ -154,11 +156,11 @@ export class DedupeBuffer {
   onKVs(kvs: readonly KV[]): void {
     // The consumer must not receive KVs while its status is wait-for-ready.
     if (kvs.length > 0 && this.#status === "wait-for-ready") this.#queueStatus("resync");
-    for (const { path, value, revision } of kvs) {
+    for (const { path, value, revision, lifetime } of kvs) {
       if (value !== undefined) {
         this.#unseen?.delete(path);
-        this.#set(path, value, revision);
-      } else this.#remove(path, revision);
+        this.#set(path, value, revision, lifetime);
+      } else this.#remove(path, revision, lifetime);
     }
   }
 
@@ -267,16 +269,16 @@ export class DedupeBuffer {
     return { type: "updates", updates };
   }
 
-  #set(path: string, value: unknown, revision: string): void {
-    const hash = hashValue(path, value);
+  #set(path: string, value: unknown, revision: string, lifetime: Lifetime | undefined): void {
+    const hash = hashValue(path, value) + (lifetime?.isTerminating ? " terminating" : "");
     if (this.#delivered.get(path) === hash) {
       this.suppressedUpdates++;
       this.#cancel(path);
-    } else this.#enqueue(path, value, hash, revision);
+    } else this.#enqueue(path, value, hash, revision, lifetime);
   }
 
-  #remove(path: string, revision: string): void {
-    if (this.#delivered.has(path)) this.#enqueue(path, undefined, undefined, revision);
+  #remove(path: string, revision: string, lifetime?: Lifetime): void {
+    if (this.#delivered.has(path)) this.#enqueue(path, undefined, undefined, revision, lifetime);
     else this.#cancel(path);
   }
 
@@ -293,7 +295,13 @@ export class DedupeBuffer {
     }
   }
 
-  #enqueue(path: string, value: unknown, hash: string | undefined, revision: string): void {
+  #enqueue(
+    path: string,
+    value: unknown,
+    hash: string | undefined,
+    revision: string,
+    lifetime: Lifetime | undefined,
+  ): void {
     const queued = this.#queue.get(path);
     if (queued?.kind === "kv") {
       if (hash !== undefined && queued.hash === hash) this.suppressedUpdates++;
@@ -301,11 +309,12 @@ export class DedupeBuffer {
       queued.value = value;
       queued.hash = hash;
       queued.revision = revision;
+      queued.lifetime = lifetime;
       return;
     }
     const after = this.#lastControl;
     const key = copyString(path);
-    this.#queue.set(key, { kind: "kv", path: key, value, hash, revision, after });
+    this.#queue.set(key, { kind: "kv", path: key, value, hash, revision, lifetime, after });
     this.#pendingKVs++;
     if (after !== undefined) after.kvsAfter++;
   }
@@ -390,16 +399,16 @@ export class DedupeBuffer {
   }
 
   #deliver(item: PendingKV): BufferedUpdate {
-    const { path, value, revision, hash } = item;
+    const { path, value, revision, hash, lifetime } = item;
     this.#queue.delete(path);
     this.#pendingKVs--;
     if (item.after !== undefined) item.after.kvsAfter--;
     if (hash === undefined) {
       this.#delivered.delete(path);
-      return { path, value: undefined, revision, type: "deleted" };
+      return { path, value: undefined, revision, type: "deleted", ...(lifetime && { lifetime }) };
     }
     const type = this.#delivered.has(path) ? "updated" : "new";
     this.#delivered.set(path, hash);
-    return { path, value, revision, type };
+    return { path, value, revision, type, ...(lifetime && { lifetime }) };
   }
 }

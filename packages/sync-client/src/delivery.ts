@@ -72,12 +72,19 @@ export class Delivery {
     }
   }
 
-  #toUpdate({ path, value, revision, type }: BufferedUpdate): Update | undefined {
+  #toUpdate({ path, value, revision, type, lifetime }: BufferedUpdate): Update | undefined {
     const parsed = readKV(path, value);
     if (parsed === undefined) {
       this.#options.onBadKey(path);
       return undefined;
     }
-    return { key: parsed.key, path: parsed.path, value: parsed.value as Value | undefined, revision, type };
+    return {
+      key: parsed.key,
+      path: parsed.path,
+      value: parsed.value as Value | undefined,
+      revision,
+      type,
+      ...lifetime,
+    };
   }
 }

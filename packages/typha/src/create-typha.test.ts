@@ -277,7 +277,6 @@ test("the admin API's snapshot and comparison include an EndpointSlice that agen
     const { status, differing } = (await response.json()) as CompareResponse;
     return status === "in-sync" && differing.length === 0;
   });
-  assert.match(await (await fetch(`${api}/snapshot/felix`)).text(), /endpointslices\/default\/s-80/);
 
   const client = dial(port, clientTls("client-cn"), {
     ...testHello("node-1"),

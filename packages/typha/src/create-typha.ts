@@ -4,9 +4,10 @@ import { assert, type Clock, must } from "@bulrush/base";
 import type { LoadedConfig } from "@bulrush/config";
 import { createSyncers, type DatastoreConfig, type DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
+import { ROUTES } from "@bulrush/proto/admin";
 import { type AuthDependencies, createAuth } from "@bulrush/server";
 import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
-import { serveAdminApi } from "./admin/admin-api.ts";
+import { addFleetRoutes, serveAdminApi } from "./admin/admin-api.ts";
 import { createFleet } from "./admin/create-fleet.ts";
 import { TyphaHealth } from "./admin/health.ts";
 import { adminViews } from "./admin/views.ts";
@@ -98,7 +99,6 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       port: config.AdminPort === RANDOM_PORT ? 0 : config.AdminPort,
       tls: syncTlsSettings(config),
       authorizer: auth.authorizer,
-      consoleDir: config.ConsoleDir,
       clock: deps.clock,
       logger: deps.logger,
     });
@@ -163,7 +163,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
  *       ^                                                                    |
  *       +----------------------------- /v1/load -----------------------------+
  *
- *  SyncServer, Balancer --> History ----> /v1/state <-- Fleet of any replica <------- admin API
+ *  SyncServer, Balancer --> History ----> /v1/state <-- Fleet of any replica <------- admin API, manager
  * ```
  * TyphaHealth and the admin views only read component state. Pipelines adapt batching and compression to the server's
  * load.
@@ -275,7 +275,10 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
     load: balancer && ((reserve) => balancer.load(reserve)),
     peerViews: fleet.local,
-    authorizer: auth.authorizer,
+    addManagerRoutes(app) {
+      app.route({ ...ROUTES.rollout, handler: ({ body }) => fleet.local.rollout(body) });
+      addFleetRoutes(app, { ...views, fleet: fleet.fleet });
+    },
   });
   metrics.gaugeFrom(
     {

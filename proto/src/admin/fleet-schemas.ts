@@ -45,6 +45,17 @@ const fleetProblem = v.object({
 });
 export type FleetProblem = Infer<typeof fleetProblem>;
 
+export const managerStatus = v.object({
+  name: v.string(),
+  version: v.string(),
+  storage: v.picklist(["SQLite", "PostgreSQL"]),
+  hasTypha: doc(v.boolean(), "False if the manager reads the datastore itself, and so has no fleet views."),
+  epoch: doc(v.string(), "Random per process."),
+  sequence: doc(count, "Increases with each change of the cluster's state."),
+  problems: doc(v.array(fleetProblem), "All are warnings, because enforcement does not depend on the manager."),
+});
+export type ManagerStatus = Infer<typeof managerStatus>;
+
 const clusterSize = v.object({
   nodes: count,
   pods: doc(count, "Workload endpoints. A pod on the host's network has none."),

@@ -51,6 +51,7 @@ export type {
   FleetProblem,
   FleetState,
   FleetView,
+  ManagerStatus,
   PeerState,
   PolicyVersion,
   ReplicaReport,

@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { flowQuery, flowRecord } from "../flows/schemas.ts";
 import { doc } from "../schema.ts";
-import { fleet, fleetClients, fleetState, peerState, rollout, rolloutRequest } from "./fleet-schemas.ts";
+import { fleet, fleetClients, fleetState, managerStatus, peerState, rollout, rolloutRequest } from "./fleet-schemas.ts";
 import {
   caches,
   clients,
@@ -19,7 +19,7 @@ const MAX_QUERY_BYTES = 100_000;
 const probeResponses = { 200: doc(v.string(), "The check passes."), 503: doc(v.string(), "The check fails.") };
 
 /**
- * Typha's HTTP routes. Each is tagged with the port that serves it. proto/openapi.json is generated from this table.
+ * The HTTP routes of Typha and the manager. Each is tagged with the port that serves it. proto/openapi.json is generated from this table.
  */
 export const ROUTES = {
   status: {
@@ -57,14 +57,25 @@ export const ROUTES = {
     url: "/api/v1/fleet/clients",
     schema: { tags: ["admin"], summary: "List the clients of all replicas", response: { 200: fleetClients } },
   },
+  managerStatus: {
+    method: "GET",
+    url: "/api/v1/manager",
+    schema: {
+      tags: ["manager"],
+      summary: "Get the state and problems of this manager",
+      description: "The manager also serves this at /api/v1/status.",
+      response: { 200: managerStatus },
+    },
+  },
   flows: {
     method: "POST",
     url: "/api/v1/flows",
     bodyLimit: MAX_QUERY_BYTES,
     schema: {
-      tags: ["admin"],
-      summary: "Query the flow records of all nodes",
-      description: "A caller without the typha-admin permission sees the namespaces in which it may list pods.",
+      tags: ["manager"],
+      summary: "Query the flow record",
+      description:
+        "A caller without the typha-admin permission must name namespaces in which it may list pods. A ServiceAccount's own is the default.",
       body: flowQuery,
       response: {
         200: flowRecord,
@@ -86,18 +97,15 @@ export const ROUTES = {
   },
   snapshot: {
     method: "GET",
-    url: "/api/v1/snapshot/:syncer",
+    url: "/api/v1/snapshot/felix",
     schema: {
-      tags: ["admin"],
-      summary: "Download a snapshot",
-      description:
-        "The x-bulrush-epoch, x-bulrush-sequence and x-bulrush-keys headers identify the snapshot. The felix snapshot also has the EndpointSlices that agents do not receive.",
-      params: v.object({ syncer: v.string() }),
+      tags: ["manager"],
+      summary: "Download the cluster's state",
+      description: "The x-bulrush-epoch and x-bulrush-keys headers identify the process and count the KVs.",
       produces: ["application/octet-stream", "application/json"],
       response: {
         200: doc(v.unknown(), "Uncompressed sync frames, each preceded by its length as a big-endian uint32."),
-        404: error("Unknown syncer type."),
-        503: error("Too many downloads are in progress."),
+        429: error("Too many downloads are in progress."),
       },
     },
   },
@@ -162,8 +170,8 @@ export const ROUTES = {
     url: "/v1/flows/tenant",
     bodyLimit: MAX_QUERY_BYTES,
     schema: {
-      tags: ["sync"],
-      summary: "Query the flow records of all nodes through the API server's Service proxy",
+      tags: ["uploads"],
+      summary: "Query the flow record through the API server's Service proxy",
       description:
         "Requires no certificate, but a bearer token in the x-bulrush-authorization header. Served only if the admin API requires tokens.",
       body: flowQuery,
@@ -173,10 +181,13 @@ export const ROUTES = {
   rollout: {
     method: "POST",
     url: "/v1/rollout",
+    // Fits the 1,000 key paths of a request.
+    bodyLimit: 512 * 1024,
     schema: {
       tags: ["sync"],
       summary: "Get the stored versions of policies and the acknowledgments of this replica's agents",
-      description: "Requires a client certificate, and a bearer token if the admin API does.",
+      description:
+        "For the manager, which also reads /api/v1/caches and /api/v1/fleet* on this port. Requires a client certificate and, with node identity, a token of ManagerServiceAccount.",
       body: rolloutRequest,
       response: { 200: rollout, 400: error("Invalid body."), 403: error("Certificate or token not accepted.") },
     },

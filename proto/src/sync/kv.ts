@@ -1,4 +1,5 @@
-import type { UpdateType } from "@bulrush/model";
+import * as v from "valibot";
+import type { Update, UpdateType } from "@bulrush/model";
 import { badField, tooManyItems } from "./errors.ts";
 import { SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import { isResourcePath, resourceFromWire, resourceToWire } from "./resource-maps.ts";
@@ -12,6 +13,27 @@ export interface KV {
   /** The opaque datastore revision. */
   readonly revision: string;
   readonly updateType: UpdateType;
+  /** Only on the full `felix` stream. */
+  readonly lifetime?: Lifetime;
+}
+
+/** What the manager needs to tell who had an address, and when. Agents do not need it. */
+export type Lifetime = Pick<Update, "createdAtMs" | "isTerminating" | "finalAddresses">;
+
+const lifetimeSchema = v.object({
+  createdAtMs: v.exactOptional(v.number()),
+  isTerminating: v.exactOptional(v.boolean()),
+  finalAddresses: v.exactOptional(v.array(v.string())),
+});
+
+/** Returns undefined if an update has no such facts. */
+export function lifetimeOf({ createdAtMs, isTerminating, finalAddresses }: Update): Lifetime | undefined {
+  if (createdAtMs === undefined && !isTerminating && finalAddresses === undefined) return undefined;
+  return {
+    ...(createdAtMs !== undefined && { createdAtMs }),
+    ...(isTerminating && { isTerminating }),
+    ...(finalAddresses && { finalAddresses }),
+  };
 }
 
 /** Update types, indexed by their number on the wire. */
@@ -20,7 +42,7 @@ const UPDATE_TYPES: readonly UpdateType[] = ["unknown", "new", "updated", "delet
 const MAX_PATH = 2048;
 const MAX_REVISION = 256;
 
-/** Encodes each KV as `[path, value, revision, update type]`. Throws a ProtoError if a client would reject the list. */
+/** Encodes each KV as `[path, value, revision, update type, lifetime?]`. Throws a ProtoError if a client would reject the list. */
 export function encodeKVs(kvs: readonly KV[], field: string): unknown[] {
   if (kvs.length > SERVER_MESSAGE_LIMITS.maxKVs) throw tooManyItems(field, kvs.length, SERVER_MESSAGE_LIMITS.maxKVs);
   return kvs.map(encodeKV);
@@ -39,22 +61,27 @@ function encodeKV(kv: KV): readonly unknown[] {
   if (path === "" || path.length > MAX_PATH) throw badField("path", `a string of length 1 to ${MAX_PATH}`, path);
   if (revision.length > MAX_REVISION) throw badField("revision", `a string of length 0 to ${MAX_REVISION}`, revision);
   const value = kv.value === undefined ? null : isResourcePath(kv.path) ? resourceToWire(kv.value) : kv.value;
-  return [kv.path, value, kv.revision, UPDATE_TYPES.indexOf(kv.updateType)];
+  const type = UPDATE_TYPES.indexOf(kv.updateType);
+  return kv.lifetime ? [path, value, revision, type, kv.lifetime] : [path, value, revision, type];
 }
 
 function decodeKV(raw: unknown, field: string, index: number): KV {
   if (!Array.isArray(raw)) throw badField(`${field}[${index}]`, "an array", raw);
-  const [path, value, revision, type] = raw as readonly unknown[];
+  const [path, value, revision, type, lifetime] = raw as readonly unknown[];
   if (typeof path !== "string" || path === "" || path.length > MAX_PATH)
     throw badField(`${field}[${index}].path`, `a string of length 1 to ${MAX_PATH}`, path);
   if (typeof revision !== "string" || revision.length > MAX_REVISION)
     throw badField(`${field}[${index}].revision`, `a string of length 0 to ${MAX_REVISION}`, revision);
   const updateType = typeof type === "number" ? UPDATE_TYPES[type] : undefined;
   if (updateType === undefined) throw badField(`${field}[${index}].updateType`, "an integer 0 to 3", type);
-  return {
+  const kv = {
     path,
     value: value === null || value === undefined ? undefined : isResourcePath(path) ? resourceFromWire(value) : value,
     revision,
     updateType,
   };
+  if (lifetime === undefined) return kv;
+  const parsed = v.safeParse(lifetimeSchema, lifetime);
+  if (!parsed.success) throw badField(`${field}[${index}].lifetime`, "an object's lifetime", lifetime);
+  return { ...kv, lifetime: parsed.output };
 }

@@ -49,6 +49,9 @@ export { SYNCER_TYPES, type SyncerType };
  */
 export const SHADOW_AGENT_INFO = "bulrush-agent (shadow)";
 
+/** The `info` of the manager, which reads the full stream and belongs to no node. */
+export const MANAGER_INFO = "bulrush-manager";
+
 /** Returns whether a client is a tool, such as `bulrushctl watch`, rather than a component of its node. */
 export function isToolClient({ info, hostname }: Pick<Hello, "info" | "hostname">): boolean {
   return info.startsWith("bulrushctl") || hostname.includes("/");

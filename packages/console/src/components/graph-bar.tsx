@@ -9,7 +9,7 @@ export function GraphBar({ query: { value, progress, error } }: { readonly query
   const { atMs, status, unknownKeys } = value.snapshot;
   const warnings = [
     (value.isOutdated || progress !== undefined) && `As of ${formatTime(atMs)}. The cluster has changed; updating …`,
-    status !== "in-sync" && `Typha is not in sync with the datastore (${status}).`,
+    status !== "in-sync" && `The manager is not in sync with the cluster (${status}).`,
     unknownKeys > 0 && `${unknownKeys} unrecognized objects are skipped.`,
   ].filter(Boolean);
   return (

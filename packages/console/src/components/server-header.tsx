@@ -1,11 +1,10 @@
-import type { StatusView } from "@bulrush/proto/admin";
+import type { ManagerStatus, StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
-import { formatQuantity } from "../data/format.ts";
 import type { Polled } from "../data/use-polled.ts";
 import { ThemeButton } from "./theme-button.tsx";
 
-/** Renders the server's name, version, readiness and problems at the top of every page. */
-export function ServerHeader({ status }: { readonly status: Polled<StatusView> }): JSX.Element {
+/** Renders the manager's name, version and problems at the top of every page. */
+export function ServerHeader({ status }: { readonly status: Polled<ManagerStatus> }): JSX.Element {
   const { value, error } = status;
   return (
     <header>
@@ -16,8 +15,6 @@ export function ServerHeader({ status }: { readonly status: Polled<StatusView> }
             {value.name} · {value.version}
           </span>
         )}
-        {value !== undefined && <State status={value} />}
-        {value !== undefined && <span class="dim">{formatQuantity(value.connections.streaming, "stream")}</span>}
         <span class="grow" />
         <ThemeButton />
       </div>
@@ -26,22 +23,11 @@ export function ServerHeader({ status }: { readonly status: Polled<StatusView> }
           {error}.{value !== undefined && " Showing the last data received."}
         </p>
       )}
-      {value !== undefined && value.problems.length > 0 && (
-        <details class="notice warn">
-          <summary>{formatQuantity(value.problems.length, "problem")} in the datastore</summary>
-          <ul>
-            {value.problems.map((problem) => (
-              <li key={problem}>{problem}</li>
-            ))}
-          </ul>
-        </details>
-      )}
-      {value !== undefined && !value.ready && (
-        <details class="notice warn" open>
-          <summary>Not ready: new clients are not routed to this Typha</summary>
-          <pre>{value.health}</pre>
-        </details>
-      )}
+      {value?.problems.map(({ message, remedy }) => (
+        <p key={message} class="notice warn small">
+          {message}. {remedy}.
+        </p>
+      ))}
     </header>
   );
 }

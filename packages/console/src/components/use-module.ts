@@ -6,7 +6,7 @@ export function useModule<Module>(load: () => Promise<Module>): { readonly modul
   useEffect(() => {
     load().then(
       (module) => setState({ module }),
-      () => setState({ error: "Failed to load part of the console from this Typha. Reload the page." }),
+      () => setState({ error: "Failed to load part of the console from the manager. Reload the page." }),
     );
   }, []);
   return state;

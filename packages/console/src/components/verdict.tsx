@@ -13,7 +13,7 @@ import type { FlowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { GraphBar } from "./graph-bar.tsx";
 
-/** Renders the current verdict of a flow. Shows none while Typha cannot confirm it. */
+/** Renders the current verdict of a flow. Shows none while the manager cannot confirm it. */
 export function Explanation({ flow }: { readonly flow: FlowInput }): JSX.Element {
   const query = useGraph("explain", flow);
   const result = query.error === undefined ? query.value?.result : undefined;

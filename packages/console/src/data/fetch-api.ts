@@ -1,9 +1,9 @@
 const JSON_TIMEOUT_MS = 30_000;
 
-/** Calls the admin API. For an HTTP error status, throws an Error with the server's message and the status as its cause. */
+/** Calls the manager's API. For an HTTP error status, throws an Error with the server's message and the status as its cause. */
 export async function fetchApi(url: string, init: RequestInit): Promise<Response> {
   const response = await fetch(url, init).catch((cause: unknown) => {
-    throw new Error("Cannot reach this Typha", { cause });
+    throw new Error("Cannot reach the manager", { cause });
   });
   if (response.ok) return response;
   const body: unknown = await response.json().catch(() => undefined);

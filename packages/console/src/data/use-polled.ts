@@ -12,9 +12,9 @@ export interface Polled<T> {
 
 const LOADING = { value: undefined, error: undefined };
 
-/** Polls `url` every two to ten seconds. */
-export function usePolled<T>(url: string): Polled<T> {
-  return useRepeated(url, [2000, 10_000], (signal) => fetchJson<T>(url, { headers: authHeaders(), signal }));
+/** Polls `url` every two to ten seconds, unless it is undefined. */
+export function usePolled<T>(url: string | undefined): Polled<T> {
+  return useRepeated(url, [2000, 10_000], (signal) => fetchJson<T>(url ?? "", { headers: authHeaders(), signal }));
 }
 
 /**

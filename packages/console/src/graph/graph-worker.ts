@@ -1,6 +1,6 @@
-/** The web worker that runs the calculation graph. Before each query, it checks that its snapshot is Typha's latest. */
+/** The web worker that runs the calculation graph. Before each query, it checks that its snapshot is the latest. */
 import { messageOf, must } from "@bulrush/base";
-import type { CachesView } from "@bulrush/proto/admin";
+import type { ManagerStatus } from "@bulrush/proto/admin";
 import { fetchApi, fetchJson } from "../data/fetch-api.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
 import { LoadedGraph } from "./loaded-graph.ts";
@@ -39,9 +39,8 @@ async function load(headers: Record<string, string>, onProgress: (text: string) 
 }
 
 async function isCurrent(snapshot: LoadedSnapshot, headers: Record<string, string>): Promise<boolean> {
-  const { caches } = await fetchJson<CachesView>("/api/v1/caches", { headers });
-  const head = caches.find(({ syncer }) => syncer === "felix");
-  return head?.epoch === snapshot.epoch && head.sequence === snapshot.sequence && Date.now() < snapshot.expiresMs;
+  const head = await fetchJson<ManagerStatus>("/api/v1/manager", { headers });
+  return head.epoch === snapshot.epoch && head.sequence === snapshot.sequence && Date.now() < snapshot.expiresMs;
 }
 
 async function answer(request: WorkerRequest, send: (response: WorkerResponse) => void): Promise<void> {

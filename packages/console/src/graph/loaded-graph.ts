@@ -18,7 +18,7 @@ import { type ListedTier, listPolicies } from "./policy-list.ts";
 
 const MAX_PODS = 1000;
 
-/** Runs the agents' calculation graph for all hosts on one Typha snapshot, without a dataplane. */
+/** Runs the agents' calculation graph for all hosts on one snapshot, without a dataplane. */
 export class LoadedGraph implements Queries {
   readonly #explainer = new Explainer();
   #updates: Update[] = [];

@@ -39,7 +39,7 @@ export type WorkerResponse =
 export interface Answer<Result> {
   readonly result: Result;
   readonly snapshot: LoadedSnapshot;
-  /** Whether Typha has a newer snapshot, which the worker will load shortly. */
+  /** Whether the manager has a newer snapshot, which the worker will load shortly. */
   readonly isOutdated: boolean;
 }
 

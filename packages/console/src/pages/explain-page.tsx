@@ -24,7 +24,7 @@ interface Props {
   readonly query: URLSearchParams;
 }
 
-/** Shows whether a flow is allowed and which rule decides. The browser evaluates the flow against Typha's snapshot. */
+/** Shows whether a flow is allowed and which rule decides. The browser evaluates the flow against the manager's snapshot. */
 export function ExplainPage({ query }: Props): JSX.Element {
   const extraFields = EXTRA_FIELDS.filter(([name]) => query.has(name));
   const submitted: FlowInput = {

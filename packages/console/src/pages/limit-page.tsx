@@ -33,10 +33,11 @@ const FIELDS: readonly (readonly [name: keyof Inputs, label: string])[] = [
   ["connections", "Connections (optional)"],
 ];
 
-/** Renders this Typha's connection limit, the inputs to the limit, and a calculator for other cluster sizes. */
-export function LimitPage({ status }: { readonly status: StatusView | undefined }): JSX.Element {
+/** Renders one Typha's connection limit, the inputs to the limit, and a calculator for other cluster sizes. */
+export function LimitPage(): JSX.Element {
   const fleet = usePolled<FleetView>("/api/v1/fleet");
-  if (status === undefined) return <p class="dim">Loading the connection limit …</p>;
+  const status = fleet.value?.typhas.find(({ report }) => report?.status.state === "running")?.report?.status;
+  if (status === undefined) return <Pending polled={{ ...fleet, value: undefined }} what="the connection limit" />;
   const { connections, balance } = status;
   const live = fleet.value && fleetLimits(fleet.value);
   const rejected = fleet.value?.rejectedClients;
@@ -45,7 +46,7 @@ export function LimitPage({ status }: { readonly status: StatusView | undefined 
     <>
       <Stats
         items={[
-          { name: "Active streams", value: formatCount(connections.streaming) },
+          { name: "Active streams", value: formatCount(connections.streaming), note: `on ${status.name}` },
           {
             name: "Limit",
             value: formatCount(limitOf(status)),
@@ -114,7 +115,7 @@ function inputsOf(live: FleetLimits | undefined): Inputs {
 }
 
 /**
- * Renders the connection limit calculator. Typha computes the results with the formula that it uses for its own limit.
+ * Renders the connection limit calculator. The manager computes the results with Typha's formula.
  */
 function LimitCalculator({ live }: { readonly live: FleetLimits | undefined }): JSX.Element {
   const [inputs, setInputs] = useState<Inputs>(() => inputsOf(live));
@@ -178,7 +179,7 @@ function LimitCalculator({ live }: { readonly live: FleetLimits | undefined }): 
 }
 
 interface PlotProps {
-  /** Inputs that Typha has accepted. */
+  /** Inputs that the manager has accepted. */
   readonly inputs: Inputs;
   readonly forecast: LimitForecast;
   /** The running cluster, if it is known. */

@@ -22,13 +22,19 @@ import { FlowsPage } from "./flows-page.tsx";
 const MAX_POLICIES = 5;
 
 /** Renders the agent, problems, BGP sessions, pods and flows of the node in the URL parameter `name`. */
-export function NodePage({ query }: { readonly query: URLSearchParams }): JSX.Element {
+export function NodePage({
+  query,
+  hasTypha,
+}: {
+  readonly query: URLSearchParams;
+  readonly hasTypha: boolean;
+}): JSX.Element {
   const node = query.get("name");
-  const state = usePolled<FleetState>("/api/v1/fleet/state");
+  const state = usePolled<FleetState>(hasTypha ? "/api/v1/fleet/state" : undefined);
   if (!node) return <p>Select a node on the Clients page.</p>;
   return (
     <>
-      <Pending polled={state} what="the agent's state" />
+      {hasTypha && <Pending polled={state} what="the agent's state" />}
       {state.value !== undefined && <Agent node={node} state={state.value} />}
       {state.value !== undefined && <BgpSessions node={node} state={state.value} />}
       <Pods node={node} />

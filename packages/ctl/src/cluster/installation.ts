@@ -9,6 +9,7 @@ import { kubernetesSettings, openKube, request } from "./connection.ts";
 
 /** The chart's pod labels. The name label excludes Calico's own Typha, which has the same `k8s-app`. */
 export const TYPHA_PODS = "app.kubernetes.io/name=bulrush,k8s-app=calico-typha";
+export const MANAGER_PODS = "app.kubernetes.io/name=bulrush,k8s-app=bulrush-manager";
 export const AGENT_PODS = "app.kubernetes.io/name=bulrush,k8s-app in (bulrush-agent,bulrush-shadow)";
 
 const BINDING = "bulrush-typha";
@@ -66,7 +67,7 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
     const where = scope === undefined ? "all namespaces" : `namespace ${scope}`;
     const path = scope === undefined ? "/api/v1/pods" : `/api/v1/namespaces/${scope}/pods`;
     const list = await read<{ items: V1Pod[] }>(`list pods in ${where}`, path, { labelSelector: TYPHA_PODS });
-    const [namespace, ...others] = new Set(list?.items.map(({ metadata }) => metadata?.namespace));
+    const [namespace, ...others] = new Set(list?.items.filter(isScheduled).map(({ metadata }) => metadata?.namespace));
     if (others.length > 0)
       throw inputError(
         `Several namespaces have Typha pods: ${[namespace, ...others].join(", ")}. Set --bulrush-namespace.`,
@@ -94,5 +95,12 @@ export async function listPods(
     query: { labelSelector, fieldSelector: node && `spec.nodeName=${node}` },
     timeoutMs: DISCOVERY_TIMEOUT_MS,
   });
-  return ((await request(`list pods in namespace ${namespace}`, response)) as { items: V1Pod[] }).items;
+  return ((await request(`list pods in namespace ${namespace}`, response)) as { items: V1Pod[] }).items.filter(
+    isScheduled,
+  );
+}
+
+/** Returns false for a mirror pod, which any kubelet can create with any labels in any namespace. */
+function isScheduled({ metadata }: V1Pod): boolean {
+  return metadata?.annotations?.["kubernetes.io/config.mirror"] === undefined;
 }

@@ -14,7 +14,7 @@ const MAX_QUERY_BYTES = 64 * 1024;
 const SIGN_IN_PATH = "/sign-in";
 /** Moves the session key from the URL fragment, which browsers never send, to the console's token storage. */
 const SIGN_IN_SCRIPT = `sessionStorage.setItem("${CONSOLE_TOKEN_KEY}", location.hash.slice(1)); location.replace("/");`;
-/** Response headers that describe the connection to Typha, and are not forwarded (RFC 9110, section 7.6.1). */
+/** Response headers that describe the connection to the manager, and are not forwarded (RFC 9110, section 7.6.1). */
 const HOP_BY_HOP = new Set(["connection", "keep-alive", "transfer-encoding"]);
 
 export interface ConsoleProxy {
@@ -24,16 +24,16 @@ export interface ConsoleProxy {
 }
 
 /**
- * Serves a Typha's console on loopback. The Kubernetes token stays in this process. The browser gets a random session
+ * Serves the manager's console on loopback. The Kubernetes token stays in this process. The browser gets a random session
  * key instead, which every API request must carry, so other local users and web origins can read no cluster data.
  *
  * @param port 0 selects a free port.
  * @throws CtlError CTL_INPUT if the port is in use.
  */
-export async function startConsoleProxy(typha: AdminClient, port: number): Promise<ConsoleProxy> {
+export async function startConsoleProxy(manager: AdminClient, port: number): Promise<ConsoleProxy> {
   const key = randomBytes(32).toString("base64url");
   const server = createServer((request, response) => {
-    handle(typha, key, request, response).catch((error: unknown) => {
+    handle(manager, key, request, response).catch((error: unknown) => {
       if (response.headersSent) response.destroy();
       else sendError(response, 502, messageOf(error));
     });
@@ -46,7 +46,7 @@ export async function startConsoleProxy(typha: AdminClient, port: number): Promi
 }
 
 async function handle(
-  typha: AdminClient,
+  manager: AdminClient,
   key: string,
   request: IncomingMessage,
   response: ServerResponse,
@@ -70,7 +70,7 @@ async function handle(
   const body = isFlowQuery ? await readJson(request).catch(() => undefined) : undefined;
   if (isFlowQuery && body === undefined)
     return sendError(response, 400, "The flow query must be JSON of at most 64 KiB");
-  const upstream = await typha.open(pathname + search, body);
+  const upstream = await manager.open(pathname + search, body);
   const headers = Object.entries(upstream.headers).filter(([name]) => !HOP_BY_HOP.has(name));
   response.writeHead(upstream.statusCode ?? 502, Object.fromEntries(headers));
   await pipeline(upstream, response);

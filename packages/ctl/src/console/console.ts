@@ -2,11 +2,12 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { ROUTES } from "@bulrush/proto/admin";
 import open from "open";
 import type { Command } from "../cli/command.ts";
 import { parsePortOption } from "../cli/option-values.ts";
 import { inputError } from "../errors.ts";
-import { ADMIN_OPTIONS, anyTypha } from "../fleet/admin-client.ts";
+import { ADMIN_OPTIONS, anyManager } from "../fleet/admin-client.ts";
 import { startConsoleProxy } from "./console-proxy.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -14,7 +15,7 @@ const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 export const consoleCommand: Command = {
   usage: ["console [-n NAMESPACE] [--port PORT] [--no-browser]"],
   description: [
-    "Serve the web console on this machine's loopback interface and open it in a browser, already signed in. Runs until interrupted. If its Typha stops, it continues with another replica.",
+    "Serve the web console on this machine's loopback interface and open it in a browser, already signed in. Runs until interrupted. If its manager stops, it continues with another replica.",
     "The printed address contains a session key that is valid until the command exits. Do not share it.",
   ],
   options: [
@@ -31,18 +32,18 @@ export const consoleCommand: Command = {
   ],
   async run(args, io) {
     const port = parsePortOption(args.get("port") ?? "0");
-    const typha = anyTypha(args, io);
+    const manager = anyManager(args, io);
     // Report missing permissions here instead of in the browser.
-    await typha.get("/api/v1/status");
-    const { statusCode } = (await typha.open("/")).resume();
-    if (statusCode !== 200) throw inputError(`${typha.url} serves no console. Set its TYPHA_CONSOLEDIR.`);
+    await manager.get(ROUTES.managerStatus.url);
+    const { statusCode } = (await manager.open("/")).resume();
+    if (statusCode !== 200) throw inputError(`${manager.url} serves no console. Set its MANAGER_CONSOLEDIR.`);
 
     const stopped = new Promise((resolve) => STOP_SIGNALS.forEach((signal) => process.once(signal, resolve)));
-    const { server, signInUrl } = await startConsoleProxy(typha, port);
+    const { server, signInUrl } = await startConsoleProxy(manager, port);
     let directory: string | undefined;
     try {
       directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
-      await io.err.write(`Serving the console of ${typha.url}. Press Ctrl-C to stop. Sign in at:\n`);
+      await io.err.write(`Serving the console of ${manager.url}. Press Ctrl-C to stop. Sign in at:\n`);
       await io.err.flush();
       await io.out.write(`${signInUrl}\n`);
       await io.out.flush();

@@ -20,7 +20,7 @@ test("diagnostics writes a private archive without secrets, and records a Typha 
   const { code, out, err } = await runCli(argv, "", { BULRUSH_DATASTORE_DIR: typha.directory });
   assert.equal(code, 0, err);
   assert.match(out, /3 could not be collected/);
-  assert.match(err, /^\[1\/8\] status\.json$/m);
+  assert.match(err, /^\[1\/9\] status\.json$/m);
   assert.equal(statSync(file).mode & 0o777, 0o600);
 
   const read = (pattern: string): string =>

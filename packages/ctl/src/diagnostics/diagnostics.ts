@@ -9,11 +9,12 @@ import { create } from "tar";
 import { programVersion } from "@bulrush/base/version";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { AGENT_PODS, listPods } from "../cluster/installation.ts";
+import { AGENT_PODS, listPods, MANAGER_PODS } from "../cluster/installation.ts";
 import { checkNodeName, nodeOf } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
-import { ADMIN_OPTIONS, findTyphas, type Typhas } from "../fleet/admin-client.ts";
+import { ADMIN_OPTIONS, findTyphas, type Replicas } from "../fleet/admin-client.ts";
 import { observeFleet } from "../fleet/observe-fleet.ts";
+import { observeManager } from "../fleet/observe-manager.ts";
 import { plainJson } from "../output/json.ts";
 import { Redactor } from "./redactor.ts";
 import {
@@ -34,7 +35,7 @@ const ROOT = "bulrush-diagnostics";
 export const diagnostics: Command = {
   usage: ["diagnostics [FILE] [-n NAMESPACE] [--node NAME]... [--max-nodes N]"],
   description: [
-    "Write a support bundle to FILE, a new .tar.gz archive (default: bulrush-diagnostics-TIME.tar.gz). It has the fleet's status, size, versions and features in use, settings, pod specs, events and recent logs, and the drift, endpoints and counters of some nodes. Nodes with problems come first.",
+    "Write a support bundle to FILE, a new .tar.gz archive (default: bulrush-diagnostics-TIME.tar.gz). It has the status of the fleet and the manager, size, versions and features in use, settings, pod specs, events and recent logs, and the drift, endpoints and counters of some nodes. Nodes with problems come first.",
     "The command reads no Secrets, and redacts keys, tokens and passwords. The archive does contain addresses and the names of nodes, pods and policies. Collection failures are listed in summary.json and do not affect the exit code.",
   ],
   hasPositionals: true,
@@ -81,7 +82,7 @@ export const diagnostics: Command = {
 /** Adds every source to the bundle. Returns the names of the included nodes. */
 async function collect(
   bundle: Bundle,
-  typhas: Typhas,
+  typhas: Replicas,
   maxNodes: number,
   args: Arguments,
   io: CommandIo,
@@ -90,6 +91,7 @@ async function collect(
   const status = (await observeFleet(typhas, args, io)).view;
   const sources = [
     { path: "status.json", read: async () => status },
+    { path: "manager.json", read: () => observeManager(installation, args, io) },
     settingsSource(io),
     ...admins.flatMap(typhaSources),
   ];
@@ -97,12 +99,12 @@ async function collect(
     await bundle.add(sources);
     return [];
   }
-  const agents = await listPods(installation, AGENT_PODS).catch((error: unknown) =>
-    bundle.fail("agent pods", error).then(() => []),
-  );
+  const list = (item: string, labels: string) =>
+    listPods(installation, labels).catch((error: unknown) => bundle.fail(item, error).then(() => []));
+  const [agents, managers] = [await list("agent pods", AGENT_PODS), await list("manager pods", MANAGER_PODS)];
   const subjects = new Set(status.problems.map(({ subject }) => subject));
   const nodes = args.has("node") ? args.all("node") : nodesByUrgency(agents, subjects).slice(0, maxNodes);
-  const pods = [...typhas.pods, ...agents.filter((pod) => nodes.includes(nodeOf(pod)))];
+  const pods = [...typhas.pods, ...managers, ...agents.filter((pod) => nodes.includes(nodeOf(pod)))];
   // The pod specs come first, so that the credentials found in them are also removed from the logs.
   await bundle.write("kubernetes/pods.json", pods);
   await bundle.add([

@@ -2,11 +2,11 @@ import { isObject } from "@bulrush/model";
 
 const REDACTED = "[redacted]";
 const SECRET_WORD = String.raw`(?:passw(?:or)?d|passphrase|secret|token|credentials?|authorization|(?:api|access|private)[_-]?key)`;
-const SECRET_NAME = new RegExp(String.raw`${SECRET_WORD}|(?:^|_|ETCD)KEY$`, "i");
+const SECRET_NAME = new RegExp(String.raw`${SECRET_WORD}|(?:^|_|ETCD)KEY$|DATABASEURL$`, "i");
 /** Fields that name a secret without containing it. */
 const REFERENCE_NAME = /(?:file|path|dir|secretName)$/i;
 /** The variables that configure Bulrush. The value of any other variable could be anything, and is removed. */
-const SETTING_NAME = /^(?:FELIX|TYPHA|BULRUSH|CALICO|DATASTORE|ETCD|K8S|KUBERNETES|USE_POD|NODE)_|^NODENAME$/;
+const SETTING_NAME = /^(?:FELIX|TYPHA|MANAGER|BULRUSH|CALICO|DATASTORE|ETCD|K8S|KUBERNETES|USE_POD|NODE)_|^NODENAME$/;
 /** Copies of an object's fields as text, in which names and values cannot be told apart. */
 const DROPPED_FIELDS = new Set(["managedFields", "kubectl.kubernetes.io/last-applied-configuration"]);
 /** Removing a shorter value wherever it occurs would garble unrelated text. */

@@ -90,7 +90,7 @@ test("diff judges a record that states its coverage by that number, and states i
     2,
   );
   for (const format of ["text", "markdown"])
-    assert.match((await diff(record(98, 98), "-o", format)).out, /Observed 2026.{1,2}01.{1,2}01.* coverage 98%/);
+    assert.match((await diff(record(98, 98), "-o", format)).out, /Observed 2026-01-01.* coverage 98(?:%|&#37;)/);
 });
 
 test("the comment escapes recorded names and keeps its size limit", async () => {

@@ -31,7 +31,7 @@ export async function replayRecord(
   args: Arguments,
   io: CommandIo,
 ): Promise<Replay | undefined> {
-  const isNamed = args.has("flows") || args.has("admin");
+  const isNamed = ["flows", "admin", "socket"].some((option) => args.has(option));
   if (!isNamed && !args.has("live")) {
     const stray = ["since", "until", "min-coverage", "recorded-only"].find((option) => args.has(option));
     if (stray !== undefined) throw usageError(`--${stray} needs --flows or --live`);

@@ -1,16 +1,17 @@
-/** Decides which Typhas a command queries: the --admin URLs, the pods of a cluster, or the Typha on this host. */
+/** Decides which Typhas or managers a command queries: the --admin URLs, the pods of a cluster, or the one on this host. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { messageOf } from "@bulrush/base";
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
 import { hasKubeconfig } from "@bulrush/kube";
+import { ROUTES } from "@bulrush/proto/admin";
 import { tlsFromParameters, tlsOptions } from "@bulrush/sync-client";
 import type { V1Pod } from "@kubernetes/client-node";
 import { INSTALLATION_OPTION, namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
-import { findInstallation, type Installation, listPods, TYPHA_PODS } from "../cluster/installation.ts";
+import { findInstallation, type Installation, listPods, MANAGER_PODS, TYPHA_PODS } from "../cluster/installation.ts";
 import { isReady, isRunning, podName, unreadyReason } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
 import { settingOf, TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
@@ -26,49 +27,92 @@ const TOKEN_FILE_OPTION: OptionSpec = {
   doc: "Bearer token for the admin API. Default: BULRUSH_ADMIN_TOKEN_FILE, or a token of ServiceAccount bulrush-viewer, requested with your kubeconfig.",
 };
 
-/** Command-line options for connecting to Typha's admin API. */
+/** Command-line options for connecting to Typha's admin API and the manager's API. */
 export const ADMIN_OPTIONS: readonly OptionSpec[] = [
   {
     name: "admin",
     value: "URL",
-    doc: "URL of a Typha admin API. Repeat for each replica. https requires the TLS options. Default: the Typha pods in your kubeconfig's cluster, or else http://localhost:9097.",
+    doc: "URL of the API of a Typha or a manager. Repeat for each replica. A Typha's URL also selects the manager on port 9087 of its host. https requires the TLS options. Default: the pods in your kubeconfig's cluster, or else localhost.",
   },
   TOKEN_FILE_OPTION,
   ...TLS_OPTIONS,
   INSTALLATION_OPTION,
 ];
 
-const DEFAULT_PORT = "9097";
+/** A program that has an API. */
+const TYPHA = { name: "Typha", labels: TYPHA_PODS, account: "bulrush-typha", setting: "TYPHA_ADMINPORT", port: "9097" };
+const MANAGER = {
+  name: "manager",
+  labels: MANAGER_PODS,
+  account: "bulrush-manager",
+  setting: "MANAGER_ADMINPORT",
+  port: "9087",
+};
+type Program = typeof TYPHA;
 
-/** The Typhas that a command line selects. */
-export interface Typhas {
+/** The Typhas or the managers that a command line selects. */
+export interface Replicas {
   /** A client for each running replica, ready replicas first. Empty only if `installation` is set. */
   readonly admins: readonly AdminClient[];
-  /** Set if the Typhas were found in a cluster. */
+  /** Set if the replicas were found in a cluster. */
   readonly installation?: Installation;
-  /** All Typha pods of the installation, in the order of `admins`, followed by those that are not running. */
+  /** All pods of the program, in the order of `admins`, followed by those that are not running. */
   readonly pods: readonly V1Pod[];
 }
 
 /** Finds the Typhas without contacting them. Throws CTL_USAGE for an invalid URL, or CTL_INPUT if there is no Typha. */
-export async function findTyphas(args: Arguments, io: CommandIo): Promise<Typhas> {
-  if (args.has("admin")) return typhasAt(args.all("admin"), args, io);
-  if (namesCluster(args)) return typhasInCluster(args, io);
-  const port = settingOf(io.env, "TYPHA_ADMINPORT") ?? DEFAULT_PORT;
+export async function findTyphas(args: Arguments, io: CommandIo): Promise<Replicas> {
+  return args.has("admin") ? replicasAt(args.all("admin"), args, io) : findReplicas(TYPHA, args, io);
+}
+
+/** Like {@link findTyphas}. An --admin URL that is Typha's stands for the manager on the same host. */
+export async function findManagers(args: Arguments, io: CommandIo): Promise<Replicas> {
+  if (args.has("socket")) return localManager(args, io);
+  if (!args.has("admin")) return findReplicas(MANAGER, args, io);
+  const urls = (await replicasAt(args.all("admin"), args, io)).admins.map(async (admin) => {
+    const url = new URL(admin.url);
+    const probe = () =>
+      admin.open(ROUTES.managerStatus.url).then(
+        (response) => response.resume().statusCode,
+        () => undefined,
+      );
+    if (url.port !== portOf(TYPHA, io) && (await probe()) !== 404) return admin.url;
+    url.port = portOf(MANAGER, io);
+    return url.origin;
+  });
+  return replicasAt([...new Set(await Promise.all(urls))], args, io);
+}
+
+export function localManager(args: Arguments, io: CommandIo): Replicas {
+  return localReplica(`http://localhost:${portOf(MANAGER, io)}`, tokenFileOf(args, io));
+}
+
+export function managersIn(installation: Installation, args: Arguments, io: CommandIo): Promise<Replicas> {
+  return replicasIn(installation, MANAGER, args, io);
+}
+
+function portOf({ setting, port }: Program, io: CommandIo): string {
+  return settingOf(io.env, setting) ?? port;
+}
+
+async function findReplicas(program: Program, args: Arguments, io: CommandIo): Promise<Replicas> {
+  const inCluster = async (): Promise<Replicas> => replicasIn(await findInstallation(args, io), program, args, io);
+  if (namesCluster(args)) return inCluster();
+  const port = portOf(program, io);
   const localUrl = `http://localhost:${port}`;
   const config = datastoreConfigFromEnvironment(io.env);
-  if (config.type !== "kubernetes") return localTypha(localUrl, tokenFileOf(args, io));
+  if (config.type !== "kubernetes") return localReplica(localUrl, tokenFileOf(args, io));
   if (hasKubeconfig(config))
-    return typhasInCluster(args, io).catch(async (error: unknown) => {
+    return inCluster().catch(async (error: unknown) => {
       if (!(await isListening(port))) throw error;
       await reportWarnings([`Using ${localUrl} instead of the cluster. ${messageOf(error).split("\n")[0]}`], io);
       // A configured token is meant for the cluster.
-      return localTypha(localUrl, undefined);
+      return localReplica(localUrl, undefined);
     });
-  if (await isListening(port)) return localTypha(localUrl, tokenFileOf(args, io));
-  if (config.inCluster !== undefined) return typhasInCluster(args, io);
+  if (await isListening(port)) return localReplica(localUrl, tokenFileOf(args, io));
+  if (config.inCluster !== undefined) return inCluster();
   throw inputError(
-    `Cannot find Typha: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin.`,
+    `Cannot find ${program === MANAGER ? "the manager" : "Typha"}: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin.`,
   );
 }
 
@@ -76,19 +120,28 @@ export async function findTyphas(args: Arguments, io: CommandIo): Promise<Typhas
  * Returns a client for the routes that any replica serves for the whole fleet. It keeps using one replica. If that one
  * fails, it tries the others, and looks for new pods in the next request.
  */
-export function anyTypha(args: Arguments, io: CommandIo, known?: Typhas): AdminClient {
-  let typhas = known && Promise.resolve(known);
+export function anyTypha(args: Arguments, io: CommandIo, known?: Replicas): AdminClient {
+  return anyReplica(TYPHA, () => findTyphas(args, io), known);
+}
+
+/** Like {@link anyTypha}. */
+export function anyManager(args: Arguments, io: CommandIo): AdminClient {
+  return anyReplica(MANAGER, () => findManagers(args, io));
+}
+
+function anyReplica(program: Program, find: () => Promise<Replicas>, known?: Replicas): AdminClient {
+  let replicas = known && Promise.resolve(known);
   let current: AdminClient | undefined;
   const call = async <T>(send: (admin: AdminClient) => Promise<T>): Promise<T> => {
     if (current !== undefined) {
       try {
         return await send(current);
       } catch {
-        current = typhas = undefined;
+        current = replicas = undefined;
       }
     }
     try {
-      const found = await (typhas ??= findTyphas(args, io));
+      const found = await (replicas ??= find());
       const errors: unknown[] = [];
       for (const admin of found.admins) {
         try {
@@ -99,15 +152,17 @@ export function anyTypha(args: Arguments, io: CommandIo, known?: Typhas): AdminC
           errors.push(error);
         }
       }
-      throw errors.length === 0 ? noTyphaError(found) : inputError(errors.map(messageOf).join("; "), errors[0]);
+      throw errors.length === 0
+        ? noReplicaError(program, found)
+        : inputError(errors.map(messageOf).join("; "), errors[0]);
     } catch (error) {
-      typhas = undefined;
+      replicas = undefined;
       throw error;
     }
   };
   return {
     get url() {
-      return current?.url ?? "Typha";
+      return current?.url ?? program.name;
     },
     get: <T>(path: string) => call((admin) => admin.get<T>(path)),
     post: <T>(path: string, body: unknown) => call((admin) => admin.post<T>(path, body)),
@@ -115,12 +170,12 @@ export function anyTypha(args: Arguments, io: CommandIo, known?: Typhas): AdminC
   };
 }
 
-function noTyphaError({ installation, pods }: Typhas): Error {
-  const reasons = pods.length === 0 ? [`no pod has the labels ${TYPHA_PODS}`] : pods.map(unreadyReason);
-  return inputError(`No Typha is running in namespace ${installation?.namespace}: ${reasons.join("; ")}`);
+function noReplicaError({ name, labels }: Program, { installation, pods }: Replicas): Error {
+  const reasons = pods.length === 0 ? [`no pod has the labels ${labels}`] : pods.map(unreadyReason);
+  return inputError(`No ${name} is running in namespace ${installation?.namespace}: ${reasons.join("; ")}`);
 }
 
-async function typhasAt(urls: readonly string[], args: Arguments, io: CommandIo): Promise<Typhas> {
+async function replicasAt(urls: readonly string[], args: Arguments, io: CommandIo): Promise<Replicas> {
   const isSecure = (url: string): boolean => url.startsWith("https:");
   const tls = urls.some(isSecure) ? await tlsFromParameters(tlsParameters(args, io))?.() : undefined;
   const admins = urls.map((text) => {
@@ -133,8 +188,8 @@ async function typhasAt(urls: readonly string[], args: Arguments, io: CommandIo)
   return { admins, pods: [] };
 }
 
-/** Returns the Typha on this host. Any local user can listen on its port, so no token is ever requested for it. */
-function localTypha(url: string, tokenFile: string | undefined): Typhas {
+/** Returns the server on this host. Any local user can listen on its port, so no token is ever requested for it. */
+function localReplica(url: string, tokenFile: string | undefined): Replicas {
   const getToken = async (): Promise<string> => {
     if (tokenFile === undefined) throw new Error(`the server requires a token. To send one, set --admin ${url}`);
     return readToken(tokenFile);
@@ -142,14 +197,21 @@ function localTypha(url: string, tokenFile: string | undefined): Typhas {
   return { admins: [adminClient({ url, baseUrl: url, options: { agent: false }, getToken })], pods: [] };
 }
 
-async function typhasInCluster(args: Arguments, io: CommandIo): Promise<Typhas> {
-  const installation = await findInstallation(args, io);
+async function replicasIn(
+  installation: Installation,
+  program: Program,
+  args: Arguments,
+  io: CommandIo,
+): Promise<Replicas> {
   const rank = (pod: V1Pod): number =>
     !isRunning(pod) ? 3 : !isReady(pod) ? 2 : pod.metadata?.deletionTimestamp === undefined ? 0 : 1;
-  const pods = (await listPods(installation, TYPHA_PODS)).toSorted((a, b) => rank(a) - rank(b));
+  // Labels alone prove nothing, and the pod will receive a token.
+  const pods = (await listPods(installation, program.labels))
+    .filter(({ spec }) => spec?.serviceAccountName === program.account)
+    .sort((a, b) => rank(a) - rank(b));
   const admins = pods.filter(isRunning).map((pod) => {
     const env = pod.spec?.containers.flatMap((container) => container.env ?? []);
-    const port = Number(env?.findLast(({ name }) => name === "TYPHA_ADMINPORT")?.value ?? DEFAULT_PORT);
+    const port = Number(env?.findLast(({ name }) => name === program.setting)?.value ?? program.port);
     return adminClient({
       url: `pod/${podName(pod)}`,
       baseUrl: "http://localhost",

@@ -6,9 +6,9 @@ import { inputError } from "../errors.ts";
 const TIMEOUT_MS = 20_000;
 const MAX_RESPONSE_BYTES = 256 * 1024 * 1024;
 
-/** A client for one Typha's admin API. Failed requests throw CTL_INPUT with the URL in the message. */
+/** A client for the API of one Typha or manager. Failed requests throw CTL_INPUT with the URL in the message. */
 export interface AdminClient {
-  /** The --admin URL, or `pod/NAME` for a Typha that is reached through the API server. */
+  /** The --admin URL, or `pod/NAME` for a pod that is reached through the API server. */
   readonly url: string;
   get<T>(path: string): Promise<T>;
   post<T>(path: string, body: unknown): Promise<T>;
@@ -17,7 +17,7 @@ export interface AdminClient {
 }
 
 export interface AdminEndpoint {
-  /** Names the Typha in messages. */
+  /** Names the server in messages. */
   readonly url: string;
   /** The URL to which request paths are appended. */
   readonly baseUrl: string;
@@ -39,7 +39,7 @@ export function adminClient({ url, baseUrl, options, getToken }: AdminEndpoint):
     try {
       return await read(await open(path, body));
     } catch (error) {
-      const hint = hasCode(error, "ECONNREFUSED") ? ". Typha is not listening at this address" : "";
+      const hint = hasCode(error, "ECONNREFUSED") ? ". Nothing is listening at this address" : "";
       const method = body === undefined ? "GET" : "POST";
       throw inputError(`Admin API request failed: ${method} ${url}${path}: ${messageOf(error)}${hint}`, error);
     }
@@ -79,7 +79,7 @@ function send(
       resolve(response);
     });
     request.on("error", (error) => {
-      // Typha may have closed an idle connection just as it was reused. No request changes anything, so repeat it.
+      // The server may have closed an idle connection just as it was reused. No request changes anything, so repeat it.
       if (request.reusedSocket && !hasResponse && error !== timeout) resolve(send(url, options, body, token));
       else reject(error);
     });

@@ -17,7 +17,7 @@ import { withProgress } from "../cli/progress.ts";
 import type { Installation } from "../cluster/installation.ts";
 import { isReady, podName, unreadyReason } from "../cluster/pods.ts";
 import { readDaemonSetState } from "../install/daemon-set-state.ts";
-import { type AdminClient, anyTypha, findTyphas, type Typhas } from "./admin-client.ts";
+import { type AdminClient, anyTypha, findTyphas, type Replicas } from "./admin-client.ts";
 
 /** The poll interval grows from the first to the second value, because a large fleet's state is large. */
 const MIN_POLL_MS = 250;
@@ -41,11 +41,12 @@ interface Question {
 interface Observation {
   readonly facts: FleetFacts;
   readonly view: FleetView;
+  readonly installation: Installation | undefined;
 }
 
 /** Observes and assesses the fleet once. Whatever cannot be reached is reported as a problem, not thrown. */
 export async function observeFleet(
-  typhas: Typhas,
+  typhas: Replicas,
   args: Arguments,
   io: CommandIo,
   { scope, compare }: Question = {},
@@ -69,7 +70,7 @@ export async function observeFleet(
     ...known.replicas.filter((other) => !direct.some((own) => isSame(own, other))),
   ];
   const facts = { ...known, replicas: known.replicas.length > 0 ? replicas : [], cluster, nowMs: Date.now() };
-  return { facts, view: assessFleet(facts, scope) };
+  return { facts, view: assessFleet(facts, scope), installation };
 }
 
 /**

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startTestManager } from "@bulrush/manager/testing";
 import { BGP_INFO, bgpReport } from "@bulrush/proto";
 import type { FleetView } from "@bulrush/proto/admin";
 import { addressServers } from "@bulrush/sync-client";
@@ -24,6 +25,25 @@ test("status is healthy until an agent stops and a policy is rejected, and then 
   await agent.stop();
   typha.write("bad.json", manifest("GlobalNetworkPolicy", "mistyped", { selector: "app ==" }));
   await expect(1, /^Bulrush is unhealthy\n/, /AgentMissing: .*node-a/, /ObjectRejected: .*mistyped/, /1 rejected/);
+});
+
+test("status shows the manager beside Typha, and no problem of the manager changes its exit code", async (t) => {
+  const typha = await runTypha(t);
+  typha.connectAgent("node-a");
+  const manager = startTestManager(t, {}, { MANAGER_TYPHAADDR: typha.addr, MANAGER_STATEDIRISEPHEMERAL: "true" });
+  const port = String((await manager.apiListening)?.port);
+  const status = (admin: string, MANAGER_ADMINPORT: string) =>
+    runCli(["status", "--wait", "--admin", admin], "", { MANAGER_ADMINPORT });
+  for (const { code, out } of [await status(typha.admin, port), await status(`http://localhost:${port}`, "1")]) {
+    assert.equal(code, 0, out);
+    assert.match(
+      out,
+      /^Manager: +running, SQLite.*\nAgents: +1 connected[^]*warning: EphemeralStorage: .*\n +Remedy: /m,
+    );
+  }
+  const { code, out } = await status(typha.admin, "1");
+  assert.equal(code, 0);
+  assert.match(out, /^Manager: +no response at http:\/\/localhost:1$/m);
 });
 
 test("status shows a few problems of each kind, and all of them in the other formats", async (t) => {

@@ -13,6 +13,7 @@ import { awaitHealthyHost, printHost } from "../standalone/observe-host.ts";
 import { printRows } from "../store/print-table.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
 import { awaitHealthy, printProblems } from "./observe-fleet.ts";
+import { observeManager } from "./observe-manager.ts";
 
 const FORMATS = ["text", "wide", "json", "yaml"] as const;
 /** Keeps the default output on one screen. */
@@ -27,8 +28,8 @@ const DAY_MS = 86_400_000;
 export const status: Command = withOutputFormat({
   usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
-    "Show the Typhas with their connections and limits, missing or lagging agents, unprotected or blocked pods, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
-    "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code.",
+    "Show the Typhas with their connections and limits, the manager, missing or lagging agents, unprotected or blocked pods, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
+    "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings, which include all of the manager's problems, do not affect the exit code.",
     "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file.",
   ],
   options: [
@@ -62,11 +63,13 @@ async function runStatus(args: Arguments, io: CommandIo, format: (typeof FORMATS
   const isInstallation = args.has("probe");
   const timeoutMs = timeoutMsOf(args, args.has("wait") || isInstallation ? DEFAULT_TIMEOUT_SECONDS : 0);
   if (await addressesLocalHost(args, io)) return runHostStatus(args, io, format, timeoutMs);
-  const { view, facts } = await awaitHealthy(args, io, timeoutMs, { scope: { isInstallation } });
+  const { view, facts, installation } = await awaitHealthy(args, io, timeoutMs, { scope: { isInstallation } });
   const failures = isInstallation
     ? await probe(await findInstallation(args, io), view.healthy, timeoutMs, isData ? { ...io, out: io.err } : io)
     : [];
-  const fleet = { ...view, healthy: view.healthy && failures.length === 0, problems: [...failures, ...view.problems] };
+  const manager = await observeManager(installation, args, io);
+  const problems = [...failures, ...view.problems, ...manager.problems];
+  const fleet = { ...view, healthy: view.healthy && failures.length === 0, managers: manager.replicas, problems };
   const clients = facts.replicas
     .flatMap(({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [])
     .toSorted((a, b) => compareStrings(a.hostname, b.hostname) || compareStrings(a.syncer, b.syncer));
@@ -76,7 +79,7 @@ async function runStatus(args: Arguments, io: CommandIo, format: (typeof FORMATS
     const health = fleet.healthy ? io.out.style("green", good) : io.out.style("red", "unhealthy");
     const where = facts.cluster === undefined ? "" : ` (namespace ${facts.cluster.namespace})`;
     await io.out.write(`Bulrush is ${health}${where}\n`);
-    if (fleet.typhas.length > 0) await printTotals(fleet, io.out);
+    if (fleet.typhas.length > 0) await printTotals(fleet, manager.summary, io.out);
     if (args.has("clients") && clients.length > 0) await printClients(clients, io.out);
     if (fleet.problems.length > 0) await io.out.write("\n");
     await printProblems(fleet, format === "wide" ? Infinity : MAX_SHOWN_PER_KIND, io.out);
@@ -93,12 +96,15 @@ async function runHostStatus(
   const unsupported = ["clients", "probe"].find((name) => args.has(name));
   if (unsupported !== undefined) throw usageError(`--${unsupported} requires Typha, and this is a standalone host`);
   const view = await awaitHealthyHost(args, io, timeoutMs);
-  const { healthy, host, problems } = view;
-  if (format === "json" || format === "yaml") await printValue(io.out, format, view);
+  const manager = await observeManager(undefined, args, io);
+  const { healthy, host } = view;
+  const problems = [...view.problems, ...manager.problems];
+  if (format === "json" || format === "yaml")
+    await printValue(io.out, format, { ...view, managers: manager.replicas, problems });
   else {
     const health = healthy ? io.out.style("green", "healthy") : io.out.style("red", "unhealthy");
     await io.out.write(`Bulrush is ${health} (standalone host${host ? ` ${printable(host.hostname)}` : ""})\n`);
-    if (host !== null) await printHost(host, io.out);
+    if (host !== null) await printHost(host, manager.summary, io.out);
     if (problems.length > 0) await io.out.write("\n");
     await printProblems({ problems, omittedProblems: 0 }, format === "wide" ? Infinity : MAX_SHOWN_PER_KIND, io.out);
   }
@@ -128,6 +134,7 @@ async function probe(
 
 async function printTotals(
   { typhas, agents, pods, rejectedObjects, bgp, usage }: FleetView,
+  manager: string,
   out: Output,
 ): Promise<void> {
   const { expected, connected, missing, lagging, unknown, unexpected = 0 } = agents;
@@ -143,6 +150,7 @@ async function printTotals(
   const expiry = `${first?.notAfter.slice(0, 10)} (${first?.role}, ${days < 0 ? "expired" : `in ${days} days`})`;
   const totals = {
     Typhas: `${typhas.filter(({ report }) => report?.status.ready).length} of ${typhas.length} ready`,
+    Manager: manager,
     Agents: counts.join(", "),
     Pods: `${pods.running} on connected nodes, ${pods.unprotected} unprotected`,
     ...(bgp && {

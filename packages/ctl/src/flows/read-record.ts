@@ -1,13 +1,14 @@
 /** Reads the flow record from the manager or from files. */
 import { formatList, parseDurationNs, pluralize, printable, systemClock } from "@bulrush/base";
 import { coverageText, type FlowGap, type FlowQuery, MIN_COVERAGE_PERCENT, whyIncomplete } from "@bulrush/proto/flows";
+import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
-import { flowReader } from "../fleet/flow-reader.ts";
+import { flowReader } from "./flow-reader.ts";
 import { addressesLocalHost } from "../standalone/find-host.ts";
 import { readFlowFiles, type SavedRecord } from "./flow-file.ts";
 
@@ -33,6 +34,8 @@ export const RECORD_OPTIONS: readonly OptionSpec[] = [
     value: "PERCENT",
     doc: `Treat the record as incomplete if it observed less of a namespace's pod running time. Default: ${MIN_COVERAGE_PERCENT}.`,
   },
+  // Selects this host, as it does for status.
+  { ...SOCKET_OPTION, isHidden: true },
   ...ADMIN_OPTIONS,
 ];
 

@@ -117,7 +117,7 @@ function assessHost(host: StandaloneReport, differing: readonly string[], nowMs:
 }
 
 /** Prints the directory, the protected and other interfaces, and the failsafe ports. */
-export async function printHost(host: StandaloneReport, out: Output): Promise<void> {
+export async function printHost(host: StandaloneReport, manager: string, out: Output): Promise<void> {
   const list = (items: readonly string[]): string => items.join(", ") || "none";
   const endpoints = host.endpoints.map(({ name, interfaceName, addresses, status = "not reported yet" }) => {
     const state = status === "error" ? "not enforced" : status;
@@ -129,6 +129,7 @@ export async function printHost(host: StandaloneReport, out: Output): Promise<vo
     ...(host.otherInterfaces.length > 0 && { "No policy on": list(host.otherInterfaces) }),
     "Failsafe in": list(host.failsafePorts.inbound),
     "Failsafe out": list(host.failsafePorts.outbound),
+    Manager: manager,
   };
   const lines = Object.entries(rows).map(([name, text]) => `${`${name}:`.padEnd(14)}${printable(text)}\n`);
   await out.write(`\n${lines.join("")}`);

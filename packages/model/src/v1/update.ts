@@ -18,13 +18,13 @@ export interface Update {
   readonly type: UpdateType;
   /**
    * The creation time of the source object in milliseconds since the epoch, for the kinds that claim addresses. Like
-   * `isTerminating`, it decides who owns a disputed address and is not sent to agents.
+   * `isTerminating`, it decides who owns a disputed address. Both, and `finalAddresses`, are only on the full stream.
    */
   readonly createdAtMs?: number;
   readonly isTerminating?: boolean;
   /** Set for a Node that Kubernetes has lost contact with. Not sent to agents. */
   readonly isUnreachable?: true;
-  /** If a pod's endpoint is deleted because the pod has finished, the addresses in its status. Not sent to agents. */
+  /** If a pod's endpoint is deleted because the pod has finished, the addresses in its status. */
   readonly finalAddresses?: readonly string[];
   /** For an EndpointSlice, the nodes of its ready endpoints; "" stands for no node. Not sent to agents. */
   readonly readyNodes?: readonly string[];

@@ -1,17 +1,15 @@
 import assert from "node:assert/strict";
 import { copyFileSync, writeFileSync } from "node:fs";
-import { get, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
+import { get, request } from "node:http";
 import { get as getSecure } from "node:https";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, type ConnectionOptions } from "node:tls";
 import { must, systemClock } from "@bulrush/base";
-import { decodeServerMessage, type KV, type ServerMessage } from "@bulrush/proto";
 import { assertGolden, recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { certificateFile } from "../testing/certificates.ts";
 import { clientTls } from "../testing/websocket-client.ts";
 import { type AdminApiOptions, serveAdminApi } from "./admin-api.ts";
-import type { SnapshotView } from "./snapshot-body.ts";
 import type { StatusView } from "@bulrush/proto/admin";
 
 const STATUS: StatusView = {
@@ -32,14 +30,6 @@ const STATUS: StatusView = {
   problems: [],
 };
 
-/** Enough KVs for several frames. The values contain Maps, as real cache values do. */
-const SOME_KVS: readonly KV[] = Array.from({ length: 600 }, (_, i) => ({
-  path: `/calico/v1/netset/set-${i}`,
-  value: { nets: [`10.0.${i >> 8}.${i & 255}/32`], labels: new Map([["number", String(i)]]) },
-  revision: String(i),
-  updateType: "new",
-}));
-
 const OPTIONS: AdminApiOptions = {
   host: "127.0.0.1",
   port: 0,
@@ -57,9 +47,6 @@ const OPTIONS: AdminApiOptions = {
     syncer === "felix"
       ? { epoch: "e", sequence: 7, status: "in-sync", differing: kvs.map(({ path }) => path) }
       : undefined,
-  snapshot: (syncer) =>
-    syncer === "felix" ? { epoch: "e", sequence: 7, status: "in-sync", kvs: SOME_KVS } : undefined,
-  consoleDir: "",
   clock: systemClock(),
   logger: recordingLogger(),
 };
@@ -174,115 +161,6 @@ test("serveAdminApi() compares KVs with a cache and rejects invalid requests", a
   await api.close();
 });
 
-interface RawResponse {
-  readonly code: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: Buffer;
-}
-
-function fetchRaw(port: number, path: string): Promise<RawResponse> {
-  return new Promise((resolve, reject) => {
-    get({ port, host: "127.0.0.1", path }, (response) => {
-      const parts: Buffer[] = [];
-      response.on("data", (chunk: Buffer) => parts.push(chunk));
-      response.on("end", () =>
-        resolve({ code: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) }),
-      );
-    }).on("error", reject);
-  });
-}
-
-test("serveAdminApi() returns a snapshot as uncompressed frames", async () => {
-  const api = await serve(OPTIONS);
-  const { code, headers, body } = await fetchRaw(api.address.port, "/api/v1/snapshot/felix");
-  assert.equal(code, 200);
-  assert.deepEqual(
-    [headers["x-bulrush-epoch"], headers["x-bulrush-sequence"], headers["x-bulrush-keys"]],
-    ["e", "7", "600"],
-  );
-  const messages: ServerMessage[] = [];
-  for (let offset = 0; offset < body.length; ) {
-    const length = body.readUInt32BE(offset);
-    const frame = body.subarray(offset + 4, offset + 4 + length);
-    assert.equal(frame[0], 0, "the frame is uncompressed");
-    messages.push(decodeServerMessage(frame));
-    offset += 4 + length;
-  }
-  const kvs = messages.flatMap((message) => (message.type === "snapshot" ? message.kvs : []));
-  assert.deepEqual(kvs, SOME_KVS);
-  assert.deepEqual(messages.slice(-2), [
-    { type: "snapshot-end", sequence: 7, count: 600 },
-    { type: "status", sequence: 7, status: "in-sync" },
-  ]);
-  assert.equal((await fetchJson(api.address.port, "/api/v1/snapshot/gossip")).code, 404);
-  await api.close();
-});
-
-/** A snapshot far larger than the socket buffers, so that a stalled download stays in progress. */
-const LARGE: SnapshotView = {
-  epoch: "e",
-  sequence: 1,
-  status: "in-sync",
-  kvs: Array<KV>(2000).fill({
-    path: "/calico/v1/netset/big",
-    value: "x".repeat(100_000),
-    revision: "1",
-    updateType: "new",
-  }),
-};
-
-/** Starts a snapshot download and resolves once the headers arrive, without reading the body. */
-function beginSnapshot(port: number): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    get({ port, host: "127.0.0.1", path: "/api/v1/snapshot/felix", agent: false }, (response) =>
-      // An aborted download emits an error, which the tests expect.
-      resolve(response.on("error", () => {})),
-    ).on("error", reject);
-  });
-}
-
-test("serveAdminApi() limits snapshot downloads to two and frees a slot when a client disconnects", async () => {
-  const api = await serve({ ...OPTIONS, snapshot: () => LARGE });
-  const begin = (): Promise<IncomingMessage> => beginSnapshot(api.address.port);
-  const [first, second] = [await begin(), await begin()];
-  const third = await begin();
-  assert.deepEqual([first.statusCode, second.statusCode, third.statusCode], [200, 200, 503]);
-  third.resume();
-  first.destroy();
-  for (;;) {
-    const next = await begin();
-    const { statusCode } = next;
-    next.destroy();
-    if (statusCode === 200) break;
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-  second.destroy();
-  await api.close();
-});
-
-test("serveAdminApi() aborts stalled snapshot downloads and frees their slots", {
-  timeout: 300_000,
-}, async (t) => {
-  const api = await serve({ ...OPTIONS, snapshot: () => LARGE, stalledReaderMs: 1000 });
-  t.after(() => api.close());
-  const { port } = api.address;
-  const stalled = [await beginSnapshot(port), await beginSnapshot(port)];
-  t.after(() => {
-    for (const response of stalled) response.destroy();
-  });
-  assert.deepEqual(
-    stalled.map(({ statusCode }) => statusCode),
-    [200, 200],
-  );
-  // The admin API must eventually accept a new snapshot download, even though the stalled clients never disconnect.
-  for (let status: number | undefined; status !== 200; ) {
-    const next = await beginSnapshot(port);
-    status = next.statusCode;
-    next.destroy();
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-});
-
 test("serveAdminApi() forecasts the connection limit and validates the query", async () => {
   const api = await serve(OPTIONS);
   const forecast = (query: string): Promise<JsonResponse> => fetchJson(api.address.port, `/api/v1/forecast?${query}`);
@@ -305,29 +183,6 @@ test("serveAdminApi() forecasts the connection limit and validates the query", a
     assert.match((response.body as { error: string }).error, message);
   }
   await api.close();
-});
-
-test("serveAdminApi() serves the console with a restrictive Content-Security-Policy", async (t) => {
-  const noConsoleApi = await serve(OPTIONS);
-  const notFound = await fetchRaw(noConsoleApi.address.port, "/");
-  assert.deepEqual([notFound.code, String(notFound.body).includes("TYPHA_CONSOLEDIR")], [404, true]);
-  await noConsoleApi.close();
-  const directory = tempDirectory();
-  for (const name of ["index.html", "console.css", "console.js", "graph-worker.js"])
-    writeFileSync(join(directory, name), `the ${name}`);
-  const api = await serve({ ...OPTIONS, consoleDir: directory });
-  t.after(() => api.close());
-  for (const [path, name, type] of [
-    ["/", "index.html", /^text\/html/],
-    ["/console.js", "console.js", /^(text|application)\/javascript/],
-    ["/console.css", "console.css", /^text\/css/],
-  ] as const) {
-    const { code, headers, body } = await fetchRaw(api.address.port, path);
-    assert.deepEqual([code, String(body)], [200, `the ${name}`]);
-    assert.match(String(headers["content-type"]), type);
-    assert.match(String(headers["content-security-policy"]), /default-src 'none'/);
-  }
-  assert.equal((await fetchRaw(api.address.port, "/../package.json")).code, 403);
 });
 
 test("serveAdminApi() reloads certificates, unless the new ones are expired or malformed", async () => {

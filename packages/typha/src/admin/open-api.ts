@@ -12,13 +12,19 @@ export async function openApiDocument(): Promise<object> {
   await app.register(swagger, {
     openapi: {
       openapi: "3.1.0",
-      info: { title: "Bulrush Typha", version: "v1" },
+      info: { title: "Bulrush", version: "v1" },
       tags: [
         {
           name: "admin",
           description:
             "Served on AdminPort. Requires mutual TLS unless AdminHost is loopback. In a cluster, also requires a bearer token; see AdminAuthentication.",
         },
+        {
+          name: "manager",
+          description:
+            "Served by the manager on its AdminPort, under the same conditions. It also forwards /api/v1/caches and /api/v1/fleet* to Typha.",
+        },
+        { name: "uploads", description: "Served by the manager on its ServerPort." },
         { name: "health", description: "Served on HealthPort." },
         { name: "metrics", description: "Served on PrometheusMetricsPort." },
         { name: "sync", description: "Served on ServerPort, beside the WebSocket sync protocol." },

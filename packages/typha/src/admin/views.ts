@@ -47,12 +47,6 @@ export function adminViews(components: Components): AdminViews {
       const pipeline = findPipeline(request.syncer);
       return pipeline && compareWith(pipeline.cache, request, clock.nowMs(), pipeline.heldPaths());
     },
-    snapshot(syncer) {
-      const pipeline = findPipeline(syncer);
-      if (pipeline === undefined) return undefined;
-      const { epoch, head } = pipeline.cache;
-      return { epoch, sequence: head.sequence, status: pipeline.status, kvs: head.snapshot.kvs() };
-    },
   };
 }
 

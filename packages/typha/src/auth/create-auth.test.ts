@@ -65,22 +65,50 @@ test("only an agent's token opens a stream, and only as the node that it is boun
   }
 });
 
+test("only the manager's token opens the full stream, and the rollouts and fleet views on the sync port", async (t) => {
+  const { cluster, port } = await start(t);
+  cluster.allows = () => true;
+  const manager = "system:serviceaccount:kube-system:bulrush-manager";
+  for (const [name, token, isAccepted] of [
+    ["the manager", cluster.issue(manager, AUDIENCE), true],
+    ["an agent", cluster.issue(AGENT, AUDIENCE, boundTo("n1")), false],
+    ["another account", cluster.issue(`${manager}2`, AUDIENCE), false],
+    ["another namespace", cluster.issue(manager.replace("kube-system", "shop"), AUDIENCE), false],
+    ["another audience", cluster.issue(manager, ADMIN_AUDIENCE), false],
+    ["another key", cluster.forge(manager, AUDIENCE), false],
+    ["no token", Promise.resolve(""), false],
+  ] as const) {
+    const headers = { authorization: `Bearer ${await token}` };
+    const client = dial(port, undefined, { ...testHello("n1"), info: "bulrush-manager" }, undefined, headers);
+    assert.equal((await client.when(() => true)).type, isAccepted ? "welcome" : "reject", name);
+    client.socket.terminate();
+    for (const { url, method } of [
+      ROUTES.rollout,
+      ROUTES.fleet,
+      ROUTES.fleetState,
+      ROUTES.fleetClients,
+      ROUTES.caches,
+    ]) {
+      const response = await fetch(`http://127.0.0.1:${port}${url}`, { method, headers });
+      await response.arrayBuffer();
+      assert.equal(response.status, !isAccepted ? 403 : method === "GET" ? 200 : 400, `${name} at ${url}`);
+    }
+  }
+});
+
 test("every route of the admin API needs a token and the permission", async (t) => {
-  const { cluster, port, adminPort } = await start(t);
+  const { cluster, adminPort } = await start(t);
   cluster.allows = ({ user }) => user === "admin";
   const tokens = ["", cluster.forge("admin", ADMIN_AUDIENCE), cluster.issue("admin2", ADMIN_AUDIENCE)];
   const refusals = [401, 401, 403];
-  const routes = Object.values(ROUTES).filter(({ url }) => url.startsWith("/api/") && url !== ROUTES.flows.url);
-  assert.ok(routes.length > 10);
-  for (const [route, target] of [
-    ...routes.map((each) => [each, adminPort] as const),
-    [ROUTES.rollout, port] as const,
-  ]) {
+  const routes = Object.values(ROUTES).filter(({ schema }) => schema.tags[0] === "admin");
+  assert.ok(routes.length >= 10);
+  for (const route of routes) {
     // The body is malformed, so a request that passes authorization gets status 400 at no cost.
     const statusFor = async (token: string | Promise<string>): Promise<number> => {
       const headers = { authorization: `Bearer ${await token}`, "content-type": "application/json" };
       const request = { method: route.method, headers, ...(route.method !== "GET" && { body: "{" }) };
-      const response = await fetch(`http://127.0.0.1:${target}${route.url}`, request);
+      const response = await fetch(`http://127.0.0.1:${adminPort}${route.url}`, request);
       await response.arrayBuffer();
       return response.status;
     };

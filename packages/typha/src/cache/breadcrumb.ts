@@ -1,6 +1,6 @@
 import type { SyncStatus } from "@bulrush/model";
-import type { KV } from "@bulrush/proto";
 import type { Snapshot } from "./snapshot.ts";
+import type { Entry } from "./trie.ts";
 
 /**
  * One step in the history of a stream. A client reads the snapshot of one breadcrumb, then follows `next` and applies
@@ -16,7 +16,7 @@ export interface Breadcrumb {
   /** The full contents of the cache at this sequence number. */
   readonly snapshot: Snapshot;
   /** The changes since the previous breadcrumb, in order. Empty if only the status changed. */
-  readonly deltas: readonly KV[];
+  readonly deltas: readonly Entry[];
   /** The next breadcrumb, or undefined while this breadcrumb is the newest. */
   readonly next: Breadcrumb | undefined;
 

@@ -1,4 +1,5 @@
 import { frameMessage, type KV, ProtoError, type ServerMessage } from "@bulrush/proto";
+import type { Entry } from "./trie.ts";
 
 /** Encodes a message into a buffer that the caller owns. Throws a ProtoError if clients could not decode it. */
 export type FrameEncoder = (message: ServerMessage) => Buffer;
@@ -14,9 +15,22 @@ export function encodeSharedFrame(message: ServerMessage, isBulk: boolean = mess
   return frameMessage(message, { compressFromBytes: isBulk ? 4096 : 32_768 });
 }
 
+/** Returns an entry as the full stream has it. */
+export function withLifetime(entry: Entry): KV {
+  return entry.hidden === undefined ? entry : { ...entry, lifetime: entry.hidden };
+}
+
 /** Encodes KVs as snapshot messages. */
 export function encodeSnapshotFrames(kvs: readonly KV[], encodeFrame: FrameEncoder): Buffer[] {
-  const created = kvs.map(({ path, value, revision }): KV => ({ path, value, revision, updateType: "new" }));
+  const created = kvs.map(
+    ({ path, value, revision, lifetime }): KV => ({
+      path,
+      value,
+      revision,
+      updateType: "new",
+      ...(lifetime && { lifetime }),
+    }),
+  );
   return encodeInFrames(created, (part) => encodeFrame({ type: "snapshot", kvs: part }));
 }
 

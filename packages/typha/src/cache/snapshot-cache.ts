@@ -2,7 +2,7 @@ import type { SyncStatus, Update } from "@bulrush/model";
 import { ProtoError, type SyncerType } from "@bulrush/proto";
 import type { Breadcrumb } from "./breadcrumb.ts";
 import { ChangeTimes } from "./change-times.ts";
-import { MAX_FRAME_BYTES } from "./frames.ts";
+import { MAX_FRAME_BYTES, withLifetime } from "./frames.ts";
 import { Snapshot } from "./snapshot.ts";
 import {
   type EncodedSnapshot,
@@ -157,13 +157,19 @@ export class SnapshotCache {
   #createNext({ updates, status = this.#head.status, nowMs, seenAtMs = nowMs }: PublishInput): Breadcrumb | undefined {
     const { encodeFrame } = this.#options;
     const head = this.#head;
-    const { snapshot, deltas, unsharedBytes } = head.snapshot.apply(updates);
+    const { snapshot, deltas, unsharedBytes } = head.snapshot.apply(updates, this.syncer === "felix");
     if (deltas.length === 0 && status === head.status) return undefined;
 
     if (deltas.length > 1 && deltas.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_BATCH_BYTES)
       throw new ProtoError("PROTO_TOO_BIG", "The deltas are too large for one batch");
     const sequence = head.sequence + 1;
-    const frame = encodeFrame({ type: "delta", fromSequence: head.sequence, sequence, kvs: deltas, seenAtMs });
+    const frame = encodeFrame({
+      type: "delta",
+      fromSequence: head.sequence,
+      sequence,
+      kvs: deltas.map(withLifetime),
+      seenAtMs,
+    });
     if (frame.length > MAX_FRAME_BYTES && deltas.length > 1)
       throw new ProtoError("PROTO_TOO_BIG", "The deltas do not fit in one frame");
 

@@ -1,7 +1,7 @@
 import { compareStrings, pushAll } from "@bulrush/base";
 import type { KV } from "@bulrush/proto";
 import type { Breadcrumb } from "./breadcrumb.ts";
-import { encodeSnapshotFrames, type FrameEncoder } from "./frames.ts";
+import { encodeSnapshotFrames, type FrameEncoder, withLifetime } from "./frames.ts";
 import { entriesOf, split, type TrieNode } from "./trie.ts";
 
 export interface SnapshotEncoderOptions {
@@ -103,7 +103,7 @@ export class SnapshotEncoder {
       let chunk = this.#chunks.get(id);
       if (chunk?.node.deref() !== node) {
         await this.#throttle(node.bytes);
-        const kvs = sortBySimilarity(entriesOf(node));
+        const kvs = sortBySimilarity(entriesOf(node).map(withLifetime));
         chunk = { node: new WeakRef(node), frames: encodeSnapshotFrames(kvs, encodeFrame) };
         this.#chunks.set(id, chunk);
       }

@@ -1,5 +1,5 @@
 import { sameValue, type Update } from "@bulrush/model";
-import { type KV, ProtoError } from "@bulrush/proto";
+import { type KV, lifetimeOf, ProtoError } from "@bulrush/proto";
 import { EMPTY_TRIE, type Entry, entriesOf, locate, replace, replacedBytes, type TrieNode } from "./trie.ts";
 
 /** The result of {@link Snapshot.apply}. */
@@ -35,19 +35,22 @@ export class Snapshot {
   }
 
   /**
-   * Applies updates in order, skipping those that leave the value unchanged, whatever their revision or type. Values
+   * Applies updates in order, skipping those that leave the value and its lifetime unchanged, whatever their revision or type. Values
    * are not copied, so the caller must not modify them later. Throws PROTO_TOO_BIG for a cyclic value.
    */
-  apply(updates: readonly Update[]): Transition {
+  apply(updates: readonly Update[], keepsLifetimes = false): Transition {
     const deltas: Entry[] = [];
     let root = this.root;
     let unsharedBytes = 0;
-    for (const { path, value, revision } of updates) {
+    for (const update of updates) {
+      const { path, value, revision } = update;
       const position = locate(root, path);
-      if (sameValue(position.entry?.value, value)) continue;
+      const hidden = keepsLifetimes ? lifetimeOf(update) : undefined;
+      const isSameValue = sameValue(position.entry?.value, value);
+      if (isSameValue && (value === undefined || sameValue(position.entry?.hidden, hidden))) continue;
       const updateType = value === undefined ? "deleted" : position.entry === undefined ? "new" : "updated";
       const bytes = OBJECT_BYTES + heapBytes(path) + heapBytes(revision) + heapBytes(value);
-      const delta: Entry = { path, value, revision, updateType, bytes };
+      const delta: Entry = { path, value, revision, updateType, bytes, hidden, isSameValue };
       const entry = value === undefined ? undefined : delta;
       root = replace(position, entry);
       unsharedBytes += replacedBytes(position, entry) + (entry === undefined ? bytes : 0);

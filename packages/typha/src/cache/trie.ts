@@ -5,11 +5,15 @@
  * A subtree is unchanged as long as it is the same object, which lets the encoder cache frames per node. A B-tree or a
  * library's persistent map would need a second index for that.
  */
-import type { KV } from "@bulrush/proto";
+import type { KV, Lifetime } from "@bulrush/proto";
 
 export interface Entry extends KV {
   /** Estimated heap size of this KV. */
   readonly bytes: number;
+  /** The KV's `lifetime`. It has another name here, so that a scoped stream can encode an entry as it is. */
+  readonly hidden?: Lifetime | undefined;
+  /** True if the update that wrote this entry changed only `hidden`. */
+  readonly isSameValue?: boolean;
 }
 
 interface Totals {

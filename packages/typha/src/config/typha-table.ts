@@ -101,6 +101,11 @@ export const TYPHA_TABLE = {
     type: text(),
     doc: "Name of the agents' ServiceAccount in `K8sNamespace`. If set, each client must prove its node name with a token of this account for the audience `bulrush-typha`.",
   },
+  ManagerServiceAccount: {
+    type: text(),
+    default: "bulrush-manager",
+    doc: "Name of the manager's ServiceAccount in `K8sNamespace`. With `AgentServiceAccount`, only its tokens open the full stream, and the fleet views on the sync port.",
+  },
 
   AdminAuthentication: {
     type: oneOf(["auto", "kubernetes", "none"]),
@@ -141,10 +146,6 @@ export const TYPHA_TABLE = {
   Peers: {
     type: listOf(authority({ ipv6: true })),
     doc: "Sync addresses of the replicas that the fleet views cover. May include this replica. Defaults to the endpoints of Typha's Service in a cluster, and otherwise to this replica alone.",
-  },
-  ConsoleDir: {
-    type: text(),
-    doc: "Directory of the built console. If set, the admin API serves it at `/`.",
   },
   StaleAfterSecs: {
     type: seconds(),

@@ -164,7 +164,8 @@ export class ScopedStreams {
   /** Applies the new breadcrumbs and requests, and queues the resulting frames. */
   #flush(): void {
     const previous = this.#crumb;
-    for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next) this.#index.apply(crumb.deltas);
+    for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next)
+      this.#index.apply(crumb.deltas.filter(({ isSameValue }) => !isSameValue));
     const { sequence, seenAtMs } = (this.#crumb = this.#cache.head);
     if (this.#cache.wasInSync && !this.#wasInSync) this.#addresses.finishInitialSync();
     this.#wasInSync = this.#cache.wasInSync;

@@ -2,11 +2,11 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyRequest } from "fastify";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
-import { type PeerState, type Rollout, type RolloutRequest, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
-import { type AdminAuthorizer, createHttpApp, httpError, type NodeIdentity, requestListener } from "@bulrush/server";
+import { type PeerState, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
+import { createHttpApp, type HttpApp, httpError, type NodeIdentity, requestListener } from "@bulrush/server";
 import type { Logger } from "@bulrush/service";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
@@ -35,12 +35,9 @@ export interface SyncEndpointOptions {
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
   /** Handles the routes for other replicas. The handlers must report local state only, so that requests cannot loop. */
-  readonly peerViews?: {
-    readonly state: () => PeerState;
-    readonly rollout: (request: RolloutRequest) => Rollout;
-  };
-  /** Checks bearer tokens. If absent, a client certificate suffices for `/v1/rollout`. */
-  readonly authorizer?: AdminAuthorizer | undefined;
+  readonly peerViews?: { readonly state: () => PeerState };
+  /** Adds the routes that only the manager may call. */
+  readonly addManagerRoutes?: (app: HttpApp) => void;
 }
 
 interface Peer {
@@ -60,12 +57,10 @@ interface Peer {
 }
 
 const MAX_HEAD_BYTES = 8 * 1024;
-/** Fits the 1,000 key paths of a request. */
-const MAX_ROLLOUT_BYTES = 512 * 1024;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
- * upgrade, `/v1/load`, `/v1/rollout` or a route for replicas. `SyncListener` listens and enforces deadlines.
+ * upgrade, `/v1/load`, or a route for replicas or the manager. `SyncListener` listens and enforces deadlines.
  *
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
@@ -156,7 +151,7 @@ export class SyncEndpoint {
   }
 
   #createRoutes(): RequestListener {
-    const { load, peerViews, authorizer, logger } = this.#options;
+    const { load, peerViews, addManagerRoutes, identifyNode, logger } = this.#options;
     const app = createHttpApp(logger);
     app.addHook("onRequest", (_, reply, done) => {
       void reply.header("connection", "close");
@@ -179,22 +174,18 @@ export class SyncEndpoint {
         onRequest: this.#requireReplica,
         handler: ({ query }) => ({ ...peerViews.state(), ...(query.brief && { clients: [], objects: [] }) }),
       });
-      app.route({
-        ...ROUTES.rollout,
-        bodyLimit: MAX_ROLLOUT_BYTES,
-        // The body is read only after this hook has accepted the caller.
-        onRequest: async ({ socket, headers, ip }, reply: FastifyReply) => {
-          const peer = this.#peers.get(socket);
-          if (peer === undefined || peer.refusal !== undefined)
-            return reply.code(403).send({ error: "A client certificate is required" });
-          const decision = await authorizer?.authorize(headers.authorization, ip);
-          return decision && "error" in decision
-            ? reply.code(decision.status).send({ error: decision.error })
-            : undefined;
-        },
-        handler: ({ body }) => peerViews.rollout(body),
-      });
     }
+    void app.register(async (routes: HttpApp) => {
+      // The callers are those who may read the full stream. The body is read only after this hook has accepted one.
+      routes.addHook("onRequest", async ({ socket, headers }) => {
+        const peer = this.#peers.get(socket);
+        if (peer === undefined || peer.refusal !== undefined) throw httpError(403, "A client certificate is required");
+        const identity = await identifyNode?.(headers.authorization);
+        if (identity !== undefined && identity.isManager !== true)
+          throw httpError(403, identity.refusal ?? "A token of ManagerServiceAccount is required");
+      });
+      addManagerRoutes?.(routes);
+    });
     app.setNotFoundHandler(({ socket, url }, reply) => {
       const error = `Expected a WebSocket upgrade at ${SYNC_PATH}`;
       const peer = this.#peers.get(socket);

@@ -1,5 +1,12 @@
 import { type Clock, getOrInsert, putRecent, Throttle } from "@bulrush/base";
-import { frameMessage, type GoodbyeCode, type Hello, type RejectCode, type SyncerType } from "@bulrush/proto";
+import {
+  frameMessage,
+  type GoodbyeCode,
+  type Hello,
+  MANAGER_INFO,
+  type RejectCode,
+  type SyncerType,
+} from "@bulrush/proto";
 import { FairPool, type Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ScopedStreams } from "../scope/scoped-streams.ts";
@@ -80,6 +87,8 @@ const PING_REUSE_MS = 50;
 const MAX_AWAITING_HELLO = 4096;
 /** Maximum number of streams of one authenticated node. An agent needs one per syncer type. */
 const MAX_STREAMS_PER_NODE = 16;
+/** Managers have slots of their own, so that they neither count against the connection limit nor wait for it. */
+const MAX_MANAGERS = 16;
 /** A `felix` stream is costly to open, so after a burst an authenticated node may open one per interval. */
 const SCOPE_BURST = 32;
 const SCOPE_INTERVAL_MS = 5000;
@@ -113,6 +122,7 @@ export class SyncServer {
   readonly #registry = new ClientRegistry<ClientSession>();
   readonly #unadmitted = new FairPool<ClientSession>(MAX_AWAITING_HELLO);
   readonly #slots: FairPool<ClientSession>;
+  readonly #managers = new FairPool<ClientSession>(MAX_MANAGERS);
   readonly #rejected = new RejectedClients();
   readonly #streams: ReadonlyMap<SyncerType, ServedStream>;
   readonly #unsubscribes: (() => void)[] = [];
@@ -185,9 +195,9 @@ export class SyncServer {
     return this.#rejected.list(this.#options.clock.monotonicMs());
   }
 
-  /** Returns the sessions whose hello was accepted. */
+  /** Returns the sessions whose hello was accepted, except those of managers. */
   sessions(): readonly ClientSession[] {
-    return this.#registry.all();
+    return this.#registry.all().filter((session) => !isManager(session));
   }
 
   /** Returns the recent propagation latencies of a syncer type. */
@@ -291,6 +301,11 @@ export class SyncServer {
       if (hello.syncer === "felix" && !this.#mayOpenScope(node))
         return { code: "too-many-connections", reason: `Node ${node} reconnects too often` };
     }
+    if (isManager(session)) {
+      this.#managers.add(owner, session)?.goodbye("rebalancing", `More than ${MAX_MANAGERS} managers are connected`);
+      this.#unadmitted.delete(session);
+      return undefined;
+    }
     const reason = `The server has reached its limit of ${this.maxConnections} connections`;
     const evicted = this.#slots.offer(owner, session);
     if (evicted === session) {
@@ -355,6 +370,7 @@ export class SyncServer {
     this.#sessions.delete(session);
     this.#unadmitted.delete(session);
     this.#slots.delete(session);
+    this.#managers.delete(session);
     if (session.hello !== undefined && session.stream !== undefined) {
       this.#registry.remove(session);
       this.#options.metrics.stream(session.hello.syncer).streaming.add(-1);
@@ -394,6 +410,11 @@ export class SyncServer {
     if (peers.length === 0) return;
     session.goodbye("stale", `No response from the datastore for ${Math.round(ageMs / 1000)} s`, peers);
   }
+}
+
+/** Without node identity, any client may read the full stream, so its word is enough. */
+function isManager({ transport, hello }: ClientSession): boolean {
+  return transport.isManager ?? (transport.node === undefined && hello?.info === MANAGER_INFO);
 }
 
 /**

@@ -26,6 +26,8 @@ export interface Transport {
   readonly peer: string;
   /** The client's authenticated node name, or undefined if node identity verification is disabled. */
   readonly node?: string | undefined;
+  /** True if the client has a token of the manager's ServiceAccount. */
+  readonly isManager?: boolean | undefined;
   /** The client's certificate, or undefined without TLS. */
   readonly certificate?: CertificateExpiry | undefined;
   start(handlers: TransportHandlers): void;

@@ -30,7 +30,7 @@ class SyncSocket extends WebSocket {
   }
 }
 
-type Client = Pick<Transport, "peer" | "node" | "certificate">;
+type Client = Pick<Transport, "peer" | "node" | "isManager" | "certificate">;
 type UpgradeResult = { readonly transport: Transport } | { readonly problem: string };
 
 /** Returns a handler for HTTP `upgrade` events. If it reports a problem, it has already sent an HTTP error. */
@@ -88,15 +88,17 @@ function checkUpgrade({ url, httpVersion, headers }: IncomingMessage): { status:
 class WebsocketTransport implements Transport {
   readonly peer: string;
   readonly node: string | undefined;
+  readonly isManager: boolean | undefined;
   readonly certificate: Client["certificate"];
   readonly #websocket: SyncSocket;
   readonly #socket: Duplex;
 
-  constructor(websocket: SyncSocket, socket: Duplex, { peer, node, certificate }: Client) {
+  constructor(websocket: SyncSocket, socket: Duplex, { peer, node, isManager, certificate }: Client) {
     this.#websocket = websocket;
     this.#socket = socket;
     this.peer = peer;
     this.node = node;
+    this.isManager = isManager;
     this.certificate = certificate;
     // Errors need no cleanup of their own, because a close event follows every error.
     websocket.on("error", () => {});

@@ -7,23 +7,23 @@ import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, openKube, request, selectedNamespace } from "../cluster/connection.ts";
 import { inputError } from "../errors.ts";
-import { anyTypha } from "./admin-client.ts";
-import { adminToken } from "./admin-token.ts";
+import { anyManager } from "../fleet/admin-client.ts";
+import { adminToken } from "../fleet/admin-token.ts";
 
-/** Typha's sync port, in the notation of the API server's Service proxy. */
-const SERVICE = "https:calico-typha:calico-typha";
+/** The manager's upload port, in the notation of the API server's Service proxy. */
+const SERVICE = "https:bulrush-manager:uploads";
 
 /**
- * Returns a function that queries the flows of all nodes, and throws CTL_INPUT if it cannot. A user whom Kubernetes does
+ * Returns a function that queries the manager, and throws CTL_INPUT if it cannot. A user whom Kubernetes does
  * not let reach the admin API gets a tenant's view.
  */
 export function flowReader(args: Arguments, io: CommandIo): (query: FlowQuery) => Promise<FlowRecord> {
-  const typha = anyTypha(args, io);
+  const manager = anyManager(args, io);
   let isTenant = false;
   return async (query) => {
     if (isTenant) return readAsTenant(query, args, io);
     try {
-      return await typha.post<FlowRecord>(ROUTES.flows.url, query);
+      return await manager.post<FlowRecord>(ROUTES.flows.url, query);
     } catch (error) {
       if (args.has("admin") || !isForbidden(error)) throw error;
       const record = await readAsTenant(query, args, io).catch((cause: unknown) => {
@@ -39,7 +39,7 @@ export function flowReader(args: Arguments, io: CommandIo): (query: FlowQuery) =
   };
 }
 
-/** Queries Typha through the Service proxy, as the viewer ServiceAccount of the user's own namespace. */
+/** Queries the manager through the Service proxy, as the viewer ServiceAccount of the user's own namespace. */
 async function readAsTenant(query: FlowQuery, args: Arguments, io: CommandIo): Promise<FlowRecord> {
   const transport = await openKube(kubernetesSettings(io));
   const namespace = query.namespaces?.[0] ?? (await selectedNamespace(args, io));
@@ -53,7 +53,7 @@ async function readAsTenant(query: FlowQuery, args: Arguments, io: CommandIo): P
     headers: { [TOKEN_HEADER]: `Bearer ${token}` },
     body: JSON.stringify(query),
   });
-  return (await request(`query flows through Service ${installation}/calico-typha`, response)) as FlowRecord;
+  return (await request(`query flows through Service ${installation}/bulrush-manager`, response)) as FlowRecord;
 }
 
 function isForbidden(error: unknown): boolean {

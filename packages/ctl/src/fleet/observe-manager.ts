@@ -1,0 +1,96 @@
+/** Collects the state of the manager for `status`. Its problems are warnings, because enforcement does not depend on it. */
+import { abortable, messageOf } from "@bulrush/base";
+import { type FleetProblem, type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
+import type { V1PersistentVolumeClaim, V1Pod } from "@kubernetes/client-node";
+import type { Arguments } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import type { Installation } from "../cluster/installation.ts";
+import { isReady, podName, unreadyReason } from "../cluster/pods.ts";
+import { findManagers, localManager, managersIn } from "./admin-client.ts";
+
+/** A manager that hangs must not delay the answer about enforcement. */
+const TIMEOUT_MS = 8000;
+const NAME = "bulrush-manager";
+const IMPACT = "Policy enforcement is not affected, but flows are not recorded until it runs";
+
+export interface ManagerView {
+  readonly summary: string;
+  /** The replicas that respond. */
+  readonly replicas: readonly ManagerStatus[];
+  readonly problems: readonly FleetProblem[];
+}
+
+/** Observes the managers of an installation, or else the one at --admin or on this host. Never rejects. */
+export async function observeManager(
+  installation: Installation | undefined,
+  args: Arguments,
+  io: CommandIo,
+): Promise<ManagerView> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const errors: string[] = [];
+  const attempt = <T>(work: Promise<T>) =>
+    abortable(work, signal).catch((error: unknown) => void errors.push(messageOf(error)));
+  const find = async () =>
+    installation
+      ? managersIn(installation, args, io)
+      : args.has("admin")
+        ? findManagers(args, io)
+        : localManager(args, io);
+  const found = await attempt(find());
+  const { admins = [], pods = [] } = found ?? {};
+  const answers = await Promise.all(admins.map((admin) => attempt(admin.get<ManagerStatus>(ROUTES.managerStatus.url))));
+  const replicas = answers.filter((answer) => answer !== undefined);
+  // Replicas share a database, and so most of their problems.
+  const problems = [...new Map(replicas.flatMap((each) => each.problems).map((each) => [each.message, each])).values()];
+  const details = replicas[0] ? `, ${replicas[0].storage}, version ${replicas[0].version}` : "";
+  // Outside a cluster, nothing says that a manager should run. An agent that expects one reports its failed uploads.
+  if (installation === undefined)
+    return {
+      summary: replicas[0] ? `running${details}` : `no response at ${admins[0]?.url ?? "--admin"}`,
+      replicas,
+      problems,
+    };
+
+  const staying = pods.filter(({ metadata }) => metadata?.deletionTimestamp === undefined);
+  const unready = found && staying.length === 0 ? [undefined] : staying.filter((pod) => !isReady(pod));
+  for (const pod of unready) problems.push(await whyUnready(installation, pod));
+  if (errors.length > 0 && unready.length === 0)
+    problems.push(
+      warning(
+        "ManagerUnreachable",
+        `Cannot query the manager: ${errors[0]}`,
+        "Read its log, and see docs/reference/rbac.md#bulrushctl",
+      ),
+    );
+  return { summary: `${staying.filter(isReady).length} of ${staying.length} ready${details}`, replicas, problems };
+}
+
+/** Explains a pod that is not ready, or the lack of any pod. */
+async function whyUnready({ transport, namespace }: Installation, pod: V1Pod | undefined): Promise<FleetProblem> {
+  const path = `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${NAME}`;
+  const response = transport.fetch({ op: "Get claim", path, timeoutMs: TIMEOUT_MS }).catch(() => undefined);
+  const usesClaim = pod === undefined || pod.spec?.volumes?.some((each) => each.persistentVolumeClaim !== undefined);
+  const isUnbound = usesClaim && ((await response) as V1PersistentVolumeClaim | undefined)?.status?.phase === "Pending";
+  // A claim that waits for its first consumer is also pending while the pod fits no node.
+  const unscheduled = pod?.status?.conditions?.find(
+    ({ type, status }) => type === "PodScheduled" && status === "False",
+  );
+  const reason = pod === undefined ? "it has no pod" : unreadyReason(pod);
+  if (unscheduled?.message === undefined ? isUnbound : /volume/i.test(unscheduled.message))
+    return warning(
+      "ManagerVolumePending",
+      `The manager waits for the volume of PersistentVolumeClaim ${NAME}: ${reason}. ${IMPACT}`,
+      `Run kubectl -n ${namespace} describe pvc ${NAME}, and repair the provisioner of its StorageClass. To run without a volume, upgrade the release with --set manager.storage.type=ephemeral`,
+    );
+  const subject = pod === undefined ? `deployment ${NAME}` : `pod ${podName(pod)}`;
+  const impact = pod === undefined ? `. ${IMPACT}` : ". Policy enforcement is not affected";
+  return warning(
+    "ManagerNotReady",
+    `The manager is not running: ${reason}${impact}`,
+    `Run kubectl -n ${namespace} describe ${subject}, and read its log`,
+  );
+}
+
+function warning(kind: string, message: string, remedy: string): FleetProblem {
+  return { severity: "warning", kind, subject: "manager", message, remedy };
+}

@@ -1,0 +1,94 @@
+import type { ServerResponse } from "node:http";
+import { messageOf } from "@bulrush/base";
+import { forecastLimit, type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
+import { type HttpApp, httpError, serveAdmin, type UserInfo } from "@bulrush/server";
+import { FairPool, type HttpServerHandle } from "@bulrush/service";
+import type { ClusterStore } from "../cluster-state.ts";
+import type { Context } from "../context.ts";
+import type { TyphaLink } from "../typha/typha-link.ts";
+import { addConsole } from "./console-files.ts";
+import type { FlowRoutes } from "./flow-routes.ts";
+import { snapshotBody } from "./snapshot.ts";
+
+interface ApiSources {
+  readonly state: ClusterStore;
+  readonly typha: TyphaLink | undefined;
+  readonly flows: FlowRoutes;
+  readonly status: () => ManagerStatus;
+}
+
+/** Each download keeps the values of its snapshot in memory. */
+const MAX_SNAPSHOTS = 2;
+const STALLED_READER_MS = 30_000;
+/** A replica may itself wait 9 s for the others. */
+const TYPHA_TIMEOUT_MS = 10_000;
+
+/** Serves the API and the console. Returns undefined if the settings disable them. */
+export function serveApi(context: Context, { state, typha, flows, status }: ApiSources): HttpServerHandle | undefined {
+  const { config, auth, clock, logger } = context;
+  if (config.AdminPort === 0) return undefined;
+  const { ServerKeyFile: keyFile, ServerCertFile: certFile, CAFile: caFile } = config;
+  const options = {
+    host: config.AdminHost || "0.0.0.0",
+    port: Math.max(0, config.AdminPort),
+    tls: keyFile === "" ? undefined : { keyFile, certFile, caFile },
+    authorizer: auth.authorizer,
+    // The console's files hold no cluster data, and include the sign-in form. A flow query authorizes each namespace.
+    openTo: { "/": "anyone", "/*": "anyone", [ROUTES.flows.url]: "users" } as const,
+    clock,
+    logger,
+  };
+  return serveAdmin(options, (app) => {
+    for (const url of [ROUTES.managerStatus.url, ROUTES.status.url])
+      app.route({ ...ROUTES.managerStatus, url, handler: status });
+    app.route({ ...ROUTES.forecast, handler: ({ query }) => forecastLimit(query) });
+    flows.addToApi(app);
+    addSnapshot(app, state, status);
+    addFleetViews(app, typha);
+    addConsole(app, config.ConsoleDir, logger);
+  });
+}
+
+function addSnapshot(app: HttpApp, state: ClusterStore, status: () => ManagerStatus): void {
+  const downloads = new FairPool<ServerResponse>(MAX_SNAPSHOTS);
+  app.route({
+    ...ROUTES.snapshot,
+    handler: (request, reply) => {
+      const { raw } = reply;
+      const evicted = downloads.offer(request.getDecorator<UserInfo | undefined>("user")?.username ?? request.ip, raw);
+      if (evicted === raw) throw httpError(429, "Too many snapshot downloads; try again");
+      evicted?.destroy();
+      raw.once("close", () => downloads.delete(raw));
+      // The socket's idle timeout counts partial progress of a large write as activity, so a slow reader stays connected.
+      raw.setTimeout(STALLED_READER_MS, () => raw.destroy());
+      const { keys, body } = snapshotBody(state);
+      return reply
+        .type("application/octet-stream")
+        .headers({ "x-bulrush-epoch": status().epoch, "x-bulrush-keys": keys })
+        .send(body);
+    },
+  });
+}
+
+/** Forwards Typha's views. It keeps to one replica while that responds, because the caches differ between replicas. */
+function addFleetViews(app: HttpApp, typha: TyphaLink | undefined): void {
+  let current: string | undefined;
+  async function read(link: TyphaLink, path: string): Promise<unknown> {
+    let failure: unknown = new Error("No Typha is ready");
+    for (const url of (await link.urls()).sort((a, b) => Number(b === current) - Number(a === current))) {
+      try {
+        const view = await link.request(url, path, TYPHA_TIMEOUT_MS);
+        current = url;
+        return view;
+      } catch (error) {
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+  for (const { url } of [ROUTES.fleet, ROUTES.fleetState, ROUTES.fleetClients, ROUTES.caches])
+    app.get(url, async (_, reply) => {
+      if (typha === undefined) throw httpError(404, "This manager reads the datastore itself, and knows no Typha");
+      return read(typha, url).catch((error: unknown) => reply.code(502).send({ error: messageOf(error) }));
+    });
+}

@@ -1,0 +1,106 @@
+import {
+  addFlows,
+  type FlowGap,
+  flowKey,
+  type FlowPeer,
+  type FlowQuery,
+  type FlowRecord,
+  localEnd,
+  matchesQuery,
+  type RecordedFlow,
+} from "@bulrush/proto/flows";
+import { type AccessReviewer, httpError, type UserInfo } from "@bulrush/server";
+
+/** Reads the record. With `readable`, it reads only the flows that were recorded at the pods of these namespaces. */
+type Read = (query: FlowQuery, readable?: ReadonlySet<string>) => Promise<FlowRecord>;
+
+/** The number of namespaces for which one query asks the API server. Any others count as forbidden. */
+const MAX_REVIEWS = 200;
+/** Every pod knows these Services. */
+const PUBLIC_SERVICES: ReadonlySet<string | undefined> = new Set(["default/kubernetes", "kube-system/kube-dns"]);
+/** The message of a gap can name nodes, replicas and the traffic of other namespaces. */
+const GAP_MESSAGES: Readonly<Record<FlowGap["kind"], string>> = {
+  "not-recording": "A node was not recording",
+  partial: "A node cannot see denied packets, domain names or untracked traffic",
+  "lost-events": "A node lost events",
+  "over-limit": "A node had more flows than it keeps",
+  storage: "A node could not store flows",
+  "no-answer": "Some nodes did not answer",
+  truncated: "More flows match than fit in an answer; narrow the query",
+};
+
+/**
+ * Answers a query with what `user` may read. The record is read only after the query has been authorized.
+ *
+ * @throws An error with HTTP status 403 unless the user may read all flows, or those of each namespace of the query.
+ *   A ServiceAccount's query defaults to its own namespace.
+ */
+export async function queryAs(
+  user: UserInfo,
+  query: FlowQuery,
+  reviewer: Pick<AccessReviewer, "canReadFlows">,
+  read: Read,
+): Promise<FlowRecord> {
+  if (await reviewer.canReadFlows(user, undefined)) return read(query);
+  const caller = user.username ?? "";
+  const namespaces = query.namespaces?.length
+    ? query.namespaces
+    : /^system:serviceaccount:([^:]*)/.exec(caller)?.slice(1);
+  if (namespaces === undefined || namespaces.length > MAX_REVIEWS)
+    throw httpError(403, `User ${caller} cannot read the flows of all namespaces; name a namespace`);
+  for (const namespace of namespaces)
+    if (!(await reviewer.canReadFlows(user, namespace)))
+      throw httpError(
+        403,
+        `User ${caller} cannot read the flows of namespace "${namespace}": it may not list pods there`,
+      );
+
+  // The record would match `workload` against hidden names, which truncation or timing could then reveal.
+  const { workload: _workload, ...nameless } = query;
+  const record = await read({ ...nameless, namespaces }, new Set(namespaces));
+  const readable = new Set<string | undefined>(namespaces);
+  const peers = new Set(
+    record.flows.flatMap(({ source, destination }) =>
+      [source, destination].flatMap(({ namespace }) => namespace ?? []),
+    ),
+  );
+  for (const namespace of peers.values().take(MAX_REVIEWS))
+    if (await reviewer.canReadFlows(user, namespace)) readable.add(namespace);
+
+  // Separate flows would show how many workloads a hidden peer stands for.
+  const flows = new Map<string, RecordedFlow>();
+  for (const flow of visibleFlows(record.flows, readable))
+    if (matchesQuery(flow, query)) flows.set(flowKey(flow), addFlows(flows.get(flowKey(flow)), flow));
+  const gaps = record.gaps
+    .filter(({ namespace }) => namespace === undefined || readable.has(namespace))
+    .map((gap) => ({ ...gap, node: "", message: GAP_MESSAGES[gap.kind] }));
+  return {
+    ...record,
+    flows: [...flows.values()],
+    gaps: [...new Map(gaps.map((gap) => [JSON.stringify(gap), gap])).values()],
+    coverage: record.coverage.filter(({ namespace }) => readable.has(namespace)),
+  };
+}
+
+/** Returns the flows as a user sees them who may read only these namespaces. */
+export function visibleFlows(
+  flows: readonly RecordedFlow[],
+  readable: ReadonlySet<string | undefined>,
+): RecordedFlow[] {
+  return flows.filter((flow) => readable.has(localEnd(flow).namespace)).map((flow) => redact(flow, readable));
+}
+
+/** Removes the names in other namespaces. A decision names only policies of the flow's own namespace or the cluster. */
+function redact(flow: RecordedFlow, readable: ReadonlySet<string | undefined>): RecordedFlow {
+  const hide = (peer: FlowPeer): FlowPeer => {
+    const { namespace, labels } = peer;
+    const isClusterDns = namespace === "kube-system" && labels?.["k8s-app"] === "kube-dns";
+    if (namespace === undefined || readable.has(namespace) || isClusterDns) return peer;
+    return { kind: "hidden", name: "", namespace, address: "" };
+  };
+  const ends = { source: hide(flow.source), destination: hide(flow.destination) };
+  const { service, domain: _domain, domainReason: _reason, ...nameless } = flow;
+  const name = service?.name;
+  const mayNameService = name === undefined || PUBLIC_SERVICES.has(name) || readable.has(name.split("/")[0]);
+  return { ...(mayNameService && ends.destination.kind !== "hidden" ? flow : nameless), ...ends };
+}

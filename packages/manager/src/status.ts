@@ -1,0 +1,55 @@
+import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
+import type { FleetProblem, ManagerStatus } from "@bulrush/proto/admin";
+import { programVersion } from "@bulrush/service";
+import type { ClusterStore } from "./cluster-state.ts";
+import { usesTypha } from "./config/load-manager-config.ts";
+import type { Context } from "./context.ts";
+
+type Problem = Pick<FleetProblem, "kind" | "message" | "remedy">;
+
+/** A reconnection to Typha takes less than this. */
+const RESYNC_MS = 15_000;
+
+const EPHEMERAL: Problem = {
+  kind: "EphemeralStorage",
+  message: "The manager has no volume, so the flow record is lost whenever its pod is replaced",
+  remedy: "Give it a volume or PostgreSQL: see docs/how-to/storage.md",
+};
+
+/**
+ * Returns a function that describes the manager, and reports readiness. The manager is ready once it has been in sync,
+ * because it still takes uploads and answers queries while Typha is away. Call it before the state starts to load.
+ */
+export function trackStatus(
+  { config, clock, health }: Context,
+  state: ClusterStore,
+  components: { readonly lastError: () => string | undefined; readonly problems: () => readonly Problem[] },
+): () => ManagerStatus {
+  const [name, version, epoch, hasTypha] = [hostname(), programVersion(), randomUUID(), usesTypha(config)];
+  const source = hasTypha ? "Typha" : "the datastore";
+  const readiness = health.register("ClusterState", { live: true, ready: true });
+  readiness.report({ live: true, ready: false, detail: `waiting for ${source}` });
+  let lostAtMs: number | undefined = clock.monotonicMs();
+  state.subscribe({
+    onUpdates() {},
+    onStatusUpdated(status) {
+      lostAtMs = status === "in-sync" ? undefined : (lostAtMs ?? clock.monotonicMs());
+      if (status === "in-sync") readiness.report({ live: true, ready: true, detail: "has been in sync" });
+    },
+  });
+  const notInSync = (): Problem => ({
+    kind: "ManagerNotInSync",
+    message: `The manager is not in sync with ${source}, so it cannot name peers: ${components.lastError() ?? state.status}`,
+    remedy: `Check ${source}, and read the manager's log`,
+  });
+  return () => {
+    const problems = [
+      ...(clock.monotonicMs() - (lostAtMs ?? Infinity) > RESYNC_MS ? [notInSync()] : []),
+      ...components.problems(),
+      ...(config.StateDirIsEphemeral && config.DatabaseURL === "" ? [EPHEMERAL] : []),
+    ].map((problem) => ({ ...problem, severity: "warning" as const, subject: "manager" }));
+    const storage = config.DatabaseURL === "" ? "SQLite" : "PostgreSQL";
+    return { name, version, storage, hasTypha, epoch, sequence: state.sequence, problems };
+  };
+}
