@@ -8,22 +8,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import { podAddress } from "@bulrush/datastore/bench";
 import type { FlowRecord } from "@bulrush/proto/flows";
-import { tempDirectory } from "@bulrush/testkit";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median } from "@bulrush/testkit/bench";
 import { execa } from "execa";
 import { FirstArrival } from "../../harness/cluster/first-arrival.ts";
-import { fetchFlows } from "../../harness/endpoints.ts";
-import { ADMIN_PORT } from "../../harness/lab/cluster.ts";
+import { fetchFlows, fetchReadiness } from "../../harness/endpoints.ts";
+import { MANAGER_HEALTH_PORT, MANAGER_PORT, managerEnv } from "../../harness/manager.ts";
+import { Program } from "../../harness/program.ts";
 import { addressOf, localPod, podWrite, timeToArrival } from "../processes/packets.ts";
 import { Testbed } from "../processes/testbed.ts";
-import {
-  admit,
-  ingressPolicy,
-  isolatedNamespace,
-  NODE_ADDRESSES,
-  nodeName,
-  type SizeName,
-} from "../processes/workload.ts";
+import { admit, ingressPolicy, isolatedNamespace, NODE_ADDRESSES, type SizeName } from "../processes/workload.ts";
 import type { Load } from "./connect.ts";
 
 const size = process.argv[2] as SizeName;
@@ -33,15 +27,16 @@ const PER_SECOND = 10_000;
 const FLOOD_SECONDS = quick ? 10 : 60;
 const LATENCY_SECONDS = quick ? 5 : 20;
 const IDLE_ROUNDS = quick ? 1 : 3;
-/** The database thread ends 10 s after a query, and V8 returns its pages up to 10 s later. */
+/** V8 returns the pages of the agent's startup within this time. */
 const SETTLE_MS = 21_000;
-/** How long to wait for the last flows, which a busy agent names in batches. */
-const NAMING_SECONDS = 90;
+/** How long to wait for the last repeats, which is a little more than `FlowLogsFlushInterval`. */
+const UPLOAD_SECONDS = 330;
 const PAUSE_MS = 250;
 const PODS_PER_SIDE = 10;
 const NAMESPACE = "flood";
 
-await using testbed = await Testbed.start(size, must(process.argv[3], "the bundle"));
+const bundle = must(process.argv[3], "the bundle");
+await using testbed = await Testbed.start(size, bundle);
 const [stack] = testbed.stacks;
 const local = Array.from({ length: PODS_PER_SIDE }, (_, i) => {
   const pod = localPod(NAMESPACE, `local-${i}`);
@@ -63,7 +58,20 @@ await testbed.write([
   ingressPolicy(NAMESPACE, "tcp", {}, [{ from: [{ podSelector: {} }], ports: [{ protocol: "TCP" }] }]),
   ...[...local, ...remote].map((pod) => podWrite(pod, pod.node)),
 ]);
-await stack.start("typha", { TYPHA_ADMINAUTHENTICATION: "none" });
+await stack.start("typha");
+// The agent looks for the manager beside Typha.
+const manager = Program.start({
+  name: "bulrush-manager",
+  bundle,
+  logFile: join(tempDirectory(), "manager.log"),
+  env: { ...managerEnv({ host: "127.0.0.1", port: stack.syncPort }, stack.tls), MANAGER_STATEDIR: tempDirectory() },
+});
+await using _ = { [Symbol.asyncDispose]: async () => void (await manager.stop()) };
+await waitFor(
+  "the manager is ready",
+  async () => (await fetchReadiness(MANAGER_HEALTH_PORT)).ready,
+  manager.whileRunning,
+);
 
 /** Each measurement has its own port, so that it does not see the connections of an earlier one. */
 let nextPort = 8000;
@@ -76,7 +84,7 @@ async function connect(count: number, port = nextPort++): Promise<number> {
   return Number((await execa(process.execPath, [...process.execArgv, script, JSON.stringify(load)])).stdout);
 }
 
-const query = (): Promise<FlowRecord> => fetchFlows(ADMIN_PORT, { node: nodeName(0) });
+const query = (): Promise<FlowRecord> => fetchFlows(MANAGER_PORT, { namespaces: [NAMESPACE] });
 
 /** Sums the recorded connections to a port whose ends both have a name. */
 async function readTotals(port: number) {
@@ -101,8 +109,6 @@ async function startAgent(isRecording: boolean): Promise<number> {
   // The default StateDir of the testbed is in memory, which would hide the cost of writing.
   await stack.start("agent", { FELIX_FLOWLOGSLOCALREPORTER, FELIX_STATEDIR: tempDirectory() });
   await connect(PODS_PER_SIDE);
-  // A query starts the database thread, as the periodic save does, and not all of its memory is returned.
-  if (isRecording) await query();
   await sleep(SETTLE_MS);
   return residentMb();
 }
@@ -116,12 +122,6 @@ async function timePolicyChange(): Promise<number> {
   return timeToArrival(probe, () => testbed.write([policy])).finally(() => probe.close());
 }
 
-async function timeQuery(): Promise<number> {
-  const startMs = performance.now();
-  assert.equal((await query()).nodes, 1, "The agent did not answer a query");
-  return performance.now() - startMs;
-}
-
 async function measureFlood(isRecording: boolean) {
   await startAgent(isRecording);
   testbed.progress(`${PER_SECOND} connections per second for ${FLOOD_SECONDS} s`);
@@ -131,15 +131,11 @@ async function measureFlood(isRecording: boolean) {
   const cpuMs = stack.cpuMs("agent") - startCpuMs;
   const seconds = (await flood) / 1000;
 
-  testbed.progress("policy changes and queries during a second flood");
+  testbed.progress("policy changes during a second flood");
   const second = connect(PER_SECOND * LATENCY_SECONDS);
-  const [busyMb, policyMs, queryMs] = await Promise.all([
-    during(second, residentMb),
-    during(second, timePolicyChange),
-    isRecording ? during(second, timeQuery) : [],
-  ]);
+  const [busyMb, policyMs] = await Promise.all([during(second, residentMb), during(second, timePolicyChange)]);
   // Dividing by the planned time keeps a generator that fell behind from lowering the share.
-  return { port, peakMb, busyMb, seconds, cpuPercent: cpuMs / FLOOD_SECONDS / 10, policyMs, queryMs };
+  return { port, peakMb, busyMb, seconds, cpuPercent: cpuMs / FLOOD_SECONDS / 10, policyMs };
 }
 
 function report(metric: string, unit: string, value: number, more: Pick<BenchRow, "floor" | "limit"> = {}): void {
@@ -163,7 +159,7 @@ for (let round = 0; round < IDLE_ROUNDS; round++) {
 const on = await measureFlood(true);
 const opened = PER_SECOND * FLOOD_SECONDS;
 let recorded = await readTotals(on.port);
-for (let waited = 0; recorded.answered < opened && waited < NAMING_SECONDS; waited++) {
+for (let waited = 0; recorded.answered < opened && waited < UPLOAD_SECONDS; waited++) {
   await sleep(1000);
   recorded = await readTotals(on.port);
 }
@@ -174,11 +170,10 @@ compare("connections opened", "", opened, opened);
 report("connections recorded with both names", "", recorded.count);
 compare("agent CPU time", "% of a core", on.cpuPercent, off.cpuPercent, 15);
 compare("agent peak RSS", "MB", on.peakMb, off.peakMb, 25);
-compare("agent peak RSS with queries and policy changes", "MB", Math.max(...on.busyMb), Math.max(...off.busyMb));
+compare("agent peak RSS with policy changes", "MB", Math.max(...on.busyMb), Math.max(...off.busyMb));
 compare("agent RSS when idle", "MB", median(idle.on), median(idle.off), 8);
 compare("policy change until enforced, median", "ms", median(on.policyMs), median(off.policyMs));
 compare("policy change until enforced, maximum", "ms", Math.max(...on.policyMs), Math.max(...off.policyMs));
-report("query through Typha, median", "ms", median(on.queryMs));
 assert.ok(
   recorded.count === opened && recorded.answered === opened,
   `The record is inexact: ${JSON.stringify(recorded)}`,

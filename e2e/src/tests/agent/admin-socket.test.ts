@@ -14,6 +14,7 @@ import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import { MANAGER_URL } from "../../harness/manager.ts";
 import { CTL } from "../../harness/paths.ts";
 
 const SOCKET = join(WORK_DIR, "state-host-a", "agent.sock");
@@ -53,12 +54,12 @@ interface DriftReport {
   readonly repairs: readonly { readonly by: string; readonly items: readonly { readonly name: string }[] }[];
 }
 
+/** Flows come from the manager, and everything else from the agent. */
 const ctlArguments = (args: readonly string[]): string[] => [
   "--conditions=bulrush-source",
   CTL,
   ...args,
-  "--socket",
-  SOCKET,
+  ...(args[0] === "flows" ? ["-A", "--admin", MANAGER_URL] : ["--socket", SOCKET]),
 ];
 const ctl = (...args: readonly string[]): string =>
   execFileSync(process.execPath, ctlArguments(args), { encoding: "utf8" });
@@ -81,6 +82,7 @@ labTests(import.meta.filename, () => {
     writeManifest(join(manifestDir, "world.json"), [...guardedResources(), STAGED]);
     session = await LabSession.start({ workDir: WORK_DIR, manifestDir });
     await session.refresh();
+    await session.cluster.startManager();
   });
   after(async () => {
     flowsProcess?.kill("SIGKILL");

@@ -1,30 +1,19 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
-import { parseAddress } from "@bulrush/ip";
 import type { FleetClientsView, FleetView } from "@bulrush/proto/admin";
 import { waitFor } from "@bulrush/testkit";
 import { ClusterFixture } from "../../harness/cluster/cluster-fixture.ts";
-import { fetchFlows } from "../../harness/endpoints.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { guardedResources } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import { CTL } from "../../harness/paths.ts";
-
-const SERVER = "10.65.1.10";
 
 labTests(import.meta.filename, () => {
-  test("each Typha reports every agent, a rejected policy and a stopped agent, and serves flows across a restart of the agents", {
+  test("each Typha reports every agent, a rejected policy and a stopped agent", {
     skip: skipWithoutKube(),
   }, async (t) => {
     const fixture = await ClusterFixture.create(["host-a", "host-b"]);
-    // The port forward must close before the namespace that it connects to.
-    let stopFollowing = (): void => {};
-    t.after(() => {
-      stopFollowing();
-      return fixture.stop();
-    });
+    t.after(() => fixture.stop());
     await fixture.start(2, { TYPHA_ADMINAUTHENTICATION: "none" });
     await fixture.sync(guardedResources());
     const expectOnEach = async (description: string, check: (view: FleetView) => void): Promise<void> => {
@@ -48,53 +37,6 @@ labTests(import.meta.filename, () => {
     const typha = must(fixture.typhas[0], "a Typha");
     const { clients } = (await fixture.queryTypha(typha, "/api/v1/fleet/clients")) as FleetClientsView;
     assert.match(clients.find(({ hostname }) => hostname === "host-b")?.version ?? "", /^\d+\.\d+\.\d+/);
-
-    const forward = await fixture.forward(typha);
-    const argv = ["--conditions=bulrush-source", CTL, "flows", "--follow", "-n", "world", "--admin", forward.url];
-    const follower = spawn(process.execPath, argv);
-    stopFollowing = () => {
-      follower.kill("SIGKILL");
-      forward.close();
-    };
-    let output = "";
-    for (const stream of [follower.stdout, follower.stderr]) stream.on("data", (chunk) => (output += String(chunk)));
-    await waitFor("flows is following", () => assert.match(output, /Observed .* on 2 nodes/));
-    const from = must(fixture.network.pod("world/stranger-far"), "the denied client").namespace;
-    await fixture.prober.run([
-      { from, to: must(parseAddress(SERVER), SERVER), protocol: "TCP", port: 7002, expect: false },
-    ]);
-    await waitFor("the flow is printed", () =>
-      assert.match(
-        output,
-        /world\/stranger-far +world\/server +7002\/TCP +- +deny .*(?:end of tier default|no rule allows it)/,
-      ),
-    );
-
-    // The agents stop before the connection has its names.
-    fixture.prober.serve(must(fixture.network.pod("world/server"), "the server").namespace, "TCP", 7002);
-    const friend = must(fixture.network.pod("world/friend-far"), "the allowed client").namespace;
-    await fixture.prober.run([
-      { from: friend, to: must(parseAddress(SERVER), SERVER), protocol: "TCP", port: 7002, expect: true },
-    ]);
-    await fixture.rollAgents();
-    await waitFor("both ends have recorded both connections", async () => {
-      const { flows, gaps } = await fetchFlows(Number(new URL(forward.url).port), { workload: "world/server" });
-      assert.deepEqual(
-        flows.map((flow) => `${flow.source.name} ${flow.node} ${flow.decision.verdict} ${flow.answered}`).sort(),
-        [
-          "friend-far host-a allow 1",
-          "friend-far host-b allow 1",
-          "stranger-far host-a deny 0",
-          "stranger-far host-b allow 0",
-        ],
-      );
-      assert.ok(flows.every(({ unverified }) => !unverified));
-      const ofAgents = gaps.filter(({ node }) => node.startsWith("host-"));
-      assert.deepEqual(ofAgents.map(({ kind, node }) => `${kind} ${node}`).sort(), [
-        "not-recording host-a",
-        "not-recording host-b",
-      ]);
-    });
 
     const metadata = { name: "broken", namespace: "world" };
     await fixture.admin.apply({

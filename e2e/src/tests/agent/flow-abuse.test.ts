@@ -1,18 +1,21 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
+import type { FleetView } from "@bulrush/proto/admin";
 import { peerName } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { fetchFlows } from "../../harness/endpoints.ts";
-import { ADMIN_PORT } from "../../harness/lab/cluster.ts";
+import { ADMIN_URL } from "../../harness/lab/cluster.ts";
 import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { closeSocket, openSocket, sendTo } from "../../harness/lab/posix.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import { MANAGER_PORT } from "../../harness/manager.ts";
 import { runningPod } from "../../harness/resources.ts";
 
 const MANIFESTS = join(WORK_DIR, "manifests");
@@ -42,6 +45,7 @@ labTests(import.meta.filename, () => {
     writeManifest(join(MANIFESTS, "world.json"), RESOURCES);
     session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
     await session.refresh();
+    await session.cluster.startManager();
   });
   after(() => session.stop());
 
@@ -57,7 +61,7 @@ labTests(import.meta.filename, () => {
   async function sourcesOf(port: number): Promise<string[]> {
     let sources: string[] = [];
     const check = async (): Promise<void> => {
-      const { flows } = await fetchFlows(ADMIN_PORT, { limit: 100_000 });
+      const { flows } = await fetchFlows(MANAGER_PORT, { limit: 100_000 });
       sources = flows
         .filter((flow) => flow.port === port && flow.source.name !== "scanner")
         .map(({ source }) => peerName(source));
@@ -78,7 +82,7 @@ labTests(import.meta.filename, () => {
       [1002, "guest/new"],
     ] as const) {
       // So close to the change, the far node may leave the address unnamed.
-      const names = (await sourcesOf(port)).filter((name) => name !== REUSED);
+      const names = (await sourcesOf(port)).filter((name) => name.includes("/") && !name.startsWith("10."));
       assert.deepEqual(new Set(names), new Set([owner]));
     }
     send("guest/new", 1003);
@@ -90,11 +94,34 @@ labTests(import.meta.filename, () => {
     await sourcesOf(2001);
     send("guest/scanner", 1, 65_535);
     const isReported = async (): Promise<boolean> => {
-      const { gaps } = await fetchFlows(ADMIN_PORT, { limit: 1 });
+      const { gaps } = await fetchFlows(MANAGER_PORT, { limit: 1 });
       return gaps.some(({ kind, namespace }) => kind === "over-limit" && namespace === "guest");
     };
     await waitFor("the record reports the scan as a gap", isReported, { intervalMs: 500 });
     send("shop/web", 2002);
     for (const port of [2002, 2001]) assert.deepEqual(await sourcesOf(port), ["shop/web", "shop/web"]);
+  });
+
+  test("a blocked port is named, and the flows count once after the agent has restarted and the port opens", async () => {
+    const { cluster } = session;
+    const nft = (rules: string) =>
+      must(cluster.network.host("host-a"), "host-a").namespace.run(() => execFileSync("nft", [rules]));
+    nft("table inet block { chain c { type filter hook output priority 0; tcp dport 5474 drop; }; }");
+    for (let i = 0; i < 3; i++) send("shop/web", 3001);
+    const isNamed = async (): Promise<void> => {
+      const { problems } = (await (await fetch(`${ADMIN_URL}/api/v1/fleet`)).json()) as FleetView;
+      const texts = problems.map(({ severity, message }) => `${severity} ${message}`);
+      assert.match(texts.join("\n"), /^warning Node host-a: Cannot upload flows .*:5474: .*timed out/m);
+    };
+    await waitFor("the fleet names the port", isNamed, { intervalMs: 1000, timeoutMs: 180_000 });
+    assert.equal(await cluster.agent("host-a").stop(), 0);
+    nft("delete table inet block");
+    cluster.startAgent("host-a");
+    await sourcesOf(3001);
+    const { flows } = await fetchFlows(MANAGER_PORT, { workload: "shop/web" });
+    assert.deepEqual(
+      flows.flatMap(({ port, count }) => (port === 3001 ? count : [])),
+      [3, 3],
+    );
   });
 });

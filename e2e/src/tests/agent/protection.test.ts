@@ -10,6 +10,7 @@ import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { MANAGER_URL } from "../../harness/manager.ts";
 import { CTL } from "../../harness/paths.ts";
 
 const MANIFESTS = join(WORK_DIR, "manifests");
@@ -95,6 +96,7 @@ labTests(import.meta.filename, () => {
   });
 
   test("built-in drops that persist appear in the metric, flows and status of a ready agent", options, async () => {
+    await session.cluster.startManager();
     const { namespace } = must(session.cluster.network.pod("world/stranger-near"), "the pod");
     const sender = `const socket = dgram.createSocket("udp4"); setInterval(() => socket.send("x", 53, "10.65.1.10"), 500); socket.bind(0, "10.65.1.99")`;
     const child = namespace.run(() => {
@@ -109,7 +111,7 @@ labTests(import.meta.filename, () => {
       await waitFor("status", () => assert.match(ctl("status", "--admin", ADMIN_URL).stdout, status));
       const flow = /^world\/stranger\S* .* 53\/UDP .* deny .* built-in rule spoofed-source$/m;
       const flows = () =>
-        ctl("flows", "-n", "world", "--policy", "spoofed-source", "--admin", ADMIN_URL).output.join("");
+        ctl("flows", "-n", "world", "--policy", "spoofed-source", "--admin", MANAGER_URL).output.join("");
       await waitFor("the flow", () => assert.match(flows(), flow), slowly);
       await readiness(200);
     } finally {

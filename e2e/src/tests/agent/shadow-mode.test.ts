@@ -13,6 +13,7 @@ import { guardedResources, nftGeneration, WORK_DIR } from "../../harness/lab/gua
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import { MANAGER_URL } from "../../harness/manager.ts";
 import { CTL } from "../../harness/paths.ts";
 import { Program } from "../../harness/program.ts";
 
@@ -156,9 +157,9 @@ labTests(import.meta.filename, () => {
   });
 
   test("a shadow agent records flows with their peers' names and its own verdict", options, async () => {
+    await session.cluster.startManager();
     assert.equal(await connect("stranger-far"), true);
-    const flows = (): string =>
-      ctl("flows", "--socket", "/var/run/calico/bulrush-agent.sock", "--verdict", "staged-deny").stdout;
+    const flows = (): string => ctl("flows", "-A", "--admin", MANAGER_URL, "--verdict", "staged-deny").stdout;
     await waitFor(
       "the flow is recorded",
       () => assert.match(flows(), /world\/stranger-far +world\/server +7001/),
@@ -179,11 +180,11 @@ labTests(import.meta.filename, () => {
   });
 
   test(
-    "only the flow record remains of shadow mode, its cleanup command and a mistyped ShadowMode",
+    "only the flow spool remains of shadow mode, its cleanup command and a mistyped ShadowMode",
     options,
     async (t) => {
       assert.equal(await shadow.stop(), 0);
-      assert.ok(readdirSync(join(FILES, "state/flows")).includes("flows-v1.db"));
+      assert.ok(readdirSync(join(FILES, "state/flows")).includes("spool-v1"));
       const configFile = join(WORK_DIR, "felix.cfg");
       const start = (logName: string, ...args: string[]) =>
         Program.start({

@@ -60,6 +60,10 @@ class Manager {
 function pod(workload: string, address: string | undefined, fields = {}, hostname = "n1"): Update {
   const key = { type: "WorkloadEndpoint", hostname, orchestrator: "k8s", workload, endpoint: "eth0" } as const;
   const value = {
+    state: "active",
+    name: "cali1",
+    profile_ids: [],
+    ipv6_nets: [],
     ipv4_nets: address ? [`${address}/32`] : [],
     labels: new Map([["app", "db"]]),
     uid_hash: 1,

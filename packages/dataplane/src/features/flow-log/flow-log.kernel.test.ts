@@ -7,7 +7,7 @@ import { after, before, beforeEach, it } from "node:test";
 import { promisify } from "node:util";
 import { systemClock } from "@bulrush/base";
 import { openConntrack } from "@bulrush/netlink";
-import { openSocketFd, SOCKET, withNetworkNamespace } from "@bulrush/netlink/testing";
+import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import type { TierInfo, ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { encode } from "dns-packet";
@@ -52,11 +52,10 @@ async function record(
   return dataplane.flows.filter(({ isOngoing }) => !isOngoing);
 }
 
-function udpSocket(namespace: string) {
-  const open = () => openSocketFd({ domain: 2, type: SOCKET.SOCK_DGRAM, protocol: 0 });
-  return createSocket("udp4")
-    .bind({ fd: withNetworkNamespace(`/run/netns/${namespace}`, open) })
-    .unref();
+function udpSocket(namespace: string, port = 0) {
+  // A socket is opened when it is bound, which an immediate lookup makes synchronous.
+  const socket = createSocket({ type: "udp4", lookup: (address, _, done) => done(null, address, 4) });
+  return withNetworkNamespace(`/run/netns/${namespace}`, () => socket.bind({ port, address: "0.0.0.0" })).unref();
 }
 
 kernelTests(import.meta.filename, () => {
@@ -308,12 +307,12 @@ kernelTests(import.meta.filename, () => {
     const cache = "169.254.25.10";
     lab.run("ip -batch -", `link add cache type bridge\naddress add ${cache}/32 dev cache\n`);
     lab.nft(`table ip cache {
-      chain in { type filter hook prerouting priority raw; ip daddr ${cache} notrack; ip saddr ${EXT} udp sport set 53 notrack; }
+      chain in { type filter hook prerouting priority raw; ip daddr ${cache} notrack; udp sport 53 notrack; }
       chain out { type filter hook output priority raw; ip saddr ${cache} notrack; }
     }`);
     const resolver = createSocket("udp4").bind(53, cache);
     resolver.on("message", (query, { address, port }) => resolver.send(query, port, address));
-    const server = createServer((socket) => socket.end("answer")).listen(53, cache);
+    const server = createServer((socket) => socket.on("error", () => {}).end("answer")).listen(53, cache);
     const traffic = async () => {
       const socket = udpSocket("a");
       for (let i = 0; i < 3; i++) {
@@ -321,7 +320,7 @@ kernelTests(import.meta.filename, () => {
         await once(socket, "message");
       }
       await lab.connect("a", cache, 53);
-      udpSocket("ext").send("forged", socket.address().port, A);
+      udpSocket("ext", 53).send("forged", socket.address().port, A);
       await once(socket, "message");
     };
     const flows = await record(PODS, traffic, { DefaultEndpointToHostAction: "Accept" }).finally(() => {
