@@ -50,3 +50,4 @@ export { identityOf, mergeManifests } from "./store/merge.ts";
 export { type Converter, passThrough } from "./v1/converter.ts";
 export { converterOf, type ConverterOptions } from "./v1/converters.ts";
 export { isReservedLabel } from "./v1/endpoints.ts";
+export { ValueInterner } from "./v1/value-interner.ts";

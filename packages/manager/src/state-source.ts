@@ -1,8 +1,8 @@
 import { hostname } from "node:os";
-import { messageOf, sleep } from "@bulrush/base";
-import { createWireValidator } from "@bulrush/convert";
+import { copyString, messageOf, sleep } from "@bulrush/base";
+import { createWireValidator, ValueInterner } from "@bulrush/convert";
 import { createSyncer, openDatastore } from "@bulrush/datastore";
-import type { SyncStatus } from "@bulrush/model";
+import type { SyncStatus, Update, WorkloadEndpoint } from "@bulrush/model";
 import { MANAGER_INFO } from "@bulrush/proto";
 import { programVersion } from "@bulrush/service";
 import { createSyncClient } from "@bulrush/sync-client";
@@ -26,6 +26,8 @@ export function followTypha(
   store: ClusterStore,
 ): StateSource {
   const validate = createWireValidator(({ path }) => logger.warn("Received an invalid value from Typha", { path }));
+  // A snapshot has the replicas of a workload far apart.
+  const interner = new ValueInterner(1 << 17);
   let status: SyncStatus = "wait-for-ready";
   const report = (): void => {
     const { phase, mayMissPods } = client.state();
@@ -43,7 +45,7 @@ export function followTypha(
     logger,
     onStateChange: report,
     callbacks: {
-      onUpdates: (updates) => store.onUpdates(validate(updates)),
+      onUpdates: (updates) => store.onUpdates(validate(updates).map((update) => compact(update, interner))),
       onStatusUpdated(next) {
         status = next;
         report();
@@ -58,6 +60,23 @@ export function followTypha(
   };
   poll();
   return { lastError: () => client.state().lastError?.message, stop: () => client.stop() };
+}
+
+/** Shares what the pods of a workload have in common, as the datastore's converter does. Decoding makes copies. */
+export function compact(update: Update, interner: ValueInterner): Update {
+  const { key } = update;
+  if (key.type !== "WorkloadEndpoint" || update.value === undefined) return update;
+  const { text } = interner;
+  const value = { ...(update.value as WorkloadEndpoint) };
+  value.profile_ids &&= interner.plain(value.profile_ids);
+  // A decoded string can be a slice that keeps its neighbors in the message alive.
+  value.name &&= copyString(value.name);
+  value.ipv4_nets &&= value.ipv4_nets.map(copyString);
+  value.ipv6_nets &&= interner.plain(value.ipv6_nets.map(copyString));
+  value.ports &&= interner.plain(value.ports);
+  value.generate_name &&= text(value.generate_name);
+  value.labels &&= interner.map(new Map(value.labels.entries().map(([name, label]) => [text(name), text(label)])));
+  return { ...update, key: { ...key, hostname: text(key.hostname) }, value };
 }
 
 /** Starts reading the datastore. */

@@ -1,17 +1,22 @@
 import { hashSuffix, InternPool, internString, memoize } from "@bulrush/base";
 import { type LabelMap, sameValue } from "@bulrush/model";
 
-const SLOTS = 1 << 14;
-
 /**
  * Interns strings, lists and label maps, so that equal values share one instance. Pods from the same template have the
  * same labels, ports and profiles, so interning reduces memory from 1.9 KB to 0.8 KB per pod. Callers must not modify
  * the returned values.
  */
 export class ValueInterner {
-  readonly text: (text: string) => string = memoize(SLOTS, internString);
-  readonly #plain = new InternPool<object>(SLOTS, sameValue);
-  readonly #maps = new InternPool<LabelMap>(SLOTS, sameValue);
+  readonly text: (text: string) => string;
+  readonly #plain: InternPool<object>;
+  readonly #maps: InternPool<LabelMap>;
+
+  /** @param slots A power of two. It need only exceed the number of distinct values if equal ones arrive far apart. */
+  constructor(slots: number = 1 << 14) {
+    this.text = memoize(slots, internString);
+    this.#plain = new InternPool<object>(slots, sameValue);
+    this.#maps = new InternPool<LabelMap>(slots, sameValue);
+  }
 
   /** Interns a JSON-serializable list or object. */
   plain<T extends object>(value: T): T {
