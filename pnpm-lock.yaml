@@ -110,6 +110,9 @@ importers:
       '@bulrush/kube':
         specifier: workspace:*
         version: link:../packages/kube
+      '@bulrush/manager':
+        specifier: workspace:*
+        version: link:../packages/manager
       '@bulrush/model':
         specifier: workspace:*
         version: link:../packages/model

@@ -10,6 +10,8 @@ import {
   AGENT_CASES,
   BGP_ROLE_CASES,
   checkCases,
+  EVENT_CASES,
+  MIRROR_POD_CASES,
   NAMESPACES,
   NODE_NAME_KEY,
   POD_ADDRESS_CASES,
@@ -190,6 +192,11 @@ test("the agent's roles allow no other writes than those that the policies confi
 });
 
 test("neither a kubelet nor an agent changes its node's BGP role", () => checkCases(BGP_ROLE_CASES, attempt));
+
+test("a mirror pod cannot have Bulrush's labels, and needs its Namespace's consent outside the host network", () =>
+  checkCases(MIRROR_POD_CASES, attempt));
+
+test("the manager writes only its own Events", () => checkCases(EVENT_CASES, attempt));
 
 test("every policy refuses a write that it cannot evaluate", () => {
   assert.deepEqual(new Set(POLICIES.map(({ failurePolicy }) => failurePolicy)), new Set(["Fail"]));

@@ -2,7 +2,7 @@
  * Builds the programs that the images, packages and archives ship:
  * `node scripts/bundle.ts [--platform OS/ARCH] [--version VERSION] [--ctl-only] DIRECTORY`.
  *
- *     bin/           bulrush-typha, bulrush-agent, bulrush-bgp, bulrush-bird and bulrushctl
+ *     bin/           bulrush-typha, bulrush-manager, bulrush-agent, bulrush-bgp, bulrush-bird and bulrushctl
  *     lib/           their bundles, shared chunks and source maps
  *     console/       the web console
  *     node_modules/  the few modules that are loaded with require(), such as native addons
@@ -11,7 +11,7 @@
  */
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { findPackageJSON } from "node:module";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { build, type BuildOptions, type Plugin } from "esbuild";
 import { buildConsole } from "../packages/console/build/build-console.ts";
@@ -25,6 +25,11 @@ const CTL_BUILD = {
   bulrushctl: "packages/ctl/bin/bulrushctl.ts",
   "manifest-worker": "packages/datastore/src/manifest/manifest-worker.ts",
 };
+const MANAGER_BUILD = Object.fromEntries(
+  globSync("packages/manager/{bin/*,src/**/*-worker}.ts", { cwd: ROOT })
+    .filter((path) => !path.includes("/testing/"))
+    .map((path) => [basename(path, ".ts"), path]),
+);
 /**
  * The entry points of one build share chunks, and each loads all the code in them. The agent's threads run on every
  * node, so they are built separately. The code that starts a worker expects its script beside it, under this name.
@@ -34,9 +39,9 @@ const BUILDS: readonly Record<string, string>[] = [
   { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts", "bulrush-bgp": "packages/bgp/bin/bulrush-bgp.ts" },
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
   { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
-  { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...CTL_BUILD },
+  { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...MANAGER_BUILD, ...CTL_BUILD },
 ];
-const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-typha", "bulrushctl"];
+const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-manager", "bulrush-typha", "bulrushctl"];
 const NODE_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   // The baseline compiler's code takes 6 MB on every node. Maglev still optimizes hot functions.
   "bulrush-agent": ["--no-sparkplug"],

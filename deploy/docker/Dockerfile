@@ -61,11 +61,11 @@ WORKDIR /opt/bulrush
 ENV NODE_ENV=production PATH=/opt/bulrush/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 COPY --from=build /out .
 
-# Typha needs no root, capability or writable file system.
+# Also runs the manager. Neither needs root, a capability or a writable root file system.
 FROM runtime AS typha
-ENV TYPHA_CONSOLEDIR=/opt/bulrush/console
+ENV MANAGER_CONSOLEDIR=/opt/bulrush/console
 USER 10001:10001
-EXPOSE 5473 5475
+EXPOSE 5473 5474 5475 5476
 ENTRYPOINT ["bulrush-typha"]
 
 # The agent runs as root because it writes to host paths. The chart grants its capabilities.

@@ -29,8 +29,8 @@ spec:
   order: 10
   defaultAction: Pass
 ---
-# Typha's port is a failsafe port by default, so policy cannot block it. Remove tcp:5473 from
-# FailsafeInboundHostPorts to let this policy restrict the port.
+# The sync and upload ports are failsafe ports by default, so policy cannot block them. Remove tcp:5473 and tcp:5474
+# from FailsafeInboundHostPorts to let this policy restrict them.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata:
@@ -42,16 +42,15 @@ spec:
   types:
     - Ingress
   ingress:
-    # Allow agents and other Typha replicas to reach the sync port, and API servers to reach the webhook.
+    # Allow nodes to reach the sync and upload ports, and API servers to reach the webhooks.
     - action: Allow
       protocol: TCP
       source:
         selector: bulrush.io/role == 'node'
       destination:
         ports:
-          - 5473
-          - 5475
-    # Allow scrapers to reach the metrics ports of Typha, the agent and bulrush-bgp.
+          - 5473:5476
+    # Allow scrapers to reach the metrics ports of Typha, the manager, the agent and bulrush-bgp.
     - action: Allow
       protocol: TCP
       source:
@@ -61,14 +60,14 @@ spec:
           - 9093
           - 9091
           - 9088
+          - 9085
     # Deny all other access. Health checks and the admin API use loopback, where policy does not apply.
     - action: Deny
       protocol: TCP
       destination:
         ports:
-          - 5473
-          - 5475
-          - 9088:9089
+          - 5473:5476
+          - 9085:9089
           - 9091
           - 9093
           - 9097:9099

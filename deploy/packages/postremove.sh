@@ -1,6 +1,7 @@
 #!/bin/sh
 set -e
 
-if [ "$1" = purge ]; then deb-systemd-helper purge bulrush-agent.service; fi
-case "$1" in purge | 0) rm -rf /var/lib/bulrush ;; esac
+if [ "$1" = purge ]; then deb-systemd-helper purge bulrush-agent.service bulrush-manager.service; fi
+# systemd keeps the state of a dynamic user in /var/lib/private, behind a link.
+case "$1" in purge | 0) rm -rf /var/lib/bulrush /var/lib/bulrush-manager /var/lib/private/bulrush-manager ;; esac
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi

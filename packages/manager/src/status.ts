@@ -22,7 +22,7 @@ const EPHEMERAL: Problem = {
  * because it still takes uploads and answers queries while Typha is away. Call it before the state starts to load.
  */
 export function trackStatus(
-  { config, clock, health }: Context,
+  { config, clock, health, metrics }: Context,
   state: ClusterStore,
   components: { readonly lastError: () => string | undefined; readonly problems: () => readonly Problem[] },
 ): () => ManagerStatus {
@@ -31,6 +31,10 @@ export function trackStatus(
   const readiness = health.register("ClusterState", { live: true, ready: true });
   readiness.report({ live: true, ready: false, detail: `waiting for ${source}` });
   let lostAtMs: number | undefined = clock.monotonicMs();
+  metrics.gaugeFrom(
+    { name: "bulrush_manager_problems", help: "Problems with recording flows, and a lack of sync" },
+    () => components.problems().length + (lostAtMs === undefined ? 0 : 1),
+  );
   state.subscribe({
     onUpdates() {},
     onStatusUpdated(status) {

@@ -288,6 +288,28 @@ groups:
           description: >-
             Memory usage grows with the number of endpoints and policies in the cluster.
           runbook_url: docs/reference/runbooks.md#agenthighmemoryusage
+  - name: bulrush-manager
+    rules:
+      - alert: ManagerDown
+        expr: absent(bulrush_manager_problems)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: No manager is reporting metrics.
+          description: >-
+            Policy is still enforced, but flows are not recorded. Run "bulrushctl status" for the cause.
+          runbook_url: docs/reference/runbooks.md#managerdown
+      - alert: ManagerDegraded
+        expr: bulrush_manager_problems > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The manager on {{ $labels.instance }} cannot record or name all flows.
+          description: >-
+            Run "bulrushctl status" for the problem and its remedy.
+          runbook_url: docs/reference/runbooks.md#managerdegraded
   - name: bulrush-bgp
     rules:
       - alert: BGPSessionDown

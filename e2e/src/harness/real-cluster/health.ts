@@ -50,7 +50,7 @@ export async function expectAuthentication(cluster: Cluster): Promise<void> {
 /** Starts Prometheus with the chart's alert rules. It scrapes the current endpoints of the chart's metrics Services. */
 export async function startPrometheus(cluster: Cluster): Promise<void> {
   // Debian builds Prometheus without Kubernetes service discovery.
-  const jobs = ["calico-typha", "bulrush-agent"].map(async (job) => {
+  const jobs = ["calico-typha", "bulrush-manager", "bulrush-agent"].map(async (job) => {
     const { items } = await cluster.get<{
       items: { ports: [{ port: number }]; endpoints: { addresses: [string] }[] }[];
     }>("endpointslices", "--namespace=kube-system", `--selector=kubernetes.io/service-name=${job}-metrics`);

@@ -78,7 +78,13 @@ export async function drainTyphaNode(cluster: Cluster): Promise<void> {
   // Delete the test pods first, because they have no controller and draining them would need --force. The drain then
   // verifies that Bulrush's own pods can be evicted without --force.
   await cluster.kubectl("delete", "pods", `--field-selector=spec.nodeName=${node}`);
-  await cluster.kubectl("drain", node, "--ignore-daemonsets", `--timeout=${DEADLINE_SECONDS}s`);
+  await cluster.kubectl(
+    "drain",
+    node,
+    "--ignore-daemonsets",
+    "--delete-emptydir-data",
+    `--timeout=${DEADLINE_SECONDS}s`,
+  );
   await waitForRollout(cluster);
   await cluster.kubectl("uncordon", node);
   await createPods(cluster);

@@ -9,11 +9,12 @@ import type { ClusterNode } from "../../harness/real-cluster/node.ts";
 import { parseObjects, template } from "../../tests/deploy/chart.ts";
 import { expectEnforcement, expectNoLeftovers, expectWebhook, NAMESPACE } from "./checks.ts";
 
-/** The Helm hooks that Argo CD maps to each of its phases. It ignores the others, such as `test`. */
+/** The hooks that Argo CD maps to each of its phases. It ignores the others, such as `test`. */
 const PHASES = {
   PreSync: ["pre-install", "pre-upgrade"],
   Sync: [""],
-  PostSync: ["post-install", "post-upgrade"],
+  /** These run during the Sync phase, before its objects are healthy. */
+  SyncHooks: ["Sync"],
   PostDelete: ["post-delete"],
 };
 
@@ -23,7 +24,8 @@ async function render(): Promise<Render> {
   const objects = parseObjects(await template([`--set=image.repository=${REGISTRY}`]));
   return (phase) =>
     objects.filter(({ metadata }) => {
-      const { "helm.sh/hook": hooks = "" } = (metadata["annotations"] ?? {}) as Record<string, string>;
+      const annotations = (metadata["annotations"] ?? {}) as Record<string, string>;
+      const hooks = annotations["argocd.argoproj.io/hook"] ?? annotations["helm.sh/hook"] ?? "";
       return hooks.split(",").some((hook) => PHASES[phase].includes(hook));
     });
 }
@@ -43,9 +45,9 @@ async function sync(cluster: Cluster): Promise<void> {
   const objectsOf = await render();
   await runHooks(cluster, objectsOf("PreSync"));
   await cluster.apply(...objectsOf("Sync"));
+  await runHooks(cluster, objectsOf("SyncHooks"));
   await waitForRollout(cluster);
-  await runHooks(cluster, objectsOf("PostSync"));
-  await kubectlOn(cluster, "delete", [...objectsOf("PreSync"), ...objectsOf("PostSync")]);
+  await kubectlOn(cluster, "delete", [...objectsOf("PreSync"), ...objectsOf("SyncHooks")]);
 }
 
 /** Syncs two renders of the defaults, rotates everything with a third, and deletes the application. */

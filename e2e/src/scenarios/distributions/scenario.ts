@@ -11,6 +11,7 @@ import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario } from "../scenario.ts";
 import { expectEnforcement, expectNoLeftovers, NAMESPACE } from "./checks.ts";
 import { deployWithRenders } from "./gitops.ts";
+import { installWithoutVolume } from "./storage.ts";
 
 /** A node that resembles those of a distribution. */
 interface Stage {
@@ -18,6 +19,8 @@ interface Stage {
   readonly network: Network;
   /** Bash commands that run on the node before the install. */
   readonly prepare?: string;
+  /** Replaces the install of the values file. */
+  readonly run?: (cluster: Cluster, node: ClusterNode) => Promise<void>;
   /** A further check of the installation. */
   readonly check?: (cluster: Cluster, node: ClusterNode) => Promise<void>;
 }
@@ -26,7 +29,7 @@ const K3S = "/var/lib/rancher/k3s";
 const STATE = "/var/lib/bulrush";
 const IMMUTABLE: HostLayout = { ...STANDARD_LAYOUT, isReadOnly: true, hasNoShell: true };
 
-/** Each stage installs the chart's values file of the same name, except `gitops`, which renders the defaults. */
+/** Each stage installs the chart's values file of the same name, unless it has `run`. */
 const STAGES: Readonly<Record<string, Stage>> = {
   k3s: {
     layout: { confDir: `${K3S}/agent/etc/cni/net.d`, binDir: `${K3S}/data/cni` },
@@ -46,7 +49,8 @@ const STAGES: Readonly<Record<string, Stage>> = {
   talos: { layout: IMMUTABLE, network: "flannel-like" },
   eks: { layout: IMMUTABLE, network: "ptp" },
   gke: { layout: { ...STANDARD_LAYOUT, binDir: "/home/kubernetes/bin", isReadOnly: true }, network: "ptp" },
-  gitops: { layout: STANDARD_LAYOUT, network: "ptp" },
+  gitops: { layout: STANDARD_LAYOUT, network: "ptp", run: deployWithRenders },
+  storage: { layout: STANDARD_LAYOUT, network: "ptp", run: installWithoutVolume },
 };
 
 const inPod = (cluster: Cluster, workload: string, ...command: string[]): Promise<string> =>
@@ -102,7 +106,7 @@ export const distributions: Scenario = {
         if (!isBuiltIn(stage.network)) await cluster.installCni(stage.network);
         await node.sandbox.shell(stage.prepare ?? "");
         await expectLayout(node);
-        await (name === "gitops" ? deployWithRenders(cluster, node) : installValues(cluster, node, name, stage));
+        await (stage.run?.(cluster, node) ?? installValues(cluster, node, name, stage));
         await cluster.removeNode(node);
       }
     });

@@ -60,7 +60,7 @@ export async function policyStatus(reader: Reader): Promise<void> {
 
   const upgrade = "helm upgrade bulrush deploy/helm/bulrush -n kube-system --wait --reset-then-reuse-values";
   await reader.shell(`${upgrade} --set policyStatus.enabled=false
-    kubectl wait -n kube-system --for=delete pods -l k8s-app=bulrush-status --timeout=3m`);
+    kubectl rollout status -n kube-system deployment/bulrush-manager --timeout=3m`);
   await reader.followGuide("remove-status");
   assert.doesNotMatch(await cluster.kubectl("describe", "-n", "shop", "netpol/web"), /bulrush\.io\/status/);
 }

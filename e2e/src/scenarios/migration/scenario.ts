@@ -97,7 +97,7 @@ async function setHostFirewall(cluster: Cluster, policy: "ACCEPT" | "DROP"): Pro
       $program ${change} INPUT -i lo -j ACCEPT
       $program ${change} INPUT -p ipv6-icmp -j ACCEPT
       $program ${change} INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
-      $program ${change} INPUT -i eth0 -p tcp -m multiport --dports 5473,5474,10250 -j ACCEPT
+      $program ${change} INPUT -i eth0 -p tcp -m multiport --dports 5473,5474,5477,10250 -j ACCEPT
       $program -P INPUT ${policy}
       $program -P FORWARD ${policy}
     done`);

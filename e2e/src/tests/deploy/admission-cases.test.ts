@@ -10,6 +10,8 @@ import {
   AGENT_CASES,
   BGP_ROLE_CASES,
   checkCases,
+  EVENT_CASES,
+  MIRROR_POD_CASES,
   NAMESPACES,
   NODE_NAME_KEY,
   POD_ADDRESS_CASES,
@@ -21,7 +23,7 @@ import {
 import { DEPLOY } from "./chart.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
-const CASES = { POD_ADDRESS_CASES, TIER_CASES, AGENT_CASES, BGP_ROLE_CASES };
+const CASES = { POD_ADDRESS_CASES, TIER_CASES, AGENT_CASES, BGP_ROLE_CASES, MIRROR_POD_CASES, EVENT_CASES };
 
 describe("the admission cases", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;

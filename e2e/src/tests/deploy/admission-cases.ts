@@ -40,8 +40,8 @@ type Case = readonly [user: User, write: Write, refusal?: RegExp];
 export const NODE_NAME_KEY = "authentication.kubernetes.io/node-name";
 export const NAMESPACES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   guest: {},
-  edge: { "bulrush.io/address-requests": "allowed" },
-  almost: { "bulrush.io/address-requests": "allowed-soon" },
+  edge: { "bulrush.io/address-requests": "allowed", "bulrush.io/mirror-pods": "allowed" },
+  almost: { "bulrush.io/address-requests": "allowed-soon", "bulrush.io/mirror-pods": "allowed-soon" },
 };
 
 const read = (path: string): string => readFileSync(join(REPOSITORY, "deploy", path), "utf8");
@@ -54,18 +54,24 @@ export function shippedObjects(kind: RegExp): KubeObject[] {
     .map((text) => parse(text) as KubeObject);
 }
 
-/** Returns the policies of {@link shippedObjects} and the chart's policy for BGP roles, each with its binding. */
-export function shippedPolicies(): KubeObject[] {
-  // The plain manifests have no BGP mode. This policy's spec has no template actions, so it needs no Helm.
-  const name = "bulrush-bgp-role";
-  const [, text] =
-    /"bulrush-bgp-role"\) \}\}([^]*?)\{\{- end/.exec(read("helm/bulrush/templates/admission/bgp.yaml")) ?? [];
+/** Returns a policy of the chart with its binding. Its spec must have no template actions, because Helm does not run. */
+function optionalPolicy(file: string, name: string): KubeObject[] {
+  const template = read(`helm/bulrush/templates/admission/${file}`);
+  const [, text] = new RegExp(`"${name}"\\) \\}\\}([^]*?)\\{\\{- end`).exec(template) ?? [];
   assert.ok(text !== undefined && !text.includes("{{"), `Cannot read ${name} from the chart`);
   const header = { apiVersion: "admissionregistration.k8s.io/v1", metadata: { name } };
   return [
-    ...shippedObjects(/^ValidatingAdmissionPolicy/),
     { ...header, kind: "ValidatingAdmissionPolicy", ...(parse(text) as object) },
     { ...header, kind: "ValidatingAdmissionPolicyBinding", spec: { policyName: name, validationActions: ["Deny"] } },
+  ];
+}
+
+/** Returns the policies of {@link shippedObjects}, of BGP mode and of the hardened profile, each with its binding. */
+export function shippedPolicies(): KubeObject[] {
+  return [
+    ...shippedObjects(/^ValidatingAdmissionPolicy/),
+    ...optionalPolicy("bgp.yaml", "bulrush-bgp-role"),
+    ...optionalPolicy("mirror-pods.yaml", "bulrush-mirror-consent"),
   ];
 }
 
@@ -283,6 +289,65 @@ export const BGP_ROLE_CASES: readonly Case[] = [
   [KUBELET, create(node("n1"))],
   [KUBELET, patchStatus({ ...node("n1"), ...POD_CIDR }, annotate("note", "b"))],
   [{ ...KUBELET, username: "system:node-admin" }, patch(node("n1"), POD_CIDR)],
+];
+
+/** A kubelet outside the group system:nodes, so that NodeRestriction cannot refuse a write in a policy's place. */
+const POD_KUBELET: User = {
+  username: "system:node:n2",
+  grants: ["pods", "pods/status"].map((resource) => ({ group: "", resource })),
+};
+
+function mirrorPod(labels?: object, namespace = "guest", hostNetwork = true): KubeObject {
+  const { metadata, spec, ...header } = pod({ "kubernetes.io/config.mirror": "hash" }, namespace, "n2");
+  return { ...header, metadata: { ...metadata, labels }, spec: { ...(spec as object), hostNetwork } };
+}
+
+export const MIRROR_POD_CASES: readonly Case[] = [
+  ...[
+    ...["calico-typha", "bulrush-manager", "bulrush-agent"].map((name) => ({ "k8s-app": name })),
+    { "app.kubernetes.io/name": "bulrush" },
+  ].flatMap((labels): Case[] => [
+    [POD_KUBELET, create(mirrorPod(labels)), /labels of Bulrush/],
+    [POD_KUBELET, patch(mirrorPod(), { metadata: { labels } }), /labels of Bulrush/],
+    [POD_KUBELET, patchStatus(mirrorPod(), { metadata: { labels } }), /labels of Bulrush/],
+    [POD_KUBELET, patchStatus(pod(), { metadata: { labels } }), /labels of Bulrush/],
+    // Bulrush's real pods are created, and get their status.
+    [CONTROLLER, create({ ...pod(), metadata: { ...pod().metadata, labels } })],
+    [POD_KUBELET, patchStatus({ ...pod(), metadata: { ...pod().metadata, labels } }, { status: { phase: "Running" } })],
+  ]),
+  ...[
+    undefined,
+    { component: "etcd", tier: "control-plane" },
+    { "k8s-app": "calico-typha2" },
+    { "k8s-app": "my-bulrush-manager", "app.kubernetes.io/name": "bulrush2" },
+  ].flatMap((labels): Case[] => [
+    [POD_KUBELET, create(mirrorPod(labels))],
+    [POD_KUBELET, patchStatus(mirrorPod(labels), { status: { phase: "Running" } })],
+  ]),
+  [POD_KUBELET, create(mirrorPod({}, "guest", false)), /requires the Namespace label bulrush.io.mirror-pods/],
+  [POD_KUBELET, create(mirrorPod({}, "almost", false)), /requires the Namespace label bulrush.io.mirror-pods/],
+  [POD_KUBELET, create(mirrorPod({}, "edge", false))],
+];
+
+const EVENT_WRITER: User = {
+  username: "system:serviceaccount:guest:bulrush-manager",
+  grants: [{ group: "", resource: "events" }],
+};
+
+function event(name: string, apiVersion: string, kind: string): KubeObject {
+  const involvedObject = { apiVersion, kind, namespace: "guest", name: "p" };
+  return { apiVersion: "v1", kind: "Event", metadata: { name, namespace: "guest" }, involvedObject };
+}
+
+export const EVENT_CASES: readonly Case[] = [
+  ...[...GROUPS.map(versionOf), "networking.k8s.io/v1"].map(
+    (apiVersion): Case => [EVENT_WRITER, create(event("bulrush.1", apiVersion, "NetworkPolicy"))],
+  ),
+  [EVENT_WRITER, patch(event("bulrush.1", versionOf(CALICO), "GlobalNetworkPolicy"), { message: "a" })],
+  [EVENT_WRITER, patch(event("bulrush1", versionOf(CALICO), "NetworkPolicy"), { message: "a" }), /its own Events/],
+  [EVENT_WRITER, create(event("bulrush.1", "v1", "Pod")), /its own Events/],
+  [EVENT_WRITER, create(event("bulrush.1", "cilium.io/v2", "CiliumNetworkPolicy")), /its own Events/],
+  [{ ...EVENT_WRITER, username: `${EVENT_WRITER.username}2` }, create(event("a", "v1", "Pod"))],
 ];
 
 /** Tries each case. `attempt` returns the message of a refusal, or undefined if the write is admitted. */

@@ -7,6 +7,7 @@ tests:
     input_series:
       - {series: 'bulrush_typha_kind_in_sync{job="pods", instance="typha", kind="KubernetesAdminNetworkPolicy"}', values: 1+0x90}
       - {series: 'bulrush_typha_certificate_expiry_timestamp_seconds{job="pods", instance="typha"}', values: 31536000+0x90}
+      - {series: bulrush_manager_problems, values: 1 0+0x89}
       - {series: 'felix_resync_state{job="pods", instance="a"}', values: 1 2 3+0x88}
       - {series: 'bulrush_source_connected{job="pods", instance="a"}', values: 0 1+0x89}
       # A protection problem that clears quickly, as after a reboot, must not fire an alert.
@@ -98,6 +99,7 @@ tests:
         eval_time: 35m
         exp_samples:
           - {labels: '{alertname="TyphaDown"}', value: 1}
+          - {labels: '{alertname="ManagerDown"}', value: 1}
           - {labels: '{alertname="AgentHighMemoryUsage"}', value: 1}
 
   - name: a dead BGP peer fires once, and a restarting one does not fire

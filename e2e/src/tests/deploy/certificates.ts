@@ -21,14 +21,16 @@ export function assertUsableCertificates(objects: readonly KubeObject[]): void {
   }
 }
 
-/** Asserts that the webhook's registration among `objects` trusts Typha's certificate and has its token. */
+/** Asserts that the registration among `objects` trusts the certificate for both webhooks, and has their token. */
 export function assertUsableWebhook(objects: readonly KubeObject[], namespace: string): void {
-  const { caBundle = "", service } = webhookOf(objects).clientConfig;
   const certificate = new X509Certificate(keyPairOf(objects, "typha-webhook-certs").cert);
-  assert.ok(certificate.checkHost(`calico-typha.${namespace}.svc`));
-  assert.ok(certificate.verify(new X509Certificate(atob(caBundle)).publicKey));
   const token = atob(dataOf(find(objects, "Secret", "typha-webhook-token"))["token"] ?? "");
-  assert.equal(service?.path, `/validate/${token}`);
+  for (const [verb, name] of Object.entries({ validate: "calico-typha", advise: "bulrush-manager" })) {
+    const { caBundle = "", service } = webhookOf(objects, verb).clientConfig;
+    assert.ok(certificate.checkHost(`${name}.${namespace}.svc`), name);
+    assert.ok(certificate.verify(new X509Certificate(atob(caBundle)).publicKey), name);
+    assert.deepEqual([service?.name, service?.path], [name, `/${verb}/${token}`]);
+  }
 }
 
 /** Returns a TLS Secret's certificate and key in PEM. */
@@ -37,7 +39,7 @@ export function keyPairOf(objects: readonly KubeObject[], secret: string): { cer
   return { cert: atob(data["tls.crt"] ?? ""), key: atob(data["tls.key"] ?? "") };
 }
 
-export function webhookOf(objects: readonly KubeObject[]): V1ValidatingWebhook {
+export function webhookOf(objects: readonly KubeObject[], verb = "validate"): V1ValidatingWebhook {
   const { webhooks } = find(objects, "ValidatingWebhookConfiguration", "bulrush");
-  return (webhooks as V1ValidatingWebhook[])[0] ?? assert.fail();
+  return (webhooks as V1ValidatingWebhook[]).find(({ name }) => name === `${verb}.bulrush.io`) ?? assert.fail(verb);
 }

@@ -60,7 +60,7 @@ test("the bundle has a package.json for the packages in the programs and in the 
 });
 
 test("every program reports the version that it was built with", async () => {
-  for (const program of ["bulrush-agent", "bulrush-bgp", "bulrush-typha", "bulrushctl"])
+  for (const program of ["bulrush-agent", "bulrush-bgp", "bulrush-manager", "bulrush-typha", "bulrushctl"])
     assert.equal((await execa(join(bundle, "bin", program), ["--version"])).stdout, VERSION);
 });
 

@@ -150,7 +150,14 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     for (const pod of typhas.values()) await markReady(pod);
     await kubectl("delete", "node", ...nodes.filter((node) => !typhas.has(node)));
     for (const [index, [node, pod]] of [...typhas].slice(0, 2).entries()) {
-      await kubectl("drain", node, "--ignore-daemonsets", "--grace-period=0", "--timeout=120s");
+      await kubectl(
+        "drain",
+        node,
+        "--ignore-daemonsets",
+        "--delete-emptydir-data",
+        "--grace-period=0",
+        "--timeout=120s",
+      );
       // The replacement Typha pod must stay unschedulable instead of returning to the drained node.
       assert.ok(!(await scheduled("calico-typha", 2 - index, 1 + index)).has(node), pod);
     }

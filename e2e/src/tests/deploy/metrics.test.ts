@@ -1,4 +1,4 @@
-/** Checks that Typha, the agent or bulrush-bgp exports every metric that a dashboard or alert queries. */
+/** Checks that Typha, the manager, the agent or bulrush-bgp exports every metric that a dashboard or alert queries. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -100,7 +100,7 @@ labTests(import.meta.filename, () => {
     // Constructing a LabNetwork brings up the loopback device of the test's network namespace.
     new LabNetwork();
     directory = tempDirectory();
-    const [sync = 0, typha = 0, agent = 0, bgp = 0] = await freePorts(4);
+    const [sync = 0, typha = 0, agent = 0, bgp = 0, manager = 0, uploads = 0] = await freePorts(6);
     const commonEnv = { LOGFILEPATH: "none", PROMETHEUSMETRICSENABLED: "true" };
     const env = (prefix: string, overrides: Readonly<Record<string, string>>): Record<string, string> =>
       Object.fromEntries(
@@ -125,6 +125,16 @@ labTests(import.meta.filename, () => {
         },
       }),
       Program.start({
+        name: "bulrush-manager",
+        logFile: join(directory, "manager.log"),
+        env: env("MANAGER_", {
+          TYPHAADDR: "127.0.0.1:1",
+          SERVERPORT: String(uploads),
+          PROMETHEUSMETRICSPORT: String(manager),
+          STATEDIR: tempDirectory(),
+        }),
+      }),
+      Program.start({
         name: "bulrush-agent",
         logFile: join(directory, "agent.log"),
         // The Typha address is unreachable, but the agent serves metrics before it connects.
@@ -139,6 +149,7 @@ labTests(import.meta.filename, () => {
         },
       }),
     );
+    metricsByJob.set("bulrush-manager", await scrapeMetricNames(manager));
     metricsByJob.set("bulrush-bgp", await scrapeMetricNames(bgp));
     metricsByJob.set("calico-typha", await scrapeMetricNames(typha));
     metricsByJob.set("bulrush-agent", await scrapeMetricNames(agent));

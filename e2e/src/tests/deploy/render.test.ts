@@ -1,16 +1,17 @@
-/** Checks the rendered chart, including its consistency with the settings that Typha and the agent accept. */
+/** Checks the rendered chart, including its consistency with the settings that its programs accept. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { programVersion } from "@bulrush/base/version";
 import { FELIX_TABLE, loadConfig } from "@bulrush/config";
+import { MANAGER_TABLE } from "@bulrush/manager/testing";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import type { V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
 import { parse } from "yaml";
 import { helmBinary, prometheusBinaries } from "../../harness/real-cluster/tools.ts";
-import { assertUsableCertificates, keyPairOf } from "./certificates.ts";
+import { assertUsableCertificates, keyPairOf, webhookOf } from "./certificates.ts";
 import {
   CHART,
   containerOf,
@@ -60,6 +61,9 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["monitoring.runbookUrl=docs/runbooks.md", /monitoring.runbookUrl/],
   ["monitoring.agentPort=9093", /monitoring.agentPort/],
   ["typha.port=9098", /typha.healthPort/],
+  ["manager.port=5473", /manager.port.*typha.port/],
+  ["manager.replicas=2", /manager.postgresql.secret/],
+  ["manager.storage.type=disk", /manager.storage.type/],
   ["migration.enabled=true", /namespace of its own/],
 ];
 
@@ -102,6 +106,7 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
     test("sets only settings that exist and load without a warning", () => {
       for (const [name, prefix, table] of [
         ["calico-typha", "TYPHA_", TYPHA_TABLE],
+        ["bulrush-manager", "MANAGER_", MANAGER_TABLE],
         ["bulrush-agent", "FELIX_", FELIX_TABLE],
       ] as const) {
         const container = containerOf(objects, name);
@@ -240,14 +245,77 @@ test("grants access to pods/status only to the agent, and only with the policy t
   }
 });
 
-test("runs the status writer unless it is turned off or migrating, and lets it patch only when confined", async () => {
-  const statusOf = async (...args: string[]): Promise<string[]> =>
-    (await render(args)).flatMap(({ kind, metadata }) => (metadata.name?.startsWith("bulrush-status") ? kind : []));
-  assert.deepEqual(await statusOf("--set=policyStatus.enabled=false"), []);
-  assert.deepEqual(await statusOf(...MIGRATION, "--set=admissionPolicies.enabled=true"), []);
-  const unconfined = await render(["--set=admissionPolicies.enabled=false"]);
-  assert.deepEqual(containerOf(unconfined, "bulrush-status").args, ["write-status", "--bulrush-namespace=kube-system"]);
-  assert.ok(!unconfined.some(({ metadata }) => metadata.name === "bulrush-status-annotation"));
+test("the manager writes no status if it is turned off or migrating, and patches only when confined", async () => {
+  for (const [args, mode, grants] of [
+    [[], "annotations", ["bulrush-manager", "bulrush-status-annotation"]],
+    [["--set=admissionPolicies.enabled=false"], "events", ["bulrush-manager"]],
+    [["--set=policyStatus.enabled=false"], undefined, []],
+    [[...MIGRATION, "--set=admissionPolicies.enabled=true"], undefined, []],
+  ] as const) {
+    const objects = await render(args);
+    assert.equal(envOf(containerOf(objects, "bulrush-manager"))["MANAGER_POLICYSTATUS"], mode);
+    const roles = objects.filter(
+      ({ kind, metadata, rules }) =>
+        kind === "ClusterRole" &&
+        (metadata.name === "bulrush-status-annotation" || JSON.stringify(rules).includes('"events"')),
+    );
+    assert.deepEqual(roles.map(({ metadata }) => metadata.name).sort(), grants);
+  }
+});
+
+test("the manager's storage decides its volume, its update strategy and its resolver", async () => {
+  const rolling = { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } };
+  const postgresql = "--set=manager.postgresql.secret=db,manager.replicas=2";
+  const gitops = `--values=${join(CHART, "values/gitops.yaml")}`;
+  for (const [args, source, strategy, dnsPolicy] of [
+    [[], "emptyDir", rolling, "Default"],
+    [[gitops], "persistentVolumeClaim", { type: "Recreate" }, "Default"],
+    [[gitops, postgresql], undefined, rolling, "ClusterFirstWithHostNet"],
+    [[postgresql, "--set=manager.dnsPolicy=Default"], undefined, rolling, "Default"],
+  ] as const) {
+    const objects = await render(args);
+    const pod = podsOf(objects).get("bulrush-manager");
+    const state = pod?.volumes?.find(({ name }) => name === "state");
+    assert.deepEqual([Object.keys(state ?? {})[1], pod?.dnsPolicy], [source, dnsPolicy]);
+    assert.partialDeepStrictEqual(find(objects, "Deployment", "bulrush-manager")["spec"], { strategy });
+    assert.equal(
+      objects.some(({ kind }) => kind === "PersistentVolumeClaim"),
+      source === "persistentVolumeClaim",
+    );
+    const url = containerOf(objects, "bulrush-manager").env?.find(({ name }) => name === "MANAGER_DATABASEURL");
+    assert.deepEqual(url?.valueFrom?.secretKeyRef, source === undefined ? { name: "db", key: "uri" } : undefined);
+  }
+});
+
+test("both webhooks fail open, and only the manager's sees deletions", async () => {
+  const objects = await render();
+  for (const verb of ["validate", "advise"]) {
+    const { failurePolicy, rules } = webhookOf(objects, verb);
+    assert.deepEqual([failurePolicy, JSON.stringify(rules).includes("DELETE")], ["Ignore", verb === "advise"]);
+  }
+});
+
+test("the hooks may write only Bulrush's CRDs and DaemonSet", async () => {
+  const objects = await render();
+  const namesFor = (kind: string, role: string, resource: string): unknown[] =>
+    (find(objects, kind, role)["rules"] as V1PolicyRule[])
+      .filter(({ resources }) => resources?.includes(resource))
+      .map(({ resourceNames }) => resourceNames?.toSorted());
+  const crds = readdirSync(join(DEPLOY, "crds")).flatMap((group) =>
+    readdirSync(join(DEPLOY, "crds", group)).map((file) => file.replace(/yaml$/, group)),
+  );
+  assert.deepEqual(namesFor("ClusterRole", "bulrush-initialize", "customresourcedefinitions"), [crds.sort()]);
+  assert.deepEqual(namesFor("Role", "bulrush-cleanup", "daemonsets"), [["bulrush-node-cleanup"]]);
+});
+
+test("values/trusted-nodes.yaml confines every pod that has Typha's keys or may read them", async () => {
+  const files = ["hardened", "trusted-nodes"].map((name) => `--values=${join(CHART, "values", name)}.yaml`);
+  const objects = await render(files);
+  find(objects, "ValidatingAdmissionPolicyBinding", "bulrush-mirror-consent");
+  const elsewhere = [...podsOf(objects)]
+    .filter(([, { nodeSelector }]) => nodeSelector?.["node-restriction.kubernetes.io/bulrush"] !== "trusted")
+    .map(([name]) => name);
+  assert.deepEqual(elsewhere.sort(), ["bulrush-agent", "bulrush-node-cleanup", "bulrush-probe"]);
 });
 
 test("cleans up only after an uninstall, and not with cleanupOnUninstall=false", async () => {
@@ -290,18 +358,31 @@ test("passes the agent's node selector and affinity to Typha", async () => {
   );
 });
 
-test("both kinds of agents get the flow export, and an endpoint that they cannot resolve is refused", async () => {
-  const exporting = (otlpEndpoint: string): string =>
-    `--set-json=agent.flowExport=${JSON.stringify({ file: true, otlpEndpoint, otlpSecret: "otlp" })}`;
-  await assert.rejects(render([exporting("http://otel.monitoring.svc:4318")]), { stderr: /cannot resolve Service/ });
-  const pods = podsOf(await render([...MIGRATION, exporting("http://$(NODE_IP):4318")]));
+test("both kinds of agents find the manager, and have a token for it", async () => {
+  const pods = podsOf(await render(MIGRATION));
   for (const name of ["bulrush-agent", "bulrush-shadow"]) {
-    const pod = JSON.stringify(pods.get(name));
-    // Kubernetes expands only the variables that are defined earlier.
-    assert.match(pod, /FELIX_FLOWLOGSFILEENABLED.*status\.hostIP.*FELIX_FLOWLOGSOTLPENDPOINT/);
-    assert.match(pod, /"mountPath":"\/var\/log\/calico\/flowlogs".*"path":"\/var\/log\/calico\/flowlogs"/);
-    assert.match(pod, /"mountPath":"\/etc\/bulrush\/otlp".*"secretName":"otlp"/);
+    const { containers: [container] = [], volumes = [] } = pods.get(name) ?? {};
+    const env = envOf(container ?? assert.fail(name));
+    const token = volumes
+      .flatMap(({ projected }) => projected?.sources ?? [])
+      .find(({ serviceAccountToken }) => serviceAccountToken?.audience === "bulrush-manager");
+    assert.equal(env["FELIX_MANAGERK8SSERVICENAME"], "bulrush-manager");
+    assert.equal(env["FELIX_MANAGERTOKENFILE"], `/etc/bulrush/token/${token?.serviceAccountToken?.path}`);
   }
+});
+
+test("the manager exports flows, and can resolve a Service's name for that", async () => {
+  const flowExport = { file: true, otlpEndpoint: "http://$(NODE_IP):4318", otlpSecret: "otlp" };
+  const pod = podsOf(await render([`--set-json=manager.flowExport=${JSON.stringify(flowExport)}`])).get(
+    "bulrush-manager",
+  );
+  assert.equal(pod?.dnsPolicy, "ClusterFirstWithHostNet");
+  assert.deepEqual(pod.initContainers?.[0]?.securityContext?.runAsUser, 0);
+  const text = JSON.stringify(pod);
+  // Kubernetes expands only the variables that are defined earlier.
+  assert.match(text, /MANAGER_FLOWLOGSFILEENABLED.*status\.hostIP.*OTEL_EXPORTER_OTLP_ENDPOINT/);
+  assert.match(text, /"mountPath":"\/var\/log\/calico\/flowlogs".*"path":"\/var\/log\/calico\/flowlogs"/);
+  assert.match(text, /"mountPath":"\/etc\/bulrush\/otlp".*"secretName":"otlp"/);
 });
 
 test("a migration uses none of Calico's host ports, and gives each node either the agent or the shadow agent", async () => {
@@ -314,7 +395,7 @@ test("a migration uses none of Calico's host ports, and gives each node either t
   const objects = await render([...MIGRATION, "--set=monitoring.enabled=true", affinity]);
   const pods = podsOf(objects);
   // Calico's Typha listens on 5473, 9098 and 9091 or 9093. Felix listens on 9099 and 9091.
-  for (const name of ["calico-typha", "bulrush-shadow"]) {
+  for (const name of ["calico-typha", "bulrush-manager", "bulrush-shadow"]) {
     const env = envOf(pods.get(name)?.containers[0] ?? assert.fail(name));
     const ports = Object.entries(env).filter(([key]) => key.endsWith("PORT") && !key.startsWith("FELIX_PROMETHEUS"));
     assert.ok(ports.length > 0);
@@ -355,8 +436,6 @@ test("renders resources for cert-manager and the Prometheus operator", async () 
   const monitoring = "monitoring.enabled=true,monitoring.operator=true,monitoring.labels.release=prometheus";
   const objects = await render([`--set=certs.from=cert-manager,${monitoring}`]);
   assert.ok(!objects.some(({ kind }) => kind === "Secret"));
-  const keyHolders = objects.filter((object) => /FLOWSIGNINGKEYFILE|typha-flow-key/.test(JSON.stringify(object)));
-  assert.deepEqual(keyHolders.map(({ kind }) => kind).sort(), ["Certificate", "Deployment"]);
   assert.partialDeepStrictEqual(find(objects, "Certificate", "typha-certs")["spec"], {
     secretName: "typha-certs",
     usages: ["client auth", "server auth"],

@@ -3,10 +3,11 @@
  * tests run the command of each hook's Job themselves, with its RBAC, and then mark the Job as complete.
  */
 import assert from "node:assert/strict";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { runCli } from "@bulrush/ctl/testing";
-import { waitFor } from "@bulrush/testkit";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
@@ -14,7 +15,7 @@ import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { CRDS } from "../../harness/paths.ts";
 import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { assertUsableCertificates, assertUsableWebhook, keyPairOf } from "./certificates.ts";
-import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, parseObjects } from "./chart.ts";
+import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, parseObjects, render } from "./chart.ts";
 import { runHook } from "./run-hook.ts";
 
 /** The release name 456 and the namespace 123 would parse as numbers if a template left them unquoted. */
@@ -80,7 +81,7 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
       return (await usable()).files;
     };
     const uninstall = async (): Promise<void> => {
-      await helm("uninstall", RELEASE, "--no-hooks");
+      await helm("uninstall", RELEASE, "--no-hooks", "--ignore-not-found");
       await kubectl("delete", ...GENERATED, "--ignore-not-found");
     };
 
@@ -104,6 +105,33 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
         await helm("rollback", RELEASE);
         await usable();
       });
+
+    test(`${version} registers the webhooks although its wait times out, and leaves no Secret`, async (t) => {
+      t.after(uninstall);
+      const timeOut = async (): Promise<string[]> => {
+        // No pod becomes ready. The initialize hook is not one of Helm's here, so the short timeout cannot affect it.
+        const upgrade = run(binary, "upgrade", "--install", RELEASE, chart, QUICK, "--wait", "--timeout=5s");
+        await assert.rejects(upgrade, /deadline|timed out/);
+        const { code, output } = await runHook(kube, initialize, "bulrush-initialize");
+        assert.equal(code, 0, output);
+        return (await usable()).files;
+      };
+      const initialize = await render([QUICK, `--namespace=${NAMESPACE}`]);
+      const chart = tempDirectory();
+      cpSync(CHART, chart, { recursive: true, filter: (path) => !/hooks.(initialize|cleanup)/.test(path) });
+      const first = await timeOut();
+      assert.deepEqual(await timeOut(), first);
+
+      // A certificate that lacks the manager's name is replaced.
+      const { cert, key } = keyPairOf((await usable()).objects, "typha-certs");
+      const data = { "tls.crt": btoa(cert), "tls.key": btoa(key) };
+      await kubectl("patch", "secret/typha-webhook-certs", `--patch=${JSON.stringify({ data })}`);
+      await timeOut();
+
+      await run(binary, "uninstall", RELEASE);
+      assert.equal(await kubectl("get", ...GENERATED, "--ignore-not-found"), "");
+      await kubectl("delete", "serviceaccount,role,rolebinding,clusterrole,clusterrolebinding", "bulrush-initialize");
+    });
 
     test(`${version} keeps the certificates of the values after a switch to generated ones, and rotates them`, async (t) => {
       t.after(uninstall);

@@ -25,7 +25,7 @@ import { CHART, dataOf, DEPLOY, find, MIGRATION, parseObjects, render } from "./
 const REGISTRATION = "ValidatingWebhookConfiguration";
 const DENIED = /admission webhook "validate.bulrush.io" denied the request/;
 const BUDGET = { BULRUSH_BUDGET: "addresses=1000" };
-const DNS_NAME = "calico-typha.kube-system.svc";
+const DNS_NAMES = ["calico-typha.kube-system.svc", "bulrush-manager.kube-system.svc"];
 const EDGE_CASES: readonly unknown[] = [null, "", [], {}, true, 0, 70_000, "(((", "10.0.0.1/8", [null], { a: 1 }];
 
 function isCovered({ rules = [] }: V1ValidatingWebhook, apiVersion: string, plural: string): boolean {
@@ -54,7 +54,7 @@ test("the script and cert-manager give the API server a certificate for the Serv
   const objects = parseObjects((await execa(join(DEPLOY, "certificates", "make-webhook.sh"))).stdout);
   assertUsableWebhook(objects, "kube-system");
   const managed = await render(["--set=certs.from=cert-manager"]);
-  assert.partialDeepStrictEqual(find(managed, "Certificate", "typha-webhook-certs")["spec"], { dnsNames: [DNS_NAME] });
+  assert.partialDeepStrictEqual(find(managed, "Certificate", "typha-webhook-certs")["spec"], { dnsNames: DNS_NAMES });
   assert.deepEqual(find(managed, REGISTRATION, "bulrush").metadata["annotations"], {
     "cert-manager.io/inject-ca-from": "kube-system/typha-webhook-certs",
   });

@@ -24,6 +24,7 @@ const PORTS = { denied: 3306, allowed: 443, dhcpv6: 546 };
 const PROBE_INTERVAL_MS = 100;
 const WAIT = { timeoutMs: 10 * 60_000, intervalMs: 500 };
 const UNIT = "bulrush-agent.service";
+const MANAGER = "bulrush-manager.service";
 const POLICY = "/etc/bulrush/policy/host.yaml";
 
 /** These units start before udev creates the interface. Only the shutdown stops them. */
@@ -177,6 +178,17 @@ kernelTests(import.meta.filename, () => {
       await guest.shell(`systemd-analyze security --threshold=30 ${UNIT}`);
     });
 
+    it("records denied flows in a local manager, which reads root's private manifests without being root", async () => {
+      await guest.shell(`chmod 600 ${POLICY}; systemctl restart ${MANAGER}`);
+      await waitUntil(`bulrushctl flows | grep -w ${PORTS.denied}`);
+      assert.match(await guest.shell("curl -fsS localhost:9087/"), /<html/);
+      assert.notEqual(await guest.shell(`stat -c %u /proc/${await show("MainPID", MANAGER)}/`), "0");
+      assert.doesNotMatch(await guest.shell("ss -Hltn 'sport = 5474 or sport = 9087'"), /(0\.0\.0\.0|\*|\[::\]):\d/);
+      assert.doesNotMatch(await guest.shell(`journalctl -u ${MANAGER}`), /Failed|EPERM|EACCES|EROFS/);
+      assert.equal(await guest.shell(`systemd-analyze verify ${MANAGER}`), "");
+      await guest.shell(`systemd-analyze security --threshold=30 ${MANAGER}`);
+    });
+
     it("passes no denied packet during a reboot, with an address from DHCP and nftables.service enabled", async () => {
       await staysClosed(async () => {
         await guest.shell(`cp ${POLICY} /root; sed -i 's/interfaceName: [^ ]*/expectedIPs: [${GUEST.ipv4}]/' ${POLICY}
@@ -263,7 +275,8 @@ kernelTests(import.meta.filename, () => {
     it("installs, upgrades and uninstalls as an rpm", async () => {
       const install = (version: string): Promise<string> =>
         guest.shell(`curl -fsS -o /tmp/agent.rpm ${RELEASE_URL}/bulrush-agent-${version}.x86_64.rpm
-          rpm --upgrade --nodeps /tmp/agent.rpm; systemctl is-enabled ${UNIT}; systemctl is-active ${UNIT}`);
+          rpm --upgrade --nodeps /tmp/agent.rpm; systemctl is-enabled ${UNIT}; systemctl is-active ${UNIT}
+          systemctl is-enabled ${MANAGER}; systemctl is-active ${MANAGER}`);
       await install(OLD);
       await waitForPolicy();
       const pid = await show("MainPID");
