@@ -85,7 +85,9 @@ export async function expectNoAlerts(cluster: Cluster): Promise<void> {
   await waitFor(
     "Prometheus to scrape every pod with no pending alert",
     async () => {
-      const pods = (await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=name")).split("\n");
+      const selector = "--selector=k8s-app in (calico-typha,bulrush-manager,bulrush-agent)";
+      const names = await cluster.kubectl("get", "pods", "--namespace=kube-system", selector, "--output=name");
+      const pods = names.split("\n");
       const scraped = await query("min_over_time(up[20s]) == 1 and up offset 20s");
       assert.equal(scraped.length, pods.length, `only these targets are up: ${scraped.join()}`);
       assert.deepEqual(await query("count_over_time(ALERTS[20s])"), []);

@@ -21,6 +21,7 @@ tests:
   - name: a pod that stays blocked fires an alert, and a degraded identity does not
     interval: 1m
     input_series:
+      - {series: bulrush_manager_problems, values: 0+0x20}
       - {series: bulrush_typha_kind_in_sync, values: 1+0x10}
       - {series: 'bulrush_agent_pod_notices{instance="a", kind="BlockedPod"}', values: 1+0x10}
       - {series: 'bulrush_agent_pod_notices{instance="b", kind="DegradedIdentity"}', values: 9+0x10}
@@ -34,6 +35,7 @@ tests:
   - name: a lasting disconnection fires for its agent, and a refused address fires once for the cluster
     interval: 1m
     input_series:
+      - {series: bulrush_manager_problems, values: 0+0x20}
       - {series: bulrush_typha_kind_in_sync, values: 1+0x20}
       - {series: 'bulrush_source_connected{instance="a"}', values: 1 0+0x19}
       - {series: 'bulrush_source_connected{instance="b"}', values: 0+0x8 1+0x11}
@@ -63,6 +65,7 @@ tests:
   - name: each lasting protection problem fires exactly one alert, which resolves with it
     interval: 1m
     input_series:
+      - {series: bulrush_manager_problems, values: 0+0x20}
       - {series: bulrush_typha_kind_in_sync, values: 1+0x10}
       - {series: 'bulrush_agent_protection_problems{instance="a", kind="UnprotectedPod"}', values: 2+0x4 0}
       - {series: 'bulrush_agent_protection_problems{instance="b", kind="TunnelUnavailable"}', values: 1+0x4 0}
