@@ -15,7 +15,11 @@ import { linkToTypha } from "./typha/typha-link.ts";
  * Creates, connects and starts the components. The caller handles signals and loads the settings.
  *
  * ```
- *  Typha, or the datastore --> state source --> ClusterStore
+ *  Typha, or the datastore --> state source --> ClusterStore --+--> record <-- uploads <-- agents
+ *    ^                                                         |      |
+ *    +-- TyphaLink <-- fleet views -- API, console <-----------+------+--> advice webhook
+ *            ^
+ *            +-- policy status, and the other leader tasks --> API server
  * ```
  */
 export function createManager(settings: ManagerConfig, deps: ManagerDependencies) {
@@ -46,6 +50,7 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
 
   return {
     state,
+    record,
     /** Resolves with the address of the API, or is undefined if that is disabled. */
     apiListening: api?.listening,
     /** Stops all components. Call once. */

@@ -277,14 +277,16 @@ test("Explain follows a change that expires without a datastore update", { skip 
 });
 
 // This test is last, because it stops a Typha.
-test("a stopped Typha gives no verdict, and keeps its name and chart on the others", { skip }, async () => {
+test("a stopped manager gives no verdict, and a stopped Typha keeps its name and chart on the others", {
+  skip,
+}, async () => {
   await openPage("");
   await waitForText(page, /Ready Typhas\s+2 of 2/);
   await openPage("#/explain?from=shop/web&to=shop/api&port=9000", 1);
   await page.waitForSelector(".steps");
   await fixture.removeLastTypha();
   await page.waitForSelector(".steps", { hidden: true });
-  await waitForText(page, /Cannot reach this Typha/);
+  await waitForText(page, /Cannot reach the manager/);
   await openPage("");
   await waitForText(page, /typha-2[^a-z]+stopped last seen at/);
   await waitForColor(0, "--series-1");

@@ -3,7 +3,8 @@ import { join } from "node:path";
 import { must, systemClock } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
 import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
-import { type FlowGap, matchesQuery, type RecordedFlow } from "@bulrush/proto/flows";
+import { startTestManager } from "@bulrush/manager/testing";
+import { type FlowGap, type FlowQuery, type FlowRecord, matchesQuery, type RecordedFlow } from "@bulrush/proto/flows";
 import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
@@ -18,17 +19,17 @@ import { shopTraffic } from "./traffic.ts";
 const DEMO_MANIFESTS = join(REPOSITORY, "e2e/demo");
 const DEMO_NODES = ["oak", "elm"];
 
-/** Typhas that serve the demo manifests and the web console, with a sync client for each node. */
+/** Typhas that serve the demo manifests, each with a manager that serves the console, and with a sync client for each node. */
 export interface ConsoleFixture {
-  /** The base URL of each Typha's console. */
+  /** The base URL of each manager's console. */
   readonly urls: readonly string[];
   /** Adds objects to the datastore, replacing those that were last written under `name`. */
   write(name: string, objects: readonly object[]): void;
   /** Connects a client to the last Typha. It stops with the fixture at the latest. */
   connect(hostname: string, info: string, syncer?: "felix" | "bgp"): SyncClient;
-  /** Replaces the records with which the demo's nodes answer flow queries. At first they have `shopTraffic`. */
+  /** Replaces the flows with which the managers answer queries. At first they have `shopTraffic`. */
   record(flows: readonly RecordedFlow[], gaps?: readonly FlowGap[]): void;
-  /** Stops the last Typha and removes it from the Service. */
+  /** Stops the last Typha and its manager, and removes it from the Service. */
   removeLastTypha(): Promise<void>;
   stop(): Promise<void>;
 }
@@ -67,7 +68,6 @@ export async function startConsoleFixture({
       listed.promise.then(() => openDatastoreWriter({ type: "file", directory: services }, { clock })),
   };
   const env = {
-    TYPHA_CONSOLEDIR: site,
     TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
     TYPHA_K8SSERVICEPOLLINTERVALSECS: "1",
   };
@@ -87,15 +87,29 @@ export async function startConsoleFixture({
       hostname,
       info: "bulrush-agent",
       programVersion: "0.1.0",
-      queryFlows: async (query) => ({
-        fromMs: query.sinceMs ?? 0,
-        toMs: Date.now(),
-        nodes: 1,
-        flows: recorded.flows.filter((flow) => flow.node === hostname && matchesQuery(flow, query)),
-        gaps: recorded.gaps.filter(({ node }) => node === hostname),
-      }),
     }),
   );
+  const stops: (() => Promise<void>)[] = [];
+  const managers = servers.map(({ host, port }) =>
+    startTestManager(
+      { after: (stop) => void stops.push(stop) },
+      {},
+      { MANAGER_TYPHAADDR: `${host}:${port}`, MANAGER_CONSOLEDIR: site },
+    ),
+  );
+  // These tests draw flows of workloads that the cluster does not have, and take flows back.
+  const query = async (asked: FlowQuery): Promise<FlowRecord> => ({
+    fromMs: asked.sinceMs ?? 0,
+    toMs: Date.now(),
+    nodes: DEMO_NODES.length,
+    flows: recorded.flows.filter((flow) => matchesQuery(flow, asked)),
+    gaps: recorded.gaps,
+    coverage: [{ namespace: "shop", fromMs: asked.sinceMs ?? 0, runningMs: 1000, observedMs: 990 }],
+  });
+  for (const { record } of managers) Object.assign(record, { query });
+  await waitFor("the managers are in sync", () => managers.every(({ state }) => state.status === "in-sync"), {
+    timeoutMs: 600_000,
+  });
   for (const client of clients) client.report(testReport({ flowLogs: true }));
   const load = new LoadWorker(
     {
@@ -113,7 +127,9 @@ export async function startConsoleFixture({
     intervalMs: 500,
   });
   return {
-    urls: typhas.map(({ adminPort }) => `http://localhost:${adminPort}/`),
+    urls: await Promise.all(
+      managers.map(async ({ apiListening }) => `http://localhost:${(await apiListening)?.port}/`),
+    ),
     write: (name, objects) => write(directory, name, objects),
     connect(hostname, info, syncer = "felix") {
       const client = startTestClient({ servers: servers.slice(-1), hostname, info, syncer });
@@ -122,11 +138,13 @@ export async function startConsoleFixture({
     },
     record: (flows, gaps = []) => void (recorded = { flows, gaps }),
     async removeLastTypha() {
+      await stops.pop()?.();
       await typhas.pop()?.typha.stop();
       write(services, "slices", typhas.map(endpointSlice));
     },
     async stop() {
       await Promise.all([load, ...clients].map((client) => client.stop()));
+      await Promise.all(stops.map((stop) => stop()));
       await Promise.all(typhas.map(({ typha }) => typha.stop()));
     },
   };

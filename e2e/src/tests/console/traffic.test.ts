@@ -79,7 +79,7 @@ test("the map of eight workloads has readable labels, and no edge crosses a box"
     assert.equal(await textOf(shape(id)), label);
   assert.deepEqual([await count(".box[data-id^='harbor/']"), await count(".edge")], [8, 19]);
   await assertReadable();
-  await waitForText(page, /DNS and probes \(16\)[\s\S]*Observed by 2 nodes/);
+  await waitForText(page, /DNS and probes \(16\)[\s\S]*Observed by 2 nodes.*coverage 99%/);
   await click("[name=routine]");
   assert.equal(await textOf(shape("harbor/core kube-system/coredns allowed")), "UDP 53");
 });

@@ -3,11 +3,9 @@ import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { systemClock } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
-import { openDatastore } from "@bulrush/datastore";
+import { startTestManager } from "@bulrush/manager/testing";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
-import { startTestTypha } from "@bulrush/typha/testing";
 import { execa } from "execa";
 import { installCtl } from "../../harness/bundle.ts";
 import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
@@ -15,11 +13,9 @@ import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
 test("bulrushctl console signs a browser in without putting the key in its arguments", {
   skip: skipWithoutBrowser(),
 }, async (t) => {
-  const [site, directory, bin] = [tempDirectory(), tempDirectory(), tempDirectory()];
+  const [site, bin] = [tempDirectory(), tempDirectory()];
   await buildConsole(site);
-  const open = () => openDatastore({ type: "file", directory }, { clock: systemClock({ keepAlive: true }) });
-  const { typha, adminPort } = await startTestTypha({ openDatastore: open }, { TYPHA_CONSOLEDIR: site });
-  t.after(() => typha.stop());
+  const adminPort = (await startTestManager(t, {}, { MANAGER_CONSOLEDIR: site }).apiListening)?.port;
   // Records the address that the desktop would open.
   const opened = join(bin, "opened");
   writeFileSync(join(bin, "xdg-open"), `#!/bin/sh\nprintf %s "$1" >${opened}\n`, { mode: 0o755 });
@@ -32,8 +28,8 @@ test("bulrushctl console signs a browser in without putting the key in its argum
   const page = await launchPage();
   t.after(() => page.browser().close());
   await page.goto(url);
-  await waitFor("the overview", async () =>
-    assert.match(String(await page.evaluate("document.body.innerText")), /typha-1/),
+  await waitFor("the map, which is the first page without Typha", async () =>
+    assert.match(String(await page.evaluate("document.body.innerText")), /Map\s+Flows\s+Policies\s+Explain\s+Map/),
   );
   command.kill("SIGINT");
   const { exitCode, stdout } = await command;

@@ -60,8 +60,12 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
   test("ignores a tenant's pod that has Typha's labels, and says why the real pod is not running", async () => {
     const labels = { "app.kubernetes.io/name": "bulrush", "k8s-app": "calico-typha" };
     for (const namespace of ["tenant", "netpol"]) {
-      await server.admin.create({ apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "default", namespace } });
-      const spec = { containers: [{ name: "main", image: "image" }] };
+      await server.admin.create({
+        apiVersion: "v1",
+        kind: "ServiceAccount",
+        metadata: { name: "bulrush-typha", namespace },
+      });
+      const spec = { serviceAccountName: "bulrush-typha", containers: [{ name: "main", image: "image" }] };
       await server.admin.create({
         apiVersion: "v1",
         kind: "Pod",
@@ -80,5 +84,32 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
     const { code, out } = await run("status");
     assert.equal(code, 1);
     assert.match(out, /No Typha is running in namespace netpol: pod in-netpol is not ready/);
+    assert.match(out, /warning: ManagerNotReady: .*it has no pod/);
+  });
+
+  test("takes neither a mirror pod nor another account's pod for Typha or the manager", async () => {
+    await server.admin.create({
+      apiVersion: "v1",
+      kind: "ServiceAccount",
+      metadata: { name: "default", namespace: "netpol" },
+    });
+    for (const app of ["calico-typha", "bulrush-manager"])
+      for (const [kind, annotations] of Object.entries({ mirror: { "kubernetes.io/config.mirror": "x" }, other: {} })) {
+        const labels = { "app.kubernetes.io/name": "bulrush", "k8s-app": app };
+        const metadata = { name: `false-${kind}-${app}`, namespace: "netpol", labels, annotations };
+        const spec = { nodeName: "b", containers: [{ name: "main", image: "image" }] };
+        await server.admin.create({ apiVersion: "v1", kind: "Pod", metadata, spec });
+      }
+    assert.doesNotMatch((await run("status")).out, /false-/);
+  });
+
+  test("gives the remedy for a volume that is never provisioned", async () => {
+    const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+    const metadata = { name: "bulrush-manager", namespace: "netpol" };
+    await server.admin.create({ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata, spec });
+    assert.match(
+      (await run("status")).out,
+      /warning: ManagerVolumePending: .*\n +Remedy: .*manager.storage.type=ephemeral/,
+    );
   });
 });

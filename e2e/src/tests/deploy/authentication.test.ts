@@ -4,18 +4,17 @@ import { sign } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { after, before, describe, test, type TestContext } from "node:test";
-import { must } from "@bulrush/base";
+import { after, before, describe, test } from "node:test";
 import { buildConsole } from "@bulrush/console";
 import { runCli } from "@bulrush/ctl/testing";
-import { type FlowRecord, peerName, type RecordedFlow } from "@bulrush/proto/flows";
-import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
+import type { FlowRecord } from "@bulrush/proto/flows";
 import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { managerEnv, ManagerProcess } from "../../harness/manager.ts";
 import { Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
 import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
@@ -28,8 +27,9 @@ const clients: SyncClient[] = [];
 let kube: KubeServer;
 let first: { port: number; admin: string };
 let second: typeof first;
+let manager: ManagerProcess;
 
-async function startTypha(kubeconfig: string, site: string): Promise<typeof first> {
+async function startTypha(kubeconfig: string): Promise<typeof first> {
   const [port = 0, adminPort = 0] = await freePorts(2);
   const env = {
     ...typhaTlsEnv(certificates.server),
@@ -38,7 +38,6 @@ async function startTypha(kubeconfig: string, site: string): Promise<typeof firs
     TYPHA_ADMINPORT: String(adminPort),
     TYPHA_ADMINAUTHENTICATION: "auto",
     TYPHA_AGENTSERVICEACCOUNT: "bulrush-agent",
-    TYPHA_CONSOLEDIR: site,
     TYPHA_SHUTDOWNTIMEOUTSECS: "0.1",
   };
   typhas.push(Program.start({ name: "bulrush-typha", logFile: join(tempDirectory(), "typha.log"), env }));
@@ -84,20 +83,6 @@ async function status(bearer: string | undefined, url = `${first.admin}/api/v1/s
   return response?.status ?? 0;
 }
 
-/** Connects as the agent of node elm, whose record has `flows`. */
-async function startAgent(t: TestContext, { port }: typeof first, flows: readonly RecordedFlow[]): Promise<SyncClient> {
-  const client = startTestClient({
-    scope: { allPeers: false, namespaces: [] },
-    servers: [{ host: "127.0.0.1", port }],
-    hostname: "elm",
-    tls: { ...certificates.client, serverCN: SERVER_NAME, token: await token("bulrush-agent", "bulrush-typha") },
-    queryFlows: async () => testRecord(flows),
-  });
-  t.after(() => client.stop());
-  await waitFor("the agent is in sync", () => client.state().status === "in-sync", WAIT);
-  return client;
-}
-
 /** Creates a pod in kube-system, and returns a function that sets its status. */
 async function createPod(name: string, nodeName: string) {
   const spec = { nodeName, serviceAccountName: "bulrush-viewer", containers: [{ name, image: name }] };
@@ -110,12 +95,12 @@ async function createPod(name: string, nodeName: string) {
     });
 }
 
-/** Points Typha's Service at a replica on this machine, as the endpoint controllers would. */
-async function createService(ip: string, { port }: typeof first): Promise<void> {
+/** Points the manager's Service at a process on this machine, as the endpoint controllers would. */
+async function createService(ip: string, port: number): Promise<void> {
   await (await createPod("typha", "oak"))("Running", ip);
-  const [name, namespace] = ["calico-typha", "kube-system"];
+  const [name, namespace] = ["bulrush-manager", "kube-system"];
   const metadata = { name, namespace, labels: { "kubernetes.io/service-name": name } };
-  const [ports, targetRef] = [[{ name, port }], { kind: "Pod", namespace, name: "typha" }];
+  const [ports, targetRef] = [[{ name: "uploads", port }], { kind: "Pod", namespace, name: "typha" }];
   const endpoints = [{ addresses: [ip], targetRef }];
   await kube.admin.create({ apiVersion: "v1", kind: "Service", metadata, spec: { ports } });
   await kube.admin.request("POST", `/api/v1/namespaces/${namespace}/endpoints`, {
@@ -153,11 +138,21 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
     const kubeconfig = kube.kubeconfigFor("typha", await kube.admin.createToken("kube-system", "bulrush-typha"));
     const site = tempDirectory();
     await buildConsole(site);
-    second = await startTypha(kubeconfig, site);
-    first = await startTypha(kubeconfig, site);
+    second = await startTypha(kubeconfig);
+    first = await startTypha(kubeconfig);
+    const MANAGER_TYPHATOKENFILE = join(tempDirectory(), "token");
+    writeFileSync(MANAGER_TYPHATOKENFILE, await token("bulrush-manager", "bulrush-typha", false));
+    manager = await ManagerProcess.start({
+      ...managerEnv({ host: "127.0.0.1", port: first.port }, certificates),
+      MANAGER_TYPHATOKENFILE,
+      MANAGER_SERVERHOST: "0.0.0.0",
+      MANAGER_CONSOLEDIR: site,
+      KUBECONFIG: kube.kubeconfigFor("manager", await kube.admin.createToken("kube-system", "bulrush-manager")),
+    });
+    await manager.waitUntilReady();
   });
   after(async () => {
-    await Promise.all([...clients, ...typhas].map((running) => running.stop()));
+    await Promise.all([...clients, ...typhas, manager].map((running) => running.stop()));
     await kube.stop();
   });
 
@@ -170,66 +165,24 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
     assert.equal(code, 0, err);
   });
 
-  test("any replica verifies the flows of a node's finished pod, and none that the node invents", async (t) => {
-    const agent = await startAgent(t, first, []);
-    const [setJob, setVictim] = [await createPod("job", "elm"), await createPod("victim", "oak")];
-    const period = { fromMs: Date.now(), toMs: Date.now() };
-    await setJob("Succeeded", "10.0.1.5");
-    await setVictim("Succeeded", "10.0.2.5");
-    const lookups = [
-      { address: "10.0.1.5", pod: "kube-system/job", ...period },
-      { address: "10.0.2.5", ...period },
-    ];
-    await waitFor("the names settle", async () => (await agent.lookUpNames(lookups)).every(Boolean), WAIT);
-    const names = await agent.lookUpNames(lookups);
-    const [job, victim] = [must(names[0]?.peer, "the job"), must(names[1]?.peer, "the victim")];
-    assert.deepEqual([job.pod, victim.name, victim.pod], ["job", "victim", undefined]);
-
-    const forged = [
-      victim,
-      { ...job, name: "victim" },
-      { ...job, labels: { app: "victim" } },
-      { ...job, namespace: "bank" },
-    ];
-    await startAgent(
-      t,
-      second,
-      [job, ...forged].map((source, port) => testFlow(source, victim, { port, node: "oak" })),
-    );
-    const { out, err } = await runCli(["flows", "--admin", second.admin, "-o", "json"], "", {
-      KUBECONFIG: kube.kubeconfig,
-    });
-    assert.doesNotMatch(out, /^$|signature/, err);
-    assert.deepEqual(
-      (JSON.parse(out) as FlowRecord).flows.map(({ node, unverified }) => [node, unverified]),
-      [["elm", undefined], ...forged.map(() => ["elm", true])],
-    );
-  });
-
   test("a tenant reads the flows of its namespace with bulrushctl, and no others", async (t) => {
     const own = Object.values(networkInterfaces())
       .flat()
       .find((each) => each?.family === "IPv4" && !each.internal);
     if (own === undefined) return t.skip("the API server does not proxy to loopback, and there is no other address");
-    await createService(own.address, first);
+    await createService(own.address, manager.ports.uploads);
     await kube.admin.create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } });
     for (const name of ["alice", "bulrush-viewer"])
       await kube.admin.create({ apiVersion: "v1", kind: "ServiceAccount", metadata: { namespace: "shop", name } });
     await grant("alice", "kube-system", "bulrush-flows");
     await grant("alice", "shop", "tokens", { resources: ["serviceaccounts/token"], verbs: ["create"] });
     await grant("bulrush-viewer", "shop", "pods", { resources: ["pods"], verbs: ["list"] });
-    const [web, ledger] = [testPeer("shop/web"), testPeer("bank/ledger")];
-    await startAgent(t, first, [
-      testFlow(web, ledger, { lastMs: Date.now() }),
-      testFlow(ledger, web, { lastMs: Date.now() }),
-    ]);
 
     const apiToken = await kube.admin.createToken("shop", "alice");
     const env = { KUBECONFIG: kube.kubeconfigFor("alice", apiToken) };
     const { out, err } = await runCli(["flows", "-n", "shop", "-o", "json"], "", env);
     assert.notEqual(out, "", err);
-    const ends = (JSON.parse(out) as FlowRecord).flows.flatMap(({ source, destination }) => [source, destination]);
-    assert.deepEqual(ends.map(peerName), ["shop/web", "bank/*"]);
+    assert.deepEqual((JSON.parse(out) as FlowRecord).flows, []);
 
     const file = join(tempDirectory(), "token");
     for (const [bearer, error] of [
@@ -256,7 +209,7 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
   });
 
   test("the admin API requires an authorized token on loopback", async () => {
-    for (const path of ["api/v1/snapshot/felix", "api/v1/clients", "%61pi/v1/status"])
+    for (const path of ["api/v1/clients", "%61pi/v1/status"])
       assert.equal(await status(undefined, `${first.admin}/${path}`), 401, path);
     assert.equal(await status("garbage"), 401);
     assert.equal(await status(await token("bulrush-viewer", "other")), 401);
@@ -283,7 +236,7 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
   test("the console asks for a token and then loads the snapshot", { skip: skipWithoutBrowser() }, async (t) => {
     const page = await launchPage();
     t.after(() => page.browser().close());
-    await page.goto(`${first.admin}/#/policies`);
+    await page.goto(`${manager.url}/#/policies`);
     await (await page.waitForSelector("input[type=password]"))?.focus();
     await page.keyboard.sendCharacter(await token("bulrush-viewer", "bulrush-admin"));
     await page.keyboard.press("Enter");

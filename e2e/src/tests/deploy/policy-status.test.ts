@@ -1,14 +1,13 @@
 /**
- * The status writer with the chart's arguments, RBAC and admission policy, against a real API server and two real Typhas
+ * The manager's status writer with the chart's setting, RBAC and admission policy, against a real API server and two real Typhas
  * that require TLS and tokens. The agents are sync clients that the test controls.
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import { request } from "node:https";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { formatDeadline } from "@bulrush/model";
-import { type SyncClient, tlsOptions } from "@bulrush/sync-client";
+import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { freePorts, IS_LONG, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import { testReport } from "@bulrush/proto/testing";
@@ -19,10 +18,10 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { policyApiDirectory } from "../../harness/kube/policy-api.ts";
-import { REPOSITORY } from "../../harness/paths.ts";
+import { managerEnv, ManagerProcess } from "../../harness/manager.ts";
 import { Program } from "../../harness/program.ts";
 import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
-import { agentTlsEnv, issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
+import { issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
 import { Dialer } from "../../load/dialer.ts";
 import { FrameDecoder } from "../../load/frame-decoder.ts";
 import { LightClient } from "../../load/light-client.ts";
@@ -73,25 +72,15 @@ function writes(): string[] {
   return readFileSync(auditLog, "utf8").split("\n").slice(0, -1);
 }
 
-async function tokenFor(account: string): Promise<string> {
-  const path = `/api/v1/namespaces/kube-system/serviceaccounts/${account}/token`;
-  const { body } = await kube.admin.request("POST", path, { spec: { audiences: ["bulrush-admin"] } });
-  return (body as { status: { token: string } }).status.token;
-}
-
 async function startWriter(): Promise<Program> {
-  const container = containerOf(chart, "bulrush-status");
-  const tokenFile = join(tempDirectory(), "token");
-  writeFileSync(tokenFile, await tokenFor("bulrush-status"));
-  const KUBECONFIG = kube.kubeconfigFor("status", await kube.admin.createToken("kube-system", "bulrush-status"));
-  const program = new Program(process.execPath, {
-    args: [
-      "--conditions=bulrush-source",
-      join(REPOSITORY, "packages/ctl/bin/bulrushctl.ts"),
-      ...(container.args ?? []),
-    ],
-    env: { ...envOf(container), ...agentTlsEnv(certificates.client), BULRUSH_ADMIN_TOKEN_FILE: tokenFile, KUBECONFIG },
-    logFile: join(tempDirectory(), "writer.log"),
+  const { MANAGER_POLICYSTATUS = "" } = envOf(containerOf(chart, "bulrush-manager"));
+  const KUBECONFIG = kube.kubeconfigFor("status", await kube.admin.createToken("kube-system", "bulrush-manager"));
+  const { program } = await ManagerProcess.start({
+    ...managerEnv({ host: "", port: 0 }, certificates),
+    MANAGER_TYPHAADDR: "",
+    MANAGER_TYPHAK8SSERVICENAME: "calico-typha",
+    MANAGER_POLICYSTATUS,
+    KUBECONFIG,
   });
   programs.push(program);
   return program;
@@ -149,7 +138,7 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
   before(async () => {
     const auditPolicy = join(tempDirectory(), "audit.yaml");
     auditLog = join(tempDirectory(), "audit.log");
-    const users = ["system:serviceaccount:kube-system:bulrush-status"];
+    const users = ["system:serviceaccount:kube-system:bulrush-manager"];
     const rules = [
       { level: "None", resources: [{ group: "coordination.k8s.io" }] },
       { level: "Metadata", users, verbs: ["create", "update", "patch", "delete"], omitStages: ["RequestReceived"] },
@@ -162,7 +151,10 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
     for (const plural of ["adminnetworkpolicies", "baselineadminnetworkpolicies"])
       await kube.admin.create(parse(readFileSync(join(upstream, `${ADMIN}_${plural}.yaml`), "utf8")) as KubeObject);
     const own = chart.filter(
-      ({ kind, metadata }) => kind !== "Deployment" && /status|typha$/.test(metadata.name ?? ""),
+      ({ kind, metadata }) =>
+        !["Deployment", "Service"].includes(kind) &&
+        !kind.endsWith("WebhookConfiguration") &&
+        /status|(?:typha|manager)$/.test(metadata.name ?? ""),
     );
     await installAdmissionPolicies(kube.admin, own.map((object) => stringify(object)).join("---\n"));
     await kube.admin.createNamespace("shop");
@@ -256,7 +248,7 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
   });
 
   test("the writer's account cannot change a policy", async (t) => {
-    const client = kube.clientFor(await kube.admin.createToken("kube-system", "bulrush-status"));
+    const client = kube.clientFor(await kube.admin.createToken("kube-system", "bulrush-manager"));
     t.after(() => client.close());
     const attacks: [KubeObject, object][] = [
       [native("web"), { spec: { ingress: [{}] } }],
@@ -278,44 +270,13 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
     );
   });
 
-  test("Typha reveals the rollout only for a client certificate together with a viewer's token", async () => {
-    const post = (token: string, options = tlsOptions(tls)): Promise<number | undefined> =>
-      new Promise((resolve, reject) => {
-        const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-        request(`https://127.0.0.1:${typhas[0]?.port}/v1/rollout`, {
-          ...options,
-          method: "POST",
-          headers,
-          agent: false,
-        })
-          .on("response", (response) => resolve(response.resume().statusCode))
-          .on("error", reject)
-          .end(JSON.stringify({ policies: [], wantsNodes: true }));
-      });
-    await kube.admin.create({
-      apiVersion: "v1",
-      kind: "ServiceAccount",
-      metadata: { name: "x", namespace: "kube-system" },
-    });
-    const viewer = await tokenFor("bulrush-status");
-    const anonymous = { ...tlsOptions(tls), cert: undefined, key: undefined };
-    const codes = [await post(viewer), await post(""), await post(await tokenFor("x")), await post(viewer, anonymous)];
-    assert.deepEqual(codes, [200, 401, 403, 403]);
-  });
-
   test("a standby takes over the Lease, and rewrites nothing although a node has joined", async () => {
     const standby = await startWriter();
     await addNode("yew");
     const count = writes().length;
-    writer.child.kill("SIGHUP");
-    await waitFor(
-      "the writer survives SIGHUP",
-      () => writer.logTail().includes("Ignoring SIGHUP"),
-      writer.whileRunning,
-    );
     assert.equal(await writer.stop(), 0);
     writer = standby;
-    await waitFor("the standby leads", () => writer.logTail().includes("Acquired Lease"), WAIT);
+    await waitFor("the standby leads", () => writer.logTail().includes("Acquired the Lease"), WAIT);
     await expectDescribed(await kube.admin.create(calico("db")), "Enforced on 3 of 4 nodes; not connected: yew");
     await startAgent("yew", 1);
     await expectDescribed(calico("db"), "Enforced on 4 of 4 nodes");

@@ -1,4 +1,3 @@
-import type { TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
 import { tempDirectory, testRandom } from "@bulrush/testkit";
@@ -13,7 +12,7 @@ export { MANAGER_TABLE } from "../config/manager-table.ts";
  * `dependencies` has a datastore or `env` has MANAGER_TYPHAADDR.
  */
 export function startTestManager(
-  t: TestContext,
+  t: { after(cleanUp: () => Promise<void>): void },
   dependencies: Partial<ManagerDependencies> = {},
   env: Readonly<Record<string, string>> = {},
 ): ReturnType<typeof createManager> {
