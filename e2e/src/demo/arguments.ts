@@ -19,18 +19,18 @@ export interface DemoArguments {
 
 export const DEMO_HELP = `Usage: npm start -- [--once] [-f PATH] [-o json] [--datastore file|kubernetes|etcdv3]
 
-Run a small cluster on this machine, with two Typhas and one agent per node. Each Node, Pod and workload in the manifests
-becomes a network namespace, and each pod listens on its containerPorts.
+Run a small cluster on this machine, with two Typhas, the manager and one agent per node. Each Node, Pod and workload in
+the manifests becomes a network namespace, and each pod listens on its containerPorts.
 
 The demo starts with a copy of e2e/demo in which the namespace shop has no policies. It observes the shop's traffic,
 suggests policies, checks them, applies them with a deadline and confirms them. Before it confirms, it tests every
 connection between pods, prints a connectivity table and compares it with 'bulrushctl explain'.
 
 Edit a manifest to see the updated table and the propagation latency. Type 1 or 2 and press Enter to stop or start that
-Typha. The console is served at http://localhost:9097/, or on a free port if 9097 is in use.
+Typha. The console is served at http://localhost:9087/, or on a free port if 9087 is in use.
 
 The demo does not change the host's network. Root is not required if unprivileged user namespaces are enabled. If
-namespaces are not available, only the Typhas and the console run, and the verdicts are computed, not probed.
+namespaces are not available, only the Typhas and the manager run, and the verdicts are computed, not probed.
 
 Options:
   -f, --file PATH     Run the manifests in this file or directory as they are, without drafting policies.

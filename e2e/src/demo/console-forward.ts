@@ -2,16 +2,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import type { AddressInfo, NetConnectOpts } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { MANAGER_PORT } from "../harness/manager.ts";
 import { startRelay } from "./relay.ts";
 
 /**
- * Forwards the Typha console through a Unix socket, because the host cannot reach the demo's network namespace.
+ * Forwards the manager's console through a Unix socket, because the host cannot reach the demo's network namespace.
  * ```
- *   browser ──> localhost:9097 ──> Unix socket ──> the admin port of a running Typha
+ *   browser ──> localhost:9087 ──> Unix socket ──> the manager's API
  *               host network                       demo network
  * ```
  */
-const PREFERRED_PORT = 9097;
 const SOCKET_ENV = "BULRUSH_DEMO_CONSOLE_SOCKET";
 const URL_ENV = "BULRUSH_DEMO_CONSOLE";
 
@@ -21,14 +21,14 @@ export function consoleUrl(): string | undefined {
 }
 
 /**
- * Listens on localhost:9097, or on a free port if that fails, and forwards to the Unix socket. Passes the socket's path
+ * Listens on localhost:9087, or on a free port if that fails, and forwards to the Unix socket. Passes the socket's path
  * and the URL to the demo in environment variables. Returns a function that stops the relay.
  */
 export async function startHostRelay(): Promise<() => void> {
   const directory = mkdtempSync(join(tmpdir(), "bulrush-console-"));
   const path = join(directory, "console.sock");
   const listen = (port: number) => startRelay({ port, host: "127.0.0.1" }, () => ({ path }));
-  const server = await listen(PREFERRED_PORT).catch(() => listen(0));
+  const server = await listen(MANAGER_PORT).catch(() => listen(0));
   process.env[SOCKET_ENV] = path;
   process.env[URL_ENV] = `http://localhost:${(server.address() as AddressInfo).port}/`;
   return () => {
@@ -37,8 +37,8 @@ export async function startHostRelay(): Promise<() => void> {
   };
 }
 
-/** Forwards the Unix socket to the address that `target` returns. Does nothing if forwarding is not enabled. */
-export async function startDemoRelay(target: () => NetConnectOpts | undefined): Promise<void> {
+/** Forwards the Unix socket to `target`. Does nothing if forwarding is not enabled. */
+export async function startDemoRelay(target: NetConnectOpts): Promise<void> {
   const path = process.env[SOCKET_ENV];
-  if (path !== undefined) await startRelay({ path }, target);
+  if (path !== undefined) await startRelay({ path }, () => target);
 }

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
-import type { NetConnectOpts, TcpNetConnectOpts } from "node:net";
+import type { AddressInfo, NetConnectOpts } from "node:net";
 import { join } from "node:path";
 import type { Update } from "@bulrush/model";
 import { freePorts, waitFor } from "@bulrush/testkit";
 import { fetchClients } from "../harness/endpoints.ts";
 import { SyncObserver } from "../harness/lab/sync-observer.ts";
+import { ManagerProcess, managerEnv } from "../harness/manager.ts";
 import { type Env, Program } from "../harness/program.ts";
 import { type SyncTls, typhaTlsEnv } from "../harness/tls.ts";
+import { startRelay } from "./relay.ts";
 
 export const TYPHA_NAMES: readonly string[] = ["typha-1", "typha-2"];
 const HOST = "127.0.0.1";
@@ -24,25 +26,42 @@ interface Replica {
 interface ControlPlaneOptions {
   readonly workDir: string;
   readonly tls: SyncTls;
-  /** Settings of both Typhas, including their datastore. */
+  /** The datastore's settings. */
   readonly env: Env;
+  /** Additional settings of the manager. */
+  readonly managerEnv: Env;
 }
 
-/** Two Typhas on loopback that read one datastore, and that can be stopped and started one at a time. */
+/** The manager, and two Typhas on loopback that read one datastore and can be stopped and started one at a time. */
 export class ControlPlane {
+  readonly manager: ManagerProcess;
   readonly #options: ControlPlaneOptions;
   readonly #replicas: readonly Replica[];
   #connections = 0;
 
-  private constructor(options: ControlPlaneOptions, replicas: readonly Replica[]) {
+  private constructor(options: ControlPlaneOptions, replicas: readonly Replica[], manager: ManagerProcess) {
+    this.manager = manager;
     this.#options = options;
     this.#replicas = replicas;
   }
 
   static async start(options: ControlPlaneOptions): Promise<ControlPlane> {
     const ports = await freePorts(2 * TYPHA_NAMES.length);
-    const replicas = TYPHA_NAMES.map((name) => ({ name, syncPort: ports.pop() ?? 0, adminPort: ports.pop() ?? 0 }));
-    const plane = new ControlPlane(options, replicas);
+    const replicas = TYPHA_NAMES.map(
+      (name): Replica => ({ name, syncPort: ports.pop() ?? 0, adminPort: ports.pop() ?? 0 }),
+    );
+    // The manager has its own relay, so that it does not take a turn from the agents.
+    const relay = await startRelay({ host: HOST, port: 0 }, () => {
+      const replica = replicas.find(({ running }) => running !== undefined);
+      return replica && { host: HOST, port: replica.syncPort };
+    });
+    const typha = { host: HOST, port: (relay.address() as AddressInfo).port };
+    const manager = await ManagerProcess.start({
+      ...options.env,
+      ...managerEnv(typha, options.tls),
+      ...options.managerEnv,
+    });
+    const plane = new ControlPlane(options, replicas, manager);
     for (const replica of replicas) plane.#start(replica);
     return plane;
   }
@@ -55,12 +74,6 @@ export class ControlPlane {
   nextSyncAddress(): NetConnectOpts | undefined {
     const replica = this.#running[this.#connections++ % this.#running.length];
     return replica && { host: HOST, port: replica.syncPort };
-  }
-
-  /** Returns the admin address of the first running Typha. */
-  adminAddress(): TcpNetConnectOpts | undefined {
-    const [replica] = this.#running;
-    return replica && { host: HOST, port: replica.adminPort };
   }
 
   /** Stops the named Typha, or starts it if it is stopped. The last running Typha is not stopped. */
@@ -105,7 +118,7 @@ export class ControlPlane {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#replicas.map((replica) => this.#stop(replica)));
+    await Promise.all([this.manager.stop(), ...this.#replicas.map((replica) => this.#stop(replica))]);
   }
 
   #start(replica: Replica): void {

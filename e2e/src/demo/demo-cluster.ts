@@ -1,6 +1,5 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "@bulrush/base";
 import { formatProblem } from "@bulrush/convert";
 import { loadRepository } from "@bulrush/analysis/repository";
 import { type CliResult, runCli } from "@bulrush/ctl/testing";
@@ -13,6 +12,7 @@ import { type LabPlan, planLab } from "../harness/lab/plan.ts";
 import { explainFlows, type ProbedFlow, probeFlows } from "../harness/lab/session.ts";
 import { directoryStore, type LabStore, type StoreSyncResult } from "../harness/lab/store.ts";
 import { FlowEvaluator } from "../harness/lab/verdicts.ts";
+import { UPLOAD_PORT } from "../harness/manager.ts";
 import type { Env } from "../harness/program.ts";
 import { issueSyncTls } from "../harness/tls.ts";
 import type { DemoDatastore } from "./arguments.ts";
@@ -28,7 +28,7 @@ interface DemoClusterOptions {
   readonly path: string;
   readonly workDir: string;
   readonly datastore: DemoDatastore;
-  readonly typhaEnv: Env;
+  readonly managerEnv: Env;
   /** Whether to create nodes and pods and run agents, which requires the lab's namespaces. */
   readonly hasKernel: boolean;
 }
@@ -37,7 +37,8 @@ interface DemoClusterOptions {
  * The demo's processes and network. Without a kernel, only the left half exists.
  * ```
  *   manifests ──loadRepository──> datastore ─┬─> typha-1 ─┬─> relay ─┬─> agent ──> kernel of a node ──> pods
- *                                            └─> typha-2 ─┘          └─> agent ──> kernel of a node ──> pods
+ *                                            └─> typha-2 ─┤          └─> agent ──> kernel of a node ──> pods
+ *                               console, bulrushctl <── manager <──flows──┘
  * ```
  */
 export class DemoCluster {
@@ -56,9 +57,9 @@ export class DemoCluster {
     this.#lab = lab;
   }
 
-  /** Starts the datastore and the Typhas. Call {@link load} to fill the datastore and start the agents. */
+  /** Starts the datastore, the Typhas and the manager. Call {@link load} to fill the datastore and start the agents. */
   static async start(options: DemoClusterOptions): Promise<DemoCluster> {
-    const { datastore, hasKernel, typhaEnv, workDir } = options;
+    const { datastore, hasKernel, workDir } = options;
     const manifestDir = join(workDir, "manifests");
     mkdirSync(manifestDir, { recursive: true });
     const lab = hasKernel
@@ -66,7 +67,10 @@ export class DemoCluster {
       : undefined;
     const store = lab?.store ?? directoryStore(manifestDir);
     const tls = lab?.tls ?? issueSyncTls();
-    const controlPlane = await ControlPlane.start({ workDir, tls, env: { ...store.typhaEnv, ...typhaEnv } });
+    // The agents look for the manager at Typha's address.
+    const uploads = hasKernel && { MANAGER_SERVERHOST: FABRIC_ADDRESS, MANAGER_SERVERPORT: String(UPLOAD_PORT) };
+    const managerEnv = { ...uploads, ...options.managerEnv };
+    const controlPlane = await ControlPlane.start({ workDir, tls, env: store.typhaEnv, managerEnv });
     if (hasKernel) await startRelay({ host: FABRIC_ADDRESS, port: SYNC_PORT }, () => controlPlane.nextSyncAddress());
     return new DemoCluster(options, store, controlPlane, lab);
   }
@@ -114,10 +118,9 @@ export class DemoCluster {
     return runCli(args, "", this.#store.typhaEnv);
   }
 
-  /** Returns the arguments with which `bulrushctl` reaches a running Typha. */
+  /** Returns the arguments with which `bulrushctl` reaches the manager. */
   adminOption(): string[] {
-    const { host, port } = must(this.controlPlane.adminAddress(), "a running Typha");
-    return ["--admin", `http://${host}:${port}`];
+    return ["--admin", this.controlPlane.manager.url];
   }
 
   /** Waits until every agent has applied the loaded manifests. Returns the nodes that each running Typha serves. */

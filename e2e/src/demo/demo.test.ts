@@ -161,7 +161,7 @@ test("demo moves the agents when a Typha stops, reports the effect of an edit, a
     child.kill("SIGKILL");
   });
   await waitForOutput(/Ctrl-C exits/, 0);
-  const url = /Typha console: (\S+)/.exec(stderr)?.[1] ?? "";
+  const url = /Console: (\S+)/.exec(stderr)?.[1] ?? "";
   assert.match(await (await fetch(url)).text(), /<script type="module" src="console\.js">/);
   const fleet = async (): Promise<FleetView> => (await (await fetch(`${url}api/v1/fleet`)).json()) as FleetView;
   await waitFor("both Typhas report a healthy fleet", async () => {

@@ -144,14 +144,16 @@ async function runDemo(options: DemoArguments, workDir: string, signal: AbortSig
   const url = consoleUrl();
   const consoleDir = join(workDir, "console");
   if (url !== undefined) await buildConsole(consoleDir);
-  const typhaEnv = url === undefined ? {} : { TYPHA_CONSOLEDIR: consoleDir };
-  const cluster = await DemoCluster.start({ path, workDir, datastore, typhaEnv, hasKernel: HAS_KERNEL });
+  const managerEnv = url === undefined ? {} : { MANAGER_CONSOLEDIR: consoleDir };
+  const cluster = await DemoCluster.start({ path, workDir, datastore, managerEnv, hasKernel: HAS_KERNEL });
   const run = async (): Promise<number> => {
-    await startDemoRelay(() => cluster.controlPlane.adminAddress());
+    const { manager } = cluster.controlPlane;
+    await startDemoRelay({ host: "127.0.0.1", port: manager.ports.admin });
     if (datastore !== "file") progress(`Started the ${datastore} datastore; loading the manifests`);
     await load(cluster);
     printAgents(await cluster.waitForSync());
     if (HAS_KERNEL) progress(`Programmed all nodes in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
+    await manager.waitUntilReady();
     const test = async () => {
       // Edits count from here on. The draft has already been applied.
       if (options.hasStory) watcher = new ManifestWatcher(path);
@@ -160,8 +162,7 @@ async function runDemo(options: DemoArguments, workDir: string, signal: AbortSig
     };
     const { flows, isPassed } = await (options.hasStory ? tellStory(cluster, path, test) : test());
     if (options.once) return isPassed ? 0 : 1;
-    if (url !== undefined)
-      progress(`Typha console: ${url}\n  the traffic map: ${url}#/map${HAS_KERNEL ? "" : "?unused=1"}`);
+    if (url !== undefined) progress(`Console: ${url}\n  the traffic map: ${url}#/map${HAS_KERNEL ? "" : "?unused=1"}`);
     return interact(cluster, watcher, flows, options, signal);
   };
   try {
@@ -222,7 +223,7 @@ async function main(args: readonly string[]): Promise<number> {
     if (namespaceProblem === undefined) return await runInsideLab();
     progress(`Namespaces are not available (${namespaceProblem}).`);
     progress(
-      "Only the Typhas and the console will run. Without agents and pods, the verdicts are computed, not probed.",
+      "Only the Typhas and the manager will run. Without agents and pods, the verdicts are computed, not probed.",
     );
     return await runHere(options);
   } finally {

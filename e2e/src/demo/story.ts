@@ -69,7 +69,7 @@ export async function tellStory<T>(cluster: DemoCluster, directory: string, test
     return out;
   };
 
-  print("\n1. Observe. The shop has no policies of its own yet, and every node records its pods' connections.", "bold");
+  print("\n1. Observe. The shop has no policies of its own yet, and every node reports its pods' connections.", "bold");
   if (cluster.hasKernel) await recordTraffic(cluster);
   else print("No pods run here, so the commands read a saved record of this demo with --flows.");
   await run("flows -n shop", record);
