@@ -6,7 +6,7 @@ import { podDeletionsBench, revocationBench } from "./conntrack.ts";
 import { datastoreBench } from "./datastore.ts";
 import { dnsBench } from "./dns.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
-import { flowsBench, processesBench, scaleBench, webhookBench } from "./processes/bench.ts";
+import { flowsBench, managerBench, processesBench, scaleBench, webhookBench } from "./processes/bench.ts";
 import { type Bench, FILTERS } from "./row.ts";
 
 const BENCHES: readonly Bench[] = [
@@ -14,6 +14,7 @@ const BENCHES: readonly Bench[] = [
   scaleBench,
   webhookBench,
   flowsBench,
+  managerBench,
   calcBench,
   datastoreBench,
   dataplaneBench,
@@ -26,11 +27,12 @@ const BENCHES: readonly Bench[] = [
   dnsBench,
 ];
 
-const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX]
+const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX] [--database NAME]
 
   --quick       Run the short form
-  --size SIZE   Run only one cluster size. scale: tenth or full. processes: small or large.
+  --size SIZE   Run only one cluster size. scale and manager: tenth or full. processes: small or large.
   --mix MIX     Run only one mix of namespaces and policies. scale: uniform or tenant.
+  --database NAME  Run only one database. manager: sqlite or postgres.
 
 Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?}.
   reference     Calico's result, measured in the same run
@@ -51,6 +53,7 @@ function readArgs() {
       options: {
         size: { type: "string" },
         mix: { type: "string" },
+        database: { type: "string" },
         quick: { type: "boolean", default: false },
         help: { type: "boolean", short: "h", default: false },
       },

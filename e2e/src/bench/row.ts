@@ -1,8 +1,10 @@
 import type { BenchRow } from "@bulrush/testkit/bench";
 
 /** The options that limit a run to some of its clusters. */
-export const FILTERS = ["size", "mix"] as const;
+export const FILTERS = ["size", "mix", "database"] as const;
 export type Filter = (typeof FILTERS)[number];
+
+export const DATABASES = ["sqlite", "postgres"] as const;
 
 export interface BenchOptions extends Readonly<Partial<Record<Filter, string>>> {
   readonly quick: boolean;
@@ -13,7 +15,7 @@ export interface Bench {
   readonly name: string;
   readonly summary: string;
   /** The values that each filter accepts. A benchmark without this field accepts no filter. */
-  readonly filters?: Readonly<Record<Filter, readonly string[]>>;
+  readonly filters?: Readonly<Partial<Record<Filter, readonly string[]>>>;
   /** Runs the benchmark and calls `print` with each result as soon as it is available. */
   run(options: BenchOptions, print: (row: BenchRow) => void): Promise<void>;
 }

@@ -5,8 +5,9 @@ import { execa } from "execa";
 import { buildBundle } from "../../harness/bundle.ts";
 import { PID_NAMESPACE } from "../../harness/lab/enter.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
+import { preparePostgres } from "../../harness/postgres-server.ts";
 import { unshareCommand } from "../in-namespace.ts";
-import type { Bench, BenchOptions } from "../row.ts";
+import { type Bench, type BenchOptions, DATABASES } from "../row.ts";
 import type { MixName } from "./mixes.ts";
 import type { SizeName } from "./workload.ts";
 
@@ -35,7 +36,7 @@ function onTestbed(name: string, sizes: readonly SizeName[], mixes: readonly Mix
     summary,
     filters: { size: sizes, mix: mixes },
     async run(options, print) {
-      const { quick, progress, size: onlySize, mix: onlyMix } = options;
+      const { quick, progress, size: onlySize, mix: onlyMix, database } = options;
       const run = execa({ stderr: "inherit" });
       await run({ cwd: REPOSITORY })`npm run --silent setup:kube`;
       progress("Building the bundles");
@@ -47,7 +48,8 @@ function onTestbed(name: string, sizes: readonly SizeName[], mixes: readonly Mix
         (onlyMix === undefined ? mixes : [onlyMix]).map((mix) => [size, bundle, mix]),
       );
       for (const cluster of clusters) {
-        const node = [process.execPath, "--conditions=bulrush-source", main, ...cluster, ...(quick ? ["--quick"] : [])];
+        const flags = [...(quick ? ["--quick"] : []), ...(database === undefined ? [] : [`--database=${database}`])];
+        const node = [process.execPath, "--conditions=bulrush-source", main, ...cluster, ...flags];
         for await (const line of run`${unshareCommand()} ${PID_NAMESPACE} --mount-proc ${node}`)
           print(JSON.parse(line) as BenchRow);
       }
@@ -82,3 +84,19 @@ export const flowsBench: Bench = onTestbed(
   ["uniform"],
   "accuracy, CPU time and memory of the shipped agent's flow record at 10,000 new connections per second",
 );
+
+const managerRuns = onTestbed(
+  "manager",
+  ["full"],
+  ["uniform"],
+  "CPU time, memory, latency and disk use of the shipped manager with 5,000 nodes, on SQLite and PostgreSQL",
+);
+
+export const managerBench: Bench = {
+  ...managerRuns,
+  filters: { size: ["tenth", "full"], database: DATABASES },
+  async run(options, print) {
+    if (options.database !== "sqlite") await preparePostgres();
+    await managerRuns.run(options, print);
+  },
+};

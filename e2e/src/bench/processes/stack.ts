@@ -1,6 +1,5 @@
 /** A Typha and one node agent, of Bulrush or of Calico. Each agent has a network namespace of its own. */
 import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
@@ -8,6 +7,7 @@ import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { NetNamespace } from "../../harness/lab/namespace.ts";
+import { deviceOf } from "../../harness/lab/network.ts";
 import { type Env, Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, type SyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 import { nodeAddress, nodeName, type Pod } from "./workload.ts";
@@ -42,11 +42,6 @@ export function countBytesFrom(port: number, device?: string): () => number {
   const match = `${device === undefined ? "" : `oifname "${device}" `}tcp sport ${port}`;
   execFileSync("nft", [`table ${table} { chain output { type filter hook output priority 0; ${match} counter; }; }`]);
   return () => Number(/bytes (\d+)/.exec(execFileSync("nft", [`list table ${table}`], { encoding: "utf8" }))?.[1]);
-}
-
-/** Returns the name that Calico's CNI plugin gives to the host side of a pod's veth pair. */
-function deviceOf({ namespace, name }: Pick<Pod, "namespace" | "name">): string {
-  return `cali${createHash("sha1").update(`${namespace}.${name}`).digest("hex").slice(0, 11)}`;
 }
 
 function ip(namespace: NetNamespace, commands: readonly string[]): void {

@@ -1,10 +1,10 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { comparisonSummary, comparisonTable, highlightsTable } from "./comparison.ts";
-import { fillBlocks, table } from "./markdown.ts";
+import { fillBlocks, NOT_MEASURED, table } from "./markdown.ts";
 import { ratioPlot, scalePlot } from "./plots.ts";
-import { formatQuantity, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
+import { formatNumber, formatQuantity, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
 import { sizingGuide, withRequests } from "./sizing.ts";
 import { nodesTable, scaleTable } from "./scale-tables.ts";
 
@@ -33,6 +33,24 @@ function flowsTable({ sizes }: Results): string {
   );
 }
 
+/** Compares the databases at the largest measured size. */
+function managerTable(): string {
+  if (!existsSync(join(REPOSITORY, RESULTS_DIRECTORY, "manager.jsonl"))) return NOT_MEASURED;
+  const results = readResults("manager");
+  const { parameters, rows } = results.sizes.reduce((_, larger) => larger);
+  const lines = [...Map.groupBy(rows, ({ metric }) => metric)].map(([metric, group]) => {
+    const cell = (database: string): string => {
+      const row = group.find((each) => each.case["database"] === database);
+      return row === undefined ? "" : formatQuantity(row.value, row.unit);
+    };
+    const { limit, unit = "" } = group[0] ?? {};
+    const target = limit === undefined ? "" : formatQuantity(limit, unit);
+    return [metric.replace(/^./, (first) => first.toUpperCase()), cell("sqlite"), cell("postgres"), target];
+  });
+  const fleet = ["nodes", "pods", "connections"].map((name) => `${formatNumber(Number(parameters[name]))} ${name}`);
+  return `${table([fleet.join(", "), "SQLite", "PostgreSQL", "Target"], lines)}\n\n${describeRun(results)}`;
+}
+
 /** Returns the contents of every file that depends on the stored benchmark results, keyed by repository path. */
 export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
   const [processes, scale, flows] = [readResults("processes"), readResults("scale"), readResults("flows")];
@@ -54,6 +72,7 @@ export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
       scale: scaleTable(scale),
       nodes: nodesTable(scale),
       flows: `${flowsTable(flows)}\n\n${describeRun(flows)}`,
+      manager: managerTable(),
     }),
     fill("README.md", { highlights: highlightsTable(processes) }),
     fill("docs/how-to/scale-typha.md", { requests: sizingGuide(scale) }),

@@ -7,7 +7,7 @@ import { type SizeName, SIZES } from "../processes/workload.ts";
 
 export const RESULTS_DIRECTORY = "docs/performance";
 
-/** The runs of the `processes`, `scale` or `flows` benchmark. */
+/** The runs of the `processes`, `scale`, `flows` or `manager` benchmark. */
 export interface Results {
   /** The row that describes the runs. It lists all their dates and commits. */
   readonly machine: BenchRow;
@@ -47,8 +47,8 @@ function mergeMachines(first: BenchRow, all: readonly BenchRow[]): BenchRow {
 }
 
 /**
- * Parses the output of one or more runs of a benchmark, in any order. The last run of a size and mix replaces the
- * earlier ones. Ignores other lines, such as those that npm prints.
+ * Parses the output of one or more runs of a benchmark, in any order. The last run of a size, mix and database
+ * replaces the earlier ones. Ignores other lines, such as those that npm prints.
  */
 export function parseResults(bench: string, text: string): Results {
   const invalid = new Error(`${bench}.jsonl is not the output of "npm run bench -- ${bench}"`);
@@ -56,7 +56,7 @@ export function parseResults(bench: string, text: string): Results {
   let run: BenchRow | undefined;
   for (const line of text.split("\n").filter((each) => each.startsWith("{"))) {
     const row = JSON.parse(line) as BenchRow;
-    const key = `${row.case["size"]}/${row.case["mix"]}`;
+    const key = `${row.case["size"]}/${row.case["mix"]}/${row.case["database"]}`;
     const cluster = clusters.get(key);
     if (row.metric === "machine") run = row;
     else if (run?.bench !== bench) throw invalid;

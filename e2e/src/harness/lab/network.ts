@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { type Address, cidrOf, formatAddress, formatCidr } from "@bulrush/ip";
 import { openRouteConnection, type RouteConnection, type RouteOperation } from "@bulrush/netlink";
@@ -21,6 +22,11 @@ export interface LabHost {
 export interface LabPod {
   readonly plan: PodPlan;
   readonly namespace: NetNamespace;
+}
+
+/** Returns the name that Calico's CNI plugin gives to the host side of a pod's veth pair. */
+export function deviceOf({ namespace, name }: { readonly namespace: string; readonly name: string }): string {
+  return `cali${createHash("sha1").update(`${namespace}.${name}`).digest("hex").slice(0, 11)}`;
 }
 
 function sysctl(path: string, value: string): void {

@@ -1,0 +1,86 @@
+import { createPrivateKey, type KeyObject, sign } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { Agent, request } from "node:https";
+import { text } from "node:stream/consumers";
+import { createSecureContext } from "node:tls";
+import { must } from "@bulrush/base";
+import type { FlowUpload } from "@bulrush/proto/flows";
+import type { KubeFiles } from "../../harness/kube/kube-files.ts";
+import type { TlsFiles } from "../../harness/tls.ts";
+import { nodeName } from "../processes/workload.ts";
+import type { Fleet } from "./fleet.ts";
+
+export const AGENT_ACCOUNT = "bulrush-agent";
+/** A flow is at least this old when it is uploaded. */
+export const FLOW_AGE_MS = 5000;
+
+/** Returns the token that the API server would give to the agent of a node. */
+function tokenOf(node: string, key: KeyObject): string {
+  const claims = {
+    sub: `system:serviceaccount:kube-system:${AGENT_ACCOUNT}`,
+    aud: ["bulrush-manager"],
+    exp: Math.floor(Date.now() / 1000) + 86_400,
+    "kubernetes.io": { node: { name: node } },
+  };
+  const signed = [{ alg: "RS256" }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
+  return [...signed, sign("sha256", Buffer.from(signed.join(".")), key).toString("base64url")].join(".");
+}
+
+/** Uploads as the fleet's agents do: each has its own token and TLS connection, and one upload in flight. */
+export class Agents {
+  readonly #fleet: Fleet;
+  readonly #port: number;
+  readonly #nodes;
+
+  /** @param startMs When the agents begin to record. */
+  constructor(fleet: Fleet, port: number, client: TlsFiles, kube: KubeFiles, startMs: number) {
+    this.#fleet = fleet;
+    this.#port = port;
+    const key = createPrivateKey(readFileSync(kube.serviceAccountKey));
+    const [ca, cert, clientKey] = [client.caFile, client.certFile, client.keyFile].map((file) => readFileSync(file));
+    const secureContext = createSecureContext({ ca, cert, key: clientKey });
+    this.#nodes = Array.from({ length: fleet.size.nodes }, (_, number) => ({
+      token: tokenOf(nodeName(number), key),
+      // The certificate has a common name and no address.
+      agent: new Agent({ keepAlive: true, secureContext, checkServerIdentity: () => undefined }),
+      sequence: 0,
+      coveredMs: startMs,
+      last: Promise.resolve(),
+    }));
+  }
+
+  /** Uploads all flows of a node, or none. Resolves after the commit, and rejects if the manager refuses. */
+  upload(number: number, hasFlows: boolean): Promise<void> {
+    const node = must(this.#nodes[number], "a node");
+    return (node.last = node.last.then(async () => {
+      const [fromMs, toMs] = [node.coveredMs, Date.now()];
+      const flows = hasFlows ? this.#fleet.flowsOf(number, toMs - FLOW_AGE_MS, toMs - FLOW_AGE_MS) : [];
+      const identity = { node: nodeName(number), stream: "bench", sequence: ++node.sequence };
+      const upload: FlowUpload = { ...identity, sentMs: toMs, fromMs, toMs, trustedResolvers: [], flows, gaps: [] };
+      node.coveredMs = toMs;
+      await this.#post(node, upload);
+    }));
+  }
+
+  close(): void {
+    for (const { agent } of this.#nodes) agent.destroy();
+  }
+
+  async #post(node: { readonly agent: Agent; readonly token: string }, upload: FlowUpload): Promise<void> {
+    const headers = { "content-type": "application/json", authorization: `Bearer ${node.token}` };
+    const sent = request(`https://127.0.0.1:${this.#port}/v1/flows`, { method: "POST", agent: node.agent, headers });
+    const body = JSON.stringify({ ...upload, sentMs: Date.now() });
+    let response: IncomingMessage;
+    try {
+      [response] = (await once(sent.end(body), "response")) as [IncomingMessage];
+    } catch (error) {
+      // The manager may close an idle connection just as it is used again.
+      if (sent.reusedSocket) return this.#post(node, upload);
+      throw error;
+    }
+    const answer = await text(response);
+    if (response.statusCode !== 204) throw new Error(`An upload failed with ${response.statusCode}: ${answer}`);
+  }
+}
