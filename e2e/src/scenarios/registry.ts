@@ -25,6 +25,7 @@ import { oracleVxlan } from "./oracle-vxlan.ts";
 import { policyOnly } from "./policy-only.ts";
 import { randomKernel } from "./random-kernel.ts";
 import { realCluster } from "./real-cluster.ts";
+import { record } from "./record/scenario.ts";
 import { release } from "./release/scenario.ts";
 import { revocation } from "./revocation/scenario.ts";
 import { robustness } from "./robustness/scenario.ts";
@@ -56,6 +57,7 @@ export const SCENARIOS: readonly Scenario[] = [
   cluster,
   operations,
   soak,
+  record,
   realCluster,
   noHarm,
   neighbors,
