@@ -215,8 +215,6 @@ export class LightClient {
         stream.sequence = message.sequence;
         return;
       case "snapshot":
-      case "flow-request":
-      case "name-reply":
         return;
       case "position":
         this.#position.set(message.position.kind, message.position);

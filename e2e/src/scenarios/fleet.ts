@@ -203,10 +203,10 @@ async function checkPermissions(operator: Operator): Promise<void> {
   assert.match(exec.err, /"alice" cannot \w+ resource "pods\/exec"/);
 }
 
-/** The console needs its session key, and survives the loss of the Typha that it started with. */
+/** The console needs its session key, and survives the loss of the manager that it started with. */
 async function checkConsole(operator: Operator): Promise<void> {
   const output = operator.start("console", "--no-browser");
-  const [, typha = "", origin = "", key = ""] = await waitFor(
+  const [, manager = "", origin = "", key = ""] = await waitFor(
     "the console's address",
     () => /console of (pod\/\S+)\. [^]*(http:\S+)\/sign-in#(\S+)/.exec(output()) ?? assert.fail(output()),
     CLUSTER_WAIT,
@@ -218,8 +218,10 @@ async function checkConsole(operator: Operator): Promise<void> {
   assert.match(await get("/", ""), /^200 <!doctype html>/i);
   assert.match(await get("/api/v1/fleet", "guess"), /^401 /);
   assert.match(await get("/api/v1/snapshot/felix", key), /^200 [^]*no-guests/);
-  await operator.kubectl("delete", typha);
-  assert.match(await get("/api/v1/fleet", key), /^200 \{"healthy"/);
+  await operator.kubectl("delete", manager);
+  await operator.kubectl("rollout", "status", "deployment/bulrush-manager");
+  const hasFleet = async (): Promise<void> => assert.match(await get("/api/v1/fleet", key), /^200 \{"healthy"/);
+  await waitFor("the console to reach the new manager", hasFleet, CLUSTER_WAIT);
 }
 
 /** Stops an agent and stores an invalid policy. `status` must name both, and `diagnostics` must work meanwhile. */
@@ -266,6 +268,17 @@ async function checkProblems(operator: Operator): Promise<void> {
   await operator.expectStatus(0, /3 of 3 connected/);
 }
 
+/** Enforcement and the commands that report on it do not depend on the manager. */
+async function checkWithoutManager(operator: Operator): Promise<void> {
+  await operator.kubectl("scale", "deployment/bulrush-manager", "--replicas=0");
+  await operator.expectStatus(0, /3 of 3 connected/, /The manager is not running/);
+  operator.cluster.controlPlane.write("third.json", isolate("without-manager"));
+  await operator.run("apply", "-f", "third.json");
+  assert.match(await operator.run("wait", "-f", "third.json"), /applied on 3 nodes/);
+  await operator.run("limits");
+  assert.match((await operator.try("flows")).err, /No manager is running/);
+}
+
 async function checkWithoutTypha(operator: Operator): Promise<void> {
   await operator.kubectl("scale", "deployment/calico-typha", "--replicas=0");
   await operator.expectStatus(1, /unhealthy/, /No Typha is running in namespace network-policy/);
@@ -285,6 +298,7 @@ export const fleet: Scenario = {
       checkPermissions,
       checkConsole,
       checkProblems,
+      checkWithoutManager,
       checkWithoutTypha,
     ];
     await withCluster(async (cluster) => {
@@ -293,7 +307,12 @@ export const fleet: Scenario = {
       const { code, err } = await operator.try("status");
       assert.deepEqual([code, /Cannot find Bulrush in the cluster/.test(err)], [1, true], err);
       await install(operator);
-      await operator.expectStatus(0, /is healthy \(namespace network-policy\)/, /3 of 3 connected/);
+      await operator.expectStatus(
+        0,
+        /is healthy \(namespace network-policy\)/,
+        /3 of 3 connected/,
+        /The manager has no volume/,
+      );
       for (const check of checks) {
         progress(check.name);
         await check(operator);

@@ -8,7 +8,7 @@ import { CLUSTER_WAIT } from "./deadline.ts";
 import { BULRUSH_PODS, isBuiltIn, type Network } from "./install.ts";
 import { REPOSITORY } from "../paths.ts";
 
-/** Fails if a current Typha or agent pod has restarted or has logged anything but an info line. */
+/** Fails if a current Typha, manager or agent pod has restarted or has logged anything but an info line. */
 export async function expectQuietLogs(cluster: Cluster): Promise<void> {
   const lines = (await cluster.kubectl("logs", ...BULRUSH_PODS, "--tail=-1", "--prefix")).split("\n");
   const warnings = lines.filter((line) => !line.includes('"level":"info"'));
@@ -18,12 +18,14 @@ export async function expectQuietLogs(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Asserts that Typha has no capabilities and the agent only NET_ADMIN, plus DAC_OVERRIDE if it installs CNI plugins.
+ * Asserts that Typha and the manager have no capabilities, and the agent only NET_ADMIN, plus DAC_OVERRIDE if it
+ * installs CNI plugins.
  */
 export async function expectMinimalCapabilities(cluster: Cluster, network: Network): Promise<void> {
   // Bit numbers from linux/capability.h.
   const agent = (1 << 12) | (isBuiltIn(network) ? 1 << 1 : 0);
-  for (const [workload, mask] of Object.entries({ "deployment/calico-typha": 0, "daemonset/bulrush-agent": agent })) {
+  const masks = { "deployment/calico-typha": 0, "deployment/bulrush-manager": 0, "daemonset/bulrush-agent": agent };
+  for (const [workload, mask] of Object.entries(masks)) {
     const status = await cluster.kubectl("exec", "--namespace=kube-system", workload, "--", "cat", "/proc/1/status");
     for (const set of ["CapEff", "CapBnd"]) assert.match(status, new RegExp(`^${set}:\\s0*${mask.toString(16)}$`, "m"));
   }

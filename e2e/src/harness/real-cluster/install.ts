@@ -13,10 +13,10 @@ export function isBuiltIn(network: Network): network is Exclude<Network, CniNetw
   return network === "bulrush" || network === "bgp";
 }
 
-/** kubectl arguments that select Typha's and the agents' pods. */
+/** kubectl arguments that select the pods of Typha, the manager and the agents. */
 export const BULRUSH_PODS: readonly string[] = [
   "--namespace=kube-system",
-  "--selector=k8s-app in (calico-typha,bulrush-agent)",
+  "--selector=k8s-app in (calico-typha,bulrush-manager,bulrush-agent)",
 ];
 
 /** Returns the `skip` option for a scenario that starts a cluster: false for root, otherwise the reason. */
@@ -44,7 +44,7 @@ export async function install(cluster: Cluster, network: Network): Promise<void>
   await cluster.waitForDns();
 }
 
-/** Waits until every Typha, agent and BGP pod is up to date and available. */
+/** Waits until every Typha, manager, agent and BGP pod is up to date and available. */
 export async function waitForRollout(cluster: Cluster): Promise<void> {
   const bgp = await cluster.kubectl(
     "get",
@@ -53,6 +53,7 @@ export async function waitForRollout(cluster: Cluster): Promise<void> {
     "--ignore-not-found",
     "--output=name",
   );
-  for (const workload of ["deployment/calico-typha", "daemonset/bulrush-agent", ...(bgp === "" ? [] : [bgp])])
+  const workloads = ["deployment/calico-typha", "deployment/bulrush-manager", "daemonset/bulrush-agent"];
+  for (const workload of [...workloads, ...(bgp === "" ? [] : [bgp])])
     await cluster.kubectl("rollout", "status", "--namespace=kube-system", `--timeout=${DEADLINE_SECONDS}s`, workload);
 }

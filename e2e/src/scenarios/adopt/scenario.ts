@@ -14,6 +14,7 @@ import {
   skipWithoutRoot,
   waitForRollout,
 } from "../../harness/real-cluster/install.ts";
+import { addDefaultStorage } from "../../harness/real-cluster/storage.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import { bulrushctl, kubectl } from "../mistakes/clients.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
@@ -49,7 +50,7 @@ async function waitForFleet(cluster: Cluster): Promise<void> {
   await bulrushctl(cluster, "status --wait");
 }
 
-/** Records the application's traffic, and checks that the record survives a restart of every Typha and agent. */
+/** Records the application's traffic, and checks that the record survives a restart of every pod of Bulrush. */
 async function observe(cluster: Cluster, application: Application, network: Network): Promise<void> {
   if (isBuiltIn(network)) await installChart(cluster, network);
   await application.start();
@@ -66,19 +67,18 @@ async function observe(cluster: Cluster, application: Application, network: Netw
     );
     await waitFor("the record", async () => expectObserved(await readRecord(cluster)), CLUSTER_WAIT);
   });
-  progress("Restarting every Typha and agent");
+  progress("Restarting every Typha, manager and agent");
   // A starting agent reads the connection table, which would hide the loss of its record.
   for (const { sandbox } of cluster.nodes)
     await sandbox.shell("for family in ipv4 ipv6; do conntrack -D -f $family -p tcp --state TIME_WAIT || true; done");
+  const restartMs = Date.now();
   await cluster.kubectl("delete", "pods", ...BULRUSH_PODS);
   await waitForFleet(cluster);
   const record = await readRecord(cluster);
   cluster.controlPlane.write(RECORD_FILE, record);
   expectObserved(record);
-  assert.deepEqual(
-    new Set(record.gaps.map(({ node, kind }) => `${node} ${kind}`)),
-    new Set(cluster.nodes.map(({ name }) => `${name} not-recording`)),
-  );
+  const coverage = record.coverage?.find(({ namespace }) => namespace === "shop") ?? assert.fail("No coverage of shop");
+  assert.ok(coverage.fromMs < restartMs && coverage.observedMs > 0, JSON.stringify(coverage));
   await showGuide(cluster, "observe-traffic");
 }
 
@@ -102,6 +102,7 @@ export async function adoptOn(
   const application = new Application(cluster);
   const unobserved = unobservedCalls(UNOBSERVED_CALLS, seededRandom(seed));
   await cluster.apply(...BASE_OBJECTS);
+  await addDefaultStorage(cluster);
   await observe(cluster, application, network);
   await showGuide(cluster, "suggest-policies");
   const policies = readDraft(cluster);

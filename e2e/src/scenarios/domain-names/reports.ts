@@ -60,8 +60,16 @@ async function checkReports(dns: DnsLab, { name, address, result, status }: (typ
   // The flow log samples packets, so one attempt may not be enough.
   await waitFor(`the denial of ${name} is logged`, async () => {
     await dns.expect(POD, [address], false, isOpen ? 80 : ALLOWED_PORT);
-    assert.match(await ctl(dns, "flows", "--to", address, "--verdict", "deny"), reason);
+    const { out, err } = await runCli(["flows", "--to", address, "--verdict", "deny", "--admin", await managerOf(dns)]);
+    assert.match(out, reason, out + err);
   });
+}
+
+let manager: Promise<string> | undefined;
+
+/** Starts the host's manager on first use, and returns the URL of its API. */
+function managerOf(dns: DnsLab): Promise<string> {
+  return (manager ??= dns.lab.startManager().then(({ api }) => api.url));
 }
 
 async function ctl(dns: DnsLab, ...args: readonly string[]): Promise<string> {

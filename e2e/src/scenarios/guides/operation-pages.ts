@@ -88,7 +88,7 @@ export async function monitor(reader: Reader): Promise<void> {
   assert.match(await reader.followGuide("enable-monitoring"), /STATUS: deployed/);
   await waitForRollout(reader.cluster);
   await reader.shell(
-    "kubectl get -n kube-system service/{calico-typha,bulrush-agent}-metrics configmap/grafana-dashboards-config",
+    "kubectl get -n kube-system service/{calico-typha,bulrush-manager,bulrush-agent}-metrics configmap/grafana-dashboards-config",
   );
   for (const { addresses } of reader.cluster.nodes)
     assert.match(await reader.shell(`curl -fsS http://${addresses[0]}:9091/metrics`), /^felix_resync_state 3$/m);

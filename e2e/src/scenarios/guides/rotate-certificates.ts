@@ -5,10 +5,10 @@ import type { Reader } from "./reader.ts";
 
 const SAVE_CA = "kubectl -n kube-system get configmap typha-ca -o jsonpath='{.data.caBundle}'";
 
-/** Prints each Typha's and agent's files that differ from their Secret or ConfigMap. */
+/** Prints each Typha's, manager's and agent's files that differ from their Secret or ConfigMap. */
 const OUTDATED_FILES = `
   k() { kubectl -n kube-system "$@"; }
-  for pair in calico-typha:typha-certs bulrush-agent:node-certs; do
+  for pair in calico-typha:typha-certs bulrush-manager:typha-certs bulrush-agent:node-certs; do
     expected=$(k get secret "\${pair#*:}" -o jsonpath='{.data.tls\\.crt}' | base64 -d; ${SAVE_CA})
     for pod in $(k get pods -l "k8s-app=\${pair%:*}" -o name); do
       [ "$(k exec "$pod" -- cat /etc/bulrush/tls/tls.crt /etc/bulrush/tls/ca.crt)" = "$expected" ] && continue

@@ -223,6 +223,6 @@ export async function claimAddresses(
     async () => assert.deepEqual(await testbed.problems(), []),
     CLUSTER_WAIT,
   );
-  assert.deepEqual(await honestContainers(), containers, "Typha or another node's agent has restarted");
+  assert.deepEqual(await honestContainers(), containers, "Typha, the manager or another node's agent has restarted");
   return totals;
 }

@@ -1,18 +1,25 @@
-/** Poses as a node's agent with the forged record in the file that is its argument, until that file is deleted. */
-import { existsSync, readFileSync } from "node:fs";
-import type { FlowRecord } from "@bulrush/proto/flows";
-import type { SyncClientOptions } from "@bulrush/sync-client";
-import { startTestClient } from "@bulrush/sync-client/testing";
-import { waitFor } from "@bulrush/testkit";
+/** Sends the uploads of the `Forgery` on standard input to the manager, and prints their statuses as a JSON array. */
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { request } from "node:https";
+import { json } from "node:stream/consumers";
+import type { FlowUpload } from "@bulrush/proto/flows";
 
-export type Forgery = Pick<SyncClientOptions, "servers" | "hostname" | "tls"> & { readonly record: FlowRecord };
+export interface Forgery {
+  readonly url: string;
+  /** The agents' client certificate and its key, in PEM. */
+  readonly cert: string;
+  readonly key: string;
+  readonly uploads: readonly { readonly token: string; readonly upload: FlowUpload }[];
+}
 
-const [file = ""] = process.argv.slice(2);
-const { record, ...options } = JSON.parse(readFileSync(file, "utf8")) as Forgery;
-const client = startTestClient({
-  ...options,
-  scope: { allPeers: false, namespaces: [] },
-  queryFlows: async () => record,
-});
-await waitFor("the end of the attack", () => !existsSync(file), { timeoutMs: 600_000, intervalMs: 100 });
-await client.stop();
+const { url, cert, key, uploads } = (await json(process.stdin)) as Forgery;
+const statuses = [];
+for (const { token, upload } of uploads) {
+  const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
+  const sent = request(url, { method: "POST", headers, cert, key, rejectUnauthorized: false, agent: false });
+  const body = JSON.stringify({ ...upload, sentMs: Date.now() });
+  const [response] = (await once(sent.end(body), "response")) as [IncomingMessage];
+  statuses.push(response.resume().statusCode);
+}
+process.stdout.write(JSON.stringify(statuses));

@@ -5,7 +5,7 @@ import { type Network, skipWithoutRoot } from "../../harness/real-cluster/instal
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 import { claimAddresses } from "./claims.ts";
-import { forgeFlows } from "./flows.ts";
+import { forgeFlows, poseAsBulrush } from "./flows.ts";
 import { listTunnels, sendThroughServices, sendToTunnels, spoofFromOutside, spoofFromPods } from "./forgeries.ts";
 import { Testbed } from "./testbed.ts";
 
@@ -41,6 +41,7 @@ async function attack(testbed: Testbed, options: ScenarioOptions): Promise<Scena
       await testbed.checkVictims();
     });
   await attempt("Forged flows", () => forgeFlows(testbed));
+  await attempt("Mirror pods as Typha and the manager", () => poseAsBulrush(testbed));
   await attempt("False claims", async () => Object.assign(figures, await claimAddresses(testbed, options)));
   if (failures.length > 0) throw new Error(failures.join("\n\n"));
   const kinds = new Set(listTunnels(testbed).map(({ device }) => device.linkinfo?.info_kind));

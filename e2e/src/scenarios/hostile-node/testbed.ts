@@ -9,11 +9,12 @@ import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { addNodes, BULRUSH_PODS, installChart, isBuiltIn, type Network } from "../../harness/real-cluster/install.ts";
 import { CLUSTER_IPS, NODE_PORT, pod } from "../../harness/real-cluster/workloads.ts";
+import { bulrushctl } from "../mistakes/clients.ts";
 import { familyOf, Host, type Link } from "./host.ts";
 import { assertNone, type Probe, Probes } from "./probes.ts";
 
 export const HOSTILE_NODE = "node-3";
-/** Typha runs on node-2, because a node that runs Typha holds its credentials. */
+/** Typha and the manager run on node-2, because a node that runs one of them holds its credentials. */
 const NODES = ["node-1", "node-2", "node-3"] as const;
 const PODS = {
   victim: "node-1",
@@ -155,13 +156,15 @@ export class Testbed implements Disposable {
 
   /** Returns the recorded flows of the testbed's pods. */
   async flows(): Promise<FlowRecord> {
-    return JSON.parse(await this.#bulrushctl("flows -n default -o json")) as FlowRecord;
+    return JSON.parse((await bulrushctl(this.cluster, "flows -n default -o json")).stdout) as FlowRecord;
   }
 
   /** Returns the problems that `bulrushctl status` reports, one line each. */
   async problems(): Promise<string[]> {
     const { problems } = JSON.parse(await this.#bulrushctl("status -o json || true")) as FleetView;
-    return problems.map(({ kind, subject, message }) => `${kind}: ${subject}: ${message}`);
+    // The cluster has no StorageClass.
+    const unexpected = problems.filter(({ kind }) => kind !== "EphemeralStorage");
+    return unexpected.map(({ kind, subject, message }) => `${kind}: ${subject}: ${message}`);
   }
 
   /**
@@ -245,7 +248,7 @@ export class Testbed implements Disposable {
     assertNone(describe(this.denied.filter(({ receivers }) => receivers.size > 0)), "were delivered against policy");
   }
 
-  /** Returns the pods of Typha and the agents. */
+  /** Returns the pods of Typha, the manager and the agents. */
   async bulrushPods(): Promise<Pod[]> {
     return (await this.cluster.get<{ items: Pod[] }>("pods", ...BULRUSH_PODS)).items;
   }
