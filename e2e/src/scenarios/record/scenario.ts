@@ -51,11 +51,12 @@ const startManagers = (site: Site): Promise<unknown> =>
 
 /** Drains each node to a new one, and deletes it. */
 async function replaceNodes(site: Site): Promise<void> {
-  for (const old of [...site.nodes]) {
+  const oldNodes = [...site.nodes];
+  for (const old of oldNodes) {
     const node = await site.addNode();
     await site.startAgent(node);
     await callAll(site, PORTS.regular);
-    for (const pod of [...site.pods.values()]) if (pod.node === old) await replacePod(site, pod.workload, node);
+    for (const workload of WORKLOADS) if (site.pod(workload).node === old) await replacePod(site, workload, node);
     if (old.manager !== undefined) {
       await site.stopManager(old, "SIGTERM");
       await site.startManager(node);
