@@ -10,6 +10,8 @@ import {
   AGENT_CASES,
   BGP_ROLE_CASES,
   checkCases,
+  DEADLINE_CASES,
+  MANAGER_CASES,
   EVENT_CASES,
   MIRROR_POD_CASES,
   NAMESPACES,
@@ -197,6 +199,11 @@ test("a mirror pod cannot have Bulrush's labels, and needs its Namespace's conse
   checkCases(MIRROR_POD_CASES, attempt));
 
 test("the manager writes only its own Events", () => checkCases(EVENT_CASES, attempt));
+
+test("adding or changing a deadline or a previous spec needs a privilege, and confirming does not", () =>
+  checkCases(DEADLINE_CASES, attempt));
+
+test("the manager writes only a status, or a policy that has a deadline", () => checkCases(MANAGER_CASES, attempt));
 
 test("every policy refuses a write that it cannot evaluate", () => {
   assert.deepEqual(new Set(POLICIES.map(({ failurePolicy }) => failurePolicy)), new Set(["Fail"]));

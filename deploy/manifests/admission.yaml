@@ -1,5 +1,22 @@
 # Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
 ---
+# Source: bulrush/templates/admission/deadlines.yaml
+# The chart binds this role to nobody. A RoleBinding grants it for one namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-deadlines
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - apiGroups: [bulrush.io]
+    resources: [deadlines]
+    verbs: [set]
+---
 # Source: bulrush/templates/admission/early-addresses.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -16,7 +33,39 @@ rules:
     resources: [pods/status]
     verbs: [patch]
 ---
-# Source: bulrush/templates/admission/status-annotation.yaml
+# Source: bulrush/templates/admission/manager.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-restore
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - apiGroups: [bulrush.io]
+    resources: [deadlines]
+    verbs: [restore]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, update, delete]
+  - apiGroups: [policy.networking.k8s.io]
+    resources: [clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]
+    verbs: [get, list, update, delete]
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [networkpolicies, globalnetworkpolicies]
+    verbs: [get, list, update, delete]
+  # For bulrush-tiers.
+  - apiGroups: [projectcalico.org]
+    resources: [tiers]
+    verbs: [get]
+  - apiGroups: [projectcalico.org]
+    resources: [tier.networkpolicies, tier.globalnetworkpolicies]
+    verbs: [get, list, update, delete]
+---
+# Source: bulrush/templates/admission/manager.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -52,7 +101,7 @@ subjects:
     name: bulrush-agent
     namespace: "kube-system"
 ---
-# Source: bulrush/templates/admission/status-annotation.yaml
+# Source: bulrush/templates/admission/manager.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
@@ -71,6 +120,54 @@ subjects:
   - kind: ServiceAccount
     name: bulrush-manager
     namespace: "kube-system"
+---
+# Source: bulrush/templates/admission/deadlines.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-deadlines
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [networking.k8s.io, policy.networking.k8s.io, crd.projectcalico.org, projectcalico.org]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE]
+        resources: [networkpolicies, globalnetworkpolicies, clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]
+  variables:
+    - name: before
+      expression: "oldObject == null ? {} : oldObject.metadata.?annotations.orValue({})"
+    - name: after
+      expression: object.metadata.?annotations.orValue({})
+    # Removing the deadline confirms a change. Removing only the previous spec would make it a deletion.
+    - name: needsPrivilege
+      expression: >-
+        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec'].exists(key, variables.after[?key] != variables.before[?key] &&
+        (key in variables.after || 'bulrush.io/confirm-by' in variables.after))
+    - name: nested
+      expression: variables.after[?'projectcalico.org/metadata'].orValue('')
+  validations:
+    - expression: >-
+        !variables.needsPrivilege ||
+        authorizer.group('bulrush.io').resource('deadlines').namespace(request.?namespace.orValue('')).check('set').allowed()
+      message: >-
+        Adding or changing the annotation bulrush.io/confirm-by or bulrush.io/previous-spec requires the verb set on deadlines
+        in the API group bulrush.io. Ask an administrator to bind the ClusterRole bulrush-deadlines to you
+      reason: Forbidden
+    # Bulrush ignores a deadline there, however it is spelled. This tells the author, whose change would never revert.
+    - expression: >-
+        !variables.nested.matches('"bulrush[.]io/(confirm-by|previous-spec)"') ||
+        variables.nested == variables.before[?'projectcalico.org/metadata'].orValue('')
+      message: >-
+        A deadline or previous spec inside the annotation projectcalico.org/metadata has no effect. Set it with bulrushctl, or
+        on the object in crd.projectcalico.org, which requires the ClusterRole bulrush-deadlines
+      reason: Forbidden
 ---
 # Source: bulrush/templates/admission/early-addresses.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2124,6 +2221,85 @@ spec:
       message: The object has an unknown field; run bulrushctl validate to find it
       messageExpression: variables.root.substring(1)
 ---
+# Source: bulrush/templates/admission/manager.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-manager
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [networking.k8s.io, policy.networking.k8s.io, crd.projectcalico.org, projectcalico.org]
+        apiVersions: ["*"]
+        operations: [UPDATE, DELETE]
+        resources: [networkpolicies, globalnetworkpolicies, clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]
+  matchConditions:
+    - name: manager
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$')
+  variables:
+    - name: key
+      expression: "'bulrush.io/status'"
+    - name: before
+      expression: oldObject.metadata.?annotations.orValue({})
+    - name: after
+      expression: object.metadata.?annotations.orValue({})
+    - name: isRestore
+      expression: >-
+        (object == null || dyn(object).?spec != dyn(oldObject).?spec ||
+        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration'].exists(key,
+        object.metadata.?annotations[?key] != oldObject.metadata.?annotations[?key]))
+    - name: mutableKeys
+      expression: >-
+        variables.isRestore ?
+        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration'] :
+        request.resource.group == 'networking.k8s.io' ? [variables.key] : []
+    - name: appliedBefore
+      expression: dyn(oldObject.metadata).?managedFields.orValue([]).filter(entry, entry.operation == 'Apply')
+  validations:
+    # The permission to patch the status annotation must not allow a restore that Typha is not registered to check.
+    - expression: >-
+        !variables.isRestore || authorizer.group('bulrush.io').resource('deadlines').check('restore').allowed()
+      message: The manager may not restore policies without the ClusterRoleBinding bulrush-restore
+      reason: Forbidden
+    - expression: >-
+        !variables.isRestore || 'bulrush.io/confirm-by' in variables.before &&
+        ('bulrush.io/previous-spec' in variables.before) == (object != null)
+      message: The manager may only restore a policy that has a deadline and a previous spec, or delete one that has only a deadline
+      reason: Forbidden
+    - expression: >-
+        object == null ||
+        [dyn(oldObject), dyn(object)].all(version, version.all(field,
+        field in ['metadata', 'spec'] || dyn(object)[?field] == dyn(oldObject)[?field])) &&
+        [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
+        field in ['annotations', 'generation', 'managedFields'] ||
+        dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
+        [variables.before, variables.after].all(annotations, annotations.all(key,
+        key in variables.mutableKeys || variables.after[?key] == variables.before[?key]))
+      message: Apart from a restore, the manager may change only the annotation bulrush.io/status of a Kubernetes NetworkPolicy
+      reason: Forbidden
+    # The manager has access to every tier, but the author of the previous spec may not.
+    - expression: >-
+        object == null || !request.resource.group.endsWith('projectcalico.org') ||
+        dyn(object).?spec.?tier.orValue('') in [dyn(''), dyn('default'), dyn(oldObject).?spec.?tier.orValue('')]
+      message: A restore may not move a policy into another tier than default
+      reason: Forbidden
+    # A co-owned field would outlive its removal by the real owner. A restore returns fields to their owner.
+    - expression: >-
+        variables.isRestore || dyn(object.metadata).?managedFields.orValue([]).all(entry,
+        entry.operation != 'Apply' || entry in variables.appliedBefore ||
+        variables.appliedBefore.exists(old, old.manager == entry.manager && old.?subresource == entry.?subresource &&
+        old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue() &&
+        !entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue()))
+      message: The manager may not use server-side apply on a policy
+      reason: Forbidden
+---
 # Source: bulrush/templates/admission/mirror-pods.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -2348,6 +2524,8 @@ spec:
     - expression: >-
         size(object.?spec.?performanceHints.orValue([])) == 0 ||
         (oldObject != null && object.?spec == oldObject.?spec) ||
+        (oldObject != null && object.?spec.?performanceHints == oldObject.?spec.?performanceHints &&
+        request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$')) ||
         authorizer.group(request.resource.group).resource('globalnetworkpolicies').check('create').allowed()
       message: spec.performanceHints affects every node and requires permission to create GlobalNetworkPolicies
       reason: Forbidden
@@ -2415,58 +2593,6 @@ spec:
         request.?subResource.orValue('') != 'status' ||
         dyn(object).?status.?podIPs == dyn(oldObject).?status.?podIPs || variables.mayReport || variables.mayAssign
       message: Only the kubelet may change status.podIPs
-      reason: Forbidden
----
-# Source: bulrush/templates/admission/status-annotation.yaml
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: bulrush-status-annotation
-  labels:
-    k8s-app: bulrush-admission
-    app.kubernetes.io/name: bulrush
-    app.kubernetes.io/instance: "bulrush"
-    app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.1.0"
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    resourceRules:
-      - apiGroups: [networking.k8s.io]
-        apiVersions: ["*"]
-        operations: [UPDATE]
-        resources: [networkpolicies]
-  # Matches the account in any namespace, so that the writer stays confined if a tool such as Kustomize moves it.
-  matchConditions:
-    - name: status-writer
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$')
-  variables:
-    - name: key
-      expression: "'bulrush.io/status'"
-    - name: before
-      expression: oldObject.metadata.?annotations.orValue({})
-    - name: after
-      expression: object.metadata.?annotations.orValue({})
-    - name: appliedBefore
-      expression: dyn(oldObject.metadata).?managedFields.orValue([]).filter(entry, entry.operation == 'Apply')
-  validations:
-    - expression: >-
-        dyn(object).?spec == dyn(oldObject).?spec &&
-        [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
-        field in ['annotations', 'managedFields'] ||
-        dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
-        [variables.before, variables.after].all(annotations, annotations.all(key,
-        key == variables.key || variables.after[?key] == variables.before[?key]))
-      message: The status writer may change only the annotation bulrush.io/status of a NetworkPolicy
-      reason: Forbidden
-    # A co-owned field would outlive its removal by the real owner.
-    - expression: >-
-        dyn(object.metadata).?managedFields.orValue([]).all(entry,
-        entry.operation != 'Apply' || entry in variables.appliedBefore ||
-        variables.appliedBefore.exists(old, old.manager == entry.manager && old.?subresource == entry.?subresource &&
-        old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue() &&
-        !entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue()))
-      message: The status writer may not use server-side apply on a NetworkPolicy
       reason: Forbidden
 ---
 # Source: bulrush/templates/admission/status-events.yaml
@@ -2565,6 +2691,21 @@ spec:
         'Tier ' + string(variables.oldTier) + ' requires get on the Tier and ' + variables.verb + ' on ' +
         variables.resource + ' named ' + string(variables.oldTier) + '.* in the API group projectcalico.org'
       reason: Forbidden
+---
+# Source: bulrush/templates/admission/deadlines.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-deadlines
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-deadlines
+  validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/early-addresses.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2941,6 +3082,21 @@ spec:
   policyName: bulrush-fields-tiers
   validationActions: [Deny]
 ---
+# Source: bulrush/templates/admission/manager.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-manager
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-manager
+  validationActions: [Deny]
+---
 # Source: bulrush/templates/admission/mirror-pods.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -3014,21 +3170,6 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 spec:
   policyName: bulrush-pod-addresses
-  validationActions: [Deny]
----
-# Source: bulrush/templates/admission/status-annotation.yaml
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: bulrush-status-annotation
-  labels:
-    k8s-app: bulrush-admission
-    app.kubernetes.io/name: bulrush
-    app.kubernetes.io/instance: "bulrush"
-    app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.1.0"
-spec:
-  policyName: bulrush-status-annotation
   validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/status-events.yaml

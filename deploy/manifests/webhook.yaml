@@ -1,6 +1,27 @@
 # Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
 ---
 # Source: bulrush/templates/webhook.yaml
+# The role is installed with the admission policies and its binding with the webhook, so the manager needs both.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bulrush-restore
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-restore
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-manager
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/webhook.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -106,3 +127,25 @@ webhooks:
           - stagedglobalnetworkpolicies
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
+  # CEL has no clock and cannot parse JSON, so Typha decides whether a write of the manager is a restore. This fails
+  # closed, and is called for no other account.
+  - name: restore.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service: {namespace: "kube-system", name: calico-typha, port: 5475, path: /validate/tokenplaceholder}
+      caBundle: cGxhY2Vob2xkZXI=
+    matchConditions:
+      - name: restore-by-manager
+        expression: >-
+          request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$') &&
+          (object == null || dyn(object).?spec != dyn(oldObject).?spec ||
+          ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration'].exists(key,
+          object.metadata.?annotations[?key] != oldObject.metadata.?annotations[?key]))
+    rules:
+      - apiGroups: [networking.k8s.io, policy.networking.k8s.io, crd.projectcalico.org, projectcalico.org]
+        apiVersions: ["*"]
+        operations: [UPDATE, DELETE]
+        resources: [networkpolicies, globalnetworkpolicies, clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]

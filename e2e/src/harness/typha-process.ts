@@ -27,11 +27,13 @@ export class TyphaProcess {
   /** Keys for which the client received a delete, in order. */
   readonly deleted: string[] = [];
   readonly statuses: SyncStatus[] = [];
+  readonly syncPort: number;
   readonly #program: Program;
   readonly #client: SyncClient;
   readonly #ports: Readonly<Record<"health" | "metrics" | "admin", number>>;
 
   private constructor(program: Program, syncPort: number, ports: Record<"health" | "metrics" | "admin", number>) {
+    this.syncPort = syncPort;
     this.#program = program;
     this.#ports = ports;
     const client = { servers: [{ host: "127.0.0.1", port: syncPort }], backoffInitialMs: 50, backoffMaxMs: 250 };

@@ -4,9 +4,10 @@ import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { must } from "@bulrush/base";
 import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
-import { parse } from "yaml";
+import { parseAllDocuments } from "yaml";
 import type { KubeObject } from "./kube/kube-admin.ts";
 import { REPOSITORY } from "./paths.ts";
 import type { Env } from "./program.ts";
@@ -20,6 +21,8 @@ interface Review {
 export interface Webhook {
   readonly directory: string;
   readonly registration: KubeObject;
+  /** The registration, and the binding that lets the manager restore policies. */
+  readonly objects: readonly KubeObject[];
   /** The settings with which Typha serves the webhook. */
   readonly env: Env;
   /** Sends `body`, but declares `length` bytes. The default path has the token. */
@@ -41,7 +44,10 @@ function webhookEnv(directory: string, port: number): Env {
 export async function prepareWebhook(port: number): Promise<Webhook> {
   const directory = tempDirectory();
   const script = join(REPOSITORY, "deploy/certificates/make-webhook.sh");
-  const registration = parse((await execa(script, [`127.0.0.1:${port}`, directory])).stdout) as KubeObject;
+  const objects = parseAllDocuments((await execa(script, [`127.0.0.1:${port}`, directory])).stdout).map(
+    (document) => document.toJS() as KubeObject,
+  );
+  const registration = must(objects[0], "the registration");
   const read = (name: string): string => readFileSync(join(directory, name), "utf8");
   const agent = new Agent({ keepAlive: true, maxSockets: 64, ca: read("tls.crt") });
   const validPath = `/validate/${read("token")}`;
@@ -61,5 +67,5 @@ export async function prepareWebhook(port: number): Promise<Webhook> {
     return (JSON.parse(body) as { response: Review }).response;
   }
 
-  return { directory, registration, env: webhookEnv(directory, port), post, review };
+  return { directory, registration, objects, env: webhookEnv(directory, port), post, review };
 }

@@ -5,6 +5,7 @@ export {
   removedSettingWarnings,
 } from "./config.ts";
 export { applyResource, isEquivalent, isWriteConflict, needsUpdate } from "./api/apply.ts";
+export { listStored, listStoredPolicies } from "./api/list-stored.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
 export type { DatastoreWriter, StoredResource } from "./api/writer.ts";

@@ -15,4 +15,4 @@ export {
   type WatchEnd,
 } from "./list-watch.ts";
 export type { KubeSettings } from "./settings.ts";
-export { KubeTransport } from "./transport.ts";
+export { type KubeRequest, KubeTransport } from "./transport.ts";

@@ -9,7 +9,7 @@ import type { ManagerConfig } from "./config/manager-table.ts";
 export interface ManagerDependencies extends AuthDependencies {
   /** The process's environment, for the standard `OTEL_*` variables and the Kubernetes client. */
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Read only if no Typha is configured. */
+  /** Where expired policies are restored. The state is read from it only if no Typha is configured. */
   readonly datastore: DatastoreConfig;
   readonly clock: Clock;
   /** Returns a number in [0, 1). */

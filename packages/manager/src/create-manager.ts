@@ -7,6 +7,7 @@ import type { ManagerConfig } from "./config/manager-table.ts";
 import type { Context, ManagerDependencies } from "./context.ts";
 import { type LeaderTask, runAsLeader } from "./leader/run-as-leader.ts";
 import { writeStatus } from "./policy-status/write-status.ts";
+import { createRestorer } from "./rollback/restorer.ts";
 import { followDatastore, followTypha } from "./state-source.ts";
 import { trackStatus } from "./status.ts";
 import { linkToTypha } from "./typha/typha-link.ts";
@@ -43,7 +44,11 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
 
   const leaderTasks: LeaderTask[] = [];
   if (typha && config.PolicyStatus !== "off") leaderTasks.push((term) => writeStatus(context, typha, term));
-  const leadership = runAsLeader(context, leaderTasks);
+  const restore = config.RestoreExpired ? createRestorer(context) : undefined;
+  // Only the status needs a Lease. Without one, as on etcd or a directory, every replica restores, which is safe.
+  const isElected = leaderTasks.length > 0;
+  if (restore && isElected) leaderTasks.push((term) => restore(term.signal));
+  const leadership = isElected ? runAsLeader(context, leaderTasks) : restore?.(stopping.signal);
 
   // Components subscribe to the state above this line, before it starts to load.
   const source = typha ? followTypha(context, typha, state) : followDatastore(context, state);

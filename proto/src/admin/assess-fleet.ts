@@ -438,7 +438,7 @@ export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs:
     const message = `${policy} ${describeRollback(deadlineMs, hasPrevious, nowMs)}`;
     if (nowMs < deadlineMs)
       return warning("ChangePending", policy, message, "Check that the change works, then run bulrushctl confirm");
-    const remedy = "Apply the version that you want with bulrushctl apply, or delete the policy";
+    const remedy = "The datastore still has the change. Read the manager's log, or run bulrushctl apply or delete";
     return error("ChangeExpired", policy, message, remedy);
   });
 }

@@ -133,4 +133,41 @@ webhooks:
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
   {{- end }}
+  # CEL has no clock and cannot parse JSON, so Typha decides whether a write of the manager is a restore. This fails
+  # closed, and is called for no other account.
+  - name: restore.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service: {namespace: {{ quote .Release.Namespace }}, name: calico-typha, port: {{ $webhook.port }}{{ with $token }}, path: /validate/{{ . }}{{ end }}}
+      {{- with $caBundle }}
+      caBundle: {{ . }}
+      {{- end }}
+    matchConditions:
+      - name: restore-by-manager
+        expression: >-
+          {{ include "bulrush.admission.isManager" . }} &&
+          {{ include "bulrush.admission.isRestore" . | indent 10 | trim }}
+    rules:
+      {{- include "bulrush.admission.policyKinds" "UPDATE, DELETE" | nindent 6 }}
+{{- if include "bulrush.restore.enabled" . }}
+---
+# The role is installed with the admission policies and its binding with the webhook, so the manager needs both.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bulrush-restore
+  labels:
+    {{- include "bulrush.labels" (list . "bulrush-admission") | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-restore
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-manager
+    namespace: {{ .Release.Namespace | quote }}
+{{- end }}
 {{- end }}

@@ -7,7 +7,7 @@ import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { calico } from "../../harness/resources.ts";
-import { bulrushctl, describe, GLOBAL_POLICY } from "./clients.ts";
+import { bulrushctl, GLOBAL_POLICY } from "./clients.ts";
 import type { Outage } from "./outage-prober.ts";
 
 const KUBELET_PORT = 10_250;
@@ -79,16 +79,10 @@ export async function revertLockout(cluster: Cluster): Promise<number> {
   progress(`Connections succeeded ${delays.join(", ")} ms after the deadline`);
   assert.ok(Math.min(...delays) >= 0, "A node reverted the change before its deadline");
 
-  const isReported = async (): Promise<void> => {
-    assert.match(await describe(cluster, `${GLOBAL_POLICY}/deny-all`), /not confirmed/);
-    assert.match(
-      (await bulrushctl(cluster, "status", undefined, 1)).stdout,
-      /ChangeExpired: GlobalNetworkPolicy deny-all/,
-    );
-  };
-  await waitFor("the expired change to be reported", isReported, CLUSTER_WAIT);
+  const isDeleted = async (): Promise<boolean> =>
+    (await cluster.kubectl("get", `${GLOBAL_POLICY}/deny-all`, "--ignore-not-found", "--output=name")) === "";
+  await waitFor("the manager to delete the expired policy", isDeleted, CLUSTER_WAIT);
   await bulrushctl(cluster, "confirm", undefined, 1);
-  await cluster.kubectl("delete", `${GLOBAL_POLICY}/deny-all`);
   await bulrushctl(cluster, "status --wait");
   return Math.max(...delays);
 }

@@ -10,6 +10,8 @@ import {
   AGENT_CASES,
   BGP_ROLE_CASES,
   checkCases,
+  DEADLINE_CASES,
+  MANAGER_CASES,
   EVENT_CASES,
   MIRROR_POD_CASES,
   NAMESPACES,
@@ -23,7 +25,16 @@ import {
 import { DEPLOY } from "./chart.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
-const CASES = { POD_ADDRESS_CASES, TIER_CASES, AGENT_CASES, BGP_ROLE_CASES, MIRROR_POD_CASES, EVENT_CASES };
+const CASES = {
+  DEADLINE_CASES,
+  MANAGER_CASES,
+  POD_ADDRESS_CASES,
+  TIER_CASES,
+  AGENT_CASES,
+  BGP_ROLE_CASES,
+  MIRROR_POD_CASES,
+  EVENT_CASES,
+};
 
 describe("the admission cases", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
@@ -80,7 +91,7 @@ describe("the admission cases", { skip: skipWithoutKube() }, () => {
   before(async () => {
     kube = await KubeServer.start();
     admin = kube.admin;
-    for (const group of ["projectcalico.org", "crd.projectcalico.org"])
+    for (const group of ["projectcalico.org", "crd.projectcalico.org", "policy.networking.k8s.io"])
       await admin.installCrds(join(DEPLOY, "crds", group));
     for (const [name, labels] of Object.entries(NAMESPACES))
       await admin.create({ apiVersion: "v1", kind: "Namespace", metadata: { name, labels } });

@@ -350,6 +350,103 @@ export const EVENT_CASES: readonly Case[] = [
   [{ ...EVENT_WRITER, username: `${EVENT_WRITER.username}2` }, create(event("a", "v1", "Pod"))],
 ];
 
+const [DEADLINE, PREVIOUS] = ["bulrush.io/confirm-by", "bulrush.io/previous-spec"];
+const CREATION = { [DEADLINE]: "2020-01-01T00:00:00Z" };
+const EDIT = { ...CREATION, [PREVIOUS]: "{}" };
+const POLICY_GRANTS = ["networking.k8s.io", "policy.networking.k8s.io", ...GROUPS].flatMap((group) =>
+  ["networkpolicies", "globalnetworkpolicies", "clusternetworkpolicies"].map((resource) => ({ group, resource })),
+);
+
+/** For each kind that can have a deadline: a function that adds annotations to a policy, and a change of its spec. */
+const POLICY_KINDS = (
+  [
+    ["networking.k8s.io/v1", "NetworkPolicy", { podSelector: {} }, { ingress: [{}] }],
+    [
+      "policy.networking.k8s.io/v1alpha2",
+      "ClusterNetworkPolicy",
+      { tier: "Admin", priority: 1, subject: { namespaces: {} } },
+      { priority: 2 },
+    ],
+    ...GROUPS.flatMap((group) =>
+      ["NetworkPolicy", "GlobalNetworkPolicy"].map((kind) => [versionOf(group), kind, {}, { order: 2 }] as const),
+    ),
+  ] as const
+).map(([apiVersion, kind, spec, change]) => {
+  const metadata = { name: "p", ...(kind === "NetworkPolicy" && { namespace: "guest" }) };
+  const policy = (annotations: object): KubeObject => ({
+    apiVersion,
+    kind,
+    metadata: { ...metadata, annotations },
+    spec,
+  });
+  return { policy, edit: { spec: change }, isNamespaced: kind === "NetworkPolicy" };
+});
+
+export const DEADLINE_CASES: readonly Case[] = POLICY_KINDS.flatMap(({ policy, edit, isNamespaced }): Case[] => {
+  const privilege = { group: "bulrush.io", resource: "deadlines", verb: "set" };
+  const author: User = { username: "author", grants: [...POLICY_GRANTS, { ...privilege, verb: "get" }] };
+  const privileged = (namespace?: string): User => ({
+    username: `privileged-${namespace}`,
+    grants: [...POLICY_GRANTS, { ...privilege, ...(namespace && { namespace }) }],
+  });
+  const refusal = /ClusterRole bulrush-deadlines/;
+  const nested = (key: string): object => ({ [`${CALICO}/metadata`]: JSON.stringify({ annotations: { [key]: "x" } }) });
+  const privilegedWrites = [
+    create(policy(CREATION)),
+    patch(policy({}), annotate(PREVIOUS, "{}")),
+    patch(policy({ [PREVIOUS]: "{}" }), annotate(DEADLINE, "2100-01-01T00:00:00Z")),
+    patch(policy(EDIT), annotate(DEADLINE, "2020-01-01T00:00:01Z")),
+    patch(policy(EDIT), annotate(PREVIOUS, "{ }")),
+    patch(policy(EDIT), annotate(PREVIOUS, null)),
+  ];
+  return [
+    ...privilegedWrites.map((write): Case => [author, write, refusal]),
+    [privileged(), create(policy(EDIT))],
+    [privileged("edge"), create(policy(EDIT)), refusal],
+    isNamespaced ? [privileged("guest"), create(policy(EDIT))] : [privileged("guest"), create(policy(EDIT)), refusal],
+    [author, create(policy({ [`${DEADLINE}2`]: "x", ...nested(`${DEADLINE}2`) }))],
+    [author, create(policy(nested(DEADLINE))), /has no effect/],
+    [author, patch(policy(EDIT), { metadata: { annotations: { [DEADLINE]: null, [PREVIOUS]: null } } })],
+    [author, patch(policy(EDIT), annotate(DEADLINE, null))],
+    [author, patch(policy(EDIT), edit)],
+  ];
+});
+
+/** What the admission policies decide alone. `restore.test.ts` adds the webhook, which checks the time and the spec. */
+export const MANAGER_CASES: readonly Case[] = POLICY_KINDS.flatMap(({ policy, edit }): Case[] => {
+  const tiers = ["tiers", "tier.networkpolicies", "tier.globalnetworkpolicies"];
+  const unbound: User = {
+    username: "system:serviceaccount:moved:bulrush-manager",
+    grants: [...POLICY_GRANTS, ...tiers.map((resource) => ({ group: CALICO, resource }))],
+  };
+  const manager: User = {
+    username: "system:serviceaccount:kube-system:bulrush-manager",
+    grants: [...unbound.grants, { group: "bulrush.io", resource: "deadlines", verb: "restore" }],
+  };
+  const { apiVersion } = policy({});
+  const status = patch(policy({}), annotate("bulrush.io/status", "x"));
+  return [
+    [manager, patch(policy(EDIT), edit)],
+    [manager, remove(policy(CREATION))],
+    ...[patch(policy(EDIT), edit), remove(policy(CREATION))].map((write): Case => [unbound, write, /bulrush-restore/]),
+    ...[
+      patch(policy({ [PREVIOUS]: "{}" }), edit),
+      patch(policy(CREATION), edit),
+      patch(policy(CREATION), annotate(DEADLINE, null)),
+      remove(policy({})),
+      remove(policy(EDIT)),
+    ].map((write): Case => [manager, write, /may only restore/]),
+    [manager, patch(policy(EDIT), annotate(DEADLINE, "2100-01-01T00:00:00Z")), /bulrush-deadlines/],
+    ...[{ metadata: { labels: { a: "b" } } }, annotate(`${CALICO}/metadata`, "{}")].map(
+      (change): Case => [manager, patch(policy(EDIT), { ...edit, ...change }), /may change only/],
+    ),
+    apiVersion.startsWith("networking") ? [unbound, status] : [manager, status, /may change only/],
+    ...(apiVersion.includes(CALICO)
+      ? [[manager, patch(policy(EDIT), { spec: { tier: "default2" } }), /another tier/] as const]
+      : []),
+  ];
+});
+
 /** Tries each case. `attempt` returns the message of a refusal, or undefined if the write is admitted. */
 export async function checkCases(
   cases: readonly Case[],

@@ -28,6 +28,8 @@ export interface SpecRollback {
   readonly previous?: JsonObject;
 }
 
+type RecordedRollback = SpecRollback & { readonly issues: readonly Issue[] };
+
 /** Returns whether a resource is of a kind whose changes can revert themselves: a policy that is not staged. */
 export function canRollBack(resource: Resource): boolean {
   return policyKeyOf(resource)?.kind.startsWith("Staged") === false;
@@ -37,15 +39,21 @@ export function canRollBack(resource: Resource): boolean {
  * Returns the rollback that a policy's annotations describe, or undefined if it has no deadline or its spec equals the
  * previous one. A malformed deadline counts as expired, so that the change never takes effect. `issues` names the malformed annotations.
  */
-export function readRollback(resource: Resource): (SpecRollback & { readonly issues: readonly Issue[] }) | undefined {
+export function readRollback(resource: Resource): RecordedRollback | undefined {
+  const rollback = readRollbackAnnotations(resource);
+  const spec = rollback?.previous;
+  // kubectl and GitOps controllers keep these annotations when they put the previous spec back.
+  return spec && sameValue(specOf(resource), specOf({ ...resource, spec })) ? undefined : rollback;
+}
+
+/** Like {@link readRollback}, whatever the policy's spec is. */
+export function readRollbackAnnotations(resource: Resource): RecordedRollback | undefined {
   const { [ROLLBACK_ANNOTATIONS.deadline]: deadline, [ROLLBACK_ANNOTATIONS.previous]: text } =
     resource.metadata.annotations ?? {};
   if (deadline === undefined || !canRollBack(resource)) return undefined;
   // oxlint-disable-next-line no-restricted-globals -- Parsing does not read the clock.
   const deadlineMs = RFC_3339.test(deadline) ? Date.parse(deadline) : Number.NaN;
   const previous = text === undefined ? undefined : parseObject(text);
-  // kubectl and GitOps controllers keep these annotations when they put the previous spec back.
-  if (previous && sameValue(specOf(resource), specOf({ ...resource, spec: previous }))) return undefined;
   const issues = [];
   if (!(deadlineMs > 0)) issues.push(errorAt(DEADLINE_PATH, "Expected a time such as 2030-01-02T15:04:05Z"));
   if (text !== undefined && previous === undefined) issues.push(errorAt(PREVIOUS_PATH, "Expected a spec as JSON"));
@@ -56,7 +64,8 @@ function specOf(version: Resource | undefined): unknown {
   return version && (applyDefaults(version).spec ?? {});
 }
 
-function parseObject(text: string): JsonObject | undefined {
+/** Returns undefined unless `text` is a JSON object of bounded depth. */
+export function parseObject(text: string): JsonObject | undefined {
   const value = tryParseJson(text);
   return isObject(value) && !plainDataIssue(value, MAX_RESOURCE_NESTING) ? value : undefined;
 }
@@ -115,11 +124,14 @@ export function checkRollback(stored: Resource | undefined, written: Resource, n
     return before && before.deadlineMs <= nowMs && isSameSpec
       ? [warningAt(DEADLINE_PATH, "The change had been reverted; it now takes effect again, without a deadline")]
       : [];
-  if (after.issues.length > 0 || (isSameSpec && sameValue(before, after))) return [];
+  if (after.issues.length > 0) return [];
+  const isSameChange = isSameSpec && sameValue(before, after);
   if (after.deadlineMs <= nowMs) {
     const message = `The deadline ${formatDeadline(after.deadlineMs)} has passed, so the spec would not take effect; remove the annotation or set a later time`;
-    return [errorAt(DEADLINE_PATH, message)];
+    // A write of only labels or finalizers must succeed.
+    return [(isSameChange ? warningAt : errorAt)(DEADLINE_PATH, message)];
   }
+  if (isSameChange) return [];
   // A second change before the deadline may return to the first change, or to the version before both.
   const replaced = stored ? [confirmedVersion(stored), resourceInEffect(stored, nowMs)] : [undefined];
   if (replaced.some((version) => sameValue(specOf(version), specOf(confirmedVersion(written))))) return [];

@@ -209,7 +209,7 @@ const WRITES: readonly [string, Resource | undefined, Resource, number, "error" 
   ["a second edit that returns to a reverted version", PENDING, policy(C, LATER, B), AFTER, "error"],
   ["a retry after the deadline", PENDING, policy(B, LATER, A), AFTER, undefined],
   ["an edit that keeps an expired deadline", PENDING, policy(C, DEADLINE, A), AFTER, "error"],
-  ["an unchanged policy after the deadline", PENDING, PENDING, AFTER, undefined],
+  ["an unchanged policy after the deadline", PENDING, PENDING, AFTER, "warning"],
   ["a return to the previous spec that keeps an expired deadline", PENDING, policy(A, DEADLINE, A), AFTER, undefined],
   ["a repeated edit that names itself as the previous spec", PENDING, policy(B, LATER, B), BEFORE, "error"],
   ["an edit that names itself as the previous spec", policy(A), policy(B, LATER, B), BEFORE, "error"],

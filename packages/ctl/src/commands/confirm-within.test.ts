@@ -97,6 +97,16 @@ test("confirm needs names while two changes are pending, and leaves the other ch
   assert.equal((await run("confirm")).out, "globalnetworkpolicies/b confirmed\n");
 });
 
+test("confirm fails for a change that the manager has reverted, but not for a policy that did not change", async (t) => {
+  const { run } = setUp(t);
+  assert.equal((await run("confirm -f -", policy("web", "Allow"))).out, "globalnetworkpolicies/web unchanged\n");
+  for (const line of ["confirm -f -", "confirm gnp web"]) {
+    const { code, err } = await run(line, policy("web", "Deny"));
+    assert.equal(code, 1);
+    assert.match(err, /GlobalNetworkPolicy web has no change to confirm/);
+  }
+});
+
 test("confirm does not take another pending change for one that has expired", async (t) => {
   const { run, tryOut } = setUp(t);
   await tryOut(policy("mine", "Deny"));

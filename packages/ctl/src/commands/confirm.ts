@@ -1,15 +1,20 @@
 import { formatList } from "@bulrush/base";
 import { canRollBack, readRollback, type ResourceId, resourceIdOf, withRollback } from "@bulrush/convert";
-import { type DatastoreWriter, isEquivalent, isWriteConflict, type StoredResource } from "@bulrush/datastore";
-import { formatDeadline, objectName } from "@bulrush/model";
+import {
+  type DatastoreWriter,
+  isEquivalent,
+  isWriteConflict,
+  type StoredResource,
+  listStoredPolicies,
+} from "@bulrush/datastore";
+import { formatDeadline, objectName, type Resource } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
-import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
+import { FILE_OPTION, readIdentities, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { withOutputFormat } from "../output/format.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { readNamedResources } from "../store/named-resources.ts";
-import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { WRITE_CONCURRENCY } from "../store/write-order.ts";
 import { printWriteResults, writeGroups } from "../store/write-result.ts";
@@ -18,7 +23,7 @@ export const confirm: Command = withOutputFormat({
   usage: ["confirm [-n NAMESPACE] [-o FORMAT]", "confirm KIND NAME... [-n NAMESPACE]", "confirm -f PATH"],
   description: [
     "Make the changes of `bulrushctl apply --confirm-within` permanent. Without names or -f, confirm the one change that is pending in any namespace, or in -n. If there are pending or expired changes with different deadlines, name the policies.",
-    "A change cannot be confirmed after its deadline; apply it again. If any named policy is missing or has expired, nothing is confirmed and the exit code is 1.",
+    "A change cannot be confirmed after its deadline; apply it again. If any named policy is missing, has expired, or has neither a deadline nor its manifest's spec, nothing is confirmed and the exit code is 1.",
     DATASTORE_HELP,
   ],
   hasPositionals: true,
@@ -33,7 +38,10 @@ export const confirm: Command = withOutputFormat({
   ],
   async run(args, io, format) {
     const isNamed = args.has("file") || args.positionals.length > 0;
-    const named = isNamed ? (await readNamedResources(args, io, "confirm")).flat() : undefined;
+    const files = args.has("file") && args.positionals.length === 0 && (await readIdentities(args, io, "confirm"));
+    const manifests = files ? files.map(({ resource }) => resource).filter(canRollBack) : undefined;
+    const named =
+      manifests?.map(resourceIdOf) ?? (isNamed ? (await readNamedResources(args, io, "confirm")).flat() : undefined);
     const ids = named?.filter(({ apiVersion, kind, name }) => canRollBack({ apiVersion, kind, metadata: { name } }));
     if (ids?.length === 0) throw inputError("Nothing to confirm: only policies can have a deadline");
     const results = await withWriter(io, async (writer, signal) => {
@@ -41,6 +49,12 @@ export const confirm: Command = withOutputFormat({
       const expired = selected.filter((stored) => deadlineOf(stored) <= Date.now());
       if (expired.length > 0)
         throw inputError(`Too late to confirm ${describe(expired)}: the change was reverted. Apply it again`);
+      // The manager removes an expired deadline, so only a manifest can show that a policy without one was not reverted.
+      const lost = selected.find((stored, i) => deadlineOf(stored) === Infinity && !hasSpecOf(stored, manifests?.[i]));
+      if (lost)
+        throw inputError(
+          `${objectName(resourceIdOf(lost.resource))} has no change to confirm. If it was reverted, apply it again`,
+        );
       const confirmOne = async (stored: StoredResource) => {
         if (deadlineOf(stored) === Infinity) return "unchanged";
         await removeDeadline(writer, stored, signal);
@@ -66,6 +80,10 @@ export async function removeDeadline(
     if (!current || !isEquivalent(current.resource, stored.resource)) throw error;
     await removeDeadline(writer, current, signal, retries - 1);
   }
+}
+
+function hasSpecOf({ resource }: StoredResource, manifest: Resource | undefined): boolean {
+  return manifest !== undefined && isEquivalent({ ...manifest, spec: resource.spec }, manifest);
 }
 
 function deadlineOf({ resource }: StoredResource): number {

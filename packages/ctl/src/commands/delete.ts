@@ -1,11 +1,10 @@
-import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
+import { datastoreCodeOf, type DatastoreWriter, listStoredPolicies } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, isCalicoKind, isObject } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { withOutputFormat } from "../output/format.ts";
-import { listStoredPolicies } from "../store/stored-policies.ts";
 import { readNamedResources } from "../store/named-resources.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";

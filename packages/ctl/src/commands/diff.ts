@@ -1,4 +1,5 @@
 import { type Comparison, compareStates } from "@bulrush/analysis/diff";
+import { listStoredPolicies } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { positiveInteger } from "../cli/option-values.ts";
@@ -14,7 +15,6 @@ import { NAMESPACE_OPTION, NO_FILE } from "../input/manifests.ts";
 import { type ClusterState, analysisInput } from "../input/cluster-state.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
-import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml", "markdown"] as const;

@@ -2,6 +2,7 @@ import { pluralize } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
 import { policyKeyOf } from "@bulrush/model";
 import { policyName } from "@bulrush/verdict";
+import { listStoredPolicies } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
@@ -14,7 +15,6 @@ import { readAnalysisState } from "../input/repository.ts";
 import { STATE_OPTIONS } from "../input/cluster-state.ts";
 import { printItems, type StructuredFormat, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
-import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 export const rules: Command = withOutputFormat({

@@ -132,10 +132,12 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
         setHeaderOptions("Content-Type", strategy),
       ),
     );
-  const webhooks = ["validate", "advise"].map((verb) => ({
-    name: `${verb}.bulrush.io`,
-    clientConfig: { caBundle, service: token && { path: `/${verb}/${token}` } },
-  }));
+  const webhooks = Object.entries({ validate: "validate", advise: "advise", restore: "validate" }).map(
+    ([name, verb]) => ({
+      name: `${name}.bulrush.io`,
+      clientConfig: { caBundle, service: token && { path: `/${verb}/${token}` } },
+    }),
+  );
   const { metadata } = await patch({ webhooks }, PatchStrategy.StrategicMergePatch);
   // Give up the fields, or Helm 4's server-side apply would conflict once the values provide a CA or a token.
   const index = metadata?.managedFields?.findIndex(({ manager }) => manager === FIELD_MANAGER) ?? -1;

@@ -1,50 +1,7 @@
-import { resourceIdOf } from "@bulrush/convert";
-import { datastoreCodeOf, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
-import { type KindInfo, lookupKind, type Resource } from "@bulrush/model";
-
-/**
- * Lists all resources of the given kinds and adds a message to `readErrors` for each malformed object. With
- * `ignoreMissingKinds`, a kind that the datastore does not support is treated as empty.
- */
-export async function listStored(
-  writer: DatastoreWriter,
-  types: readonly KindInfo[],
-  namespace: string | undefined,
-  signal: AbortSignal,
-  ignoreMissingKinds: boolean,
-  readErrors: Set<string>,
-): Promise<readonly StoredResource[]> {
-  const found = new Map<string, StoredResource>();
-  for (const { apiVersion, kind, namespaced } of types) {
-    const request = {
-      apiVersion,
-      kind,
-      ...(namespaced && namespace !== undefined && { namespace }),
-      onMalformed: (message: string) => void readErrors.add(message),
-    };
-    try {
-      for await (const page of writer.list(request, signal))
-        for (const stored of page) found.set(storedIdentity(stored.resource, writer), stored);
-    } catch (error) {
-      const isMissing = ["DATASTORE_NOT_SUPPORTED", "DATASTORE_NOT_FOUND"].includes(datastoreCodeOf(error));
-      if (!ignoreMissingKinds || !isMissing) throw error;
-    }
-  }
-  return [...found.values()];
-}
+import { listStored } from "@bulrush/datastore";
+import type { Resource } from "@bulrush/model";
 
 /** Like {@link listStored}, without revisions and positions. */
 export async function listResources(...request: Parameters<typeof listStored>): Promise<readonly Resource[]> {
   return (await listStored(...request)).map(({ resource }) => resource);
-}
-
-/**
- * Identifies the stored object behind a resource, so that no object is printed twice. IPAMConfig has two kind names,
- * and the Kubernetes datastore presents each Node as a Calico Node too.
- */
-function storedIdentity(resource: Resource, { type }: DatastoreWriter): string {
-  const id = resourceIdOf(resource);
-  const listedAs = lookupKind(id.apiVersion, id.kind)?.listedAs;
-  const hasTwoForms = listedAs === "IPAMConfig" || (listedAs === "Node" && type === "kubernetes");
-  return JSON.stringify(hasTwoForms ? [listedAs, id.name] : id);
 }

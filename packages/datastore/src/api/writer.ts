@@ -63,6 +63,13 @@ export interface DatastoreWriter {
   /** Deletes a resource. If `revision` is set, it must be the current revision. */
   delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void>;
   /**
+   * Replaces a policy's spec with its recorded previous spec and removes its deadline, if `revision` is current. Only
+   * a datastore that tracks the owners of fields implements it; in the others, `update` does the same. It is not
+   * atomic: after a failure, the policy can have the previous spec and still its deadline, and the call can be repeated.
+   */
+  restore?(id: ResourceId, revision: string, signal: AbortSignal): Promise<void>;
+
+  /**
    * Returns the `CalicoVersion` GlobalConfig value written by Calico before 3.0, or undefined if it is absent. Only
    * datastores that can contain such data implement this method.
    */

@@ -110,6 +110,12 @@ test("readCrd() merges object metadata with annotated metadata, preferring the a
   assert.deepEqual(read.metadata.annotations, { c: "object", d: "user" });
 });
 
+test("readCrd() takes no deadline or previous spec from the metadata annotation, however it is spelled", () => {
+  const nested = String.raw`{"annotations":{"bulrush.io\/confirm-by":"x","bulrush.io/previous-spe\u0063":"{}","a":"b"}}`;
+  const metadata = { name: "p", annotations: { "projectcalico.org/metadata": nested } };
+  assert.deepEqual(readCrd({ ...STORED, metadata }).metadata.annotations, { a: "b" });
+});
+
 test("a previous spec without types means what it meant in the API version in which it was written", () => {
   const previous = { ingress: [{ action: "Allow" }] };
   const change = (resource: Resource): Resource =>

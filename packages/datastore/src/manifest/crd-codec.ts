@@ -7,6 +7,7 @@ import {
   type JsonObject,
   type Resource,
   type ResourceMetadata,
+  ROLLBACK_ANNOTATIONS,
 } from "@bulrush/model";
 import { withDeletedAsBoolean, withDeletedAsString } from "../api/deleted-field.ts";
 import { hasOriginalName, METADATA_ANNOTATION, originalName } from "../api/original-name.ts";
@@ -19,6 +20,7 @@ import { withoutNulls } from "../api/without-nulls.ts";
  * can use them. Other keys are stored only inside Calico's metadata annotation.
  */
 const EXPOSED_KEY = /projectcalico\.org\/|operator\.tigera\.io\/|^bulrush\.io\/(?:confirm-by|previous-spec)$/;
+const ROLLBACK_KEYS: readonly string[] = Object.values(ROLLBACK_ANNOTATIONS);
 
 /**
  * Converts a `crd.projectcalico.org/v1` object to its v3 resource. Restores the user's metadata from the annotation,
@@ -30,7 +32,9 @@ export function readCrd(resource: Resource): Resource {
   const { [METADATA_ANNOTATION]: text, ...objectAnnotations } = stringsOf(resource.metadata.annotations);
   const stored = parseMetadataAnnotation(text);
   const labels = { ...stringsOf(resource.metadata.labels), ...stringsOf(stored["labels"]) };
-  const annotations = { ...objectAnnotations, ...stringsOf(stored["annotations"]) };
+  // A deadline is a privilege, and admission policies cannot parse the metadata annotation.
+  const nested = Object.entries(stringsOf(stored["annotations"])).filter(([key]) => !ROLLBACK_KEYS.includes(key));
+  const annotations = { ...objectAnnotations, ...Object.fromEntries(nested) };
   const { uid, creationTimestamp } = resource.metadata;
   const owners = ownerReferences(resource.metadata, CALICO_CRD_V1, CALICO_V3);
   const { labels: _, annotations: __, ...objectMetadata } = resource.metadata;

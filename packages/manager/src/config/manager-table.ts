@@ -90,7 +90,8 @@ export const MANAGER_TABLE = {
   },
   RestoreExpired: {
     type: bool(),
-    doc: "Restore the previous spec of a policy whose deadline has passed, or delete it.",
+    default: true,
+    doc: "Restore the previous spec of a policy whose [deadline](../../docs/how-to/confirm-changes.md#after-the-deadline) has passed, or delete it.",
   },
   FlowLogsFileEnabled: { type: bool(), doc: "Also write each uploaded flow to a file, as a line of JSON." },
   FlowLogsFileDirectory: { type: text("path"), default: "/var/log/calico/flowlogs", doc: "Directory of that file." },

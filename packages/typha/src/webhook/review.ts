@@ -6,6 +6,7 @@ import {
   BudgetLedger,
   checkRollback,
   convertResources,
+  LAST_APPLIED,
   toItem,
   type ManifestResource,
   type Problem,
@@ -20,6 +21,7 @@ import {
   validateResource,
 } from "@bulrush/model";
 import * as v from "valibot";
+import { reviewRestore } from "./restore-review.ts";
 import type { StoredIndex } from "./stored-index.ts";
 
 const optionalString = v.optional(v.string());
@@ -77,14 +79,14 @@ const MAX_ERROR_LENGTH = 1000;
 const MAX_MESSAGES = 10;
 /** Maximum size of a spec to lint, because some checks take quadratic time. Those of network sets do not. */
 const MAX_LINTED_BYTES = 32 * 1024;
-const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
 /**
  * Refuses an object that `bulrushctl validate` reports as invalid, and returns its warnings. Kubernetes' own kinds are
  * refused only for what Bulrush cannot enforce.
  */
 export function review(request: AdmissionRequest, context: ReviewContext): AdmissionResponse {
-  const problems = findProblems(request, context);
+  const problems: readonly Finding[] =
+    reviewRestore(request, resourceOf, context.nowMs) ?? findProblems(request, context);
   const [errors = [], warnings = []] = ["error", "warning"].map((wanted) =>
     problems.filter(({ severity }) => severity === wanted),
   );

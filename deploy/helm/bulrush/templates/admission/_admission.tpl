@@ -42,6 +42,36 @@ old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue
     '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
 {{- end }}
 
+{{/* Non-empty if the manager may restore expired policies, which takes both an admission policy and Typha's webhook. */}}
+{{- define "bulrush.restore.enabled" -}}
+{{ if and .Values.admissionPolicies.enabled (include "bulrush.webhook.enabled" .) }}true{{ end }}
+{{- end }}
+
+{{/* The rules that match every kind of policy that can have a deadline. Argument: the operations. */}}
+{{- define "bulrush.admission.policyKinds" -}}
+- apiGroups: [networking.k8s.io, policy.networking.k8s.io, crd.projectcalico.org, projectcalico.org]
+  apiVersions: ["*"]
+  operations: [{{ . }}]
+  resources: [networkpolicies, globalnetworkpolicies, clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]
+{{- end }}
+
+{{/* CEL that matches the manager's account in any namespace, so that it stays confined if a tool such as Kustomize moves it. */}}
+{{- define "bulrush.admission.isManager" -}}
+request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$')
+{{- end }}
+
+{{/* CEL for the annotations that a restore changes. */}}
+{{- define "bulrush.admission.restoredKeys" -}}
+['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration']
+{{- end }}
+
+{{/* CEL that is true for a deletion, and for an update of anything that a restore changes. */}}
+{{- define "bulrush.admission.isRestore" -}}
+(object == null || dyn(object).?spec != dyn(oldObject).?spec ||
+{{ include "bulrush.admission.restoredKeys" . }}.exists(key,
+object.metadata.?annotations[?key] != oldObject.metadata.?annotations[?key]))
+{{- end }}
+
 {{/*
 Completes "Remove ANNOTATIONS" for a pod that was copied with its address annotations. kubectl's "legacy" profile
 copies the annotations whatever --keep-annotations says.

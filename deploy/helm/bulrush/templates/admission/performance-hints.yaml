@@ -12,6 +12,8 @@ spec:
     - expression: >-
         size(object.?spec.?performanceHints.orValue([])) == 0 ||
         (oldObject != null && object.?spec == oldObject.?spec) ||
+        (oldObject != null && object.?spec.?performanceHints == oldObject.?spec.?performanceHints &&
+        {{ include "bulrush.admission.isManager" . }}) ||
         authorizer.group(request.resource.group).resource('globalnetworkpolicies').check('create').allowed()
       message: spec.performanceHints affects every node and requires permission to create GlobalNetworkPolicies
       reason: Forbidden

@@ -63,6 +63,9 @@ the record. It resolves to ephemeral in "helm template", which cannot see the cl
 {{- if include "bulrush.policyStatus.enabled" . }}
 - {name: MANAGER_POLICYSTATUS, value: {{ ternary "annotations" "events" .Values.admissionPolicies.enabled }}}
 {{- end }}
+{{- if not (include "bulrush.restore.enabled" .) }}
+- {name: MANAGER_RESTOREEXPIRED, value: "false"}
+{{- end }}
 {{- if $manager.flowExport.file }}
 - {name: MANAGER_FLOWLOGSFILEENABLED, value: "true"}
 {{- end }}

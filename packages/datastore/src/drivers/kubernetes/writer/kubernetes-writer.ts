@@ -7,7 +7,7 @@ import {
   type ResourceType,
   withRollback,
 } from "@bulrush/convert";
-import { type Collection, listPages, openTransport } from "@bulrush/kube";
+import { type Collection, collectionPath, listPages, openTransport } from "@bulrush/kube";
 import { KubeClient, type ObjectReference } from "@bulrush/kube/client";
 import {
   CALICO_CRD_V1,
@@ -30,6 +30,7 @@ import { Discovery } from "../discovery.ts";
 import { notServed, throwAsDatastoreError, toDatastoreError } from "../errors.ts";
 import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
 import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
+import { restoreObject } from "./restore-object.ts";
 import { isCalicoNode, notSupported, type WriteTarget, writeTargetOf } from "./write-target.ts";
 import { withoutNulls } from "../../../api/without-nulls.ts";
 
@@ -160,6 +161,17 @@ export class KubernetesWriter implements DatastoreWriter {
     await this.#client
       .delete(referenceTo(target, id, found.name), { preconditions }, signal)
       .catch(throwAsDatastoreError);
+  }
+
+  async restore(id: ResourceId, revision: string, signal: AbortSignal): Promise<void> {
+    const target = await this.#targetOf(id, signal);
+    const found = await this.#find(target, id, signal);
+    if (found === undefined || metadataOf(found.object)["resourceVersion"] !== revision)
+      throw errorFor(id, "DATASTORE_CONFLICT", "has changed");
+    const path = `${collectionPath(referenceTo(target, id, found.name))}/${found.name}`;
+    const request = { op: `Restore ${objectName(id)}`, path, signal };
+    const object = found.object as unknown as Resource;
+    await restoreObject(this.#client.transport, request, object).catch(throwAsDatastoreError);
   }
 
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {

@@ -1,0 +1,34 @@
+/** What the manager may write after a deadline. Typha's webhook holds it to these same functions. */
+import { isBlocking, type Resource, ROLLBACK_ANNOTATIONS } from "@bulrush/model";
+import { toItem } from "../boundary/datastore.ts";
+import { parseObject, readRollbackAnnotations, type SpecRollback } from "./annotations.ts";
+
+/** The manifest that `kubectl apply` wrote last. */
+export const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
+
+/**
+ * Returns the rollback of a policy whose deadline has passed at Unix time `nowMs`, even if it already has its previous
+ * spec. Returns undefined if an annotation is invalid: agents then enforce something else than the recorded spec, and a
+ * typo must not delete a policy.
+ */
+export function expiredRollback(resource: Resource, nowMs: number): SpecRollback | undefined {
+  const rollback = readRollbackAnnotations(resource);
+  if (rollback === undefined || nowMs < rollback.deadlineMs) return undefined;
+  const issues = [...rollback.issues, ...(toItem(resource)?.issues ?? [])];
+  return issues.some((issue) => isBlocking(issue) && issue.path[1] === "annotations") ? undefined : rollback;
+}
+
+/**
+ * Returns a Kubernetes object, in its stored form, with the previous spec in place. It keeps its deadline.
+ *
+ * `kubectl apply` removes only the fields that its annotation lists. Unless that has the restored spec, applying the
+ * reverted file again would leave the rules that the file omits.
+ */
+export function withPreviousSpec<T extends Resource>(object: T): T {
+  const { apiVersion, kind, metadata } = object;
+  const { name, namespace, annotations = {} } = metadata;
+  const spec = parseObject(annotations[ROLLBACK_ANNOTATIONS.previous] ?? "");
+  const applied = { apiVersion, kind, metadata: { name, namespace }, ...parseObject(annotations[LAST_APPLIED] ?? "") };
+  const restored = { ...annotations, [LAST_APPLIED]: JSON.stringify({ ...applied, spec }) };
+  return { ...object, spec, metadata: { ...metadata, annotations: restored } };
+}

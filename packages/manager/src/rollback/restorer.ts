@@ -1,0 +1,98 @@
+/** Makes the datastore show what agents enforce after a deadline. See docs/how-to/confirm-changes.md#after-the-deadline. */
+import { Backoff, messageOf, putRecent, sleep } from "@bulrush/base";
+import { expiredRollback, resourceIdOf, withRollback } from "@bulrush/convert";
+import {
+  type DatastoreWriter,
+  isWriteConflict,
+  listStoredPolicies,
+  type StoredResource,
+  withDatastoreWriter,
+} from "@bulrush/datastore";
+import { objectName, POLICY_KINDS, rollbackOf } from "@bulrush/model";
+import type { Context } from "../context.ts";
+
+const TICK_MS = 250;
+const RETRY = { initialMs: 1000, maxMs: 60_000 };
+const TIMEOUT_MS = 600_000;
+/** How often the restore of one change may lose to another writer. A restore that succeeds uses up all attempts. */
+const MAX_ATTEMPTS = 5;
+const MAX_REMEMBERED = 10_000;
+
+/**
+ * Returns a task that restores or deletes expired policies until its signal aborts. Call this before the state starts
+ * to load. The task never rejects. Every write has a precondition, so it is safe beside a confirmation and on several
+ * replicas. The state only tells when to look: what is written depends on the stored object alone.
+ */
+export function createRestorer(
+  context: Pick<Context, "state" | "datastore" | "isInCluster" | "clock" | "random" | "logger">,
+): (signal: AbortSignal) => Promise<void> {
+  const { state, datastore, clock, logger } = context;
+  /** The deadlines that no sweep has followed yet, in Unix milliseconds by key path. */
+  const deadlines = new Map<string, number>();
+  /** By policy and deadline. A controller that stores an expired change again gets no second restore, and so no loop. */
+  const attempts = new Map<string, number>();
+  state.subscribe({
+    onStatusUpdated() {},
+    onUpdates(updates) {
+      for (const update of updates) {
+        const rollback = rollbackOf(update);
+        if (rollback) deadlines.set(update.path, rollback.deadlineMs);
+        else deadlines.delete(update.path);
+      }
+    },
+  });
+
+  /** Returns false if the policy needs another attempt. */
+  async function restore(writer: DatastoreWriter, stored: StoredResource, signal: AbortSignal): Promise<boolean> {
+    const { resource, revision } = stored;
+    const rollback = expiredRollback(resource, clock.nowMs());
+    if (rollback === undefined) return true;
+    const id = resourceIdOf(resource);
+    const [policy, change] = [objectName(id), JSON.stringify([id, rollback.deadlineMs])];
+    const count = attempts.get(change) ?? 0;
+    if (count >= MAX_ATTEMPTS) return true;
+    try {
+      if (rollback.previous === undefined) await writer.delete(id, revision, signal);
+      else if (writer.restore) await writer.restore(id, revision, signal);
+      else await writer.update(withRollback({ ...resource, spec: rollback.previous }, undefined), revision, signal);
+      putRecent(attempts, change, MAX_ATTEMPTS, MAX_REMEMBERED);
+      logger.info(`${rollback.previous ? "Restored" : "Deleted"} a policy that was not confirmed in time`, { policy });
+      return true;
+    } catch (error) {
+      if (isWriteConflict(error)) putRecent(attempts, change, count + 1, MAX_REMEMBERED);
+      else warn(error, policy);
+      return false;
+    }
+  }
+
+  function warn(error: unknown, policy?: string): void {
+    // If the API server cannot call the webhook, it quotes the URL with the token.
+    const problem = messageOf(error).replaceAll(/\/validate\/\w+/g, "/validate/TOKEN");
+    logger.warn("Failed to restore an expired policy; retrying", { policy, problem });
+  }
+
+  async function sweep(writer: DatastoreWriter, signal: AbortSignal): Promise<boolean> {
+    let isDone = true;
+    for (const stored of await listStoredPolicies(writer, signal, (kind) => !POLICY_KINDS[kind].staged))
+      if (!signal.aborted && !(await restore(writer, stored, signal))) isDone = false;
+    return isDone;
+  }
+
+  return async (signal) => {
+    const backoff = new Backoff(RETRY, context.random);
+    // The state does not show a restore that an earlier leader left between its two writes.
+    let sweepAtMs = context.isInCluster ? 0 : Infinity;
+    while (!signal.aborted) {
+      const due = [...deadlines].filter(([, deadlineMs]) => deadlineMs <= clock.nowMs());
+      for (const [path] of due) deadlines.delete(path);
+      if (due.length > 0 || sweepAtMs <= clock.monotonicMs()) {
+        const isDone = await withDatastoreWriter(datastore, { clock, timeoutMs: TIMEOUT_MS }, (writer, timeout) =>
+          sweep(writer, AbortSignal.any([signal, timeout])),
+        ).catch(warn);
+        if (isDone) backoff.reset();
+        sweepAtMs = isDone ? Infinity : clock.monotonicMs() + backoff.nextMs();
+      }
+      await sleep(clock, TICK_MS, signal).catch(() => {});
+    }
+  };
+}
