@@ -80,6 +80,8 @@ async function startWriter(): Promise<Program> {
     MANAGER_TYPHAADDR: "",
     MANAGER_TYPHAK8SSERVICENAME: "calico-typha",
     MANAGER_POLICYSTATUS,
+    // Without the webhook, an expired change stays stored.
+    MANAGER_RESTOREEXPIRED: "false",
     KUBECONFIG,
   });
   programs.push(program);

@@ -108,7 +108,7 @@ describe("restoring expired policies", { skip: skipWithoutKube() }, () => {
       assert.deepEqual([ingressOf(stored), deadline, previous], [ingressOf(item), undefined, undefined], item.kind);
     }
   }
-  const expectRestored = (items: readonly KubeObject[]): Promise<void> =>
+  const expectRestored = (items: readonly KubeObject[]): Promise<unknown> =>
     waitFor("the restore", () => expectStored(items), { ...WAIT, ...manager.program.whileRunning });
 
   before(async () => {
