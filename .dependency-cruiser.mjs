@@ -8,9 +8,10 @@ const LAYERS = [
   ["model", "nftables", "service"],
   ["convert", "kube", "proto"],
   ["calc", "datastore", "sync-client"],
-  ["server", "verdict"],
+  ["server"],
+  // Typha only fans out, so neither it nor anything that it imports may evaluate or analyze policy.
+  ["typha", "verdict"],
   ["analysis", "dataplane", "ipam"],
-  ["typha"],
   ["agent", "bgp", "console", "ctl", "manager"],
 ];
 

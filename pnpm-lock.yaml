@@ -809,12 +809,18 @@ importers:
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore
       '@bulrush/kube':
         specifier: workspace:*
         version: link:../kube
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
@@ -899,9 +905,6 @@ importers:
 
   packages/typha:
     dependencies:
-      '@bulrush/analysis':
-        specifier: workspace:*
-        version: link:../analysis
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
@@ -938,9 +941,6 @@ importers:
       '@bulrush/service':
         specifier: workspace:*
         version: link:../service
-      '@bulrush/verdict':
-        specifier: workspace:*
-        version: link:../verdict
       '@fastify/swagger':
         specifier: 9.9.5
         version: 9.9.5(supports-color@7.2.0)

@@ -39,6 +39,7 @@ const BUILDS: readonly Record<string, string>[] = [
   { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts", "bulrush-bgp": "packages/bgp/bin/bulrush-bgp.ts" },
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
   { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
+  { "review-worker": "packages/typha/src/webhook/review-worker.ts" },
   { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...MANAGER_BUILD, ...CTL_BUILD },
 ];
 const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-manager", "bulrush-typha", "bulrushctl"];

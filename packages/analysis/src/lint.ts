@@ -3,4 +3,3 @@ export { overlapMessage, overlappingPools, poolCidr } from "./lint/checks/pools.
 export type { StoredObjects } from "./lint/inventory.ts";
 export { lint } from "./lint/lint.ts";
 export { ALL_WARNING_CODES } from "./lint/warning.ts";
-export { readSubmitted } from "./repository/api-server.ts";

@@ -1,3 +1,3 @@
 /** The entry point `@bulrush/analysis/replay`, which evaluates recorded flows. */
-export { type BrokenConnection, ChangeReplay, replayChange, type ReplayResult } from "./replay/change-replay.ts";
+export { type BrokenConnection, replayChange, type ReplayResult } from "./replay/change-replay.ts";
 export { Replayer } from "./replay/replayer.ts";

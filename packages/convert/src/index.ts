@@ -8,7 +8,7 @@ export {
   isCharged,
   nearBudgetIssues,
 } from "./budget/budget.ts";
-export { BudgetLedger } from "./budget/ledger.ts";
+export { BudgetLedger, type Demand, demandOf } from "./budget/ledger.ts";
 export { mergesPeers } from "./kubernetes/expand-rule.ts";
 export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";

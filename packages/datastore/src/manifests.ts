@@ -29,3 +29,4 @@ export {
   readManifestFile,
   readStream,
 } from "./manifest/read-file.ts";
+export { readSubmitted } from "./manifest/submitted.ts";

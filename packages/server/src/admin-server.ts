@@ -1,8 +1,11 @@
+import type { ServerResponse } from "node:http";
 import { isIPv4 } from "node:net";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Clock } from "@bulrush/base";
-import { type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
+import { FairPool, type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
+import type { UserInfo } from "./access-reviewer.ts";
 import type { AdminAuthorizer } from "./admin-authorizer.ts";
-import { createHttpApp, type HttpApp, requestListener } from "./http-app.ts";
+import { createHttpApp, type HttpApp, httpError, requestListener, takeTurns } from "./http-app.ts";
 
 export interface AdminServerOptions {
   readonly host: string;
@@ -38,6 +41,7 @@ export function serveAdmin(
   if (isLoopback) preventDnsRebinding(app, host);
   app.decorateRequest("user", undefined);
   if (options.authorizer !== undefined) requireToken(app, options.authorizer, options);
+  takeTurns(app);
   addRoutes(app);
   return serveHttp({
     name: "admin",
@@ -49,6 +53,18 @@ export function serveAdmin(
     clock,
     logger,
   });
+}
+
+/** Returns a route hook that shares a number of simultaneous requests fairly between the users of `serveAdmin`. */
+export function limitRequests(capacity: number, what: string) {
+  const pool = new FairPool<ServerResponse>(capacity);
+  return (request: FastifyRequest, { raw }: FastifyReply, proceed: () => void): void => {
+    const evicted = pool.offer(request.getDecorator<UserInfo | undefined>("user")?.username ?? request.ip, raw);
+    if (evicted === raw) throw httpError(429, `Too many ${what}; try again`);
+    evicted?.destroy();
+    raw.once("close", () => pool.delete(raw));
+    proceed();
+  };
 }
 
 function preventDnsRebinding(app: HttpApp, boundHost: string): void {

@@ -74,7 +74,7 @@ export class FairWorkers {
         signal.throwIfAborted();
         return await withTimeout(this.#options.clock, timeoutMs, async (expiry): Promise<Result> => {
           const args = await input();
-          expiry.throwIfAborted();
+          AbortSignal.any([expiry, signal]).throwIfAborted();
           return (await thread.exec("run", [...args], { transfer: [...transfer] })) as Result;
         });
       } finally {

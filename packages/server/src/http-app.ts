@@ -1,4 +1,5 @@
 import type { RequestListener, Server, IncomingMessage, ServerResponse } from "node:http";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import fastify, {
   type FastifyBaseLogger,
   type FastifyError,
@@ -41,6 +42,21 @@ export function createHttpApp(logger: Logger): HttpApp {
 /** Creates an error that a handler throws to respond with this status. */
 export function httpError(statusCode: number, message: string): Error {
   return Object.assign(new Error(message), { statusCode });
+}
+
+/** Returns the status of an error from {@link httpError}, or undefined for any other. */
+export function statusOf(error: unknown): number | undefined {
+  return (error as { readonly statusCode?: number } | undefined)?.statusCode;
+}
+
+/**
+ * Runs one handler, or serializes one response, per iteration of the event loop, so that no number of simultaneous
+ * requests blocks it for longer than one of them does. Call before adding routes.
+ */
+export function takeTurns(app: HttpApp): void {
+  let last = Promise.resolve();
+  const nextTurn = (): Promise<void> => (last = last.then(() => yieldToEventLoop()));
+  app.addHook("preHandler", nextTurn).addHook("preSerialization", nextTurn);
 }
 
 /** Lets `app` handle the requests of a server whose port and TLS the caller manages. Add all routes first. */

@@ -83,10 +83,10 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   let lifecycle: Lifecycle = { name: "created" };
   let webhook: Promise<HttpServerHandle> | undefined;
 
-  /** Loads the webhook on demand, so that a Typha without it does not pay for the lint checks. */
+  /** Loads the webhook on demand, so that a Typha without it does not pay for its code. */
   async function startWebhook(): Promise<HttpServerHandle> {
-    const { serveWebhook } = await import("./webhook/webhook-server.ts");
-    return serveWebhook({ ...deps, config, pipeline: parts.felix });
+    const { serveRefusals } = await import("./webhook/webhook-server.ts");
+    return serveRefusals({ ...deps, config, pipeline: parts.felix });
   }
 
   function serveAdmin(): HttpServerHandle | undefined {

@@ -72,7 +72,7 @@ export class OpenState {
       ...[...scoped].filter((name) => name.startsWith(WILDCARD)).map(scopeNode),
       updateOf({ type: "ProfileRules", name: ANY_NAMESPACE_PROFILE }, { inbound_rules: allow, outbound_rules: allow }),
     ]);
-    this.add(updates);
+    this.#add(updates);
   }
 
   /** A host endpoint that every policy selects. Its tiers give the order of evaluation. */
@@ -80,8 +80,7 @@ export class OpenState {
     return must(this.#order.state.hostEndpoints.values().next().value, "host endpoint");
   }
 
-  /** Adds keys, so that a state can be built in parts. Call it only before the first evaluation. */
-  add(updates: readonly Update[]): void {
+  #add(updates: readonly Update[]): void {
     const enforced = updates.filter(({ key }) => key.type !== "Policy" || !isStaged(key));
     for (const { key, value } of enforced) {
       if (key.type === "Policy") this.#selectors.set(policyIdText(key), parseSelector((value as Policy).selector));

@@ -41,17 +41,24 @@ interface Finding {
   readonly cause: string;
 }
 
-/** Returns the connections that were recorded as allowed, and that `before` allows and `after` denies. */
-export function replayChange(before: Input, after: Input, flows: readonly RecordedFlow[]): ReplayResult {
-  const baseline = new Replayer(before);
+/**
+ * Returns the connections that were recorded as allowed, and that `before` allows and `after` denies.
+ *
+ * @param namespace Set if the states have the policies of only this namespace and the global ones.
+ */
+export function replayChange(
+  before: Input,
+  after: Input,
+  flows: readonly RecordedFlow[],
+  namespace?: string,
+): ReplayResult {
+  const baseline = new Replayer(before, { namespace });
   const changed = [...changedScopes(before.updates, after.updates), ...changedScopes(after.updates, before.updates)];
-  const replay = new ChangeReplay(baseline, new Replayer(after, { baseline }), new Set(changed));
-  for (const _ of replay.run(flows));
-  return replay.result();
+  return new ChangeReplay(baseline, new Replayer(after, { baseline, namespace }), new Set(changed)).run(flows);
 }
 
-/** Implements {@link replayChange} in small steps, for a caller that must not block. */
-export class ChangeReplay {
+/** Implements {@link replayChange}. */
+class ChangeReplay {
   readonly #before: Replayer;
   readonly #after: Replayer;
   readonly #changed: ReadonlySet<string>;
@@ -68,20 +75,15 @@ export class ChangeReplay {
     this.#changed = changed;
   }
 
-  /** Replays the flows, answered ones first, and yields after each. */
-  *run(all: readonly RecordedFlow[]): Generator<void> {
+  /** Replays the flows, answered ones first. Call once. */
+  run(all: readonly RecordedFlow[]): ReplayResult {
     for (const flow of [...all.filter(({ answered }) => answered > 0), ...all.filter(({ answered }) => !answered)]) {
       if (flow.decision.verdict !== "allow") continue;
       const key = connectionKey(peerName(flow.source), flow);
       getOrInsert(this.#connections, key, () => []).push(flow);
-      yield;
     }
     for (const flows of this.#connections.values()) {
-      const findings: (Finding & { readonly flow: RecordedFlow })[] = [];
-      for (const flow of flows) {
-        findings.push({ flow, ...this.#compare(flow, flows) });
-        yield;
-      }
+      const findings = flows.map((flow) => ({ flow, ...this.#compare(flow, flows) }));
       const byOutcome = Object.groupBy(findings, ({ outcome }) => outcome);
       // Unlike UDP, TCP cannot work one way, so a scan or a refused client has nothing to lose.
       const isFutile = flows.every(({ protocol, answered }) => protocol === "tcp" && answered === 0);
@@ -90,10 +92,6 @@ export class ChangeReplay {
       else if (byOutcome.unknown) this.#found.unknown.push(summarize(byOutcome.unknown));
       else if (byOutcome["already-denied"]) this.#alreadyDenied++;
     }
-  }
-
-  /** Returns the findings so far. */
-  result(): ReplayResult {
     const [broken = [], unknown = []] = [this.#found.broken, this.#found.unknown].map((list) =>
       list.toSorted(
         (a, b) => Math.sign(b.answered) - Math.sign(a.answered) || b.count - a.count || b.lastMs - a.lastMs,

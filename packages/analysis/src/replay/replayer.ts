@@ -1,7 +1,7 @@
 import { getOrInsert } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { parseAddress } from "@bulrush/ip";
-import { matchesDomain, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL, type Update } from "@bulrush/model";
+import { matchesDomain, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
 import { type FlowPeer, localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { parseSelector, type Selector } from "@bulrush/selector";
@@ -73,11 +73,6 @@ export class Replayer {
     this.#open = new OpenState(withoutPods, new Set());
     this.#pods = podVersions((options.baseline ?? this).#input.updates, input.updates);
     this.state = this.#open.state;
-  }
-
-  /** Adds keys other than workloads before the first replay, and a peer's profiles before `maySelect`. */
-  add(updates: readonly Update[]): void {
-    this.#open.add(updates);
   }
 
   /** Returns false if a selector certainly does not match a recorded workload. */

@@ -9,8 +9,8 @@ import {
   type ParsedManifest,
   parseManifest,
   readObject,
+  readSubmitted,
 } from "@bulrush/datastore/manifests";
-import { readSubmitted } from "./api-server.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import type { SkipReason } from "./repository.ts";
 import type { ForeignObject } from "./skipped.ts";

@@ -20,7 +20,7 @@ import { convertResources } from "../store/convert-resources.ts";
 import { KeyTracker, type TrackedChange } from "../store/key-tracker.ts";
 import { converterOf } from "../v1/converters.ts";
 import { type Budget, COUNTS, DEFAULT_BUDGET } from "./budget.ts";
-import { BudgetLedger } from "./ledger.ts";
+import { BudgetLedger, demandOf } from "./ledger.ts";
 
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 const address = (i: number) => `10.${i >> 8}.${i & 255}.0`;
@@ -245,7 +245,7 @@ void test("reviews a write against the stored objects, and accepts one that adds
       stored.map((count, i) => named(`p${i}`, allows(count))),
       { rules: 10 },
     )
-      .ledger.review(itemOf(named("p0", allows(written))))
+      .ledger.review(demandOf(itemOf(named("p0", allows(written)))) ?? assert.fail())
       .map(({ severity, message }) => `${severity} ${/\d+ of 10 rules/.exec(message)?.[0]}`);
   assert.deepEqual(review([6, 2], 5), []);
   assert.deepEqual(review([6, 2], 6), ["warning 8 of 10 rules"]);

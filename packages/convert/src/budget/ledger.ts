@@ -63,6 +63,21 @@ export interface Owner {
   onMissing(): void;
 }
 
+/** What an object asks of its namespace's budget: a charge for each version, the previous one first. */
+export interface Demand extends ItemKey {
+  readonly charges: readonly Charge[];
+}
+
+/** Counts an item, which takes time in proportion to its size. Returns undefined if it is not charged. */
+export function demandOf(item: ConvertedItem): Demand | undefined {
+  const { kind, namespace, name } = item;
+  if (!isCharged(kind)) return undefined;
+  const value: RollbackResource | undefined = item.value;
+  const previous = value?.rollback?.previous;
+  const versions = value === undefined ? [] : previous ? [{ ...value, spec: previous }, value] : [value];
+  return { kind, namespace, name, charges: versions.map((version) => chargeOf(kind, version)) };
+}
+
 interface Account {
   readonly entries: Map<string, Entry>;
   readonly quotas: readonly Quota[];
@@ -101,11 +116,10 @@ export class BudgetLedger {
   }
 
   /**
-   * Returns the effect of writing `item`, in place of any stored item with its key, without changing the ledger: an
+   * Returns the effect of writing an object, in place of any stored item with its key, without changing the ledger: an
    * error for each count that the write increases beyond its limit, and a warning for each that ends at 80% or more.
    */
-  review(item: ConvertedItem): Issue[] {
-    if (!isCharged(item.kind)) return [];
+  review(item: Demand): Issue[] {
     const { entries, quotas } = this.#accountOf(item.namespace);
     const [stored, written] = [entries.get(idOf(item))?.versions ?? [], this.#versionsOf(item)];
     const before = this.usageOf(item.namespace);
@@ -118,8 +132,9 @@ export class BudgetLedger {
 
   /** Charges an added or modified item. Returns it, or its placeholder if it does not fit. */
   set(item: ConvertedItem, owner: Owner): ConvertedItem {
-    if (!isCharged(item.kind)) return item;
-    const versions = this.#versionsOf(item);
+    const demand = demandOf(item);
+    if (demand === undefined) return item;
+    const versions = this.#versionsOf(demand);
     // An object that can never fit is not retained in full.
     for (const version of versions) version.rejectedBy = version.exceeds;
     this.#replace(item, { ...this.#retained(item, versions), versions, owner });
@@ -154,19 +169,15 @@ export class BudgetLedger {
     );
   }
 
-  #versionsOf(item: ConvertedItem): Version[] {
-    const { kind } = item;
-    const value: RollbackResource | undefined = item.value;
-    if (value === undefined) return [];
-    const previous = value.rollback?.previous;
+  #versionsOf(item: Demand): Version[] {
+    const { kind, charges } = item;
     // An unconfirmed change ranks after the version that it replaces, so that it cannot displace that version.
     let rank = perCount(() => 0);
-    return (previous ? [{ ...value, spec: previous }, value] : [value]).map((resource) => {
-      const charge = chargeOf(kind, resource);
+    return charges.map((charge, index) => {
       rank = perCount((count) => rank[count] + amountOf(charge[count]));
       return {
         id: idOf(item),
-        isPrevious: resource !== value,
+        isPrevious: index < charges.length - 1,
         charge,
         isStaged: kind.startsWith("Staged"),
         rank,

@@ -7,12 +7,14 @@ import { type DatastoreKind, type Issue, type Resource, type Update, validateRes
 import { type Problem, problemOf } from "../item/problem.ts";
 import { type ManifestResource, type SourcedResource, resourceIdOf } from "../item/resource.ts";
 import { converterOf } from "../v1/converters.ts";
-import { keyOf, storeItems } from "./items.ts";
+import { keyOf, type SourcedItem, storeItems } from "./items.ts";
 import { KeyTracker, type TrackedChange } from "./key-tracker.ts";
 
 export interface ConversionResult {
   /** The v1 updates, sorted by key path. All have the type "new". */
   readonly updates: readonly Update[];
+  /** The resources in v3 form, before any is replaced because it exceeds the budget. */
+  readonly items: readonly SourcedItem[];
   /** Every validation and conversion issue, including those of resources that produce no update. */
   readonly problems: readonly Problem[];
   /** The use of each namespace's budget. */
@@ -49,5 +51,6 @@ export function convertResources(
   }
   for (const { item, source } of store.items)
     for (const issue of issues.get(keyOf(item)) ?? []) problems.push(problemOf(item.subject ?? item, issue, source));
-  return { updates: [...updates.values()].sort((a, b) => compareStrings(a.path, b.path)), problems, ledger };
+  const sorted = [...updates.values()].sort((a, b) => compareStrings(a.path, b.path));
+  return { updates: sorted, items: store.items, problems, ledger };
 }

@@ -21,12 +21,8 @@ import { withoutStoreFields } from "../store/exportable.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
 import { awaitHealthy, type Compare, printProblems } from "./observe-fleet.ts";
 
-/**
- * Maximum numbers of keys and characters in one request to the compare endpoint of Typha's admin API. The limits keep
- * requests within what the API accepts.
- */
-const MAX_COMPARED = 10_000;
-const MAX_REQUEST_CHARACTERS = 4_000_000;
+/** The size at which a compare request is full. Typha accepts four times that, which leaves room for its last key. */
+const MAX_REQUEST_BYTES = 256 * 1024;
 const DEFAULT_TIMEOUT_SECS = 300;
 const MAX_SHOWN_PER_KIND = 20;
 /** The warnings that qualify a successful rollout. `status` shows the others. */
@@ -154,14 +150,14 @@ function toCompared({ path, value }: Update): ComparedKV {
 /** Splits the keys into compare requests that fit the admin API's size limits. */
 function* batchCompareRequests(kvs: readonly ComparedKV[]): Generator<CompareRequest> {
   let batch: ComparedKV[] = [];
-  let characters = 0;
+  let bytes = 0;
   for (const kv of kvs) {
     batch.push(kv);
-    characters += "includes" in kv ? JSON.stringify(kv).length : kv.path.length;
-    if (batch.length < MAX_COMPARED && characters < MAX_REQUEST_CHARACTERS) continue;
+    bytes += Buffer.byteLength(JSON.stringify(kv));
+    if (bytes < MAX_REQUEST_BYTES) continue;
     yield { syncer: "felix", kvs: batch };
     batch = [];
-    characters = 0;
+    bytes = 0;
   }
   if (batch.length > 0) yield { syncer: "felix", kvs: batch };
 }

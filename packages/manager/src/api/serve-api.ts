@@ -1,8 +1,7 @@
-import type { ServerResponse } from "node:http";
 import { messageOf } from "@bulrush/base";
 import { forecastLimit, type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
-import { type HttpApp, httpError, serveAdmin, type UserInfo } from "@bulrush/server";
-import { FairPool, type HttpServerHandle } from "@bulrush/service";
+import { type HttpApp, httpError, limitRequests, serveAdmin } from "@bulrush/server";
+import type { HttpServerHandle } from "@bulrush/service";
 import type { ClusterStore } from "../cluster-state.ts";
 import type { Context } from "../context.ts";
 import type { TyphaLink } from "../typha/typha-link.ts";
@@ -50,15 +49,11 @@ export function serveApi(context: Context, { state, typha, flows, status }: ApiS
 }
 
 function addSnapshot(app: HttpApp, state: ClusterStore, status: () => ManagerStatus): void {
-  const downloads = new FairPool<ServerResponse>(MAX_SNAPSHOTS);
   app.route({
     ...ROUTES.snapshot,
-    handler: (request, reply) => {
+    onRequest: limitRequests(MAX_SNAPSHOTS, "snapshot downloads"),
+    handler: (_, reply) => {
       const { raw } = reply;
-      const evicted = downloads.offer(request.getDecorator<UserInfo | undefined>("user")?.username ?? request.ip, raw);
-      if (evicted === raw) throw httpError(429, "Too many snapshot downloads; try again");
-      evicted?.destroy();
-      raw.once("close", () => downloads.delete(raw));
       // The socket's idle timeout counts partial progress of a large write as activity, so a slow reader stays connected.
       raw.setTimeout(STALLED_READER_MS, () => raw.destroy());
       const { keys, body } = snapshotBody(state);

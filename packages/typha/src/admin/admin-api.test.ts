@@ -45,7 +45,7 @@ const OPTIONS: AdminApiOptions = {
   status: () => STATUS,
   compare: ({ syncer, kvs }) =>
     syncer === "felix"
-      ? { epoch: "e", sequence: 7, status: "in-sync", differing: kvs.map(({ path }) => path) }
+      ? Promise.resolve({ epoch: "e", sequence: 7, status: "in-sync", differing: kvs.map(({ path }) => path) })
       : undefined,
   clock: systemClock(),
   logger: recordingLogger(),
@@ -158,6 +158,7 @@ test("serveAdminApi() compares KVs with a cache and rejects invalid requests", a
   for (const kvs of bad) assert.equal((await compare("felix", kvs)).code, 400, JSON.stringify(kvs));
   assert.equal((await compare("felix", Array(10_001).fill({ path: "/a", hash: null }))).code, 400);
   assert.equal((await compare(7, [])).code, 400);
+  assert.equal((await compare("felix", [{ path: "/a", includes: "x".repeat(2 ** 20) }])).code, 413);
   await api.close();
 });
 

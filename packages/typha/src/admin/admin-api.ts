@@ -8,7 +8,7 @@ import {
   ROUTES,
   type StatusView,
 } from "@bulrush/proto/admin";
-import { type AdminServerOptions, type HttpApp, serveAdmin } from "@bulrush/server";
+import { type AdminServerOptions, type HttpApp, limitRequests, serveAdmin } from "@bulrush/server";
 import type { HttpServerHandle } from "@bulrush/service";
 import type { Fleet } from "../fleet/fleet.ts";
 
@@ -17,7 +17,7 @@ export interface AdminViews {
   readonly status: () => StatusView;
   readonly clients: () => ClientsView;
   readonly caches: () => CachesView;
-  readonly compare: (request: CompareRequest) => CompareResponse | undefined;
+  readonly compare: (request: CompareRequest) => Promise<CompareResponse> | undefined;
 }
 
 export interface AdminApiOptions extends AdminViews, AdminServerOptions {
@@ -25,8 +25,9 @@ export interface AdminApiOptions extends AdminViews, AdminServerOptions {
   readonly fleet: Pick<Fleet, "state" | "view" | "clients">;
 }
 
-/** Maximum body size of a compare request. It fits 10,000 KVs with the longest paths. */
-const MAX_COMPARE_BYTES = 24 * 1024 * 1024;
+/** A body is parsed in one step, and takes many times its size in memory. `bulrushctl wait` sends smaller ones. */
+const MAX_COMPARE_BYTES = 1024 * 1024;
+const MAX_COMPARISONS = 16;
 
 /** Serves the read-only admin API. See `serveAdmin`. */
 export function serveAdminApi(options: AdminApiOptions): HttpServerHandle | undefined {
@@ -52,6 +53,7 @@ function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {
   app.route({
     ...ROUTES.compare,
     bodyLimit: MAX_COMPARE_BYTES,
+    onRequest: limitRequests(MAX_COMPARISONS, "comparisons"),
     handler: async ({ body }, reply) =>
       views.compare(body) ?? reply.code(404).send({ error: `Unknown syncer type ${body.syncer}` }),
   });

@@ -15,7 +15,7 @@ function emptyCache(): SnapshotCache {
   return new SnapshotCache({ syncer: "felix", epoch: "e", nowMs: 0, encodeFrame: encodeText, yieldToEventLoop });
 }
 
-test("compareWith() lists changed, missing and unexpected keys at one sequence", () => {
+test("compareWith() lists changed, missing and unexpected keys at one sequence", async () => {
   const cache = emptyCache();
   cache.publish({ updates: ["same=1@1", "other=1@1", "there=1@1"].map(settingUpdate), status: "in-sync", nowMs: 1 });
   const kvs = [
@@ -25,7 +25,7 @@ test("compareWith() lists changed, missing and unexpected keys at one sequence",
     { path: "there", hash: null },
     { path: "gone", hash: null },
   ];
-  assert.deepEqual(compareWith(cache, { syncer: "felix", kvs }), {
+  assert.deepEqual(await compareWith(cache, { syncer: "felix", kvs }), {
     epoch: "e",
     sequence: 1,
     status: "in-sync",
@@ -52,23 +52,33 @@ const SUBSET_CASES: readonly [name: string, includes: unknown, matches: boolean]
 ];
 
 for (const [name, includes, matches] of SUBSET_CASES) {
-  test(`compareWith() ${matches ? "matches" : "reports a difference for"} ${name}`, () => {
+  test(`compareWith() ${matches ? "matches" : "reports a difference for"} ${name}`, async () => {
     const cache = emptyCache();
     const update = { ...settingUpdate("node=1@1"), path: "node", value: STORED } as unknown as Update;
     cache.publish({ updates: [update], status: "in-sync", nowMs: 1 });
     const request = { syncer: "felix", kvs: [{ path: "node", includes }] };
-    assert.deepEqual(compareWith(cache, request).differing, matches ? [] : ["node"]);
+    assert.deepEqual((await compareWith(cache, request)).differing, matches ? [] : ["node"]);
   });
 }
 
-test("compareWith() reports a difference for a missing resource", () => {
+test("compareWith() reports a difference for a missing resource", async () => {
   const kvs = [{ path: "node", includes: {} }];
-  assert.deepEqual(compareWith(emptyCache(), { syncer: "felix", kvs }).differing, ["node"]);
+  assert.deepEqual((await compareWith(emptyCache(), { syncer: "felix", kvs })).differing, ["node"]);
 });
 
-test("compareWith() lists a key whose value matches while a newer update of it is held", () => {
+test("compareWith() lists a key whose value matches while a newer update of it is held", async () => {
   const cache = emptyCache();
   cache.publish({ updates: ["held=1@1", "other=1@1"].map(settingUpdate), status: "in-sync", nowMs: 1 });
   const kvs = ["held", "other"].map((path) => ({ path, hash: hashOf(path, "1") }));
-  assert.deepEqual(compareWith(cache, { syncer: "felix", kvs }, 1, new Set(["held"])).differing, ["held"]);
+  assert.deepEqual((await compareWith(cache, { syncer: "felix", kvs }, 1, new Set(["held"]))).differing, ["held"]);
+});
+
+test("compareWith() lets other work run after a large value, and still compares one sequence", async () => {
+  const cache = emptyCache();
+  const large = "x".repeat(2 ** 20);
+  cache.publish({ updates: [`a=${large}@1`, "b=1@1"].map(settingUpdate), status: "in-sync", nowMs: 1 });
+  const kvs = Object.entries({ a: large, b: "1" }).map(([path, value]) => ({ path, hash: hashOf(path, value) }));
+  setImmediate(() => cache.publish({ updates: [settingUpdate("b=2@2")], nowMs: 2 }));
+  const { sequence, differing } = await compareWith(cache, { syncer: "felix", kvs });
+  assert.deepEqual([sequence, differing, cache.head.sequence], [1, [], 2]);
 });

@@ -1,7 +1,11 @@
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { isObject, parseKey, plainValue, type Policy, type Value } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { ComparedKV, CompareRequest, CompareResponse } from "@bulrush/proto/admin";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
+
+/** The heap size of the values that a request compares before it lets other work run. */
+const BYTES_PER_STEP = 1024 * 1024;
 
 /**
  * Handles the admin API's compare request: lists the submitted keys whose values differ from Typha's.
@@ -9,19 +13,24 @@ import type { SnapshotCache } from "../cache/snapshot-cache.ts";
  * @param nowMs The Unix time that decides whether an unconfirmed change still applies.
  * @param heldPaths The keys that count as differing whatever their value, because a newer update is held.
  */
-export function compareWith(
+export async function compareWith(
   cache: SnapshotCache,
   { kvs }: CompareRequest,
   nowMs = Infinity,
   heldPaths: ReadonlySet<string> = new Set(),
-): CompareResponse {
-  const valueAt = (path: string): unknown => cache.head.snapshot.get(path)?.value;
-  const differing = kvs
-    .filter(
-      (kv) => heldPaths.has(kv.path) || !formsOf(kv.path, valueAt(kv.path), nowMs).some((value) => matches(kv, value)),
-    )
-    .map(({ path }) => path);
-  const { sequence, status } = cache.head;
+): Promise<CompareResponse> {
+  const { snapshot, sequence, status } = cache.head;
+  const differing: string[] = [];
+  let bytes = 0;
+  for (const kv of kvs) {
+    const stored = snapshot.get(kv.path);
+    if (heldPaths.has(kv.path) || !formsOf(kv.path, stored?.value, nowMs).some((value) => matches(kv, value)))
+      differing.push(kv.path);
+    // The time depends on the stored value, and a small request can name a large one thousands of times.
+    if ((bytes += stored?.bytes ?? 0) < BYTES_PER_STEP) continue;
+    bytes = 0;
+    await yieldToEventLoop();
+  }
   return { epoch: cache.epoch, sequence, status, differing };
 }
 

@@ -1,5 +1,5 @@
 import { sameValue, type Update } from "@bulrush/model";
-import { type KV, lifetimeOf, ProtoError } from "@bulrush/proto";
+import { lifetimeOf, ProtoError } from "@bulrush/proto";
 import { EMPTY_TRIE, type Entry, entriesOf, locate, replace, replacedBytes, type TrieNode } from "./trie.ts";
 
 /** The result of {@link Snapshot.apply}. */
@@ -25,12 +25,12 @@ export class Snapshot {
     return this.root.size;
   }
 
-  get(path: string): KV | undefined {
+  get(path: string): Entry | undefined {
     return locate(this.root, path).entry;
   }
 
   /** Returns all KVs, in no particular order. Each has the type of the update that last changed it. */
-  kvs(): KV[] {
+  kvs(): Entry[] {
     return entriesOf(this.root);
   }
 

@@ -6,7 +6,7 @@ import type { FastifyRequest } from "fastify";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
 import { type PeerState, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
-import { createHttpApp, type HttpApp, httpError, type NodeIdentity, requestListener } from "@bulrush/server";
+import { createHttpApp, type HttpApp, httpError, type NodeIdentity, requestListener, takeTurns } from "@bulrush/server";
 import type { Logger } from "@bulrush/service";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
@@ -153,6 +153,7 @@ export class SyncEndpoint {
   #createRoutes(): RequestListener {
     const { load, peerViews, addManagerRoutes, identifyNode, logger } = this.#options;
     const app = createHttpApp(logger);
+    takeTurns(app);
     app.addHook("onRequest", (_, reply, done) => {
       void reply.header("connection", "close");
       done();

@@ -14,7 +14,7 @@ const policy = (spec: object, annotations: object) => ({ ...HEADER, metadata: { 
 function isAdmitted(oldObject: object, object: object | null, nowMs: number, account = "bulrush-manager"): boolean {
   const userInfo = { username: `system:serviceaccount:moved:${account}` };
   const request = { uid: "1", userInfo, object, oldObject } as Parameters<typeof review>[0];
-  return review(request, { nowMs, budget: undefined, cluster: undefined }).allowed;
+  return review(request, { nowMs, budget: undefined }).errors.length === 0;
 }
 
 test("admits from the manager only the recorded previous spec or the deletion, and only from the deadline", () => {

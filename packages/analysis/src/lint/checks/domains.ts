@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import { isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
@@ -25,20 +26,25 @@ export function* domainWarnings(context: LintContext): Iterable<Warning> {
 
 /** Warns about a rule that selects a network set with domain names, if no rule gives those names an effect. */
 function* setWarnings({ policies, knownPolicies, inventory }: LintContext): Iterable<Warning> {
-  const unused = new Map(inventory.members.flatMap(({ domainSet }, i) => (domainSet ? [[i, domainSet]] : [])));
-  if (unused.size === 0) return;
-  const selected = (selector: string): number[] => [...unused.keys()].filter((i) => inventory.select(selector)?.has(i));
-  for (const policy of knownPolicies)
-    for (const rule of policy.v1.untracked ? [] : activeRules(policy, "egress")) {
-      const { dst_selector: selector, "!dst_selector": excluded } = rule;
-      if (actionOf(rule) !== "allow" || !selector) continue;
-      for (const i of selected(selector)) if (!excluded || !inventory.select(excluded)?.has(i)) unused.delete(i);
-    }
+  if (!inventory.members.some(({ domainSet }) => domainSet)) return;
+  const selected = (selector: string): number[] => [...(inventory.select(selector) ?? [])].sort((a, b) => a - b);
+  const allows = knownPolicies
+    .flatMap((policy) => (policy.v1.untracked ? [] : activeRules(policy, "egress")))
+    .filter((rule) => actionOf(rule) === "allow");
+  const matches = (selector: string | undefined, i: number) => Boolean(selector && inventory.select(selector)?.has(i));
+  // Only the sets that the linted policies select are compared with all rules.
+  const results = new Map<number, boolean>();
+  const isUsed = (i: number): boolean =>
+    getOrInsert(results, i, () =>
+      allows.some((rule) => matches(rule.dst_selector, i) && !matches(rule["!dst_selector"], i)),
+    );
   for (const { policy, path, selector } of peerSelectors(policies.filter(({ isCalico }) => isCalico))) {
-    const name = unused.get(selected(selector)[0] ?? -1);
-    if (name === undefined) continue;
+    const members = selected(selector);
     // A rule that also selects endpoints, such as with all(), is not about the set.
-    if ([...(inventory.select(selector) ?? [])].some((i) => inventory.members[i]?.kind !== "set")) continue;
+    if (members.some((i) => inventory.members[i]?.kind !== "set")) continue;
+    const unused = members.find((i) => inventory.members[i]?.domainSet && !isUsed(i));
+    const name = inventory.members[unused ?? -1]?.domainSet;
+    if (name === undefined) continue;
     const message = `The allowedEgressDomains of network set ${name} have no effect: they count only for the destination of an egress Allow rule with connection tracking`;
     yield { code: "ignored-domains", entry: policy.entry, path, message };
   }

@@ -19,8 +19,7 @@ import {
   warningAt,
 } from "@bulrush/model";
 import { admittedFields, type FieldTree } from "@bulrush/model/crd";
-import { type ManifestObject, type ParsedManifest, readObject } from "@bulrush/datastore/manifests";
-import { objectAt } from "./object-at.ts";
+import { type ManifestObject, type ParsedManifest, readObject } from "./parse.ts";
 
 type FieldType = readonly [expects: string, test: (value: unknown) => boolean];
 
@@ -62,10 +61,10 @@ const fieldsOf = memoize(KINDS.length, admittedFields);
 
 /** Like `readObject`, with the errors of an API server and its admission policies. They do not prevent analysis. */
 export function readSubmitted(object: ManifestObject, namespace: string | undefined): ParsedManifest {
-  const written = objectAt(object.value);
+  const written = isObject(object.value) ? object.value : {};
   const info = lookupKind(String(written["apiVersion"]), String(written["kind"]));
   const issues = info?.kind.endsWith("NetworkPolicy")
-    ? [...metadataIssues(objectAt(written, "metadata"))]
+    ? [...metadataIssues(isObject(written["metadata"]) ? written["metadata"] : {})]
     : [...unknownFields(written, info?.crd ? fieldsOf(info) : {}, [])].filter(
         // An agent that is newer than this program may know the setting, so lint only warns about it.
         ({ path }) => !(info?.kind === "FelixConfiguration" && path.length === 2),

@@ -1,0 +1,48 @@
+/** The script of the advice webhook's worker threads. They keep nothing of the cluster between reviews. */
+import type { MessagePort } from "node:worker_threads";
+import { abortable } from "@bulrush/base";
+import type { Update } from "@bulrush/model";
+import type { FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
+import type { Decision } from "@bulrush/server";
+import { parseReview } from "@bulrush/server/admission";
+import workerpool from "workerpool";
+import { advise, type Cluster } from "./advise.ts";
+import type { AdviceInput, Question, Reply } from "./serve-advice.ts";
+
+/** Reads the cluster through the main thread, one question at a time. Reads fail once the review has been answered. */
+function clusterAt(port: MessagePort): Cluster {
+  const closed = new AbortController();
+  let onReply: (reply: Reply) => void;
+  port.on("message", (reply: Reply) => onReply(reply)).once("close", () => closed.abort());
+  function ask(question: Question): Promise<unknown[]> {
+    const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
+    const items: unknown[] = [];
+    onReply = (reply) => {
+      if ("item" in reply) items.push(reply.item);
+      else if (reply.error === undefined) resolve(items);
+      else reject(new Error(reply.error));
+    };
+    port.postMessage(question);
+    return abortable(promise, closed.signal);
+  }
+  return {
+    async read(named, limit = Infinity) {
+      const refs = [...named];
+      return refs.length === 0 ? [] : ((await ask({ refs, limit })) as Update[]);
+    },
+    async readFlows(user, namespace) {
+      const [record, ...flows] = (await ask({ user, namespace })).map((text): unknown => JSON.parse(String(text)));
+      return record === undefined ? undefined : { ...(record as FlowRecord), flows: flows as RecordedFlow[] };
+    },
+  };
+}
+
+workerpool.worker({
+  async run(body: Uint8Array, { nowMs, port, hasCluster }: AdviceInput): Promise<Decision | undefined> {
+    const request = parseReview(body);
+    if (request === undefined) return undefined;
+    const onProgress = (warnings: readonly string[]): void => port.postMessage({ warnings } satisfies Question);
+    const warnings = await advise(request, { nowMs, cluster: hasCluster ? clusterAt(port) : undefined, onProgress });
+    return { uid: request.uid, allowed: true, warnings };
+  },
+});

@@ -1,0 +1,109 @@
+/** Finds the warnings for a write. Runs in a worker thread. See docs/reference/admission.md#advice-webhook. */
+import { lint, type StoredObjects } from "@bulrush/analysis/lint";
+import { type Budget, convertResources, COUNTS } from "@bulrush/convert";
+import { formatKey, type Resource, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import { type FlowRecord, localEnd } from "@bulrush/proto/flows";
+import type { UserInfo } from "@bulrush/server";
+import {
+  type AdmissionRequest,
+  formatFindings,
+  isError,
+  isUnchanged,
+  resourceOf,
+  validateSubmitted,
+} from "@bulrush/server/admission";
+import { selectorTest, writeOf } from "./replay-state.ts";
+import { replayWarnings } from "./replay-warnings.ts";
+import type { ReadStored } from "./stored-index.ts";
+
+export interface Cluster {
+  readonly read: ReadStored;
+  /**
+   * Returns the allowed flows of a namespace, or of all for undefined, as the user may see them. Resolves with
+   * undefined if the user may not read them.
+   */
+  readFlows(user: UserInfo, namespace: string | undefined): Promise<FlowRecord | undefined>;
+}
+
+export interface AdviceContext {
+  readonly nowMs: number;
+  /** Without it, the object is linted alone. */
+  readonly cluster: Cluster | undefined;
+  /** Receives the warnings to give if the thread is terminated before it has finished. */
+  readonly onProgress: (warnings: readonly string[]) => void;
+}
+
+/** With more distinct endpoints and network sets, the checks that need them are skipped, so that the others finish. */
+const MAX_MEMBERS = 10_000;
+/** Only Typha knows the budget. */
+const NO_BUDGET = Object.fromEntries(COUNTS.map((count) => [count, Infinity])) as Budget;
+const NO_RECORD =
+  "This change was not checked for broken connections, because the flow record could not be read; see bulrushctl status";
+
+/**
+ * Returns the broken connections, and then the lint findings. Validation findings are left to Typha's webhook, and an
+ * object that it refuses as invalid gets no advice.
+ */
+export async function advise(request: AdmissionRequest, context: AdviceContext): Promise<readonly string[]> {
+  if (isUnchanged(request)) return [];
+  const { object, oldObject, userInfo: user } = request;
+  const { nowMs, cluster } = context;
+  const { entry, updates = [], problems = [] } = object ? validateSubmitted(object, NO_BUDGET) : {};
+  if (problems.some(isError)) return [];
+  const old = resourceOf(oldObject);
+  const namespace = (entry?.resource ?? old)?.metadata.namespace;
+  let record: Promise<FlowRecord | undefined | "failed"> | undefined;
+  const readRecord = async () =>
+    (record ??= user && cluster?.readFlows(user, namespace).catch(() => "failed" as const));
+
+  const warnings: string[] = [];
+  const write = cluster && (await writeOf(old, entry?.resource, updates, cluster.read, nowMs));
+  const replayed = write && (await readRecord());
+  if (replayed === "failed") warnings.push(NO_RECORD);
+  else if (replayed) warnings.push(...(await replayWarnings(write, replayed, cluster.read, nowMs)));
+  if (entry === undefined) return warnings;
+  // Lint finds only likely mistakes, so a user loses little if it is cut short, and is not told.
+  context.onProgress(warnings);
+
+  const stored = cluster && (await surroundings(entry.resource, updates, old, cluster.read));
+  let findings = lint([entry], updates, stored);
+  // A CronJob between its runs has no pods, but a selector for it is no mistake.
+  const seen = cluster && findings.some(({ selector }) => selector !== undefined) && (await readRecord());
+  if (seen && seen !== "failed") {
+    const workloads = seen.flows.map(localEnd).filter(({ labels }) => labels !== undefined);
+    const maySelect = await selectorTest(workloads, cluster.read);
+    findings = findings.filter(({ selector }) => !selector || !workloads.some((peer) => maySelect(selector, peer)));
+  }
+  return [...warnings, ...formatFindings(findings)];
+}
+
+/**
+ * Returns the objects to lint a resource against. For a namespaced resource, these are the tiers and the objects of its
+ * namespace.
+ *
+ * @param updates The resource in v1 form.
+ * @param old The version that the resource replaces.
+ */
+async function surroundings(
+  resource: Resource,
+  updates: readonly Update[],
+  old: Resource | undefined,
+  read: ReadStored,
+): Promise<StoredObjects> {
+  const { namespace = "" } = resource.metadata;
+  if (resource.kind === "IPPool") {
+    const replaced = old && convertResources([old]).updates.find(({ key }) => key.type === "IPPool");
+    return { namespace, values: (await read([["pool"]])).filter(({ path }) => path !== replaced?.path) };
+  }
+  const policy = updates.find(({ key }) => key.type === "Policy");
+  if (policy === undefined && !["HostEndpoint", "FelixConfiguration"].includes(resource.kind))
+    return { namespace, values: await read([["tier"]]) };
+
+  const others = await read([["tier"], ["policy", namespace], ["service", namespace]]);
+  // A global policy can select pods of any namespace.
+  const found = await read([policy && namespace === "" ? ["member"] : ["member", namespace]], MAX_MEMBERS + 1);
+  const members = found.length > MAX_MEMBERS ? [] : found;
+  const names = new Set(members.flatMap(({ value }) => (value as Partial<WorkloadEndpoint>).profile_ids ?? []));
+  const profiles = await read(names.values().map((name) => formatKey({ type: "ProfileLabels", name })));
+  return { namespace, values: [...others.filter(({ path }) => path !== policy?.path), ...members, ...profiles] };
+}

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { request } from "node:https";
+import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { type TestContext, test } from "node:test";
+import { convertResources } from "@bulrush/convert";
+import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
+import { type Decision, httpError } from "@bulrush/server";
+import { createMetrics, silentLogger } from "@bulrush/service";
+import { CertificateAuthority, ManualClock, tempDirectory } from "@bulrush/testkit";
+import { ClusterStore } from "../cluster-state.ts";
+import { loadManagerConfig } from "../config/load-manager-config.ts";
+import { type QueryAs, serveAdvice } from "./serve-advice.ts";
+
+const { ca, certFile, keyFile } = new CertificateAuthority().issue({ ips: ["127.0.0.1"] });
+const RECORD = testRecord([testFlow(testPeer("shop/web"), testPeer("shop/db"), { direction: "ingress" })]);
+/** Breaks the recorded connection, and has a mistake that only the stored tiers show. */
+const DENY = {
+  apiVersion: "projectcalico.org/v3",
+  kind: "NetworkPolicy",
+  metadata: { name: "deny", namespace: "shop" },
+  spec: { tier: "missing" },
+};
+const NO_TIER = /Tier "missing" does not exist/;
+
+async function start(t: TestContext, queryAs: QueryAs) {
+  const [tokenFile, clock, state] = [join(tempDirectory(), "token"), new ManualClock(0), new ClusterStore()];
+  writeFileSync(tokenFile, "secret");
+  const files = { WebhookCertFile: certFile, WebhookKeyFile: keyFile, WebhookTokenFile: tokenFile };
+  const config = { ...loadManagerConfig({ env: {} }).values, ...files, ServerHost: "127.0.0.1", WebhookPort: -1 };
+  const context = { config, state, clock, logger: silentLogger, metrics: createMetrics() };
+  const server = serveAdvice(context, queryAs) ?? assert.fail();
+  t.after(() => server.close());
+  state.onUpdates(convertResources([]).updates);
+  state.onStatusUpdated("in-sync");
+  const { port } = await server.listening;
+  async function post(username: string, object: object = DENY, path = "/validate/secret", length = 0) {
+    const body = JSON.stringify({ request: { uid: "1", namespace: "shop", userInfo: { username }, object } });
+    const sent = request({ host: "127.0.0.1", port, path, method: "POST", ca, agent: false }).end(body.padEnd(length));
+    const [response] = (await once(sent, "response")) as [IncomingMessage];
+    return { code: response.statusCode, ...((await json(response)) as { response?: Decision }).response };
+  }
+  return { tokenFile, clock, post };
+}
+
+test("only a caller with the token gets advice that depends on the cluster, and only a reader gets flows", async (t) => {
+  const queries: unknown[] = [];
+  const { tokenFile, post } = await start(t, async ({ username }, query) => {
+    if (username !== "reader") throw httpError(403, "Forbidden");
+    queries.push(query);
+    return RECORD;
+  });
+  const [broken = "", lint = ""] = (await post("reader")).warnings ?? [];
+  assert.match(broken, /^This change breaks shop\/web -> shop\/db TCP 80/);
+  assert.match(lint, NO_TIER);
+  assert.deepEqual((await post("writer", DENY, "/advise/secret")).warnings, [lint]);
+  assert.deepEqual(await post("reader", DENY, "/advise/secre"), { code: 403 });
+  writeFileSync(tokenFile, "");
+  assert.deepEqual((await post("reader")).warnings, []);
+  assert.deepEqual(queries, [{ verdict: "allow", namespaces: ["shop"] }]);
+});
+
+test("never refuses, and says when the record was not checked", async (t) => {
+  let onQuery = Promise.withResolvers<void>();
+  const { clock, post } = await start(t, () => {
+    onQuery.resolve();
+    return new Promise(() => {});
+  });
+  const allowed = { code: 200, uid: "1", allowed: true, warnings: [] };
+  assert.deepEqual(await post("reader", { ...DENY, spec: { selector: "!" } }), allowed);
+  assert.deepEqual(await post("reader", DENY, undefined, 7 * 2 ** 20 + 1), allowed);
+
+  const withoutRecord = post("reader", DENY, "/validate/secret?timeout=3s");
+  await onQuery.promise;
+  await clock.advance(1250);
+  const [notice = "", lint = ""] = (await withoutRecord).warnings ?? [];
+  assert.match(notice, /flow record could not be read/);
+  assert.match(lint, NO_TIER);
+
+  onQuery = Promise.withResolvers();
+  const late = post("reader", { ...DENY, spec: {} }, "/validate/secret?timeout=3s");
+  await onQuery.promise;
+  await clock.advance(2500);
+  assert.match((await late).warnings?.join() ?? "", /not checked for broken connections/);
+});

@@ -1,0 +1,129 @@
+/**
+ * Serves the webhook that warns and never refuses. See docs/reference/admission.md#advice-webhook.
+ *
+ * ```
+ *  API server --review--> main thread --body--> worker: parse, validate, replay, lint
+ *                           StoredIndex <--------- asks for the keys and flows that it needs
+ *                           flow record ---------> one message for each
+ * ```
+ */
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
+import { messageOf, withTimeout } from "@bulrush/base";
+import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import { type Decision, type Review, serveWebhook, statusOf, type UserInfo } from "@bulrush/server";
+import type { HttpServerHandle } from "@bulrush/service";
+import type { Context } from "../context.ts";
+import { type Ref, StoredIndex } from "./stored-index.ts";
+
+/** Answers a query with what a user may read. Rejects with HTTP status 403, before any work, if that is not allowed. */
+export type QueryAs = (user: UserInfo, query: FlowQuery, signal: AbortSignal) => Promise<FlowRecord>;
+
+export interface AdviceInput {
+  readonly nowMs: number;
+  readonly port: MessagePort;
+  /** Whether the worker may ask for keys and flows. */
+  readonly hasCluster: boolean;
+}
+
+/** A worker asks for keys or flows, or states the warnings to give if it is terminated, which has no reply. */
+export type Question =
+  | { readonly refs: readonly Ref[]; readonly limit: number }
+  | { readonly user: UserInfo; readonly namespace: string | undefined }
+  | { readonly warnings: readonly string[] };
+/** Any number of items, and then the end. */
+export type Reply = { readonly item: unknown } | { readonly error: string | undefined };
+
+const WORKER_HEAP_MIB = 256;
+/** How long the main thread copies items to a worker before it lets uploads and updates run. */
+const SLICE_MS = 5;
+const UNFINISHED = "This change was not checked for broken connections in time; run bulrushctl diff --live";
+
+/** Call before the state starts to load. Returns undefined if no certificate is configured. */
+export function serveAdvice(
+  context: Pick<Context, "config" | "state" | "clock" | "logger" | "metrics">,
+  queryAs: QueryAs,
+): HttpServerHandle | undefined {
+  const { config, clock, logger, metrics } = context;
+  if (config.WebhookCertFile === "") return undefined;
+  const index = new StoredIndex(context.state);
+  const results = metrics.counterFamily({
+    name: "bulrush_manager_admission_reviews",
+    help: "Requests to the advice webhook, by result",
+    labels: ["result"],
+  });
+  const count = (result: "complete" | "incomplete" | "unauthorized"): void => results.with({ result }).inc();
+
+  /** Returns the record without its flows, and then each flow. JSON crosses threads faster than objects do. */
+  async function readFlows(user: UserInfo, namespace: string | undefined, review: Review): Promise<Iterable<string>> {
+    const query: FlowQuery = { verdict: "allow", ...(namespace !== undefined && { namespaces: [namespace] }) };
+    try {
+      // A database that hangs must leave time for lint.
+      const { flows, ...record } = await withTimeout(clock, review.timeoutMs / 2, (expiry) =>
+        queryAs(user, query, AbortSignal.any([expiry, review.signal])),
+      );
+      return [record, ...flows].values().map((part) => JSON.stringify(part));
+    } catch (error) {
+      if (statusOf(error) === 403) return [];
+      throw error;
+    }
+  }
+
+  async function reply(
+    port: MessagePort,
+    items: Promise<Iterable<unknown>> | Iterable<unknown>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    try {
+      const ready = await items;
+      let untilMs = clock.monotonicMs() + SLICE_MS;
+      for (const item of ready) {
+        port.postMessage({ item } satisfies Reply);
+        if (clock.monotonicMs() < untilMs) continue;
+        await yieldToEventLoop(undefined, { signal });
+        untilMs = clock.monotonicMs() + SLICE_MS;
+      }
+      port.postMessage({ error: undefined } satisfies Reply);
+    } catch (error) {
+      logger.debug("Failed to read the keys or flows for a review", { error });
+      port.postMessage({ error: messageOf(error) } satisfies Reply);
+    }
+  }
+
+  async function decide(review: Review): Promise<Decision> {
+    const { port1: port, port2 } = new MessageChannel();
+    const hasCluster = review.isAuthenticated && index.isLoaded;
+    let warnings: readonly string[] = hasCluster ? [UNFINISHED] : [];
+    port.on("message", (question: Question) => {
+      if ("warnings" in question) ({ warnings } = question);
+      else if ("user" in question)
+        void reply(port, readFlows(question.user, question.namespace, review), review.signal);
+      else void reply(port, index.read(question.refs).take(question.limit), review.signal);
+    });
+    try {
+      const input: AdviceInput = { nowMs: clock.nowMs(), port: port2, hasCluster };
+      const decision = await review.run<Decision>(input, [port2]);
+      count("complete");
+      return decision;
+    } catch (error) {
+      if (statusOf(error) === 400) throw error;
+      count("incomplete");
+      logger.debug("Cut the advice for a write short", { namespace: review.namespace, error });
+      // Typha refuses a review that is too large, which makes a warning pointless.
+      return { allowed: true, warnings: statusOf(error) === 413 ? [] : warnings };
+    } finally {
+      port.close();
+    }
+  }
+
+  return serveWebhook({
+    config,
+    path: "/advise",
+    script: new URL(`advice-worker.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url),
+    heapMiB: WORKER_HEAP_MIB,
+    decide,
+    onUnauthorized: () => count("unauthorized"),
+    clock,
+    logger,
+  });
+}

@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { convertResources } from "@bulrush/convert";
+import type { Resource } from "@bulrush/model";
+import type { FlowRecord } from "@bulrush/proto/flows";
+import { parseReview } from "@bulrush/server/admission";
+import { ClusterStore } from "../../cluster-state.ts";
+import { advise, type Cluster } from "../advise.ts";
+import { StoredIndex } from "../stored-index.ts";
+
+export interface WarnOptions {
+  /** The cluster's objects, besides the one that is replaced. */
+  readonly stored?: readonly Resource[];
+  /** What the requester may read of the flow record. By default, that is nothing. */
+  readonly record?: FlowRecord;
+  readonly isAnonymous?: boolean;
+}
+
+/** Returns the advice for a write, computed on this thread. */
+export function warn(oldObject: Resource | null, object: Resource | null, options: WarnOptions = {}) {
+  const { stored = [], record, isAnonymous } = options;
+  const state = new ClusterStore();
+  const index = new StoredIndex(state);
+  state.onUpdates(convertResources([stored, oldObject ?? []].flat()).updates);
+  const cluster: Cluster = {
+    read: async (refs, limit = Infinity) => [...index.read(refs).take(limit)],
+    readFlows: async () => record,
+  };
+  const body = JSON.stringify({ request: { uid: "1", userInfo: { username: "user" }, object, oldObject } });
+  const context = { nowMs: 0, cluster: isAnonymous ? undefined : cluster, onProgress: () => {} };
+  return advise(parseReview(Buffer.from(body)) ?? assert.fail(), context);
+}
