@@ -107,8 +107,8 @@ certs:
     cert: ""
     key: ""
 
-# Overrides the budget of each namespace. The defaults are {rules: 10000, sets: 4000, addresses: 100000, bytes: 8000000}.
-# See docs/reference/budgets.md.
+# Overrides the budget of each namespace. The defaults are {rules: 10000, sets: 4000, addresses: 100000, bytes: 8000000,
+# memory: 24000000}. See docs/reference/budgets.md.
 budget: {}
 
 # Agents prove their node name to Typha and the manager with a ServiceAccount token.

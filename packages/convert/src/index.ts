@@ -28,7 +28,7 @@ export { namespaceSelectorText } from "./kubernetes/label-selector.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";
-export { DEFAULT_ALLOW_PROFILE, parseProfileName, profileName } from "./kubernetes/profile.ts";
+export { DEFAULT_ALLOW_PROFILE, namespaceOf, parseProfileName, profileName } from "./kubernetes/profile.ts";
 export { singleRulePolicy } from "./kubernetes/single-rule-policy.ts";
 export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
 export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";

@@ -59,7 +59,7 @@ test("datastoreConfigFromEnvironment() rejects an invalid interface prefix", () 
 
 test("datastoreConfigFromEnvironment() reads the budget and rejects an invalid one", () => {
   const { budget } = datastoreConfigFromEnvironment({ BULRUSH_BUDGET: "rules=5, sets=7" });
-  assert.deepEqual(budget, { rules: 5, sets: 7, addresses: 100_000, bytes: 8_000_000 });
+  assert.deepEqual(budget, { rules: 5, sets: 7, addresses: 100_000, bytes: 8_000_000, memory: 24_000_000 });
   for (const value of ["1000", "rules=0", "rules=1e6", "rule=5", "rules=5,"])
     assert.throws(() => datastoreConfigFromEnvironment({ BULRUSH_BUDGET: value }), /BULRUSH_BUDGET has/);
 });

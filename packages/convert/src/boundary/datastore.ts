@@ -121,7 +121,7 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
     if (value && tooLarge) [value, found] = [placeholderOf(kind, value), [tooLarge, ...found]];
     const issues = boundedIssues(found.concat(converted.issues ?? []));
     const item = { kind, namespace, name, subject, value, issues };
-    if (usable?.kind === "EndpointSlice") return { ...item, facts: { readyNodes: readyNodesOf(usable) } };
+    if (usable?.kind === "EndpointSlice" && !tooLarge) return { ...item, facts: { readyNodes: readyNodesOf(usable) } };
     if (usable?.kind === "Node" && isUnreachableNode(usable as KubernetesNodeResource))
       return { ...item, facts: { isUnreachable: true } };
     const finalAddresses = usable?.kind === "Pod" ? finalAddressesOf(usable as PodResource) : undefined;

@@ -39,9 +39,22 @@ const pod = (meta: object, status: object = { podIP: "10.0.0.1" }, containers: o
   status,
 });
 const ports = (count: number) => times(count, (i) => ({ port: 1 + 2 * i }));
+const account = (count: number): Resource => ({
+  apiVersion: "v1",
+  kind: "ServiceAccount",
+  metadata: { ...metadata, labels: labels(count) },
+});
+const service = (count: number): Resource => ({ ...calico("Service", { ports: ports(count) }), apiVersion: "v1" });
+const slice = (count: number) => ({
+  apiVersion: "discovery.k8s.io/v1",
+  kind: "EndpointSlice",
+  metadata,
+  addressType: "IPv4",
+  endpoints: times(count, (i) => ({ addresses: [address(i)], nodeName: `node-${i}` })),
+});
 const named = (name: string, resource: Resource, namespace = "guest"): Resource => ({
   ...resource,
-  metadata: { name, namespace },
+  metadata: { ...resource.metadata, name, namespace },
 });
 const allows = (count: number) => calico("NetworkPolicy", { ingress: times(count, () => ({ action: "Allow" })) });
 const netSet = (count: number) => calico("NetworkSet", { nets: times(count, address) });
@@ -123,13 +136,14 @@ void test("rejects service account names that would make the joined selector too
 void test("denies the traffic of oversized pods and service accounts", () => {
   const annotations = { "cni.projectcalico.org/podIPs": times(200, address).join() };
   const containers = times(2000, (i) => ({ ports: [{ name: "dns", containerPort: i + 1 }] }));
-  const account = (count: number): Resource => ({
-    apiVersion: "v1",
-    kind: "ServiceAccount",
-    metadata: { ...metadata, labels: labels(count) },
-  });
-  for (const resource of [pod({ annotations }, {}, containers), pod({ labels: labels(30_000) }), account(30_000)]) {
-    const { policy, codes, text } = convert([resource]);
+  for (const resource of [
+    pod({ annotations }, {}, containers),
+    pod({ labels: labels(30_000) }),
+    account(30_000),
+    pod({ labels: labels(500) }),
+    account(500),
+  ]) {
+    const { policy, codes, text } = convert([resource], { memory: 1000 });
     const [, label] = /^has\((.+)\) && projectcalico.org\/namespace == 'guest'$/.exec(policy?.selector ?? "") ?? [];
     assert.deepEqual(
       [codes, policy?.tier, policy?.outbound_rules],
@@ -137,7 +151,9 @@ void test("denies the traffic of oversized pods and service accounts", () => {
     );
     // Another object's policy does not select this one's pods, even if it copies the label.
     const copied = { ...resource.metadata.labels, [label?.replace("pcsa.", "") ?? ""]: "" };
-    const other = convert([{ ...resource, metadata: { ...resource.metadata, name: "other", labels: copied } }]);
+    const other = convert([{ ...resource, metadata: { ...resource.metadata, name: "other", labels: copied } }], {
+      memory: 1000,
+    });
     assert.ok(other.policy !== undefined && !other.text.includes(`${label}`), other.text);
     assert.ok(text.includes(`"${label}":`) && text.length < 4000, text);
     assert.equal(text.includes(UNCONFIRMED_ADDRESSES_ANNOTATION), "annotations" in resource.metadata);
@@ -155,26 +171,18 @@ void test("rejects a long invalid quantity without quadratic backtracking", () =
 });
 
 void test("empties and marks over-budget network sets and EndpointSlices", () => {
-  const slice = {
-    apiVersion: "discovery.k8s.io/v1",
-    kind: "EndpointSlice",
-    metadata,
-    addressType: "IPv4",
-    endpoints: [{ addresses: times(30_000, address) }],
-    ports: ports(100),
-  };
-  for (const resource of [slice, calico("NetworkSet", { nets: times(5000, address) })]) {
-    const { codes, text } = convert([resource], { addresses: 4999 });
-    assert.deepEqual(codes, ["over-budget"]);
+  for (const resource of [slice(10_000), slice(1000), netSet(5000)]) {
+    const { codes, text, updates } = convert([resource], { addresses: 4999, memory: 1000 });
+    assert.deepEqual([codes, updates[0]?.readyNodes], [["over-budget"], undefined]);
     assert.ok(text.includes(OVER_BUDGET_LABEL) && !text.includes(address(0)), text);
   }
 });
 
-void test("does not charge cluster-scoped objects or pods", () => {
+void test("does not charge cluster-scoped objects or ordinary pods", () => {
   const set = { ...calico("GlobalNetworkSet", { nets: times(5000, address) }), metadata: { name: "big" } };
   const global = { ...allows(5), kind: "GlobalNetworkPolicy", metadata: { name: "big" } };
   assert.deepEqual(
-    convert([set, global, pod({ labels: labels(40) })], { rules: 1, addresses: 1, bytes: 1 }).problems,
+    convert([set, global, pod({ labels: labels(40) })], { rules: 1, addresses: 1, bytes: 1, memory: 1 }).problems,
     [],
   );
 });
@@ -255,7 +263,7 @@ void test("reviews a write against the stored objects, and accepts one that adds
 });
 
 void test("the outcome depends only on the current objects, which are all admitted exactly if their total fits", () => {
-  const budget = { rules: 12, sets: 6, addresses: 12, bytes: 4000 };
+  const budget = { rules: 12, sets: 6, addresses: 12, bytes: 4000, memory: 60_000 };
   const selectors = (size: number) =>
     times(size, (i) => ({ action: "Deny", source: { selector: `has(k${size + i})` } }));
   const forms = [
@@ -270,6 +278,10 @@ void test("the outcome depends only on the current objects, which are all admitt
       }),
     (size: number) =>
       pod({ name: "a", annotations: { "cni.projectcalico.org/podIPs": times(size * 20, address).join() } }, {}),
+    (size: number) => pod({ name: "b", labels: labels(400 + 50 * size) }),
+    (size: number) => account(100 * size),
+    (size: number) => service(20 * size),
+    (size: number) => slice(100 + 20 * size),
   ];
   const step = fc.tuple(fc.constantFrom(...forms), fc.constantFrom("a", "b"), fc.constantFrom(0, 1, 2, 3, 5, 8, 13));
   const property = fc.property(fc.array(step, { minLength: 15 }), (steps) => {
@@ -302,11 +314,25 @@ void test("the outcome depends only on the current objects, which are all admitt
     const usage = ledger.usageOf("guest");
     assert.deepEqual(usage, fresh.ledger.usageOf("guest"));
     assert.equal(
-      fresh.problems.some(({ code, kind }) => code === "over-budget" && kind !== "Pod"),
+      fresh.problems.some(({ code, kind, name }) => code === "over-budget" && !(kind === "Pod" && name === "a")),
       COUNTS.some((count) => usage[count] > budget[count]),
     );
   });
   fc.assert(property, { numRuns: IS_LONG ? 1000 : 25 });
+});
+
+void test("retains few rejected accounts, and ends a quarantine only after restoring the labels", () => {
+  const events: string[] = [];
+  const tracker = new KeyTracker(converterOf("Profile", {}), {
+    ledger: new BudgetLedger({ ...DEFAULT_BUDGET, memory: 100_000 }),
+    onChange: ({ name }, { updates }) => events.push(`${name}: ${updates.map(({ type }) => type).join()}`),
+    onMissing: () => events.push("missing"),
+  });
+  // One account fits, and four are retained.
+  const items = times(5, (i) => itemOf(named(`a${i}`, account(1300))));
+  for (const item of items) tracker.set(item, "1");
+  for (const item of items.slice(0, 4)) tracker.delete(item, "2");
+  assert.deepEqual(events, [...[1, 2, 3].map((i) => `ksa.guest.a${i}: updated,updated,updated,deleted`), "missing"]);
 });
 
 void test("the metadata that a datastore adds does not push a policy over the limit on its fields", () => {

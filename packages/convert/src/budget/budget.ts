@@ -1,4 +1,4 @@
-/** The budget of a namespace, and how its policies and NetworkSets are counted. See docs/reference/budgets.md. */
+/** The budget of a namespace, and how its objects are counted. See docs/reference/budgets.md. */
 import { hash } from "node:crypto";
 import type { Exhaustive } from "@bulrush/base";
 import {
@@ -7,21 +7,28 @@ import {
   errorAt,
   type GlobalNetworkPolicySpec,
   isNumericPort,
+  isObject,
   type Issue,
   type NetworkSetSpec,
   type Resource,
   warningAt,
 } from "@bulrush/model";
-import { OVER_BUDGET } from "../item/item.ts";
+import { type ConvertedItem, OVER_BUDGET } from "../item/item.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 
-export const COUNTS = ["rules", "sets", "addresses", "bytes"] as const;
+export const COUNTS = ["rules", "sets", "addresses", "bytes", "memory"] as const;
 export type Count = (typeof COUNTS)[number];
 
-/** The limits of one namespace, or its usage. `addresses` includes ports. */
+/** The limits of one namespace, or its usage. `addresses` includes ports. For `memory`, see {@link memoryChargeOf}. */
 export type Budget = Readonly<Record<Count, number>>;
 
-export const DEFAULT_BUDGET: Budget = { rules: 10_000, sets: 4000, addresses: 100_000, bytes: 8_000_000 };
+export const DEFAULT_BUDGET: Budget = {
+  rules: 10_000,
+  sets: 4000,
+  addresses: 100_000,
+  bytes: 8_000_000,
+  memory: 24_000_000,
+};
 
 /** The environment variable that changes the budget. */
 export const BUDGET_VARIABLE = "BULRUSH_BUDGET";
@@ -46,18 +53,33 @@ const WARNING_SHARE = 0.8;
 const CONDITIONS_PER_SET = 8;
 /** The dataplane matches up to this many CIDRs without a set. */
 const MAX_INLINE_NETS = 4;
+/** About the memory of a label or a list entry, apart from its text. */
+const BYTES_PER_VALUE = 64;
+/**
+ * The memory of one object that is not counted, so that the number of ordinary objects does not matter. A pod has room
+ * for about 250 labels, and an EndpointSlice for the 100 endpoints that Kubernetes puts in one.
+ */
+const FREE_MEMORY: Readonly<Partial<Record<DatastoreKind, number>>> = {
+  Profile: 8192,
+  KubernetesService: 8192,
+  WorkloadEndpoint: 32_768,
+  KubernetesEndpointSlice: 49_152,
+};
+const NO_CHARGE: Charge = { rules: 0, sets: [], addresses: 0, bytes: 0, memory: 0, setSelectors: 0 };
 
 const ADVICE: Readonly<Record<Count, string>> = {
   rules: "Combine or delete rules and domain names",
   sets: "Reuse selectors and port lists",
   addresses: "Aggregate CIDRs, use port ranges or a GlobalNetworkSet",
   bytes: "Shorten or delete policies and NetworkSets",
+  memory: "Remove labels, ports or endpoints from the largest Pods, ServiceAccounts, Services and EndpointSlices",
 };
+const UNITS: Readonly<Partial<Record<Count, string>>> = { addresses: "addresses and ports", memory: "bytes of memory" };
 
 /** Formats an amount, as in "1,200 rules", or "1,200 of 10,000 rules" with a `limit`. */
 export function formatUse(count: Count, amount: number, limit?: number): string {
   const numbers = [amount, limit ?? []].flat().map((value) => value.toLocaleString("en-US"));
-  return `${numbers.join(" of ")} ${count === "addresses" ? "addresses and ports" : count}`;
+  return `${numbers.join(" of ")} ${UNITS[count] ?? count}`;
 }
 
 /** Returns an error that consists of `cause` and the remedies for `count`. */
@@ -85,9 +107,24 @@ export function nearBudgetIssues(namespace: string, usage: Budget, budget: Budge
   );
 }
 
-/** Returns whether a kind counts toward the budget. The others are cluster-scoped, or grow with the number of pods. */
+/** Returns whether every object of a kind counts toward the budget. The others are cluster-scoped, or grow with the number of pods. */
 export function isCharged(kind: DatastoreKind): boolean {
   return /^(?:NetworkSet|(?:Staged)?(?:Kubernetes)?NetworkPolicy)$/.test(kind);
+}
+
+/** Counts the estimated memory of an unusually large Pod, ServiceAccount, Service or EndpointSlice. Others are free. */
+export function memoryChargeOf({ kind, value, facts }: ConvertedItem): Charge | undefined {
+  const free = FREE_MEMORY[kind];
+  const memory = free === undefined ? 0 : memoryOf(value) + memoryOf(facts) - free;
+  return memory > 0 ? { ...NO_CHARGE, memory } : undefined;
+}
+
+/** Estimates the bytes that Typha needs to keep a JSON value. */
+function memoryOf(value: unknown): number {
+  let bytes = BYTES_PER_VALUE + (typeof value === "string" ? value.length : 0);
+  if (Array.isArray(value)) for (const entry of value) bytes += memoryOf(entry);
+  else if (isObject(value)) for (const key in value) bytes += key.length + memoryOf(value[key]);
+  return bytes;
 }
 
 /** Counts a converted resource of a kind that {@link isCharged}, without its rollback. */
@@ -95,7 +132,7 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
   if (kind === "NetworkSet") {
     const { nets, allowedEgressDomains } = (resource.spec ?? {}) as NetworkSetSpec;
     const bytes = jsonBytes([resource.spec, resource.metadata.labels]);
-    return { rules: allowedEgressDomains?.length || 1, sets: [], addresses: nets?.length ?? 0, bytes, setSelectors: 0 };
+    return { ...NO_CHARGE, rules: allowedEgressDomains?.length || 1, addresses: nets?.length ?? 0, bytes };
   }
   const spec = (
     kind === "StagedKubernetesNetworkPolicy" ? stagedSpec(resource) : (resource.spec ?? {})
@@ -137,7 +174,7 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
   const setSelectors = egress.filter(
     ({ destination: to }) => to?.selector || to?.notSelector || to?.namespaceSelector,
   ).length;
-  return { rules: rules || 1, sets: [...sets], addresses, bytes: jsonBytes(resource.spec), setSelectors };
+  return { rules: rules || 1, sets: [...sets], addresses, bytes: jsonBytes(resource.spec), memory: 0, setSelectors };
 }
 
 function stagedSpec(policy: Resource): unknown {

@@ -53,3 +53,50 @@ for (const [title, [make, ordinary, expected, excessive]] of Object.entries(CASE
     );
     assert.ok(rejected.length > 0 && rejected.every(({ name }) => name !== "web"));
   });
+
+const labels = (count: number, prefix = "") => Object.fromEntries(times(count, (i) => [`${prefix}k${i}`, "value"]));
+const object = (kind: string, name: string, own: Record<string, string>, rest: object = {}): Resource => ({
+  apiVersion: kind === "EndpointSlice" ? "discovery.k8s.io/v1" : "v1",
+  kind,
+  metadata: { name, namespace: "shop", labels: own },
+  ...rest,
+});
+const podSpec = {
+  nodeName: "oak",
+  containers: [{ ports: times(20, (i) => ({ name: `p${i}`, containerPort: i + 1 })) }],
+};
+const endpoints = (count: number) =>
+  times(count, (i) => ({
+    addresses: [`2001:db8:1234:5678:9abc:def0:1234:${i + 1}`],
+    hostname: `a-stateful-set-with-a-long-name-${i}`,
+    nodeName: `ip-10-0-${i}-100.eu-central-1.compute.internal`,
+  }));
+const LONG_PREFIX = "platform.example.com/a-long-label-name-";
+
+/** Makes an object of a size. The first size is large for a real object, and the second is within the limit on one. */
+const SIZED: Record<string, [make: (name: string, size: number) => Resource, ordinary: number, excessive: number]> = {
+  ServiceAccount: [(name, size) => object("ServiceAccount", name, labels(size, LONG_PREFIX)), 50, 4000],
+  Pod: [(name, size) => object("Pod", name, labels(size, LONG_PREFIX), { spec: podSpec }), 150, 4000],
+  Service: [(name, size) => object("Service", name, {}, { spec: { selector: labels(size, LONG_PREFIX) } }), 50, 4000],
+  EndpointSlice: [
+    (name, size) => object("EndpointSlice", name, {}, { addressType: "IPv6", endpoints: endpoints(size) }),
+    100,
+    1000,
+  ],
+};
+
+for (const [kind, [make, ordinary, excessive]] of Object.entries(SIZED))
+  void test(`the default budget bounds the memory of a namespace's large ${kind}s, and counts no ordinary one`, () => {
+    const small = make("small", ordinary);
+    assert.equal(convertResources([small]).ledger.usageOf("shop").memory, 0);
+
+    const neighbor = make("neighbor", excessive);
+    const { problems } = convertResources([
+      ...times(70, (i) => make(`large-${i}`, excessive)),
+      small,
+      { ...neighbor, metadata: { ...neighbor.metadata, namespace: "other" } },
+    ]);
+    assert.ok(problems.length > 0 && problems.length < 30, `${problems.length} objects were rejected`);
+    for (const { name, message } of problems)
+      assert.match(`${name}: ${message}`, /^large-.* budget of namespace shop, which is 24,000,000 bytes of memory/);
+  });

@@ -1,7 +1,8 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { addCount, compareStrings, must, setOrDelete } from "@bulrush/base";
-import type { Issue } from "@bulrush/model";
+import { addCount, compareStrings, copyString, must, setOrDelete, truncate } from "@bulrush/base";
+import type { DatastoreKind, Issue } from "@bulrush/model";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { namespaceOf } from "../kubernetes/profile.ts";
 import type { RollbackResource } from "../rollback/attach.ts";
 import {
   type Budget,
@@ -13,6 +14,7 @@ import {
   excessIssues,
   formatUse,
   isCharged,
+  memoryChargeOf,
   nearBudgetIssues,
   overBudgetIssue,
   type Use,
@@ -26,6 +28,8 @@ const MAX_PLAIN_LENGTH = 2048;
  * they can return, which takes the deletion of nearly that amount, and so cannot happen often.
  */
 const RETAINED_BUDGETS = 8;
+/** The same for the objects that count toward `memory`. */
+const RETAINED_MEMORY_BUDGETS = 4;
 
 /** One version of an object. A policy with an unconfirmed change has two. */
 interface Version {
@@ -71,7 +75,10 @@ export interface Demand extends ItemKey {
 /** Counts an item, which takes time in proportion to its size. Returns undefined if it is not charged. */
 export function demandOf(item: ConvertedItem): Demand | undefined {
   const { kind, namespace, name } = item;
-  if (!isCharged(kind)) return undefined;
+  if (!isCharged(kind)) {
+    const charge = memoryChargeOf(item);
+    return charge && namespaceOf(item) !== "" ? { kind, namespace, name, charges: [charge] } : undefined;
+  }
   const value: RollbackResource | undefined = item.value;
   const previous = value?.rollback?.previous;
   const versions = value === undefined ? [] : previous ? [{ ...value, spec: previous }, value] : [value];
@@ -81,12 +88,12 @@ export function demandOf(item: ConvertedItem): Demand | undefined {
 interface Account {
   readonly entries: Map<string, Entry>;
   readonly quotas: readonly Quota[];
-  readonly retention: Quota;
+  readonly retentions: readonly Quota[];
   setSelectors: number;
 }
 
 /**
- * Charges policies and NetworkSets to their namespace's budget, and replaces those that do not fit with placeholders.
+ * Charges objects to their namespace's budget, and replaces those that do not fit with placeholders.
  * The smallest objects are admitted first, so the outcome depends only on the current objects, and a large object
  * cannot displace a smaller one. The exception is temporary: see {@link BudgetLedger.supersede}.
  */
@@ -120,7 +127,7 @@ export class BudgetLedger {
    * error for each count that the write increases beyond its limit, and a warning for each that ends at 80% or more.
    */
   review(item: Demand): Issue[] {
-    const { entries, quotas } = this.#accountOf(item.namespace);
+    const { entries, quotas } = this.#accountOf(namespaceOf(item));
     const [stored, written] = [entries.get(idOf(item))?.versions ?? [], this.#versionsOf(item)];
     const before = this.usageOf(item.namespace);
     const after = perCount((_, i) => must(quotas[i], "a quota").totalWith(stored, written));
@@ -133,7 +140,11 @@ export class BudgetLedger {
   /** Charges an added or modified item. Returns it, or its placeholder if it does not fit. */
   set(item: ConvertedItem, owner: Owner): ConvertedItem {
     const demand = demandOf(item);
-    if (demand === undefined) return item;
+    if (demand === undefined) {
+      // An earlier version may have been large enough to count.
+      this.delete(item);
+      return item;
+    }
     const versions = this.#versionsOf(demand);
     // An object that can never fit is not retained in full.
     for (const version of versions) version.rejectedBy = version.exceeds;
@@ -142,7 +153,7 @@ export class BudgetLedger {
   }
 
   delete(key: ItemKey): void {
-    if (isCharged(key.kind)) this.#replace(key, undefined);
+    if (this.#entryOf(key) !== undefined) this.#replace(key, undefined);
   }
 
   /**
@@ -150,12 +161,16 @@ export class BudgetLedger {
    * take effect after its author has withdrawn them.
    */
   supersede(key: ItemKey): void {
-    const entry = this.#accounts.get(key.namespace)?.entries.get(idOf(key));
+    const entry = this.#entryOf(key);
     if (entry !== undefined) entry.isSuperseded = true;
   }
 
   isSuperseded(key: ItemKey): boolean {
-    return this.#accounts.get(key.namespace)?.entries.get(idOf(key))?.isSuperseded === true;
+    return this.#entryOf(key)?.isSuperseded === true;
+  }
+
+  #entryOf(key: ItemKey): Entry | undefined {
+    return this.#accounts.get(namespaceOf(key))?.entries.get(idOf(key));
   }
 
   #accountOf(namespace: string): Account {
@@ -163,7 +178,10 @@ export class BudgetLedger {
       this.#accounts.get(namespace) ?? {
         entries: new Map(),
         quotas: COUNTS.map((count) => new Quota(count, this.budget[count])),
-        retention: new Quota("bytes", RETAINED_BUDGETS * this.budget.bytes),
+        retentions: [
+          new Quota("bytes", RETAINED_BUDGETS * this.budget.bytes),
+          new Quota("memory", RETAINED_MEMORY_BUDGETS * this.budget.memory),
+        ],
         setSelectors: 0,
       }
     );
@@ -188,15 +206,16 @@ export class BudgetLedger {
   }
 
   #replace(key: ItemKey, entry: Entry | undefined): void {
-    const account = this.#accountOf(key.namespace);
-    const { entries, quotas, retention } = account;
+    const namespace = namespaceOf(key);
+    const account = this.#accountOf(namespace);
+    const { entries, quotas, retentions } = account;
     const entryOf = ({ id }: Version): Entry => must(entries.get(id), "a charged object");
     const [removed, added] = [entries.get(idOf(key))?.versions ?? [], entry?.versions ?? []];
     for (const { charge } of removed) account.setSelectors -= charge.setSelectors;
     for (const { charge } of added) account.setSelectors += charge.setSelectors;
     setOrDelete(entries, idOf(key), entry);
-    if (entries.size > 0) this.#accounts.set(key.namespace, account);
-    else this.#accounts.delete(key.namespace);
+    if (entries.size > 0) this.#accounts.set(namespace, account);
+    else this.#accounts.delete(namespace);
 
     const changed = new Set<Entry>();
     for (const version of [...added, ...quotas.flatMap((quota) => quota.replace(removed, added))]) {
@@ -208,8 +227,8 @@ export class BudgetLedger {
         changed.add(entryOf(version));
       }
     }
-    for (const version of [...added, ...retention.replace(removed, added)])
-      if (!version.isDiscarded && retention.rejects(version)) {
+    for (const version of [...added, ...retentions.flatMap((quota) => quota.replace(removed, added))])
+      if (!version.isDiscarded && retentions.some((quota) => quota.rejects(version))) {
         version.isDiscarded = true;
         Object.assign(entryOf(version), this.#retained(unpack(entryOf(version)), [version]));
       }
@@ -219,7 +238,13 @@ export class BudgetLedger {
 
   /** Returns what an entry keeps of `item`, which excludes the contents of the rejected `versions`. */
   #retained(item: ConvertedItem, versions: readonly Version[]): Pick<Entry, "item" | "packed"> {
-    return { item: { ...item, value: undefined }, packed: pack(this.#outcome(item, versions).value) };
+    const outcome = this.#outcome(item, versions);
+    // A message can quote a large field, or be a slice of one.
+    const issues = (item.issues ?? []).map((issue) => ({
+      ...issue,
+      message: copyString(truncate(issue.message, 1000)),
+    }));
+    return { item: { ...outcome, value: undefined, issues }, packed: pack(item.kind, outcome.value) };
   }
 
   /** Returns `item` with a placeholder and an error for each of its rejected versions. */
@@ -231,11 +256,16 @@ export class BudgetLedger {
       const closed = placeholderOf(item.kind, isPrevious ? { ...value, spec: rollback?.previous } : value);
       const next = isPrevious
         ? { ...value, rollback: { ...rollback, previous: closed?.spec } }
-        : { ...closed, ...(rollback && { rollback }) };
+        : closed && { ...closed, ...(rollback && { rollback }) };
       const subject = isPrevious ? "The previous version's" : "This object's";
-      const cause = `${subject} ${formatUse(count, amountOf(charge[count]))} do not fit in the budget of namespace ${item.namespace}, which is ${formatUse(count, this.budget[count])} for all its objects`;
+      const cause = `${subject} ${formatUse(count, amountOf(charge[count]))} do not fit in the budget of namespace ${namespaceOf(item)}, which is ${formatUse(count, this.budget[count])} for all its objects`;
       const issues = [overBudgetIssue(count, cause), ...(result.issues ?? [])];
-      return { ...result, value: next as RollbackResource, issues };
+      return {
+        ...result,
+        value: next as RollbackResource | undefined,
+        issues,
+        ...(result.facts?.readyNodes && { facts: {} }),
+      };
     }, item);
   }
 }
@@ -348,14 +378,13 @@ function idOf({ kind, name }: ItemKey): string {
 }
 
 /** Serializes the parts of a value that conversion reads. The result is a string because a buffer can pin a larger one. */
-function pack(value: RollbackResource | undefined): string {
+function pack(listedAs: DatastoreKind, value: RollbackResource | undefined): string {
   const { apiVersion, kind, spec, rollback } = value ?? {};
   const { name, namespace, labels } = value?.metadata ?? {};
   const metadata = { name, namespace, ...(kind === "NetworkSet" && { labels }) };
+  const kept = (!isCharged(listedAs) && value) || { apiVersion, kind, metadata, spec, rollback };
   // The annotations of a converted Kubernetes policy are a Map.
-  const json = JSON.stringify({ apiVersion, kind, metadata, spec, rollback }, (_, part: unknown) =>
-    part instanceof Map ? [...part] : part,
-  );
+  const json = JSON.stringify(kept, (_, part: unknown) => (part instanceof Map ? [...part] : part));
   return json.length <= MAX_PLAIN_LENGTH ? json : `z${deflateRawSync(json, { level: 1 }).toString("latin1")}`;
 }
 

@@ -17,7 +17,7 @@ const MAX_POLICY_VALUES = 80_000;
 const MAX_INVALID_FIELDS = 2500;
 /** The time to create kernel sets grows with the square of their number, and those of a policy are created at once. */
 const MAX_POLICY_SETS = 1000;
-/** These bound the objects that the budget does not count. */
+/** These bound the objects that the budget counts only by their memory. */
 const MAX_CONVERTED_BYTES = 262_144;
 const MAX_POD_ADDRESSES = 64;
 const MAX_POD_PORTS = 1024;

@@ -20,7 +20,7 @@ import {
 } from "@bulrush/model";
 import { RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
 import { type ConvertedItem, isOverBudget } from "../item/item.ts";
-import { convertServiceAccount, parseProfileName } from "../kubernetes/profile.ts";
+import { convertServiceAccount, namespaceOf, parseProfileName } from "../kubernetes/profile.ts";
 import type { KeyValue } from "../v1/converter.ts";
 
 /** Maximum JSON length of a policy's selector in its placeholder. A longer one is invalid, and is dropped. */
@@ -124,10 +124,10 @@ function closedRules(kind: DatastoreKind, policy: Resource): JsonObject {
  * Returns a policy that denies all traffic of the pods of an oversized Pod or ServiceAccount, and nothing for any other
  * item. Their placeholders can lack the labels, ports or addresses that a deny rule depends on.
  */
-export function quarantineOf({ kind, name, subject, issues, value }: ConvertedItem): KeyValue[] {
-  const isOversized = subject !== undefined && issues?.some(isOverBudget);
-  if (!isOversized || !isQuarantined(kind)) return [];
-  const { namespace } = subject;
+export function quarantineOf(item: ConvertedItem): KeyValue[] {
+  const { kind, name, issues, value } = item;
+  if (!issues?.some(isOverBudget) || !isQuarantined(kind)) return [];
+  const namespace = namespaceOf(item);
   const [prefix, labels] =
     kind === "Profile"
       ? [SERVICE_ACCOUNT_LABEL_PREFIX, (value as ProfileResource | undefined)?.spec?.labelsToApply]

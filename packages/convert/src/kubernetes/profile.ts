@@ -8,6 +8,7 @@ import {
   SERVICE_ACCOUNT_LABEL_PREFIX,
   SERVICE_ACCOUNT_PROFILE_PREFIX,
 } from "@bulrush/model";
+import type { ItemKey } from "../item/item.ts";
 import { derivedMetadata } from "../item/resource.ts";
 
 /** Parses a `kns.<namespace>` or `ksa.<namespace>.<account>` profile name. Returns undefined for any other name. */
@@ -20,6 +21,12 @@ export function parseProfileName(
   const [, namespace = "", serviceAccount = ""] =
     /^([^.]+)\.(.+)$/.exec(name.slice(SERVICE_ACCOUNT_PROFILE_PREFIX.length)) ?? [];
   return namespace === "" ? undefined : { namespace, serviceAccount };
+}
+
+/** Returns the namespace whose users can write an item, or "" if there is none. */
+export function namespaceOf({ kind, namespace, name }: ItemKey): string {
+  const profile = kind === "Profile" ? parseProfileName(name) : undefined;
+  return profile?.serviceAccount === undefined ? namespace : profile.namespace;
 }
 
 /** Returns the profile name for a Namespace or ServiceAccount. */

@@ -189,7 +189,7 @@ export class KeyTracker {
   #delete(id: string, revision: string): Update[] {
     const updates = this.#replace(id, [], revision);
     this.#entries.delete(id);
-    const [namespace = "", ...name] = id.split("/");
+    const [namespace = "", ...name] = id.includes("/") ? id.split("/") : ["", id];
     if (this.#kind) this.#budget?.ledger.delete({ kind: this.#kind, namespace, name: name.join("/") });
     return updates;
   }
@@ -223,9 +223,11 @@ export class KeyTracker {
     const deletions = [...obsolete].map(
       ([path, key]): Update => ({ key, path, value: undefined, revision, type: "deleted" }),
     );
-    // Deletions normally come first. The exception is a large network set that is split across several keys: an address
-    // that moves between those keys must keep matching deny rules.
-    const ordered = deletions[0]?.key.type === "NetworkSet" ? [...writes, ...deletions] : [...deletions, ...writes];
+    // Deletions normally come first. But an address that moves between the keys of a large network set must keep matching
+    // deny rules, and a pod must have its labels again before its quarantine policy goes.
+    const ordered = deletions.some(({ key }) => key.type === "NetworkSet" || key.type === "Policy")
+      ? [...writes, ...deletions]
+      : [...deletions, ...writes];
     const updates = ordered.flatMap((update) =>
       SHARED_KEYS.has(update.key.type) ? this.#arbitrate(id, update) : update,
     );

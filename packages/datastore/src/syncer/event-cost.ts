@@ -1,11 +1,4 @@
-import {
-  type BudgetLedger,
-  type ConvertedItem,
-  isCharged,
-  type ItemKey,
-  parseProfileName,
-  type RollbackResource,
-} from "@bulrush/convert";
+import { type BudgetLedger, type ConvertedItem, isCharged, namespaceOf, type RollbackResource } from "@bulrush/convert";
 import type { EndpointSliceResource, GlobalNetworkPolicySpec, NetworkSetSpec } from "@bulrush/model";
 import { BURST_COST } from "./fair-queue.ts";
 
@@ -68,12 +61,6 @@ export function agentCost(sent: ConvertedItem, sentBytes: number, ledger: Budget
     (allowedEgressDomains ? COST.domainsInRule * ledger.setSelectorsOf(namespace) : 0) +
     COST.servicePair * Math.max(0, pairs - FREE_SERVICE_PAIRS)
   );
-}
-
-/** Returns the namespace whose users can write an item, or "" if there is none. */
-export function namespaceOf({ kind, namespace, name }: ItemKey): string {
-  const profile = kind === "Profile" ? parseProfileName(name) : undefined;
-  return profile?.serviceAccount === undefined ? namespace : profile.namespace;
 }
 
 /** Counts a policy's rules, including those of the version that an unconfirmed change reverts to. */

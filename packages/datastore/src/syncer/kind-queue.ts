@@ -1,8 +1,8 @@
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import { itemId, type ItemKey } from "@bulrush/convert";
+import { itemId, type ItemKey, namespaceOf } from "@bulrush/convert";
 import { type DatastoreKind, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpointSpec } from "@bulrush/model";
 import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
-import { eventCost, namespaceOf } from "./event-cost.ts";
+import { eventCost } from "./event-cost.ts";
 import type { FairQueue, HeldEvent } from "./fair-queue.ts";
 
 /** A larger object is held compressed, because events that do not fit in the queue escape its rate limit. */

@@ -1,6 +1,6 @@
 import { deserialize, serialize } from "node:v8";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import type { ConvertedItem } from "@bulrush/convert";
+import { type ConvertedItem, namespaceOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import type { Item } from "../../api/driver.ts";
 
@@ -11,7 +11,7 @@ const MAX_PLAIN_BYTES = 16 * 1024;
 export type Packed<T extends ConvertedItem> = T & { readonly packed?: string };
 
 export function pack(item: ConvertedItem): Packed<ConvertedItem> {
-  const bytes = item.namespace === "" ? undefined : serialize(item.value);
+  const bytes = namespaceOf(item) === "" ? undefined : serialize(item.value);
   if (bytes === undefined || bytes.length <= MAX_PLAIN_BYTES) return item;
   return { ...item, value: undefined, packed: deflateRawSync(bytes, { level: 1 }).toString("latin1") };
 }
