@@ -1,4 +1,5 @@
 import { createAuth, httpError, stateDirectory } from "@bulrush/server";
+import { serveAdvice } from "./advice/serve-advice.ts";
 import { flowRoutes } from "./api/flow-routes.ts";
 import { serveApi } from "./api/serve-api.ts";
 import { ClusterStore } from "./cluster-state.ts";
@@ -41,6 +42,7 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
     problems: () => record.problems(),
   });
   const api = serveApi(context, { state, typha, flows, status });
+  const advice = serveAdvice(context, auth.reviewer, record);
 
   const leaderTasks: LeaderTask[] = [];
   if (typha && config.PolicyStatus !== "off") leaderTasks.push((term) => writeStatus(context, typha, term));
@@ -61,7 +63,7 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
     /** Stops all components. Call once. */
     async stop(): Promise<void> {
       stopping.abort(new Error("The manager is stopping"));
-      await Promise.all([source.stop(), leadership, api?.close()]);
+      await Promise.all([source.stop(), leadership, api?.close(), advice?.close()]);
       typha?.close();
       auth.close();
     },

@@ -1,6 +1,6 @@
 /** The script of the advice webhook's worker threads. They keep nothing of the cluster between reviews. */
 import type { MessagePort } from "node:worker_threads";
-import { abortable } from "@bulrush/base";
+import { abortable, pushAll } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
 import type { Decision } from "@bulrush/server";
@@ -8,6 +8,9 @@ import { parseReview } from "@bulrush/server/admission";
 import workerpool from "workerpool";
 import { advise, type Cluster } from "./advise.ts";
 import type { AdviceInput, Question, Reply } from "./serve-advice.ts";
+
+/** The main thread decodes a question in one step. */
+const REFS_PER_QUESTION = 1000;
 
 /** Reads the cluster through the main thread, one question at a time. Reads fail once the review has been answered. */
 function clusterAt(port: MessagePort): Cluster {
@@ -27,8 +30,10 @@ function clusterAt(port: MessagePort): Cluster {
   }
   return {
     async read(named, limit = Infinity) {
-      const refs = [...named];
-      return refs.length === 0 ? [] : ((await ask({ refs, limit })) as Update[]);
+      const [refs, found] = [[...named], [] as unknown[]];
+      while (refs.length > 0 && found.length < limit)
+        pushAll(found, await ask({ refs: refs.splice(0, REFS_PER_QUESTION), limit: limit - found.length }));
+      return found as Update[];
     },
     async readFlows(user, namespace) {
       const [record, ...flows] = (await ask({ user, namespace })).map((text): unknown => JSON.parse(String(text)));

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { lint } from "@bulrush/analysis/lint";
 import { convertResources } from "@bulrush/convert";
 import { applyDefaults, formatIssue, type Resource } from "@bulrush/model";
+import { formatFindings, isError, validateSubmitted } from "@bulrush/server/admission";
 import fc from "fast-check";
 import { ClusterStore } from "../cluster-state.ts";
 import { StoredIndex } from "./stored-index.ts";
@@ -20,19 +21,22 @@ function pod(id: string, app: string, port = "http"): Resource {
   return { ...object("Pod", id, spec, { labels }), status: { podIP: "10.0.0.1" } };
 }
 
-test("repeats none of Typha's findings", async () => {
-  const spec = { podSelector: {}, ingress: [{ from: [{ ipBlock: { cidr: "172.20.3.9/24" } }] }] };
-  const unmasked = { ...object("NetworkPolicy", "a/p", {}), apiVersion: "networking.k8s.io/v1", spec };
-  const invalid = object("NetworkPolicy", "a/p", { ingress: [{ action: "Log" }], selecter: "all()" });
-  const unknownSetting = object("FelixConfiguration", "default", { settingOfTheFuture: true });
-  assert.deepEqual(await warn(null, invalid), []);
-  for (const written of [unmasked, unknownSetting]) {
-    const paths = convertResources([written]).problems.map(({ path = [] }) =>
-      formatIssue({ severity: "warning", path, message: "" }),
-    );
-    const repeated = (await warn(null, written)).filter((text) => paths.some((path) => text.startsWith(path)));
-    assert.deepEqual(repeated, []);
-  }
+test("gives the lint warnings, and repeats none of Typha's findings", async () => {
+  const native = (ipBlock: object): Resource => ({
+    ...object("NetworkPolicy", "a/p", {}),
+    apiVersion: "networking.k8s.io/v1",
+    spec: { podSelector: {}, ingress: [{ from: [{ ipBlock }] }] },
+  });
+  assert.match((await warn(null, native({ cidr: "172.20.3.9/24" }))).join(), /is treated as 172.20.3.0\/24/);
+  assert.match((await warn(null, object("FelixConfiguration", "default", { ipipEnabld: true }))).join(), /ipipEnabld/);
+  assert.deepEqual(
+    await warn(null, object("NetworkPolicy", "a/p", { ingress: [{ action: "Log" }], selecter: "" })),
+    [],
+  );
+  const leftToServer = native({ cidr: "172.20.3.0/24", except: ["::ffff:172.20.3.0/120"] });
+  const ofTypha = formatFindings(validateSubmitted({ ...leftToServer }).problems.filter((each) => !isError(each)));
+  assert.notDeepEqual(ofTypha, []);
+  assert.ok(new Set(await warn(null, leftToServer)).isDisjointFrom(new Set(ofTypha)));
 });
 
 test("the index has one member for the replicas of a pod, and follows their changes", () => {
@@ -42,7 +46,7 @@ test("the index has one member for the replicas of a pod, and follows their chan
     const [name, app = ""] = text.split(" ");
     const { metadata, ...rest } = pod(`a/${name}`, app);
     state.onUpdates(convertResources([{ ...rest, metadata: { ...metadata, labels: { app } } }]).updates);
-    return [...index.read([["member", "a"]])].length;
+    return [...index.read([["member", "a"]])].filter(Boolean).length;
   });
   assert.deepEqual(counts, [1, 1, 2, 1]);
 });

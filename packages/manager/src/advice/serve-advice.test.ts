@@ -7,13 +7,14 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { convertResources } from "@bulrush/convert";
+import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
-import { type Decision, httpError } from "@bulrush/server";
+import type { Decision, UserInfo } from "@bulrush/server";
 import { createMetrics, silentLogger } from "@bulrush/service";
 import { CertificateAuthority, ManualClock, tempDirectory } from "@bulrush/testkit";
 import { ClusterStore } from "../cluster-state.ts";
 import { loadManagerConfig } from "../config/load-manager-config.ts";
-import { type QueryAs, serveAdvice } from "./serve-advice.ts";
+import { serveAdvice } from "./serve-advice.ts";
 
 const { ca, certFile, keyFile } = new CertificateAuthority().issue({ ips: ["127.0.0.1"] });
 const RECORD = testRecord([testFlow(testPeer("shop/web"), testPeer("shop/db"), { direction: "ingress" })]);
@@ -25,19 +26,22 @@ const DENY = {
   spec: { tier: "missing" },
 };
 const NO_TIER = /Tier "missing" does not exist/;
+const TENANT = "system:serviceaccount:shop:deployer";
+const canReadFlows = async ({ username }: UserInfo, namespace: string | undefined): Promise<boolean> =>
+  username === "reader" || (username === TENANT && namespace === "shop");
 
-async function start(t: TestContext, queryAs: QueryAs) {
+async function start(t: TestContext, query: (query: FlowQuery) => Promise<FlowRecord>) {
   const [tokenFile, clock, state] = [join(tempDirectory(), "token"), new ManualClock(0), new ClusterStore()];
   writeFileSync(tokenFile, "secret");
   const files = { WebhookCertFile: certFile, WebhookKeyFile: keyFile, WebhookTokenFile: tokenFile };
   const config = { ...loadManagerConfig({ env: {} }).values, ...files, ServerHost: "127.0.0.1", WebhookPort: -1 };
   const context = { config, state, clock, logger: silentLogger, metrics: createMetrics() };
-  const server = serveAdvice(context, queryAs) ?? assert.fail();
+  const server = serveAdvice(context, { canReadFlows }, { query }) ?? assert.fail();
   t.after(() => server.close());
   state.onUpdates(convertResources([]).updates);
   state.onStatusUpdated("in-sync");
   const { port } = await server.listening;
-  async function post(username: string, object: object = DENY, path = "/validate/secret", length = 0) {
+  async function post(username: string, object: object = DENY, path = "/advise/secret", length = 0) {
     const body = JSON.stringify({ request: { uid: "1", namespace: "shop", userInfo: { username }, object } });
     const sent = request({ host: "127.0.0.1", port, path, method: "POST", ca, agent: false }).end(body.padEnd(length));
     const [response] = (await once(sent, "response")) as [IncomingMessage];
@@ -48,15 +52,17 @@ async function start(t: TestContext, queryAs: QueryAs) {
 
 test("only a caller with the token gets advice that depends on the cluster, and only a reader gets flows", async (t) => {
   const queries: unknown[] = [];
-  const { tokenFile, post } = await start(t, async ({ username }, query) => {
-    if (username !== "reader") throw httpError(403, "Forbidden");
+  const { tokenFile, post } = await start(t, async (query) => {
     queries.push(query);
     return RECORD;
   });
   const [broken = "", lint = ""] = (await post("reader")).warnings ?? [];
   assert.match(broken, /^This change breaks shop\/web -> shop\/db TCP 80/);
   assert.match(lint, NO_TIER);
-  assert.deepEqual((await post("writer", DENY, "/advise/secret")).warnings, [lint]);
+  assert.deepEqual((await post("writer")).warnings, [lint]);
+  const global = { ...DENY, kind: "GlobalNetworkPolicy", metadata: { name: "deny" } };
+  assert.doesNotMatch((await post(TENANT, global)).warnings?.join() ?? "", /break/);
+  assert.deepEqual(await post("reader", DENY, "/validate/secret"), { code: 403 });
   assert.deepEqual(await post("reader", DENY, "/advise/secre"), { code: 403 });
   writeFileSync(tokenFile, "");
   assert.deepEqual((await post("reader")).warnings, []);
@@ -73,7 +79,7 @@ test("never refuses, and says when the record was not checked", async (t) => {
   assert.deepEqual(await post("reader", { ...DENY, spec: { selector: "!" } }), allowed);
   assert.deepEqual(await post("reader", DENY, undefined, 7 * 2 ** 20 + 1), allowed);
 
-  const withoutRecord = post("reader", DENY, "/validate/secret?timeout=3s");
+  const withoutRecord = post("reader", DENY, "/advise/secret?timeout=3s");
   await onQuery.promise;
   await clock.advance(1250);
   const [notice = "", lint = ""] = (await withoutRecord).warnings ?? [];
@@ -81,7 +87,7 @@ test("never refuses, and says when the record was not checked", async (t) => {
   assert.match(lint, NO_TIER);
 
   onQuery = Promise.withResolvers();
-  const late = post("reader", { ...DENY, spec: {} }, "/validate/secret?timeout=3s");
+  const late = post("reader", { ...DENY, spec: {} }, "/advise/secret?timeout=3s");
   await onQuery.promise;
   await clock.advance(2500);
   assert.match((await late).warnings?.join() ?? "", /not checked for broken connections/);

@@ -11,13 +11,26 @@ import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { messageOf, withTimeout } from "@bulrush/base";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
-import { type Decision, type Review, serveWebhook, statusOf, type UserInfo } from "@bulrush/server";
+import {
+  type AccessReviewer,
+  type Decision,
+  type Review,
+  serveWebhook,
+  statusOf,
+  tenantOf,
+  type UserInfo,
+} from "@bulrush/server";
 import type { HttpServerHandle } from "@bulrush/service";
+import { queryAs } from "../api/tenant-view.ts";
 import type { Context } from "../context.ts";
 import { type Ref, StoredIndex } from "./stored-index.ts";
 
-/** Answers a query with what a user may read. Rejects with HTTP status 403, before any work, if that is not allowed. */
-export type QueryAs = (user: UserInfo, query: FlowQuery, signal: AbortSignal) => Promise<FlowRecord>;
+interface Queryable {
+  query(
+    query: FlowQuery,
+    options: { readable?: ReadonlySet<string> | undefined; caller: string; signal: AbortSignal },
+  ): Promise<FlowRecord>;
+}
 
 export interface AdviceInput {
   readonly nowMs: number;
@@ -26,11 +39,11 @@ export interface AdviceInput {
   readonly hasCluster: boolean;
 }
 
-/** A worker asks for keys or flows, or states the warnings to give if it is terminated, which has no reply. */
-export type Question =
+type Read =
   | { readonly refs: readonly Ref[]; readonly limit: number }
-  | { readonly user: UserInfo; readonly namespace: string | undefined }
-  | { readonly warnings: readonly string[] };
+  | { readonly user: UserInfo; readonly namespace: string | undefined };
+/** A worker asks for keys or flows, or states the warnings to give if it is terminated, which has no reply. */
+export type Question = Read | { readonly warnings: readonly string[] };
 /** Any number of items, and then the end. */
 export type Reply = { readonly item: unknown } | { readonly error: string | undefined };
 
@@ -42,7 +55,8 @@ const UNFINISHED = "This change was not checked for broken connections in time; 
 /** Call before the state starts to load. Returns undefined if no certificate is configured. */
 export function serveAdvice(
   context: Pick<Context, "config" | "state" | "clock" | "logger" | "metrics">,
-  queryAs: QueryAs,
+  reviewer: Pick<AccessReviewer, "canReadFlows">,
+  record: Queryable,
 ): HttpServerHandle | undefined {
   const { config, clock, logger, metrics } = context;
   if (config.WebhookCertFile === "") return undefined;
@@ -56,31 +70,30 @@ export function serveAdvice(
 
   /** Returns the record without its flows, and then each flow. JSON crosses threads faster than objects do. */
   async function readFlows(user: UserInfo, namespace: string | undefined, review: Review): Promise<Iterable<string>> {
+    // Without this check, `queryAs` would narrow a ServiceAccount's cluster-wide query to its own namespace.
+    if (!(await reviewer.canReadFlows(user, namespace))) return [];
     const query: FlowQuery = { verdict: "allow", ...(namespace !== undefined && { namespaces: [namespace] }) };
-    try {
+    const caller = tenantOf(user.username ?? "");
+    const { flows, ...rest } = await queryAs(user, query, reviewer, (authorized, readable) =>
       // A database that hangs must leave time for lint.
-      const { flows, ...record } = await withTimeout(clock, review.timeoutMs / 2, (expiry) =>
-        queryAs(user, query, AbortSignal.any([expiry, review.signal])),
-      );
-      return [record, ...flows].values().map((part) => JSON.stringify(part));
-    } catch (error) {
-      if (statusOf(error) === 403) return [];
-      throw error;
-    }
+      withTimeout(clock, review.timeoutMs / 2, (expiry) =>
+        record.query(authorized, { readable, caller, signal: AbortSignal.any([expiry, review.signal]) }),
+      ),
+    );
+    return [rest, ...flows].values().map((part) => JSON.stringify(part));
   }
 
-  async function reply(
-    port: MessagePort,
-    items: Promise<Iterable<unknown>> | Iterable<unknown>,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async function reply(port: MessagePort, question: Read, review: Review): Promise<void> {
     try {
-      const ready = await items;
+      const items =
+        "user" in question
+          ? await readFlows(question.user, question.namespace, review)
+          : index.read(question.refs, question.limit);
       let untilMs = clock.monotonicMs() + SLICE_MS;
-      for (const item of ready) {
-        port.postMessage({ item } satisfies Reply);
+      for (const item of items) {
+        if (item !== undefined) port.postMessage({ item } satisfies Reply);
         if (clock.monotonicMs() < untilMs) continue;
-        await yieldToEventLoop(undefined, { signal });
+        await yieldToEventLoop(undefined, { signal: review.signal });
         untilMs = clock.monotonicMs() + SLICE_MS;
       }
       port.postMessage({ error: undefined } satisfies Reply);
@@ -96,9 +109,7 @@ export function serveAdvice(
     let warnings: readonly string[] = hasCluster ? [UNFINISHED] : [];
     port.on("message", (question: Question) => {
       if ("warnings" in question) ({ warnings } = question);
-      else if ("user" in question)
-        void reply(port, readFlows(question.user, question.namespace, review), review.signal);
-      else void reply(port, index.read(question.refs).take(question.limit), review.signal);
+      else void reply(port, question, review);
     });
     try {
       const input: AdviceInput = { nowMs: clock.nowMs(), port: port2, hasCluster };

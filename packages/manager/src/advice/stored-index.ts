@@ -23,8 +23,8 @@ export class StoredIndex {
   /** Whether the state has been complete. It stays usable while Typha is unreachable. */
   isLoaded = false;
   readonly #groups = new Map<Group, Map<string, Map<string, Update>>>();
-  /** The results of `templatesOf` for the scopes that have not changed since. */
-  readonly #templates = new WeakMap<object, readonly Update[]>();
+  /** The results of `#templatesOf` for the scopes that have not changed since it began. */
+  readonly #templates = new WeakMap<object, { complete?: readonly Update[] }>();
   readonly #state: ClusterState;
 
   constructor(state: ClusterState) {
@@ -38,21 +38,41 @@ export class StoredIndex {
     });
   }
 
-  /** Yields the keys one by one. The state may change in between. */
-  *read(refs: Iterable<Ref>): Generator<Update, undefined> {
-    for (const ref of refs) {
-      if (typeof ref === "string") {
-        const update = this.#state.get(ref);
-        if (update !== undefined) yield update;
-        continue;
+  /**
+   * Yields at most `limit` keys, and undefined for each step that finds none, so that the caller can pause after any
+   * small amount of work. The state may change in between.
+   */
+  *read(refs: Iterable<Ref>, limit = Infinity): Generator<Update | undefined, undefined> {
+    let count = 0;
+    for (const ref of refs)
+      for (const update of typeof ref === "string" ? [this.#state.get(ref)] : this.#readGroup(...ref)) {
+        yield update;
+        if (update !== undefined && ++count >= limit) return;
       }
-      const [group, only] = ref;
-      const scopes = this.#groups.get(group);
-      for (const name of only === undefined ? (scopes?.keys() ?? []) : [only]) {
-        const scope = scopes?.get(name) ?? new Map<string, Update>();
-        yield* group === "member" ? getOrInsert(this.#templates, scope, () => templatesOf(scope)) : scope.values();
-      }
+  }
+
+  *#readGroup(group: Group, only?: string): Generator<Update | undefined> {
+    const scopes = this.#groups.get(group);
+    for (const scope of only === undefined
+      ? (scopes?.values() ?? [])
+      : [scopes?.get(only) ?? new Map<string, Update>()])
+      yield* group === "member" ? this.#templatesOf(scope) : scope.values();
+  }
+
+  /** Yields one of each set of members that no selector or named port can tell apart, such as the replicas of a pod. */
+  *#templatesOf(members: ReadonlyMap<string, Update>): Generator<Update | undefined> {
+    const cached = getOrInsert(this.#templates, members, (): { complete?: readonly Update[] } => ({}));
+    if (cached.complete) return yield* cached.complete;
+    const templates = new Map<string, Update>();
+    for (const update of members.values()) {
+      const { labels, profile_ids, ports, allowedEgressDomains } = update.value as Partial<
+        WorkloadEndpoint & NetworkSet
+      >;
+      const value = { labels, profile_ids, ports, allowedEgressDomains: allowedEgressDomains?.slice(0, 1) };
+      const id = JSON.stringify([update.key.type, [...(labels ?? [])], profile_ids, ports, !allowedEgressDomains]);
+      yield templates.has(id) ? undefined : getOrInsert(templates, id, () => ({ ...update, value: value as Value }));
     }
+    cached.complete = [...templates.values()];
   }
 
   #apply(update: Update, group: Group, name = ""): void {
@@ -63,18 +83,6 @@ export class StoredIndex {
     else scope.set(update.path, update);
     if (scope.size === 0) scopes.delete(name);
   }
-}
-
-/** Returns one of each set of members that no selector or named port can tell apart, such as the replicas of a pod. */
-function templatesOf(members: ReadonlyMap<string, Update>): Update[] {
-  const templates = new Map<string, Update>();
-  for (const update of members.values()) {
-    const { labels, profile_ids, ports, allowedEgressDomains } = update.value as Partial<WorkloadEndpoint & NetworkSet>;
-    const value = { labels, profile_ids, ports, allowedEgressDomains: allowedEgressDomains?.slice(0, 1) };
-    const id = JSON.stringify([update.key.type, [...(labels ?? [])], profile_ids, ports, !allowedEgressDomains]);
-    if (!templates.has(id)) templates.set(id, { ...update, value: value as Value });
-  }
-  return [...templates.values()];
 }
 
 function locate(key: Key): readonly Exclude<Ref, string>[] {

@@ -78,7 +78,8 @@ test("compareWith() lets other work run after a large value, and still compares 
   const large = "x".repeat(2 ** 20);
   cache.publish({ updates: [`a=${large}@1`, "b=1@1"].map(settingUpdate), status: "in-sync", nowMs: 1 });
   const kvs = Object.entries({ a: large, b: "1" }).map(([path, value]) => ({ path, hash: hashOf(path, value) }));
+  const before = cache.head.sequence;
   setImmediate(() => cache.publish({ updates: [settingUpdate("b=2@2")], nowMs: 2 }));
   const { sequence, differing } = await compareWith(cache, { syncer: "felix", kvs });
-  assert.deepEqual([sequence, differing, cache.head.sequence], [1, [], 2]);
+  assert.deepEqual([sequence, differing, cache.head.sequence], [before, [], before + 1]);
 });

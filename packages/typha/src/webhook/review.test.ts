@@ -93,7 +93,6 @@ test("refuses what an API server has accepted of its own kinds only if it would 
     ],
   ] as const)
     assert.equal(admit(written).allowed, isAllowed, JSON.stringify(written.spec));
-  assert.match(admit(policy({ cidr: "172.20.3.9/24" })).warnings.join(), /is treated as 172.20.3.0\/24/);
 });
 
 test("refuses a misspelled field that only kubectl's annotation still has, when the annotation changes", () => {
@@ -151,9 +150,19 @@ test("keeps warnings within the API server's limits", () => {
 
 test("a warning alone does not make a stored object count as invalid", () => {
   const terminating = { deletionTimestamp: "2030-01-01T00:00:00Z" };
-  const warned = object("FelixConfiguration", "default", { settingOfTheFuture: true }, terminating);
+  const warned = {
+    ...object("NetworkPolicy", "a/p", {}, terminating),
+    apiVersion: "networking.k8s.io/v1",
+    spec: {
+      podSelector: {},
+      ingress: [{ from: [{ ipBlock: { cidr: "172.20.3.0/24", except: ["::ffff:172.20.3.0/120"] } }] }],
+    },
+  };
   assert.deepEqual([admit(warned).allowed, admit(warned).warnings.length > 0], [true, true]);
-  const invalid = withMetadata(warned, { labels: { "not a key": "a" } });
+  const invalid = {
+    ...warned,
+    spec: { podSelector: {}, ingress: [{ from: [{ ipBlock: { cidr: "172.20.3.0/33" } }] }] },
+  };
   assert.equal(admit(invalid, warned).allowed, false);
   assert.equal(admit(withMetadata(invalid, { annotations: { a: "b" } }), invalid).allowed, true);
 });

@@ -74,6 +74,16 @@ test("only a caller with the token gets answers that depend on the cluster", asy
   for (const body of ["", "{", "{}"]) assert.deepEqual(await post("/validate/rotated", body), { code: 400 });
 });
 
+test("serves others while a request has sent only the start of its body", async (t) => {
+  const { open, answerTo, post } = await start(t);
+  const slow = open("/validate");
+  const answer = answerTo(slow);
+  await new Promise((resolve) => slow.write(PROBE.slice(0, 5), resolve));
+  assert.deepEqual(await post("/validate", PROBE), ALLOWED);
+  slow.end(PROBE.slice(5));
+  assert.deepEqual(await answer, ALLOWED);
+});
+
 test("answers nobody if the token file cannot be read", async (t) => {
   const { tokenFile, post } = await start(t);
   mkdirSync(tokenFile);

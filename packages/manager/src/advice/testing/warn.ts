@@ -22,7 +22,7 @@ export function warn(oldObject: Resource | null, object: Resource | null, option
   const index = new StoredIndex(state);
   state.onUpdates(convertResources([stored, oldObject ?? []].flat()).updates);
   const cluster: Cluster = {
-    read: async (refs, limit = Infinity) => [...index.read(refs).take(limit)],
+    read: async (refs, limit) => [...index.read(refs, limit)].filter((update) => update !== undefined),
     readFlows: async () => record,
   };
   const body = JSON.stringify({ request: { uid: "1", userInfo: { username: "user" }, object, oldObject } });
