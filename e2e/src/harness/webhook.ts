@@ -25,47 +25,56 @@ export interface Webhook {
   readonly objects: readonly KubeObject[];
   /** The settings with which Typha serves the webhook. */
   readonly env: Env;
-  /** Sends `body`, but declares `length` bytes. The default path has the token. */
+  /** Those with which the manager serves its own. */
+  readonly managerEnv: Env;
+  /** Sends `body` to Typha, or to the manager if the path starts with /advise. Declares `length` bytes. */
   post(body: string, path?: string, length?: number): Promise<{ status: number | undefined; body: string }>;
-  review(object: Pick<KubeObject, "metadata">): Promise<Review>;
+  /** Asks Typha, or with "advise" the manager, about a creation. `fields` are added to the request. */
+  review(object: Pick<KubeObject, "metadata">, hook?: "validate" | "advise", fields?: object): Promise<Review>;
 }
 
-/** Returns the settings with which Typha serves the webhook from a directory that has tls.crt, tls.key and token. */
-function webhookEnv(directory: string, port: number): Env {
+/** Returns the settings with which a program serves its webhook from a directory that has tls.crt, tls.key and token. */
+function webhookEnv(program: "TYPHA" | "MANAGER", directory: string, port: number): Env {
   return {
-    TYPHA_WEBHOOKPORT: String(port),
-    TYPHA_WEBHOOKCERTFILE: join(directory, "tls.crt"),
-    TYPHA_WEBHOOKKEYFILE: join(directory, "tls.key"),
-    TYPHA_WEBHOOKTOKENFILE: join(directory, "token"),
+    [`${program}_WEBHOOKPORT`]: String(port),
+    [`${program}_WEBHOOKCERTFILE`]: join(directory, "tls.crt"),
+    [`${program}_WEBHOOKKEYFILE`]: join(directory, "tls.key"),
+    [`${program}_WEBHOOKTOKENFILE`]: join(directory, "token"),
   };
 }
 
 /** Follows the documented recipe for a Typha outside a cluster, on 127.0.0.1. Also returns a client of the webhook. */
-export async function prepareWebhook(port: number): Promise<Webhook> {
+export async function prepareWebhook(port: number, managerPort = 5476): Promise<Webhook> {
   const directory = tempDirectory();
   const script = join(REPOSITORY, "deploy/certificates/make-webhook.sh");
-  const objects = parseAllDocuments((await execa(script, [`127.0.0.1:${port}`, directory])).stdout).map(
-    (document) => document.toJS() as KubeObject,
-  );
+  const objects = parseAllDocuments(
+    (await execa(script, [`127.0.0.1:${port}`, directory, `127.0.0.1:${managerPort}`])).stdout,
+  ).map((document) => document.toJS() as KubeObject);
   const registration = must(objects[0], "the registration");
   const read = (name: string): string => readFileSync(join(directory, name), "utf8");
   const agent = new Agent({ keepAlive: true, maxSockets: 64, ca: read("tls.crt") });
-  const validPath = `/validate/${read("token")}`;
+  const token = read("token");
 
-  async function post(body: string, path = validPath, length = Buffer.byteLength(body)) {
+  async function post(body: string, path = `/validate/${token}`, length = Buffer.byteLength(body)) {
     const headers = { "content-type": "application/json", "content-length": length };
-    const sent = request(`https://127.0.0.1:${port}${path}`, { method: "POST", agent, headers }).end(body);
+    const sent = request(`https://127.0.0.1:${path.startsWith("/advise") ? managerPort : port}${path}`, {
+      method: "POST",
+      agent,
+      headers,
+    }).end(body);
     const [response] = (await once(sent, "response")) as [IncomingMessage];
     return { status: response.statusCode, body: await text(response) };
   }
 
-  async function review(object: Pick<KubeObject, "metadata">): Promise<Review> {
+  async function review(object: Pick<KubeObject, "metadata">, hook = "validate", fields = {}): Promise<Review> {
     const { status, body } = await post(
-      JSON.stringify({ request: { uid: "1", namespace: object.metadata.namespace, object } }),
+      JSON.stringify({ request: { uid: "1", namespace: object.metadata.namespace, ...fields, object } }),
+      `/${hook}/${token}`,
     );
     if (status !== 200) throw new Error(`The webhook responded with ${status}: ${body}`);
     return (JSON.parse(body) as { response: Review }).response;
   }
 
-  return { directory, registration, objects, env: webhookEnv(directory, port), post, review };
+  const [env, managerEnv] = [webhookEnv("TYPHA", directory, port), webhookEnv("MANAGER", directory, managerPort)];
+  return { directory, registration, objects, env, managerEnv, post, review };
 }

@@ -40,7 +40,6 @@ const QUERIES_PER_SECOND = 2;
 const FILL_CONCURRENCY = 8;
 const MONTH_MS = 30 * 86_400_000;
 const START_TIMEOUT_MS = 600_000;
-const WEBHOOK_PORT = 5476;
 
 const fleet = new Fleet(SIZES[size]);
 const { nodes, namespaces } = fleet.size;
@@ -64,7 +63,7 @@ const typhaPort = await waitFor("Typha listens", () => Number(must(typha.log()[0
   ...typha.whileRunning,
   timeoutMs: START_TIMEOUT_MS,
 });
-const webhook = await prepareWebhook(WEBHOOK_PORT);
+const webhook = await prepareWebhook(5475);
 
 /** Returns the milliseconds that `action` takes. */
 async function timed(action: () => Promise<unknown>): Promise<number> {
@@ -121,9 +120,7 @@ async function measure(database: (typeof DATABASES)[number]): Promise<void> {
   progress(`starting the manager on ${database}`);
   const manager = await ManagerProcess.start({
     ...managerEnv({ host: "127.0.0.1", port: typhaPort }, tls),
-    ...Object.fromEntries(
-      Object.entries(webhook.env).map(([name, value]) => [name.replace("TYPHA", "MANAGER"), value]),
-    ),
+    ...webhook.managerEnv,
     ...(server && { MANAGER_DATABASEURL: await server.createDatabase("record") }),
     MANAGER_AGENTSERVICEACCOUNT: AGENT_ACCOUNT,
     DATASTORE_TYPE: "kubernetes",

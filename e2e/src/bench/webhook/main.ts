@@ -1,12 +1,14 @@
 /**
- * Measures the validating webhook: `main.ts SIZE BUNDLE [--quick]`. Must run as root in new network, mount and PID
+ * Measures both webhooks: `main.ts SIZE BUNDLE [--quick]`. Must run as root in new network, mount and PID
  * namespaces. Prints benchmark rows as JSON lines.
  */
 import assert from "node:assert/strict";
 import { must, seededRandom } from "@bulrush/base";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { managerEnv, ManagerProcess } from "../../harness/manager.ts";
 import { prepareWebhook } from "../../harness/webhook.ts";
+import { cpuMsOf } from "../processes/stack.ts";
 import { churnOrder, paced, Testbed } from "../processes/testbed.ts";
 import { admit, countsOf, ingressPolicy, type SizeName, SIZES, stored, type Write } from "../processes/workload.ts";
 
@@ -68,6 +70,11 @@ report("typha RSS without the webhook", "MB", stack.residentBytes("typha") / 1e6
 const webhook = await prepareWebhook(5475);
 await stack.start("typha", webhook.env);
 report("typha RSS with the webhook", "MB", stack.residentBytes("typha") / 1e6);
+const manager = await ManagerProcess.start({
+  ...managerEnv({ host: "127.0.0.1", port: stack.syncPort }, stack.tls),
+  ...webhook.managerEnv,
+});
+await manager.waitUntilReady();
 
 async function churn(): Promise<void> {
   const pods = churnOrder(testbed.workload.pods);
@@ -85,7 +92,11 @@ async function measure(number: number): Promise<{ readonly scope: string; readon
     ? globalPolicy(number, "ap-3")
     : namespacedPolicy(Math.floor(random() * SIZES[size].namespaces), "ap-3");
   const startMs = performance.now();
-  const { allowed, warnings } = await webhook.review(object as KubeObject);
+  // An API server calls both at once.
+  const [{ allowed }, { warnings }] = await Promise.all([
+    webhook.review(object as KubeObject),
+    webhook.review(object as KubeObject, "advise"),
+  ]);
   const ms = performance.now() - startMs;
   assert.ok(allowed && warnings.some((warning) => /ingress\[2\].*matches nothing/.test(warning)), warnings.join());
   return { scope: isGlobal ? "global" : "namespaced", ms };
@@ -94,7 +105,7 @@ async function measure(number: number): Promise<{ readonly scope: string; readon
 report("first review", "ms", (await measure(0)).ms);
 for (let number = 1; number < WARM_UP_REVIEWS; number++) await measure(number);
 testbed.progress(`sending ${REVIEWS} reviews`);
-const startCpuMs = stack.cpuMs("typha");
+const [startCpuMs, managerStartCpuMs] = [stack.cpuMs("typha"), cpuMsOf(manager.program.pid)];
 const churning = churn();
 const reviews = [];
 // Requests do not wait for earlier responses, so the times include queuing.
@@ -107,3 +118,6 @@ for (const [scope, group] of [...Map.groupBy(results, (result) => result.scope),
   report(`${scope} policies, p99`, "ms", quantile(times, 0.99), scope === "all" ? LIMIT_MS : undefined);
 }
 report("typha CPU time per review, including the churn", "ms", (stack.cpuMs("typha") - startCpuMs) / REVIEWS);
+const managerCpuMs = cpuMsOf(manager.program.pid) - managerStartCpuMs;
+report("manager CPU time per review, including the churn", "ms", managerCpuMs / REVIEWS);
+await manager.stop();

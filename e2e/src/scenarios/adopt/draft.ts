@@ -109,7 +109,7 @@ function expectNamed({ name, calls }: Removal, reporter: string, output: string)
 }
 
 /**
- * Runs a check of the webhook's warnings. The webhook gives up its replay after 500 ms. The full form requires it to be
+ * Runs a check of the webhook's warnings. The webhook gives up at its deadline. The full form requires it to be
  * in time, but the short form also runs on busy machines, so it asks again.
  */
 async function checkWebhook(quick: boolean, check: () => Promise<void>): Promise<void> {

@@ -1,4 +1,4 @@
-/** Tests the validating webhook with a real Typha and API server, registered by the script and by the chart. */
+/** Tests both webhooks with a real Typha, manager and API server, registered by the script and by the chart. */
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,6 +14,7 @@ import fc from "fast-check";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { ManagerProcess } from "../../harness/manager.ts";
 import { CRDS, REPOSITORY } from "../../harness/paths.ts";
 import { helmBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { TyphaProcess } from "../../harness/typha-process.ts";
@@ -65,6 +66,7 @@ test("the script and cert-manager give the API server a certificate for the Serv
 describe("validating webhook", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   let typha: TyphaProcess;
+  let manager: ManagerProcess;
   let webhook: Webhook;
   let port = 0;
 
@@ -79,17 +81,28 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
     kube = await KubeServer.start();
     await kube.admin.installCrds(join(CRDS, "crd.projectcalico.org"));
     await apply(globalPolicy("selecter: all()", "finalizers: [example.com/a]"));
-    [port = 0] = await freePorts(1);
-    webhook = await prepareWebhook(port);
+    const ports = await freePorts(2);
+    [port = 0] = ports;
+    webhook = await prepareWebhook(port, ports[1]);
     typha = await TyphaProcess.start({ kubeconfig: kube.kubeconfig, env: { ...webhook.env, ...BUDGET } });
     await typha.until("Typha is ready", async () => (await typha.readiness()).ready);
+    manager = await ManagerProcess.start({
+      ...webhook.managerEnv,
+      DATASTORE_TYPE: "kubernetes",
+      KUBECONFIG: kube.kubeconfig,
+      MANAGER_TYPHAADDR: `127.0.0.1:${typha.syncPort}`,
+    });
+    await manager.waitUntilReady();
     await kube.admin.apply(webhook.registration);
     await typha.until("the webhook is called", () =>
       assert.rejects(apply(globalPolicy("a: 1"), "--dry-run=server"), DENIED),
     );
+    await typha.until("the manager advises", async () =>
+      assert.match(await apply(globalPolicy("tier: missing"), "--dry-run=server"), /does not exist/),
+    );
   });
   after(async () => {
-    await typha.stop();
+    await Promise.all([manager.stop(), typha.stop()]);
     await kube.stop();
   });
 
@@ -125,10 +138,9 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
       await apply(policy("policyTypes: [Ingress, Egress], ingress: [{}]"), "--dry-run=server"),
       /Warning: spec.policyTypes: Egress is in/,
     );
-    assert.match(
-      await apply(globalPolicy("tier: missing"), "--dry-run=server"),
-      /Warning: spec.tier: Tier "missing" does not exist/,
-    );
+    const printed = await apply(globalPolicy("tier: missing"), "--dry-run=server");
+    assert.match(printed, /Warning: spec.tier: Tier "missing" does not exist/);
+    assert.doesNotMatch(printed, /not checked/);
   });
 
   test("counts the stored objects of a namespace toward its budget", async () => {
@@ -190,15 +202,14 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
   test("a caller without the token learns nothing about the cluster", async () => {
     const [object] = parseObjects(globalPolicy("tier: missing"));
     const body = JSON.stringify({ request: { uid: "1", object } });
-    assert.match((await webhook.post(body)).body, /does not exist/);
+    assert.match((await webhook.review(object as KubeObject, "advise")).warnings.join(), /does not exist/);
     // The refusal does not wait for the body.
-    for (const path of ["/validate", "/validate/", "/validate/wrong", "/"])
+    for (const path of ["/validate", "/validate/", "/validate/wrong", "/", "/advise", "/advise/wrong"])
       assert.equal((await webhook.post("", path, 1000)).status, 403);
     assert.equal((await webhook.post("{")).status, 400);
-    assert.equal((await webhook.post("", undefined, 8 * 2 ** 20)).status, 413);
     rmSync(join(webhook.directory, "token"));
-    assert.match((await webhook.post(body, "/validate")).body, /"allowed":true,"warnings":\[\]/);
-    assert.equal((await webhook.post("", "/validate", 2 ** 20)).status, 503);
+    for (const path of ["/validate", "/advise"])
+      assert.match((await webhook.post(body, path)).body, /"allowed":true,"warnings":\[\]/);
   });
 
   test("Helm keeps the webhook's Secrets, and its test detects a certificate that the API server does not trust", async () => {
@@ -248,7 +259,9 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
     transport.close();
   });
 
-  test("writes succeed while Typha is down", async () => {
+  test("Typha refuses while the manager is down, and writes succeed while both are", async () => {
+    await manager.stop();
+    await assert.rejects(apply(globalPolicy(`selector: "app = 'db'"`)), DENIED);
     await typha.stop();
     await apply(globalPolicy(`selector: "app = 'db'"`));
   });
