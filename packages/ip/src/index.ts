@@ -32,3 +32,4 @@ export {
 export { CidrTrie } from "./cidr-trie.ts";
 export { OverlapCover } from "./overlap-cover.ts";
 export { PrefixLengths } from "./prefix-lengths.ts";
+export { NOT_PUBLIC, siteOf } from "./sites.ts";

@@ -1,4 +1,4 @@
-import { createAuth, httpError, stateDirectory } from "@bulrush/server";
+import { createAuth, stateDirectory } from "@bulrush/server";
 import { serveAdvice } from "./advice/serve-advice.ts";
 import { flowRoutes } from "./api/flow-routes.ts";
 import { serveApi } from "./api/serve-api.ts";
@@ -8,10 +8,12 @@ import type { ManagerConfig } from "./config/manager-table.ts";
 import type { Context, ManagerDependencies } from "./context.ts";
 import { type LeaderTask, runAsLeader } from "./leader/run-as-leader.ts";
 import { writeStatus } from "./policy-status/write-status.ts";
+import { createRecord } from "./record/create-record.ts";
 import { createRestorer } from "./rollback/restorer.ts";
 import { followDatastore, followTypha } from "./state-source.ts";
 import { trackStatus } from "./status.ts";
 import { linkToTypha } from "./typha/typha-link.ts";
+import { serveUploads } from "./upload/serve-uploads.ts";
 
 /**
  * Creates, connects and starts the components. The caller handles signals and loads the settings.
@@ -34,9 +36,9 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
 
   const typha = usesTypha(config) ? linkToTypha(context) : undefined;
 
-  // To be replaced by createRecord(), whose upload server also calls flows.addForTenants(app).
-  const record = { query: () => Promise.reject(httpError(503, "No flow record")), problems: () => [] };
+  const record = createRecord(context);
   const flows = flowRoutes(auth, record);
+  const uploads = serveUploads(context, record, (app) => flows.addForTenants(app));
   const status = trackStatus(context, state, {
     lastError: () => source.lastError(),
     problems: () => record.problems(),
@@ -60,10 +62,12 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
     record,
     /** Resolves with the address of the API, or is undefined if that is disabled. */
     apiListening: api?.listening,
+    uploadsListening: uploads.listening,
     /** Stops all components. Call once. */
     async stop(): Promise<void> {
       stopping.abort(new Error("The manager is stopping"));
-      await Promise.all([source.stop(), leadership, api?.close(), advice?.close()]);
+      await Promise.all([record.stop(), leadership, api?.close(), uploads.close(), advice?.close()]);
+      await source.stop();
       typha?.close();
       auth.close();
     },

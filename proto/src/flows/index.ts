@@ -24,4 +24,13 @@ export type {
   RecordedFlow,
   UploadedFlow,
 } from "./schemas.ts";
-export type { FlowName, NameLookup } from "./names.ts";
+export {
+  connectionKey,
+  identifyingLabels,
+  labelVariants,
+  networkOf,
+  REVISION,
+  SERIAL,
+  stableLabels,
+  workloadIdentity,
+} from "./identity.ts";

@@ -12,12 +12,18 @@ const flowPeer = v.object({
     v.picklist(["workload", "node", "external", "unknown", "hidden"]),
     "A node is also a host-network pod or a host endpoint. An unknown address may have been a pod's. A hidden peer is a workload in a namespace that the caller may not read.",
   ),
-  name: doc(v.string(), "The pod's owner, such as its Deployment, or the node, or else the address. Empty if hidden."),
+  name: doc(
+    v.string(),
+    "The pod's owner, such as its Deployment, or the node, or else the address, or the network of summed outside peers. Empty if hidden.",
+  ),
   namespace: optionalText("Of a workload or a hidden peer."),
   address: doc(v.string(), "In the latest connection. Empty if hidden."),
   pod: optionalText("In the latest connection."),
   node: optionalText("Where that pod ran."),
   labels: v.exactOptional(doc(labels, "That pod's own labels, as in its metadata.")),
+  otherLabels: v.exactOptional(
+    doc(v.array(labels), "Those of the workload's other pods in this flow: other roles, and versions that still run."),
+  ),
   namespaceLabels: v.exactOptional(labels),
   serviceAccount: v.exactOptional(v.string()),
   ports: v.exactOptional(

@@ -9,7 +9,7 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import type { FlowPeer, UploadedFlow } from "@bulrush/proto/flows";
-import { workloadPeer } from "@bulrush/verdict/history";
+import { workloadPeer } from "@bulrush/verdict/peer";
 
 /** Enough for the pods that change while their last flows are on the way from the dataplane. */
 const MAX_FORMER = 256;

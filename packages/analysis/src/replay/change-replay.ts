@@ -1,7 +1,14 @@
 import { getOrInsert } from "@bulrush/base";
 import { isStaged } from "@bulrush/calc";
 import { sameValue, type Update } from "@bulrush/model";
-import { type FlowPeer, localEnd, peerKey, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import {
+  type FlowPeer,
+  labelVariants,
+  localEnd,
+  peerName,
+  type RecordedFlow,
+  workloadIdentity,
+} from "@bulrush/proto/flows";
 import type { Input } from "../peers/cluster.ts";
 import { causeOf, inEveryCase, isDenial, isUnidentified, Replayer, UNIDENTIFIED } from "./replayer.ts";
 
@@ -35,9 +42,10 @@ export interface ReplayResult {
   readonly neverConnected: number;
 }
 
-type Outcome = "kept" | "already-denied" | "broken" | "unknown";
+/** A flow gets the first outcome that any of its pods' label sets has. */
+const OUTCOMES = ["broken", "unknown", "kept", "already-denied"] as const;
 interface Finding {
-  readonly outcome: Outcome;
+  readonly outcome: (typeof OUTCOMES)[number];
   readonly cause: string;
 }
 
@@ -78,12 +86,17 @@ class ChangeReplay {
   /** Replays the flows, answered ones first. Call once. */
   run(all: readonly RecordedFlow[]): ReplayResult {
     for (const flow of [...all.filter(({ answered }) => answered > 0), ...all.filter(({ answered }) => !answered)]) {
-      if (flow.decision.verdict !== "allow") continue;
+      // A node's flows count for nothing at a pod that it is known not to have run.
+      if (flow.decision.verdict !== "allow" || (flow.unverified && localEnd(flow).kind === "unknown")) continue;
       const key = connectionKey(peerName(flow.source), flow);
       getOrInsert(this.#connections, key, () => []).push(flow);
     }
     for (const flows of this.#connections.values()) {
-      const findings = flows.map((flow) => ({ flow, ...this.#compare(flow, flows) }));
+      const findings = flows.map((flow) => {
+        const variants = labelVariants(flow).map((variant) => this.#compare(variant, flows));
+        const [worst] = variants.sort((a, b) => OUTCOMES.indexOf(a.outcome) - OUTCOMES.indexOf(b.outcome));
+        return { flow, ...(worst as Finding) };
+      });
       const byOutcome = Object.groupBy(findings, ({ outcome }) => outcome);
       // Unlike UDP, TCP cannot work one way, so a scan or a refused client has nothing to lose.
       const isFutile = flows.every(({ protocol, answered }) => protocol === "tcp" && answered === 0);
@@ -141,8 +154,8 @@ class ChangeReplay {
     const isCounterpart = (other: RecordedFlow): boolean =>
       other.direction !== flow.direction &&
       other.ipVersion === flow.ipVersion &&
-      peerKey(other.destination) === peerKey(flow.destination);
-    const isSame = (other: RecordedFlow): boolean => peerKey(other.source) === peerKey(flow.source);
+      workloadIdentity(other.destination) === workloadIdentity(flow.destination);
+    const isSame = (other: RecordedFlow): boolean => workloadIdentity(other.source) === workloadIdentity(flow.source);
     if (siblings.some((other) => isCounterpart(other) && isSame(other))) return "recorded";
     const mayBeTranslated = flow.direction === "egress" && (flow.service || flow.destination.kind === "node");
     const fromNode = mayBeTranslated ? this.#connections.get(connectionKey(`node:${flow.node}`, flow)) : undefined;

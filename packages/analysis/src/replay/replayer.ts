@@ -1,9 +1,9 @@
 import { getOrInsert } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
-import { parseAddress } from "@bulrush/ip";
+import { type Cidr, containsCidr, formatCidr, parseAddress, parseCidr, subtractCidrs } from "@bulrush/ip";
 import { matchesDomain, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
-import { type FlowPeer, localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type FlowPeer, localEnd, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { parseSelector, type Selector } from "@bulrush/selector";
 import {
   decidedBy,
@@ -51,6 +51,8 @@ interface End extends ResolvedEnd {
   readonly peer: FlowPeer;
   /** Set if the end is or may be a pod. */
   readonly standIn: StandIn | undefined;
+  /** Set instead of the address for outside peers that were summed. */
+  readonly network?: Cidr | undefined;
 }
 
 /** Evaluates recorded flows under a state, which needs no pods, Namespaces or Nodes. Staged policies are ignored. */
@@ -113,7 +115,10 @@ export class Replayer {
     const destination = isHairpin ? { ...other, workload: source.workload } : other;
     const ends = [source, destination];
     const evidence: Evidence = {
-      assume: (field, values) => cases.assume(field, values),
+      assume: (field, values) => {
+        const end = ends.find(({ role, network }) => network && field === `the ${role} address`);
+        return end?.network ? isWithin(end.network, values.split(","), cases) : cases.assume(field, values);
+      },
       isResolved: (patterns) => isResolved(flow, patterns) ?? cases.assume("the domain name", patterns.join()),
       isMember: (id, address) => {
         const end = ends.find((each) => each.address === address);
@@ -151,6 +156,8 @@ export class Replayer {
       throw new FlowError(`"${peer.address}" is not an IP address`, { code: "FLOW_INVALID" });
     const standIn = this.#standInOf(peer);
     const host = peer.kind === "node" ? { name: peer.name } : undefined;
+    const network = networkOf(peer) === peer.address ? undefined : parseCidr(peer.name);
+    if (network) return { role, peer, standIn, address: undefined, network, host, workload: undefined };
     if (peer.kind !== "workload" || !standIn) return { role, peer, standIn, address, host, workload: undefined };
 
     const { namespace = "", node = peer === localEnd(flow) ? flow.node : ANY_NODE } = peer;
@@ -185,6 +192,7 @@ export class Replayer {
   #isMember(id: string, end: End, flow: RecordedFlow, cases: Cases): boolean | undefined {
     const set = this.#open.describeIpSet(id);
     const { role, standIn, host } = end;
+    if (end.network) return isWithin(end.network, this.state.ipSets.get(id)?.members ?? [], cases);
     if (set.kind === "service") return this.#isBackend(set.service, end, flow, cases);
     if (set.kind === "node") {
       if (host === undefined || this.#open.explainer.nodeOf(host.name)) return undefined;
@@ -261,6 +269,15 @@ export function inEveryCase<T>(evaluate: (cases: Cases) => T): {
     if (!(error instanceof FlowError)) throw error;
     return { results: [], isComplete: false, doubt: `the flow is invalid: ${error.message}` };
   }
+}
+
+/** Returns whether the addresses of a network are in `nets`. If only some are, it depends on the case. */
+function isWithin(network: Cidr, nets: Iterable<string>, cases: Cases): boolean {
+  const overlapping = [...nets]
+    .flatMap((text) => parseCidr(text) ?? [])
+    .filter((cidr) => containsCidr(cidr, network) || containsCidr(network, cidr));
+  if (overlapping.length === 0 || subtractCidrs(network, overlapping).length === 0) return overlapping.length > 0;
+  return cases.assume(`the peers' addresses in ${formatCidr(network)}`, overlapping.map(formatCidr).join());
 }
 
 /** Two states share the answer only if the labels that they know are the same. */

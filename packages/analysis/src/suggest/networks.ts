@@ -1,20 +1,17 @@
 /** Turns observed addresses into a list of networks that a person can review. */
-import { type Cidr, compareCidrs, containsCidr, formatCidr, maskCidr, outermostCidrs, parseCidr } from "@bulrush/ip";
+import {
+  type Cidr,
+  containsCidr,
+  formatCidr,
+  maskCidr,
+  NOT_PUBLIC,
+  outermostCidrs,
+  parseCidr,
+  siteOf,
+} from "@bulrush/ip";
 
 /** A rule lists up to this many addresses or ephemeral ports before it is widened. */
 export const MAX_LISTED = 16;
-
-const NOT_PUBLIC = parseNetworks([
-  "10.0.0.0/8",
-  "100.64.0.0/10",
-  "169.254.0.0/16",
-  "172.16.0.0/12",
-  "192.168.0.0/16",
-  "fc00::/7",
-  "fe80::/10",
-]);
-const SUBNET = { 4: 24, 6: 64 };
-const SITE = { 4: 16, 6: 48 };
 
 export interface Block {
   readonly cidr: Cidr;
@@ -41,21 +38,21 @@ export function blockText({ cidr, except }: Block): string {
  * @param pods Addresses and networks of pods. No widened block reaches into a site that has one.
  */
 export function addressCover(pods: readonly Cidr[]): (addresses: readonly Cidr[]) => Block[] {
-  const podSites = outermostCidrs(pods.map((cidr) => enclosing(cidr, SITE)));
+  const podSites = outermostCidrs(pods.map(siteOf));
   const internal = outermostCidrs([...NOT_PUBLIC, ...podSites]);
-  const widen = (cidrs: readonly Cidr[], size: typeof SITE): Cidr[] => {
+  const widen = (cidrs: readonly Cidr[], enclosing: typeof siteOf): Cidr[] => {
     if (cidrs.length <= MAX_LISTED) return [...cidrs];
-    const groups = Map.groupBy(cidrs, (cidr) => formatCidr(enclosing(cidr, size)));
+    const groups = Map.groupBy(cidrs, (cidr) => formatCidr(enclosing(cidr)));
     return [...groups].flatMap(([network, members]) =>
       members.length === 1 || members.some((cidr) => isWithin(podSites, cidr)) ? members : parseNetworks([network]),
     );
   };
   return (addresses) => {
-    const { inside = [], outside = [] } = Object.groupBy(addresses.toSorted(compareCidrs), (cidr) =>
+    const { inside = [], outside = [] } = Object.groupBy(outermostCidrs(addresses), (cidr) =>
       isWithin(internal, cidr) ? "inside" : "outside",
     );
-    const blocks = widen(widen(inside, SUBNET), SITE).map((cidr) => ({ cidr }));
-    const subnets = widen(outside, SUBNET);
+    const blocks = widen(widen(inside, subnetOf), siteOf).map((cidr) => ({ cidr }));
+    const subnets = widen(outside, subnetOf);
     const excess = subnets[MAX_LISTED];
     if (excess === undefined) return [...blocks, ...subnets.map((cidr) => ({ cidr }))];
     const except = internal.filter(({ family }) => family === excess.family);
@@ -63,8 +60,8 @@ export function addressCover(pods: readonly Cidr[]): (addresses: readonly Cidr[]
   };
 }
 
-function enclosing(cidr: Cidr, size: typeof SITE): Cidr {
-  return maskCidr({ ...cidr, prefixLength: Math.min(cidr.prefixLength, size[cidr.family]) });
+function subnetOf(cidr: Cidr): Cidr {
+  return maskCidr({ ...cidr, prefixLength: Math.min(cidr.prefixLength, cidr.family === 4 ? 24 : 64) });
 }
 
 function isWithin(networks: readonly Cidr[], cidr: Cidr): boolean {

@@ -1,7 +1,7 @@
 /** Derives the rules of one workload and direction from the flows that were recorded there. */
 import { compareStrings, formatList } from "@bulrush/base";
 import { isHostCidr } from "@bulrush/ip";
-import { type FlowPeer, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type FlowPeer, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { isDomainName } from "@bulrush/verdict";
 import { type Block, blockContains, blockText, MAX_LISTED, parseNetworks } from "./networks.ts";
 import { isLinkLocal, isLookupAtNode, type Surroundings } from "./surroundings.ts";
@@ -116,7 +116,7 @@ function podPeers(flow: RecordedFlow, { workloads, services }: Surroundings): Om
 /** @param flows Flows that differ only in the address of the peer. */
 function addressPeers(flows: readonly RecordedFlow[], around: Surroundings): Omit<Rule, "traffic"> {
   const flow = flows[0] as RecordedFlow;
-  const observed = flows.map((each) => remoteEnd(each).address);
+  const observed = flows.map((each) => networkOf(remoteEnd(each)));
   const { comment, others = [], warning } = relatedAddresses(flow, observed, around);
   const addresses = parseNetworks([...observed, ...others]).filter(({ family }) => family === flow.ipVersion);
   const blocks = around.cover(addresses);
@@ -177,7 +177,7 @@ function merge(rules: readonly Rule[]): Rule {
 
 /** Returns whether a rule allows a flow for good. An address does not stand for a pod or a domain name. */
 function allows({ peers, traffic }: Rule, flow: RecordedFlow, domain: string | undefined): boolean {
-  const { namespace, labels = {}, address } = remoteEnd(flow);
+  const { namespace, labels = {} } = remoteEnd(flow);
   const used = flow.port ?? 0;
   const hasTraffic = traffic.some(
     ({ protocol, port = 0, endPort = port, icmpType }) =>
@@ -188,7 +188,9 @@ function allows({ peers, traffic }: Rule, flow: RecordedFlow, domain: string | u
   if ("namespace" in peers)
     return peers.namespace === namespace && peers.selectors.some((terms) => selects(terms, labels));
   if (namespace !== undefined || domain !== undefined) return false;
-  return parseNetworks([address]).some((cidr) => peers.blocks.some((block) => blockContains(block, cidr)));
+  return parseNetworks([networkOf(remoteEnd(flow))]).some((cidr) =>
+    peers.blocks.some((block) => blockContains(block, cidr)),
+  );
 }
 
 /** Removes equal values, and sorts the rest by their JSON. */

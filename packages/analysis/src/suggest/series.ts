@@ -1,11 +1,7 @@
 /** Recognizes the pods and Jobs that an operator creates one by one, such as db-1 and db-2, or backup-x7k2p. */
 import type { StringMap } from "@bulrush/model";
+import { REVISION, SERIAL } from "@bulrush/proto/flows";
 import { labelChoices } from "@bulrush/verdict";
-
-/** A part of a name that is a number, a suffix from `generateName`, or a hash. */
-const SERIAL = /-(?:\d+|[b-df-hj-np-tv-xz24-9]{5,}|(?=[a-f]*\d)[\da-f]{4,})(?=-|$)/g;
-/** The pods that have such a label are named after their controller, whose name a person chose. */
-const REVISION = /(?:pod-template|controller-revision)-hash$/;
 
 export interface NamedPod {
   readonly namespace: string;

@@ -4,7 +4,7 @@ import { convertResources, formatProblem } from "@bulrush/convert";
 import { parseManifest } from "@bulrush/datastore/manifests";
 import { parseAddress } from "@bulrush/ip";
 import { hasPorts, objectName, type Policy, type Update } from "@bulrush/model";
-import { type FlowPeer, localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type FlowPeer, labelVariants, localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { protocolText } from "@bulrush/verdict";
 import { type BrokenConnection, replayChange } from "../replay/change-replay.ts";
 import { Replayer } from "../replay/replayer.ts";
@@ -55,7 +55,8 @@ const OMISSIONS = {
 
 /** Drafts the policies of a namespace, and replays the flows against them. See docs/design/flows.md. */
 export function suggestPolicies(input: SuggestInput): Draft {
-  const { namespace, flows, state } = input;
+  const { namespace, state } = input;
+  const flows = input.flows.flatMap(labelVariants);
   const current = new Replayer(state);
   const around = surroundingsOf(state, flows.filter(isTrusted));
   // The far end of a flow is only the word of another node.

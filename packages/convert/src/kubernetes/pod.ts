@@ -14,6 +14,7 @@ import {
   type ResourceMetadata,
   SERVICE_ACCOUNT_LABEL,
   SERVICE_ACCOUNT_PROFILE_PREFIX,
+  MIRROR_ANNOTATION,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   type WorkloadEndpointResource,
   type WorkloadEndpointSpec,
@@ -27,7 +28,6 @@ const ANNOTATIONS = {
   awsPodIPs: "vpc.amazonaws.com/pod-ips",
   containerID: "cni.projectcalico.org/containerID",
   allowedSourcePrefixes: "cni.projectcalico.org/allowedSourcePrefixes",
-  mirror: "kubernetes.io/config.mirror",
   networkStatus: "k8s.v1.cni.cncf.io/network-status",
 } as const;
 
@@ -144,7 +144,7 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
 function metadataOf(pod: PodResource, namespace: string, account: string, unconfirmed: Unconfirmed): ResourceMetadata {
   const { resourceVersion, generateName, creationTimestamp, deletionTimestamp, annotations } = pod.metadata;
   // The kubelet runs a static pod under the UID in its mirror pod's annotation.
-  const uid = annotations?.[ANNOTATIONS.mirror] ?? pod.metadata.uid;
+  const uid = annotations?.[MIRROR_ANNOTATION] ?? pod.metadata.uid;
   const labels: Record<string, string> = { ...pod.metadata.labels };
   labels[NAMESPACE_LABEL] = namespace;
   labels[ORCHESTRATOR_LABEL] = "k8s";
@@ -157,6 +157,7 @@ function metadataOf(pod: PodResource, namespace: string, account: string, unconf
   if (deletionTimestamp) metadata.deletionTimestamp = deletionTimestamp;
   const copied: Record<string, string> = {};
   if (unconfirmed !== undefined) copied[UNCONFIRMED_ADDRESSES_ANNOTATION] = unconfirmed;
+  if (annotations?.[MIRROR_ANNOTATION] !== undefined) copied[MIRROR_ANNOTATION] = "";
   const status = annotations?.[ANNOTATIONS.networkStatus];
   if (status !== undefined && status.length <= MAX_COPIED_ANNOTATION) copied[ANNOTATIONS.networkStatus] = status;
   if (Object.keys(copied).length > 0) metadata.annotations = copied;

@@ -1,6 +1,13 @@
-import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
+import { containsCidr, parseCidr } from "@bulrush/ip";
 import { flowQuery } from "@bulrush/proto/admin";
-import { connectionsOf, type FlowPeer, type FlowQuery, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import {
+  connectionsOf,
+  type FlowPeer,
+  type FlowQuery,
+  networkOf,
+  peerName,
+  type RecordedFlow,
+} from "@bulrush/proto/flows";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { parsePortOption } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
@@ -95,10 +102,10 @@ function peerFilter(text: string, namespace: string | undefined): PeerFilter {
   const cidr = parseCidr(text) ?? parseCidr(`${text}/${text.includes(":") ? 128 : 32}`);
   if (cidr !== undefined) {
     const contains = (address = ""): boolean => {
-      const parsed = parseAddress(address);
-      return parsed !== undefined && containsAddress(cidr, parsed);
+      const parsed = parseCidr(address);
+      return parsed !== undefined && (containsCidr(cidr, parsed) || containsCidr(parsed, cidr));
     };
-    return { hasOwnScope: true, matches: (end, { service }) => contains(end.address) || contains(service?.address) };
+    return { hasOwnScope: true, matches: (end, { service }) => contains(networkOf(end)) || contains(service?.address) };
   }
   const qualified = text.includes("/") ? String(qualifiedEnd(text, namespace ?? "*", () => false)) : text;
   const name = qualified.replace(/^(?:service:)?(?:\*\/)?/, "");

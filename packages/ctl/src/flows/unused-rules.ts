@@ -2,7 +2,7 @@
 import { Replayer } from "@bulrush/analysis/replay";
 import type { Update } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { localEnd, type RecordedFlow, whyIncomplete } from "@bulrush/proto/flows";
+import { labelVariants, localEnd, type RecordedFlow, whyIncomplete } from "@bulrush/proto/flows";
 import { type PolicyManifest, type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
 import type { SavedRecord } from "./flow-file.ts";
 
@@ -25,7 +25,7 @@ export function ruleUsage(
   const replayer = new Replayer({ updates });
   const [certain, possible] = [new Set<string>(), new Set<string>()];
   const unevaluated: RecordedFlow[] = [];
-  for (const flow of record.flows) {
+  for (const flow of record.flows.flatMap(labelVariants)) {
     const { matches, verdict } = replayer.replay(flow);
     if (verdict === "unknown" && matches.length === 0) unevaluated.push(flow);
     for (const match of matches) (match.isCertain ? certain : possible).add(ruleKey(match.policy, match));

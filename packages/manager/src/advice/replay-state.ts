@@ -19,7 +19,7 @@ import {
   stateInEffect,
   type Update,
 } from "@bulrush/model";
-import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
+import { type FlowPeer, labelVariants, type RecordedFlow } from "@bulrush/proto/flows";
 import { parseSelector } from "@bulrush/selector";
 import { isKubernetesPolicy } from "@bulrush/verdict";
 import type { ReadStored, Ref } from "./stored-index.ts";
@@ -91,7 +91,9 @@ export async function replayWrite(
   const hostEndpoints = await read(hosts.values().map((node): Ref => ["hostEndpoint", node]));
   const guarded = new Set(hostEndpoints.flatMap(({ key }) => (key.type === "HostEndpoint" ? key.hostname : [])));
   const guardsOf = (flow: RecordedFlow): string[] => [flow.node, ...peerNodesOf(flow)].filter((n) => guarded.has(n));
-  const affected = recorded.filter((flow) => guardsOf(flow).length > 0 || endsOf(flow).some(isAffected));
+  const affected = recorded.filter(
+    (flow) => guardsOf(flow).length > 0 || labelVariants(flow).flatMap(endsOf).some(isAffected),
+  );
 
   const scopesOf = (flow: RecordedFlow): string[] => endsOf(flow).map((end) => namespace ?? end.namespace ?? "");
   const scopes = new Set(new Set(["", ...affected.flatMap(scopesOf)]).values().take(MAX_NAMESPACES + 1));

@@ -6,6 +6,7 @@ import { ROUTES, TOKEN_HEADER } from "@bulrush/proto/admin";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import { type Auth, type HttpApp, httpError, tenantOf, type UserInfo } from "@bulrush/server";
 import { FairPool } from "@bulrush/service";
+import type { FlowRecorder } from "../record/create-record.ts";
 import { queryAs } from "./tenant-view.ts";
 
 /** Adds the routes that query the record. */
@@ -16,24 +17,20 @@ const MAX_QUERIES = 8;
 const STALLED_READER_MS = 30_000;
 const FLOWS_PER_CHUNK = 500;
 
-export function flowRoutes(
-  { authorizer, reviewer }: Auth,
-  record: {
-    query(query: FlowQuery, options: { readable?: ReadonlySet<string>; signal: AbortSignal }): Promise<FlowRecord>;
-  },
-) {
+export function flowRoutes({ authorizer, reviewer }: Auth, record: Pick<FlowRecorder, "query">) {
   const queries = new FairPool<ServerResponse>(MAX_QUERIES);
 
   /** Sends what `user` may read, or everything if authentication is disabled and there is no user. */
   async function answer(query: FlowQuery, user: UserInfo | undefined, reply: FastifyReply): Promise<void> {
     const { raw } = reply;
     const closed = new AbortController();
+    const caller = tenantOf(user?.username ?? "");
     const read = (authorized: FlowQuery, readable?: ReadonlySet<string>): Promise<FlowRecord> => {
-      const evicted = raw.destroyed ? raw : queries.offer(tenantOf(user?.username ?? ""), raw);
+      const evicted = raw.destroyed ? raw : queries.offer(caller, raw);
       if (evicted === raw) throw httpError(429, "Too many flow queries are in progress; try again");
       evicted?.destroy();
       raw.once("close", () => queries.delete(raw)).once("close", () => closed.abort());
-      return record.query(authorized, { ...(readable && { readable }), signal: closed.signal });
+      return record.query(authorized, { readable, caller, signal: closed.signal });
     };
     const result = await (user ? queryAs(user, query, reviewer, read) : read(query));
     raw.setTimeout(STALLED_READER_MS, () => raw.destroy());

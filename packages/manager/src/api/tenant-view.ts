@@ -69,8 +69,10 @@ export async function queryAs(
 
   // Separate flows would show how many workloads a hidden peer stands for.
   const flows = new Map<string, RecordedFlow>();
-  for (const flow of visibleFlows(record.flows, readable))
-    if (matchesQuery(flow, query)) flows.set(flowKey(flow), addFlows(flows.get(flowKey(flow)), flow));
+  for (const flow of visibleFlows(record.flows, readable)) {
+    const key = `${flow.answered > 0} ${flowKey(flow)}`;
+    if (matchesQuery(flow, query)) flows.set(key, addFlows(flows.get(key), flow));
+  }
   const gaps = record.gaps
     .filter(({ namespace }) => namespace === undefined || readable.has(namespace))
     .map((gap) => ({ ...gap, node: "", message: GAP_MESSAGES[gap.kind] }));

@@ -66,6 +66,14 @@ export function hasUnconfirmedAddresses(endpoint: Annotated): boolean {
   return endpoint.annotations?.has(UNCONFIRMED_ADDRESSES_ANNOTATION) === true;
 }
 
+/** Holds the UID that the kubelet gives a static pod. The API server refuses to add, change or remove it. */
+export const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
+
+/** Returns whether an endpoint is that of a mirror pod, which its own node has created. */
+export function isMirrorPod(endpoint: Annotated): boolean {
+  return endpoint.annotations?.has(MIRROR_ANNOTATION) === true;
+}
+
 /** Returns whether an endpoint has no addresses because the pod's status has one that belongs to another node. */
 export function hasDisputedAddresses(endpoint: Annotated): boolean {
   return endpoint.annotations?.get(UNCONFIRMED_ADDRESSES_ANNOTATION) === "disputed";

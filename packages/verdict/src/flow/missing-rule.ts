@@ -1,26 +1,17 @@
 import { printable } from "@bulrush/base";
 import type { LabeledItem } from "@bulrush/calc";
-import { type Address, cidrOf, formatCidr, parseAddress } from "@bulrush/ip";
+import { type Cidr, cidrOf, formatCidr, parseCidr } from "@bulrush/ip";
 import { hasPorts, NAMESPACE_LABEL } from "@bulrush/model";
-import { lastingLabels, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { identifyingLabels, lastingLabels, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import type { Direction } from "./flow.ts";
 import { type Packet, protocolText } from "./packet.ts";
 import { itemName, NAMESPACE_NAME_LABEL, scopeOf } from "./selector-text.ts";
 
 type Label = readonly [name: string, value: string];
 
-/** Labels that conventionally identify an application. */
-const IDENTITY = /^(?:app|k8s-app|component|app\.kubernetes\.io\/(?:name|instance|component))$/;
-/** Labels that differ between the replicas or versions of an application. */
-const VOLATILE = /(?:hash|uid|pod-name|-index|generation|revision|version|chart|job-name|run[-_]id)$/;
-
-/**
- * Returns the subsets of a pod's labels that can select its application in every replica and version, shortest first.
- * Returns none if the pod has no such label.
- */
+/** Returns the {@link identifyingLabels} among those that a pod does not inherit. */
 export function labelChoices(labels: readonly Label[]): Label[][] {
-  const stable = labels.filter(([name]) => scopeOf(name) === "own" && !VOLATILE.test(name));
-  return [stable.filter(([name]) => IDENTITY.test(name)), stable].filter(({ length }) => length > 0);
+  return identifyingLabels(labels.filter(([name]) => scopeOf(name) === "own"));
 }
 
 /**
@@ -44,7 +35,7 @@ export function missingRule(
   }
   if (address !== undefined) {
     const comment = isUnknown ? "if the peer is a pod, use --live for a rule that selects it by label" : "";
-    return ruleYaml(traffic, addressPeer(address, comment));
+    return ruleYaml(traffic, addressPeer(cidrOf(address), comment));
   }
   return ruleYaml(traffic, {
     yaml: `ipBlock: {cidr: ${scalar(packet.ipVersion === 4 ? "0.0.0.0/0" : "::/0")}}`,
@@ -59,7 +50,7 @@ export function missingRule(
 export function allowingRule(flow: RecordedFlow): string | undefined {
   const [own, peer] = flow.direction === "ingress" ? [flow.destination, flow.source] : [flow.source, flow.destination];
   if (own.kind !== "workload") return undefined;
-  if (peer.namespace !== undefined) {
+  if (peer.namespace !== undefined && peer.kind !== "unknown") {
     const pods = podPeer(peerName(peer), peer.namespace, lastingLabels(peer));
     const comment = "you may not read the peer's labels, so this selects its whole namespace";
     return ruleYaml(flow, peer.kind === "hidden" ? { ...pods, comment } : pods);
@@ -68,7 +59,7 @@ export function allowingRule(flow: RecordedFlow): string | undefined {
   if (peer.kind === "node") comment = "this is one address of one node; add the other nodes that the peer can run on";
   else if (peer.kind === "unknown") comment = "the address may have been a pod's; if so, select the pod by label";
   else if (flow.domain !== undefined) comment = "the domain name may have other addresses";
-  const address = parseAddress(peer.address);
+  const address = parseCidr(networkOf(peer));
   return address && ruleYaml(flow, addressPeer(address, comment));
 }
 
@@ -85,8 +76,8 @@ function podPeer(name: string, namespace: string, own: readonly Label[]): RulePe
   };
 }
 
-function addressPeer(address: Address, comment: string): RulePeer {
-  return { yaml: `ipBlock: {cidr: ${scalar(formatCidr(cidrOf(address)))}}`, comment };
+function addressPeer(cidr: Cidr, comment: string): RulePeer {
+  return { yaml: `ipBlock: {cidr: ${scalar(formatCidr(cidr))}}`, comment };
 }
 
 function ruleYaml(

@@ -1,12 +1,10 @@
 import type { Clock } from "@bulrush/base";
 import { KubeError, openTransport } from "@bulrush/kube";
-import { EARLY_ADDRESSES_ANNOTATION } from "@bulrush/model";
+import { EARLY_ADDRESSES_ANNOTATION, MIRROR_ANNOTATION } from "@bulrush/model";
 import { DatastoreError } from "../../api/errors.ts";
 import { throwAsDatastoreError, toDatastoreError } from "./errors.ts";
 import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
 
-/** Holds the UID that the kubelet gives a static pod. The API server refuses to add, change or remove it. */
-const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 const TIMEOUT_MS = 5_000;
 const HEADERS = {
   "content-type": "application/merge-patch+json",

@@ -9,7 +9,7 @@ import {
   type WorkloadEndpointKey,
 } from "@bulrush/model";
 import type { FlowPeer } from "@bulrush/proto/flows";
-import { podOwner } from "../flow/pod-owner.ts";
+import { podOwner } from "./pod-owner.ts";
 
 const DERIVED_LABELS: ReadonlySet<string> = new Set([NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL]);
 
@@ -28,9 +28,6 @@ export function workloadPeer(
     protocol: String(protocol).toLowerCase(),
     port,
   }));
-  const namespaceLabels = Object.entries(inherited ?? {})
-    .map(([name, value]) => [name.slice(NAMESPACE_LABEL_PREFIX.length), value] as const)
-    .filter(([name]) => name !== NAME_LABEL);
   return {
     kind: "workload",
     name: podOwner(workload, endpoint.generate_name, labels).slice(namespace.length + 1),
@@ -39,8 +36,14 @@ export function workloadPeer(
     pod: workload.slice(namespace.length + 1),
     node: hostname,
     labels: Object.fromEntries([...labels].filter(([name]) => !DERIVED_LABELS.has(name))),
-    ...(inherited && { namespaceLabels: Object.fromEntries(namespaceLabels) }),
+    ...(inherited && { namespaceLabels: namespaceLabelsOf(inherited) }),
     ...(serviceAccount !== undefined && { serviceAccount }),
     ...(ports && { ports }),
   };
+}
+
+/** Returns a namespace's own labels, from the `labelsToApply` of its profile. */
+export function namespaceLabelsOf(inherited: StringMap): StringMap {
+  const labels = Object.entries(inherited).map(([name, value]) => [name.slice(NAMESPACE_LABEL_PREFIX.length), value]);
+  return Object.fromEntries(labels.filter(([name]) => name !== NAME_LABEL)) as StringMap;
 }

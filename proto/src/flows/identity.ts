@@ -1,0 +1,71 @@
+/** What stays the same about a workload across replicas, rollouts and runs. The flow record and drafts share it. */
+import type { FlowPeer, RecordedFlow } from "./schemas.ts";
+
+type Label = readonly [name: string, value: string];
+
+/** Labels that conventionally identify an application. */
+const IDENTITY = /^(?:app|k8s-app|component|app\.kubernetes\.io\/(?:name|instance|component))$/;
+/** Labels that differ between the replicas or versions of an application. */
+const VOLATILE = /(?:hash|uid|pod-name|-index|generation|revision|version|chart|job-name|run[-_]id)$/;
+/** A part of a name that is a number, a suffix from `generateName`, or a hash. */
+export const SERIAL: RegExp = /-(?:\d+|[b-df-hj-np-tv-xz24-9]{5,}|(?=[a-f]*\d)[\da-f]{4,})(?=-|$)/g;
+/** The pods that have such a label are named after their controller, whose name a person chose. */
+export const REVISION: RegExp = /(?:pod-template|controller-revision)-hash$/;
+
+/**
+ * Returns the subsets of a pod's labels that can select its application in every replica and version, shortest first.
+ * Returns none if the pod has no such label.
+ */
+export function identifyingLabels(labels: readonly Label[]): Label[][] {
+  const stable = labels.filter(([name]) => !VOLATILE.test(name));
+  return [stable.filter(([name]) => IDENTITY.test(name)), stable].filter(({ length }) => length > 0);
+}
+
+/** Returns the labels that all replicas and versions of a pod in the same role have, sorted. */
+export function stableLabels({ labels = {} }: FlowPeer): Label[] {
+  return (identifyingLabels(Object.entries(labels)).at(-1) ?? []).sort();
+}
+
+/** Returns a string that is equal for all pods of a workload: its replicas, versions, roles and runs. */
+export function workloadIdentity({ kind, namespace, name, labels = {}, serviceAccount }: FlowPeer): string {
+  if (kind !== "workload") return JSON.stringify([kind, namespace, name]);
+  const [identifying = []] = identifyingLabels(Object.entries(labels));
+  const isJob = "job-name" in labels || "batch.kubernetes.io/job-name" in labels;
+  // Jobs and an operator's pods have generated names. A short number in a pod's name may be a person's choice.
+  const isSeries = identifying.length > 0 && !Object.keys(labels).some((label) => REVISION.test(label));
+  const series = isSeries ? name.replace(SERIAL, (part) => (isJob || part.length > 4 ? "" : part)) : name;
+  return JSON.stringify([kind, namespace, series, isJob, serviceAccount, identifying.sort()]);
+}
+
+/** Returns a string that is equal for the flows of one connection with one verdict, whichever rule gave it. */
+export function connectionKey(flow: RecordedFlow): string {
+  const { direction, ipVersion, protocol, port, icmp, service, domain, decision, loggedBy, unverified } = flow;
+  const far = direction === "egress" ? flow.destination : flow.source;
+  const keyOf = (peer: FlowPeer): string => {
+    if (peer.kind !== "node") return workloadIdentity(peer);
+    // Probes and a DNS cache are the same connection on whichever node a pod runs.
+    const isOwnNode = peer === far && peer.name === flow.node && service === undefined;
+    if (!isOwnNode) return `${peer.name} ${peer.address}`;
+    return direction === "egress" ? `(own) ${peer.address}` : "(own)";
+  };
+  const packet = [ipVersion, protocol, port, icmp?.type, icmp?.code, service?.name ?? service?.address, service?.port];
+  const outcome = [decision.verdict, decision.builtIn, loggedBy !== undefined, unverified];
+  return JSON.stringify([direction, packet, domain, outcome]) + keyOf(flow.source) + keyOf(flow.destination);
+}
+
+/** Returns a flow, and a copy for each other combination of its ends' label sets. */
+export function labelVariants(flow: RecordedFlow): RecordedFlow[] {
+  if (!flow.source.otherLabels && !flow.destination.otherLabels) return [flow];
+  const variantsOf = ({ otherLabels = [], ...peer }: FlowPeer): FlowPeer[] => [
+    peer,
+    ...otherLabels.map((labels) => ({ ...peer, labels })),
+  ];
+  return variantsOf(flow.source).flatMap((source) =>
+    variantsOf(flow.destination).map((destination) => ({ ...flow, source, destination })),
+  );
+}
+
+/** Returns the network of outside peers that were summed, or else the peer's address. */
+export function networkOf({ kind, name, address }: FlowPeer): string {
+  return kind === "external" && name.includes("/") ? name : address;
+}
