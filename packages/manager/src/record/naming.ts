@@ -211,7 +211,7 @@ class Namer {
     const heirs = starting.filter(({ node, createdMs }) => node === owner.node && createdMs <= flow.lastMs);
     if (heirs.length === 0) return peers.at(-1);
     if (ageMs < WAIT_MS.address) return undefined;
-    const isLeaving = owner.holder.isTerminating && owner.until_ms > nowMs;
+    const isLeaving = owner.holder.isTerminating === true;
     return isLeaving || heirs.some(({ name }) => name === owner.holder.name) ? unknown(address) : peers.at(-1);
   }
 

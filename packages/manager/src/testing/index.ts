@@ -35,3 +35,5 @@ export function startTestManager(
   );
   return manager;
 }
+export { recordSuite } from "./record-suite.ts";
+export { flow, ms, pod, RecordRig } from "./record-rig.ts";

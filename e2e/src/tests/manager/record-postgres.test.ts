@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { flow, pod, RecordRig, recordSuite, startTestManager } from "@bulrush/manager/testing";
+import { waitFor } from "@bulrush/testkit";
+import { PostgresServer, skipWithoutPostgres } from "../../harness/postgres-server.ts";
+
+describe("the flow record on PostgreSQL", { skip: skipWithoutPostgres() }, () => {
+  let server: PostgresServer;
+  before(async () => (server = await PostgresServer.start()));
+  after(() => server.stop());
+  const create = async () => ({ url: await server.createDatabase(), file: "" });
+
+  recordSuite(create);
+
+  test("replicas that start and write at the same time lose no count", async (t) => {
+    const [location, web] = [await create(), pod("shop/web-1", "10.0.1.2")];
+    const rigs = [0, 1, 2].map(() => new RecordRig(location, 0, [web.update]));
+    t.after(() => Promise.all(rigs.map(({ writer }) => writer.close())));
+    const flows = [80, 81].map((port) => flow(web.own, { address: "203.0.113.1" }, -9, { port }));
+    await Promise.all(
+      rigs.map(async (rig, i) => {
+        for (let round = 0; round < 5; round++)
+          await rig.upload("a", i === 0 ? flows : flows.toReversed(), { stream: `${i}` });
+      }),
+    );
+    assert.deepEqual(
+      await rigs[0]?.settle(),
+      [80, 81].map((port) => `shop/web > 203.0.113.1:${port} 15/15`),
+    );
+  });
+
+  test("a manager reports a server that is down, at its start and later, and recovers", async (t) => {
+    const { url } = await create();
+    await server.kill();
+    const { record } = startTestManager(t, {}, { MANAGER_DATABASEURL: url });
+    const query = () => record.query({}, { signal: t.signal });
+    for (const isLast of [false, true]) {
+      await waitFor("the problem is reported", () => record.problems().length === 1);
+      assert.doesNotMatch(JSON.stringify(record.problems()), /lab-password/);
+      await assert.rejects(query(), { statusCode: 503 });
+      await server.restart();
+      await waitFor("the problem is gone", () => record.problems().length === 0);
+      assert.deepEqual((await query()).flows, []);
+      if (!isLast) await server.kill();
+    }
+  });
+});

@@ -1,0 +1,150 @@
+import { formatKey, type Key, MIRROR_ANNOTATION, UNCONFIRMED_ADDRESSES_ANNOTATION, type Update } from "@bulrush/model";
+import { type FlowQuery, type FlowRecord, peerName, type UploadedFlow } from "@bulrush/proto/flows";
+import { ManualClock } from "@bulrush/testkit";
+import { ClusterStore } from "../cluster-state.ts";
+import { ClusterWatch } from "../record/cluster-watch.ts";
+import { type Location, openDatabase } from "../record/database.ts";
+import { readRecord } from "../record/read-record.ts";
+import { type Committed, type Upload, Writer } from "../record/writer.ts";
+
+export const DAY_SECS = 86_400;
+/** A whole hour, and later than any file's creation. */
+const ORIGIN_MS = 3_600_000_000_000;
+
+/** Converts the seconds of a test to Unix milliseconds. */
+export const ms = (seconds: number): number => ORIGIN_MS + seconds * 1000;
+
+type End = UploadedFlow["source"];
+
+export function update(key: Key, value: unknown): Update {
+  return { key, path: formatKey(key), value: value as Update["value"], revision: "", type: "unknown" };
+}
+
+export function resource(kind: "Node" | "KubernetesService" | "Profile", id: string, body: object): Update {
+  const [name = "", namespace = ""] = id.split("/").reverse();
+  return update({ type: "Resource", kind, namespace, name }, { kind, metadata: { namespace, name }, ...body });
+}
+
+interface PodOptions {
+  readonly node?: string;
+  readonly created?: number;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly isMirror?: boolean;
+  readonly unconfirmed?: string;
+}
+
+/** A pod `NAMESPACE/APP-SUFFIX`, with the end that its own agent uploads, and the end that any other does. */
+export function pod(id: string, address: string | undefined, options: PodOptions = {}) {
+  const { node = "a", created = -DAY_SECS, isMirror, unconfirmed = address ? "" : "true" } = options;
+  const [namespace = "", name = ""] = id.split("/");
+  const app = name.replace(/-\w+$/, "");
+  const labels = { app, ...options.labels };
+  const key = {
+    type: "WorkloadEndpoint",
+    hostname: node,
+    orchestrator: "k8s",
+    workload: id,
+    endpoint: "eth0",
+  } as const;
+  const annotations = new Map(unconfirmed ? [[UNCONFIRMED_ADDRESSES_ANNOTATION, unconfirmed]] : []);
+  if (isMirror) annotations.set(MIRROR_ANNOTATION, "");
+  const nets = { ipv4_nets: address ? [`${address}/32`] : [], ipv6_nets: [] };
+  const value = { ...nets, generate_name: `${app}-`, labels: new Map(Object.entries(labels)), annotations };
+  const far: End = { address: address ?? "" };
+  const own: End = {
+    ...far,
+    peer: { kind: "workload", namespace, name: app, pod: name, labels, address: far.address },
+  };
+  return { update: { ...update(key, value), createdAtMs: ms(created) }, deleted: update(key, undefined), own, far };
+}
+
+/** One answered connection at a second of the test. It is ingress if only the destination is the agent's own. */
+export function flow(source: End, destination: End, second: number, fields: Partial<UploadedFlow> = {}): UploadedFlow {
+  const decision = { verdict: "allow", tier: "", policy: "", rule: null, by: "" } as const;
+  const totals = { count: 1, answered: 1, firstMs: ms(second), lastMs: ms(second) };
+  const direction = source.peer ? "egress" : "ingress";
+  return { direction, source, destination, ipVersion: 4, protocol: "tcp", port: 80, decision, ...totals, ...fields };
+}
+
+/** Returns "SOURCE > DESTINATION:PORT ANSWERED/COUNT" for each flow, sorted. */
+export function lines({ flows }: Pick<FlowRecord, "flows">): string[] {
+  return flows
+    .map(({ source, destination, port, answered, count, decision, unverified }) => {
+      const [from, to] = [source, destination].map((peer) => (peer.kind === "unknown" ? "?" : peerName(peer)));
+      const notes = `${decision.verdict === "deny" ? " denied" : ""}${unverified ? " unverified" : ""}`;
+      return `${from} > ${to}:${port} ${answered}/${count}${notes}`;
+    })
+    .sort();
+}
+
+/** One replica's record on a real database, without threads and under the test's clock. It has the nodes a and b. */
+export class RecordRig {
+  readonly writer: Writer;
+  readonly #location: Location;
+  readonly #state = new ClusterStore();
+  readonly #watch: ClusterWatch;
+  #second: number;
+  static #sequence = 0;
+
+  constructor(location: Location, second: number, updates: readonly Update[]) {
+    this.#location = location;
+    this.#second = second;
+    this.writer = new Writer(location);
+    this.#watch = new ClusterWatch(this.#state, Object.assign(new ManualClock(), { nowMs: () => ms(this.#second) }));
+    const nodes = ["a", "b"].map((name, i) =>
+      resource("Node", name, {
+        spec: { bgp: { ipv4Address: `192.168.0.${i + 1}/24` } },
+        status: { podCIDRs: [`10.0.${i + 1}.0/24`] },
+      }),
+    );
+    this.#state.onUpdates([...nodes, ...updates]);
+    this.#state.onStatusUpdated("in-sync");
+  }
+
+  /** Lets time pass while the manager runs, and then applies updates. */
+  at(second: number, ...updates: Update[]): this {
+    for (; this.#second < second; this.#watch.tick()) this.#second = Math.min(second, this.#second + 9);
+    this.#state.onUpdates(updates);
+    return this;
+  }
+
+  /** Jumps to a time, as if the process had been frozen. */
+  thaw(second: number): this {
+    this.#second = second;
+    return this;
+  }
+
+  /** Commits an upload that covers the time until now, and returns it. */
+  async upload(node: string, flows: readonly UploadedFlow[], fields: Partial<Upload> = {}): Promise<Upload> {
+    const identity = { node, stream: "", sequence: ++RecordRig.#sequence, isAuthenticated: true };
+    const times = { sentMs: 0, fromMs: ms(0), toMs: ms(this.#second) };
+    const upload = { ...identity, ...times, trustedResolvers: [], flows, gaps: [], ...fields };
+    await this.commit(upload);
+    return upload;
+  }
+
+  async commit(...uploads: Upload[]): Promise<Committed> {
+    const batch = { ...this.#watch.take(), nowMs: ms(this.#second), uploads, isDamaged: false };
+    return this.writer.commit(batch).catch((error: unknown) => {
+      this.#watch.repeat(batch.changes);
+      throw error;
+    });
+  }
+
+  async query(query: FlowQuery = {}, readable?: ReadonlySet<string>): Promise<FlowRecord> {
+    const db = await openDatabase(this.#location, "reader");
+    return readRecord(db, { query, readable, nowMs: ms(this.#second) }).finally(() => db.destroy());
+  }
+
+  /** Waits until no flow can wait for a name any longer, and returns the {@link lines} of the record. */
+  async settle(query?: FlowQuery): Promise<string[]> {
+    await this.at(this.#second + 61).commit();
+    return lines(await this.query(query));
+  }
+
+  /** Returns the observed and the running seconds of a namespace. */
+  async coverage(namespace: string, query: FlowQuery = {}): Promise<number[]> {
+    const { coverage } = await this.query({ ...query, namespaces: [namespace] });
+    return coverage.flatMap(({ observedMs, runningMs }) => [observedMs / 1000, runningMs / 1000]);
+  }
+}

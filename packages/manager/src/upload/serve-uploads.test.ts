@@ -1,0 +1,111 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { request } from "node:https";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { systemClock } from "@bulrush/base";
+import type { RecordedFlow } from "@bulrush/proto/flows";
+import { silentLogger } from "@bulrush/service";
+import { CertificateAuthority, tempDirectory, waitFor } from "@bulrush/testkit";
+import { loadManagerConfig } from "../config/load-manager-config.ts";
+import type { Context } from "../context.ts";
+import type { Upload } from "../record/writer.ts";
+import { startTestManager } from "../testing/index.ts";
+import { flow, lines, pod } from "../testing/record-rig.ts";
+import { serveUploads } from "./serve-uploads.ts";
+
+const WEB = pod("shop/web-1", "10.0.1.2");
+
+function uploadOf(node: string, fields: object = {}, nowMs = Date.now()): string {
+  const times = { firstMs: nowMs - 9000, lastMs: nowMs - 9000 };
+  const flows = [flow(WEB.own, { address: "203.0.113.1" }, 0, { ...times, ...fields })];
+  const period = { sentMs: nowMs, fromMs: nowMs - 9000, toMs: nowMs };
+  return JSON.stringify({ node, stream: "s", sequence: 1, ...period, trustedResolvers: [], flows, gaps: [] });
+}
+
+/** Serves uploads with TLS. A token is the name of its node. */
+async function serve(t: TestContext, store: (upload: Upload) => Promise<void>) {
+  const authority = new CertificateAuthority();
+  const { caFile, certFile, keyFile } = authority.issue({ commonName: "manager", ips: ["127.0.0.1"] });
+  const tls = { CAFile: caFile, ServerCertFile: certFile, ServerKeyFile: keyFile, ClientCN: "agent" };
+  const config = { ...loadManagerConfig({ env: {} }).values, ...tls, ServerHost: "127.0.0.1", ServerPort: -1 };
+  const identifyNode = (node?: string) => Promise.resolve(node ? { node } : { refusal: "No token" });
+  const context = { config, auth: { identifyNode } as Context["auth"], clock: systemClock(), logger: silentLogger };
+  const server = serveUploads(context, { store }, () => {});
+  t.after(() => server.close());
+  const { port } = await server.listening;
+  return async (body: string, token = "n1", commonName = "agent"): Promise<number | undefined> => {
+    const files = commonName && authority.issue({ commonName });
+    const client = files && { cert: readFileSync(files.certFile), key: readFileSync(files.keyFile) };
+    const headers = { "content-type": "application/json", authorization: token };
+    const target = { host: "127.0.0.1", port, path: "/v1/flows", method: "POST", agent: false };
+    const sent = request({ ...target, ...client, ca: readFileSync(caFile), headers }).on("error", () => {});
+    const [response] = (await once(sent.end(body), "response")) as [IncomingMessage];
+    return response.resume().statusCode;
+  };
+}
+
+test("an upload needs the agents' certificate and its own node's token, and valid contents", async (t) => {
+  const stored: Upload[] = [];
+  const post = await serve(t, async (upload) => void stored.push(upload));
+  const statuses = [
+    await post(uploadOf("n1"), "n1", ""),
+    await post(uploadOf("n1"), "n1", "agent0"),
+    await post(uploadOf("n1"), ""),
+    await post(uploadOf("n10")),
+    await post("{"),
+    await post(uploadOf("n1", { count: -1 })),
+    await post(uploadOf("n1", { destination: { address: "0.0.0.0/0" } })),
+    await post(uploadOf("n1", { domain: "\u001b[2J", count: 2 ** 50 })),
+  ];
+  assert.deepEqual(statuses, [403, 403, 401, 403, 400, 400, 400, 204]);
+  assert.deepEqual(
+    stored.flatMap(({ flows }) => flows.flatMap(({ domain, count }) => [domain, count])),
+    ["\\u001b[2J", 2 ** 32],
+  );
+});
+
+test("a node has one upload in progress, and keeps no other node waiting", async (t) => {
+  const [entered, release] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const post = await serve(t, async ({ node }) => {
+    entered.resolve();
+    if (node === "n1") await release.promise;
+  });
+  const first = post(uploadOf("n1"));
+  await entered.promise;
+  assert.deepEqual([await post(uploadOf("n1")), await post(uploadOf("n2"), "n2")], [429, 204]);
+  release.resolve();
+  assert.equal(await first, 204);
+});
+
+test("a wrong clock is corrected once a retry has confirmed it", async (t) => {
+  const stored: Upload[] = [];
+  const post = await serve(t, async (upload) => void stored.push(upload));
+  const late = () => post(uploadOf("n1", {}, Date.now() - 3_600_000));
+  assert.equal(await late(), 503);
+  await waitFor("the upload is stored", async () => (await late()) === 204);
+  assert.ok(Date.now() - (stored[0]?.toMs ?? 0) < 1_800_000);
+});
+
+test("a manager reports an unusable StateDir, and records and exports once it is repaired", async (t) => {
+  const [stateDir, logs] = [join(tempDirectory(), "state"), tempDirectory()];
+  writeFileSync(stateDir, "");
+  const env = { MANAGER_STATEDIR: stateDir, MANAGER_FLOWLOGSFILEENABLED: "true", MANAGER_FLOWLOGSFILEDIRECTORY: logs };
+  const { record, uploadsListening } = startTestManager(t, {}, env);
+  const url = `http://127.0.0.1:${(await uploadsListening).port}/v1/flows`;
+  const post = async () =>
+    (await fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body: uploadOf("a") })).status;
+  const query = () => record.query({}, { signal: t.signal });
+  await assert.rejects(query(), { statusCode: 503 });
+  assert.deepEqual([await post(), record.problems().map(({ kind }) => kind)], [503, ["FlowStorageFailing"]]);
+
+  rmSync(stateDir);
+  for (const _ of [1, 2]) await waitFor("the upload is stored", async () => (await post()) === 204);
+  assert.deepEqual([lines(await query()), record.problems()], [["shop/web > 203.0.113.1:80 1/1"], []]);
+  await waitFor("the flow is exported", () => {
+    const exported = JSON.parse(readFileSync(join(logs, "flows.log"), "utf8")) as RecordedFlow;
+    assert.deepEqual([exported.node, exported.source.address, exported.count], ["a", "10.0.1.2", 1]);
+  });
+});
