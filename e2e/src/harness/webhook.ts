@@ -43,12 +43,12 @@ function webhookEnv(program: "TYPHA" | "MANAGER", directory: string, port: numbe
   };
 }
 
-/** Follows the documented recipe for a Typha outside a cluster, on 127.0.0.1. Also returns a client of the webhook. */
-export async function prepareWebhook(port: number, managerPort = 5476): Promise<Webhook> {
+/** Follows the documented recipe for a Typha outside a cluster. Also returns a client of the webhook. */
+export async function prepareWebhook(port: number, managerPort = 5476, host = "127.0.0.1"): Promise<Webhook> {
   const directory = tempDirectory();
   const script = join(REPOSITORY, "deploy/certificates/make-webhook.sh");
   const objects = parseAllDocuments(
-    (await execa(script, [`127.0.0.1:${port}`, directory, `127.0.0.1:${managerPort}`])).stdout,
+    (await execa(script, [`${host}:${port}`, directory, `${host}:${managerPort}`])).stdout,
   ).map((document) => document.toJS() as KubeObject);
   const registration = must(objects[0], "the registration");
   const read = (name: string): string => readFileSync(join(directory, name), "utf8");
@@ -57,7 +57,7 @@ export async function prepareWebhook(port: number, managerPort = 5476): Promise<
 
   async function post(body: string, path = `/validate/${token}`, length = Buffer.byteLength(body)) {
     const headers = { "content-type": "application/json", "content-length": length };
-    const sent = request(`https://127.0.0.1:${path.startsWith("/advise") ? managerPort : port}${path}`, {
+    const sent = request(`https://${host}:${path.startsWith("/advise") ? managerPort : port}${path}`, {
       method: "POST",
       agent,
       headers,

@@ -9,8 +9,9 @@ const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--
 
 Runs one scenario with real processes, network namespaces and packets. The last line of output is the result as JSON.
 
-  --only X     Run only this stage of distributions, page of guides, setup of neighbors, database of record or fault of
-               robustness, such as k3s, monitor, podman, sqlite or lagging-replica+restore. Repeat it for more
+  --only X     Run only this stage of distributions, page of guides, setup of neighbors, database of record, part of
+               hostile-tenant or fault of robustness, such as k3s, monitor, podman, sqlite, requests or
+               lagging-replica+restore. Repeat it for more
   --quick      Run the short form, as \`npm run test:e2e\` does
   --minutes N  Duration of a long-running scenario (soak: 10)
   --steps N    Number of steps or rounds (datastore-same: 1000, hostile-tenant: 500, hostile-node: 30,

@@ -163,9 +163,13 @@ export class KubeAdmin {
   }
 
   /** Creates a ServiceAccount token that is valid for one hour. */
-  async createToken(namespace: string, serviceAccount: string): Promise<string> {
+  async createToken(namespace: string, serviceAccount: string, audiences?: readonly string[]): Promise<string> {
     const path = `/api/v1/namespaces/${namespace}/serviceaccounts/${serviceAccount}/token`;
-    const request = { apiVersion: "authentication.k8s.io/v1", kind: "TokenRequest", spec: { expirationSeconds: 3600 } };
+    const request = {
+      apiVersion: "authentication.k8s.io/v1",
+      kind: "TokenRequest",
+      spec: { expirationSeconds: 3600, audiences },
+    };
     const response = (await this.#requestOrThrow("POST", path, request)) as unknown as {
       readonly status: { token: string };
     };

@@ -51,7 +51,7 @@ function ghostPod(name: string, nodeName: string, ips: readonly string[], ports 
   return { apiVersion: "v1", kind: "Pod", metadata, spec: { nodeName, containers } };
 }
 
-function networkSet(name: string, nets: readonly string[], labels: object = {}): KubeObject {
+export function networkSet(name: string, nets: readonly string[], labels: object = {}): KubeObject {
   return { apiVersion: CALICO_V3, kind: "NetworkSet", metadata: { name, namespace: TENANT, labels }, spec: { nets } };
 }
 

@@ -11,6 +11,7 @@ import { LabCluster } from "../../harness/lab/cluster.ts";
 import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import type { Env } from "../../harness/program.ts";
 import type { Attack, Rewriting } from "./attacks.ts";
 import type { Growth } from "./memory.ts";
 import { Monitor } from "./monitor.ts";
@@ -28,7 +29,7 @@ import {
 } from "./resources.ts";
 import { adminWriter, directoryWriter, tenantWriter, type Writer } from "./writers.ts";
 
-export type Mode = "no admission" | "admission" | "directory";
+export type Mode = "no admission" | "admission" | "directory" | "requests";
 
 /** The policy enforcement delay and memory growth that one attack by a hostile tenant caused. */
 export interface Measurement extends Growth {
@@ -55,10 +56,10 @@ const REWRITE_PAUSE_MS = 20;
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
 export class Fixture {
   readonly tenant: Writer;
+  readonly cluster: LabCluster;
   /** The longest wait for Typha to release an attack's objects. Some attacks are held for many minutes. */
   maxReleaseMs = 20_000;
   readonly #mode: Mode;
-  readonly #cluster: LabCluster;
   readonly #monitor: Monitor;
   /** Milliseconds taken to enforce each policy change in the victim's namespace during the current attack. */
   readonly #delays: number[] = [];
@@ -68,12 +69,12 @@ export class Fixture {
   private constructor(mode: Mode, cluster: LabCluster, admin: Writer, tenant: Writer) {
     this.tenant = tenant;
     this.#mode = mode;
-    this.#cluster = cluster;
+    this.cluster = cluster;
     this.#monitor = new Monitor(cluster, admin);
   }
 
   /** Runs `body` on a new cluster. A failure includes the logs and names the latest attack. */
-  static async use(mode: Mode, body: (fixture: Fixture) => Promise<void>): Promise<void> {
+  static async use(mode: Mode, body: (fixture: Fixture) => Promise<void>, typhaEnv: Env = {}): Promise<void> {
     const workDir = join(WORK_DIR, mode);
     const manifestDir = join(workDir, "manifests");
     writeManifest(join(manifestDir, "workloads.json"), WORKLOADS);
@@ -91,7 +92,7 @@ export class Fixture {
     const { updates, problems } = await cluster.store.sync(resources);
     assert.deepEqual(problems, []);
     cluster.reconcile(resources, updates);
-    cluster.startTypha();
+    cluster.startTypha(typhaEnv);
     for (const host of HOSTS) cluster.startAgent(host);
 
     const server = cluster.store instanceof KubernetesStore ? cluster.store.server : undefined;
@@ -141,12 +142,23 @@ export class Fixture {
     return { attack: `${this.#mode}: ${name}`, delayMs, addressDelayMs, ...monitor.takeGrowth(), refused: 0 };
   }
 
+  /** Returns the longest time that a change in the victim's namespace takes to be enforced while `attack` runs. */
+  async delayDuring(name: string, attack: () => Promise<unknown[]>): Promise<number> {
+    this.#step = name;
+    const done = attack();
+    // The loop below reports a failure, but may be in a probe when it happens.
+    done.catch(() => {});
+    do await this.#probe();
+    while ((await Promise.race([done, setTimeout(CANARY_INTERVAL_MS)])) === undefined);
+    return maxOf([...this.#delays.splice(0), ...this.#addressDelays.splice(0)]);
+  }
+
   /**
    * Checks policies with 500 peers and 500 ports. The first peer, the last peer and a pod that is not a peer each probe
    * every listed port and the ports around them.
    */
   async verifyLargePolicies(): Promise<void> {
-    const { network, prober } = this.#cluster;
+    const { network, prober } = this.cluster;
     const to = "guest/app";
     const { namespace } = must(network.pod(to), to);
     const probed = times(1001, (i) => 1000 + i);

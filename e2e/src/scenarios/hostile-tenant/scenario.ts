@@ -1,29 +1,36 @@
 import assert from "node:assert/strict";
 import { cpus } from "node:os";
 import { setTimeout } from "node:timers/promises";
+import { maxOf } from "@bulrush/base";
 import { prepareLabBundle } from "../../harness/bundle.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { corednsBinary } from "../../harness/real-cluster/tools.ts";
-import { LimitError, type Scenario } from "../scenario.ts";
+import { LimitError, type Scenario, type ScenarioFigures, type ScenarioOptions } from "../scenario.ts";
 import { bulkAttacks, fullBudgetAttacks, OWN_TIER, rewritingAttacks, singleAttacks } from "./attacks.ts";
 import { dnsAttacks } from "./dns-attacks.ts";
 import { createLargest } from "./fit.ts";
 import { Fixture, type Measurement } from "./fixture.ts";
 import { generateTemplates } from "./generator.ts";
+import { type RequestMeasurement, requestAttacks } from "./request-attacks.ts";
 
 /** A very large set is written in one transaction, which takes seconds. Writing it in steps could widen a policy. */
 const MAX_DELAY_MS = 5000;
 const MAX_GROWTH_MB = 200;
+const MAX_STALL_MS = 500;
 /** The machine counts as quiet if other programs keep fewer CPUs than this busy between the clusters. */
 const MAX_BUSY_CPUS = 0.5;
+const PARTS = ["requests", "objects"];
 
 /**
- * Attacks three clusters in turn: Kubernetes without admission policies, Kubernetes with them, and a directory. Each
+ * The part "requests" attacks both webhooks and the flow queries of a cluster that also has the manager.
+ *
+ * The part "objects" attacks three clusters in turn: Kubernetes without admission policies, Kubernetes with them, and a directory. Each
  * gets the hand-written attacks and sustained rewriting. The first gets the generated objects one at a time, and the
  * others get them all at once. Before that, a pod sends forged, malformed and flooding DNS traffic.
  *
  * Fails if a process exits, a denied flow opens, another namespace's allowed flow closes, or its policy change is not
- * enforced. On a quiet machine, also fails if a delay exceeds 5 s or a process grows by more than 200 MB.
+ * enforced. On a quiet machine, also fails if a delay exceeds 5 s, an object grows a process by more than 200 MB, or a
+ * request stalls Typha for more than 500 ms.
  */
 export const hostileTenant: Scenario = {
   name: "hostile-tenant",
@@ -31,77 +38,116 @@ export const hostileTenant: Scenario = {
     "Oversized and forged objects in one namespace crash nothing, open nothing and do not block other namespaces",
   needsKube: true,
   prepare: () => Promise.all([corednsBinary(), prepareLabBundle()]),
-  async run({ seed, quick, steps = quick ? 12 : 500, progress }) {
-    const generated: KubeObject[] = [];
-    /** The fields for which the API server accepts no generated value, such as enumerations. */
-    const untestedFields: string[] = [];
-    const results: Measurement[] = [];
-    const record = (result: Measurement): void => {
-      results.push(result);
-      const { attack, delayMs, addressDelayMs, growthMB, process, refused } = result;
-      const delays = `policy ${delayMs} ms, address ${addressDelayMs} ms`;
-      progress(`${attack}: ${delays}, ${process} +${growthMB} MB${refused > 0 ? `, ${refused} refused` : ""}`);
+  async run(options) {
+    const { only = PARTS } = options;
+    assert.ok(
+      only.every((part) => PARTS.includes(part)),
+      `--only must be one of ${PARTS.join(", ")}`,
+    );
+    return {
+      ...(only.includes("requests") && (await attackWithRequests(options))),
+      ...(only.includes("objects") && (await attackWithObjects(options))),
     };
-    const runGenerated = async (fixture: Fixture): Promise<void> => {
-      for (const template of generateTemplates(seed)) {
-        if (generated.length >= steps) return;
-        const attack = await createLargest(template, fixture.tenant);
-        if (typeof attack === "string") {
-          // A template with a limited size combines fields, which may exclude each other.
-          if (template.maxSize === Infinity) untestedFields.push(template.description);
-          continue;
-        }
-        generated.push(...attack.objects);
-        record(await fixture.measure(attack));
-      }
-    };
-
-    const dns = await dnsAttacks(seed, quick ? 200 : 900);
-    progress(`DNS attacks: ${JSON.stringify(dns)}`);
-
-    const fullBudget = quick ? [] : fullBudgetAttacks();
-    const rewriting = quick ? rewritingAttacks(20, 2000).slice(-1) : rewritingAttacks(200, 15_000);
-    let busyCpus = quick ? 0 : await countBusyCpus();
-    for (const mode of ["no admission", "admission", "directory"] as const) {
-      await Fixture.use(mode, async (fixture) => {
-        if (quick) fixture.maxReleaseMs = 500;
-        if (!quick || mode === "admission") await fixture.verifyLargePolicies();
-        if (mode === "admission") assert.equal((await fixture.run(OWN_TIER)).refused, 1);
-        for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200), ...fullBudget, ...rewriting])
-          record(await fixture.run(attack));
-        if (mode === "no admission") await runGenerated(fixture);
-        else record(await fixture.run({ name: `all ${steps} generated objects`, objects: generated }));
-      });
-      if (!quick) busyCpus = Math.max(busyCpus, await countBusyCpus());
-    }
-
-    const worst = (figure: "delayMs" | "addressDelayMs" | "growthMB"): Measurement =>
-      results.reduce((a, b) => (b[figure] > a[figure] ? b : a));
-    const [slowest, slowestAddress, largest] = [worst("delayMs"), worst("addressDelayMs"), worst("growthMB")];
-    // The quick form shares the machine with the rest of the test suite, whose load can start at any time.
-    const isQuiet = !quick && busyCpus < MAX_BUSY_CPUS;
-    const figures = {
-      ...dns,
-      attacks: results.length,
-      generated: generated.length,
-      untestedFields: untestedFields.join(", "),
-      generatedMB: Math.round(generated.reduce((sum, object) => sum + JSON.stringify(object).length, 0) / 1e6),
-      worstDelayMs: slowest.delayMs,
-      worstDelayAttack: slowest.attack,
-      worstAddressDelayMs: slowestAddress.addressDelayMs,
-      worstAddressDelayAttack: slowestAddress.attack,
-      worstGrowthMB: largest.growthMB,
-      worstGrowthProcess: largest.process,
-      worstGrowthAttack: largest.attack,
-      totalGrowthMB: results.reduce((max, { totalGrowthMB }) => Math.max(max, totalGrowthMB), 0),
-      limits: isQuiet ? "checked" : `not checked (${quick ? "quick run" : `${busyCpus.toFixed(1)} CPUs were busy`})`,
-    };
-    const delayMs = Math.max(slowest.delayMs, slowestAddress.addressDelayMs);
-    if (isQuiet && (delayMs > MAX_DELAY_MS || largest.growthMB > MAX_GROWTH_MB))
-      throw new LimitError(`A delay exceeds ${MAX_DELAY_MS} ms, or a growth exceeds ${MAX_GROWTH_MB} MB`, figures);
-    return figures;
   },
 };
+
+async function attackWithRequests({ quick, progress }: ScenarioOptions): Promise<ScenarioFigures> {
+  const results: RequestMeasurement[] = [];
+  const busyBefore = quick ? 0 : await countBusyCpus();
+  await requestAttacks(quick, (result) => {
+    results.push(result);
+    progress(`${result.attack}: Typha stalled for ${result.stallMs} ms, changes took ${result.delayMs} ms`);
+  });
+  const requestLimits = describeLimits(quick, quick ? 0 : Math.max(busyBefore, await countBusyCpus()));
+  const worst = results.reduce((a, b) => (b.stallMs > a.stallMs ? b : a));
+  const requestDelayMs = maxOf(results.map(({ delayMs }) => delayMs));
+  const figures = { worstStallMs: worst.stallMs, worstStallAttack: worst.attack, requestDelayMs, requestLimits };
+  if (requestLimits === "checked" && (worst.stallMs > MAX_STALL_MS || requestDelayMs > MAX_DELAY_MS))
+    throw new LimitError(`A stall exceeds ${MAX_STALL_MS} ms, or a delay exceeds ${MAX_DELAY_MS} ms`, figures);
+  return figures;
+}
+
+async function attackWithObjects({
+  seed,
+  quick,
+  steps = quick ? 12 : 500,
+  progress,
+}: ScenarioOptions): Promise<ScenarioFigures> {
+  const generated: KubeObject[] = [];
+  /** The fields for which the API server accepts no generated value, such as enumerations. */
+  const untestedFields: string[] = [];
+  const results: Measurement[] = [];
+  const record = (result: Measurement): void => {
+    results.push(result);
+    const { attack, delayMs, addressDelayMs, growthMB, process, refused } = result;
+    const delays = `policy ${delayMs} ms, address ${addressDelayMs} ms`;
+    progress(`${attack}: ${delays}, ${process} +${growthMB} MB${refused > 0 ? `, ${refused} refused` : ""}`);
+  };
+  const runGenerated = async (fixture: Fixture): Promise<void> => {
+    for (const template of generateTemplates(seed)) {
+      if (generated.length >= steps) return;
+      const attack = await createLargest(template, fixture.tenant);
+      if (typeof attack === "string") {
+        // A template with a limited size combines fields, which may exclude each other.
+        if (template.maxSize === Infinity) untestedFields.push(template.description);
+        continue;
+      }
+      generated.push(...attack.objects);
+      record(await fixture.measure(attack));
+    }
+  };
+
+  const dns = await dnsAttacks(seed, quick ? 200 : 900);
+  progress(`DNS attacks: ${JSON.stringify(dns)}`);
+
+  const fullBudget = quick ? [] : fullBudgetAttacks();
+  const rewriting = quick ? rewritingAttacks(20, 2000).slice(-1) : rewritingAttacks(200, 15_000);
+  let busyCpus = quick ? 0 : await countBusyCpus();
+  for (const mode of ["no admission", "admission", "directory"] as const) {
+    await Fixture.use(mode, async (fixture) => {
+      if (quick) fixture.maxReleaseMs = 500;
+      if (!quick || mode === "admission") await fixture.verifyLargePolicies();
+      if (mode === "admission") assert.equal((await fixture.run(OWN_TIER)).refused, 1);
+      for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200), ...fullBudget, ...rewriting])
+        record(await fixture.run(attack));
+      if (mode === "no admission") await runGenerated(fixture);
+      else record(await fixture.run({ name: `all ${steps} generated objects`, objects: generated }));
+    });
+    if (!quick) busyCpus = Math.max(busyCpus, await countBusyCpus());
+  }
+
+  const worst = (figure: "delayMs" | "addressDelayMs" | "growthMB"): Measurement =>
+    results.reduce((a, b) => (b[figure] > a[figure] ? b : a));
+  const [slowest, slowestAddress, largest] = [worst("delayMs"), worst("addressDelayMs"), worst("growthMB")];
+  const limits = describeLimits(quick, busyCpus);
+  const figures = {
+    ...dns,
+    attacks: results.length,
+    generated: generated.length,
+    untestedFields: untestedFields.join(", "),
+    generatedMB: Math.round(generated.reduce((sum, object) => sum + JSON.stringify(object).length, 0) / 1e6),
+    worstDelayMs: slowest.delayMs,
+    worstDelayAttack: slowest.attack,
+    worstAddressDelayMs: slowestAddress.addressDelayMs,
+    worstAddressDelayAttack: slowestAddress.attack,
+    worstGrowthMB: largest.growthMB,
+    worstGrowthProcess: largest.process,
+    worstGrowthAttack: largest.attack,
+    totalGrowthMB: results.reduce((max, { totalGrowthMB }) => Math.max(max, totalGrowthMB), 0),
+    limits,
+  };
+  const delayMs = Math.max(slowest.delayMs, slowestAddress.addressDelayMs);
+  if (limits === "checked" && (delayMs > MAX_DELAY_MS || largest.growthMB > MAX_GROWTH_MB))
+    throw new LimitError(`A delay exceeds ${MAX_DELAY_MS} ms, or a growth exceeds ${MAX_GROWTH_MB} MB`, figures);
+  return figures;
+}
+
+/** Returns "checked" if the limits on time and memory apply, or else the reason why they do not. */
+function describeLimits(quick: boolean, busyCpus: number): string {
+  // The quick form shares the machine with the rest of the test suite, whose load can start at any time.
+  if (quick) return "not checked (quick run)";
+  return busyCpus < MAX_BUSY_CPUS ? "checked" : `not checked (${busyCpus.toFixed(1)} CPUs were busy)`;
+}
 
 /** Returns the average number of busy CPUs over half a second. */
 async function countBusyCpus(): Promise<number> {
