@@ -160,6 +160,14 @@ void test("denies the traffic of oversized pods and service accounts", () => {
   }
 });
 
+void test("limits the labels of one pod or service account, and the selector of one Service", () => {
+  const selecting = (count: number) => ({ ...service(1), spec: { selector: labels(count) } });
+  for (const make of [(count: number) => pod({ labels: labels(count) }), account, selecting]) {
+    assert.deepEqual(convert([make(1000)]).problems, []);
+    assert.match(convert([make(1025)]).problems[0]?.message ?? "", /more than 1,024 labels/);
+  }
+});
+
 void test("a pod with very many annotated addresses is over budget", () => {
   const annotations = { "cni.projectcalico.org/podIPs": times(200_000, () => "10.0.0.1").join() };
   assert.equal(convert([pod({ annotations }, {})]).codes[0], "over-budget");
@@ -278,8 +286,8 @@ void test("the outcome depends only on the current objects, which are all admitt
       }),
     (size: number) =>
       pod({ name: "a", annotations: { "cni.projectcalico.org/podIPs": times(size * 20, address).join() } }, {}),
-    (size: number) => pod({ name: "b", labels: labels(400 + 50 * size) }),
-    (size: number) => account(100 * size),
+    (size: number) => pod({ name: "b", labels: labels(400 + 40 * size) }),
+    (size: number) => account(70 * size),
     (size: number) => service(20 * size),
     (size: number) => slice(100 + 20 * size),
   ];
@@ -324,12 +332,12 @@ void test("the outcome depends only on the current objects, which are all admitt
 void test("retains few rejected accounts, and ends a quarantine only after restoring the labels", () => {
   const events: string[] = [];
   const tracker = new KeyTracker(converterOf("Profile", {}), {
-    ledger: new BudgetLedger({ ...DEFAULT_BUDGET, memory: 100_000 }),
+    ledger: new BudgetLedger({ ...DEFAULT_BUDGET, memory: 70_000 }),
     onChange: ({ name }, { updates }) => events.push(`${name}: ${updates.map(({ type }) => type).join()}`),
     onMissing: () => events.push("missing"),
   });
   // One account fits, and four are retained.
-  const items = times(5, (i) => itemOf(named(`a${i}`, account(1300))));
+  const items = times(5, (i) => itemOf(named(`a${i}`, account(1000))));
   for (const item of items) tracker.set(item, "1");
   for (const item of items.slice(0, 4)) tracker.delete(item, "2");
   assert.deepEqual(events, [...[1, 2, 3].map((i) => `ksa.guest.a${i}: updated,updated,updated,deleted`), "missing"]);

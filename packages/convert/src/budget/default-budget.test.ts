@@ -75,9 +75,9 @@ const LONG_PREFIX = "platform.example.com/a-long-label-name-";
 
 /** Makes an object of a size. The first size is large for a real object, and the second is within the limit on one. */
 const SIZED: Record<string, [make: (name: string, size: number) => Resource, ordinary: number, excessive: number]> = {
-  ServiceAccount: [(name, size) => object("ServiceAccount", name, labels(size, LONG_PREFIX)), 50, 4000],
-  Pod: [(name, size) => object("Pod", name, labels(size, LONG_PREFIX), { spec: podSpec }), 150, 4000],
-  Service: [(name, size) => object("Service", name, {}, { spec: { selector: labels(size, LONG_PREFIX) } }), 50, 4000],
+  ServiceAccount: [(name, size) => object("ServiceAccount", name, labels(size, LONG_PREFIX)), 50, 1000],
+  Pod: [(name, size) => object("Pod", name, labels(size, LONG_PREFIX), { spec: podSpec }), 150, 1000],
+  Service: [(name, size) => object("Service", name, {}, { spec: { selector: labels(size, LONG_PREFIX) } }), 50, 1000],
   EndpointSlice: [
     (name, size) => object("EndpointSlice", name, {}, { addressType: "IPv6", endpoints: endpoints(size) }),
     100,
@@ -92,11 +92,11 @@ for (const [kind, [make, ordinary, excessive]] of Object.entries(SIZED))
 
     const neighbor = make("neighbor", excessive);
     const { problems } = convertResources([
-      ...times(70, (i) => make(`large-${i}`, excessive)),
+      ...times(kind === "EndpointSlice" ? 70 : 320, (i) => make(`large-${i}`, excessive)),
       small,
       { ...neighbor, metadata: { ...neighbor.metadata, namespace: "other" } },
     ]);
-    assert.ok(problems.length > 0 && problems.length < 30, `${problems.length} objects were rejected`);
+    assert.ok(problems.length > 0 && problems.length < 130, `${problems.length} objects were rejected`);
     for (const { name, message } of problems)
       assert.match(`${name}: ${message}`, /^large-.* budget of namespace shop, which is 24,000,000 bytes of memory/);
   });

@@ -19,6 +19,8 @@ const MAX_INVALID_FIELDS = 2500;
 const MAX_POLICY_SETS = 1000;
 /** These bound the objects that the budget counts only by their memory. */
 const MAX_CONVERTED_BYTES = 262_144;
+/** A label takes over ten times its stored size, and a list converts a whole page before the budget applies. */
+const MAX_LABELS = 1024;
 const MAX_POD_ADDRESSES = 64;
 const MAX_POD_PORTS = 1024;
 
@@ -48,7 +50,9 @@ export function checkConverted(kind: DatastoreKind, resource: Resource): Issue |
   const endpoint = (kind === "WorkloadEndpoint" ? resource.spec : undefined) ?? {};
   const { ipNetworks, ports, allowSpoofedSourcePrefixes } = endpoint as WorkloadEndpointSpec;
   const addresses = (ipNetworks?.length ?? 0) + (allowSpoofedSourcePrefixes?.length ?? 0);
+  const { labelsToApply, selector } = (resource.spec ?? {}) as { labelsToApply?: object; selector?: object };
   return (
+    check(Object.keys(labelsToApply ?? selector ?? resource.metadata.labels ?? {}).length, MAX_LABELS, "labels") ??
     check(addresses, MAX_POD_ADDRESSES, "addresses and source prefixes") ??
     check((ipNetworks?.length || 1) * (ports?.length ?? 0), MAX_POD_PORTS, "pairs of an address and a named port") ??
     check(jsonBytes(resource), MAX_CONVERTED_BYTES, "bytes of labels, addresses and ports")
