@@ -13,8 +13,6 @@ import { workloadPeer } from "@bulrush/verdict/peer";
 
 /** Enough for the pods that change while their last flows are on the way from the dataplane. */
 const MAX_FORMER = 256;
-/** Every flow repeats the names of its ends, so a pod with more bytes of labels and ports is named without them. */
-const MAX_PEER_BYTES = 8192;
 
 /** Names the ends of flows that are on this node: its pods and the host. Times are in milliseconds, by one clock. */
 export class OwnEnds {
@@ -82,10 +80,9 @@ export class OwnEnds {
     const bare = { kind: "workload", name: pod, namespace, address: "", pod, node: this.#node } as const;
     // A static pod may be missing from the datastore.
     if (endpoint === undefined) return bare;
-    return getOrInsert(this.#peers, endpoint, () => {
-      const peer = workloadPeer({ hostname: this.#node, workload }, endpoint, "", this.#namespaces.get(namespace));
-      return JSON.stringify(peer).length > MAX_PEER_BYTES ? { ...bare, name: peer.name } : peer;
-    });
+    return getOrInsert(this.#peers, endpoint, () =>
+      workloadPeer({ hostname: this.#node, workload }, endpoint, "", this.#namespaces.get(namespace)),
+    );
   }
 }
 

@@ -46,6 +46,10 @@ export interface Claim {
   readonly peer?: FlowPeer;
 }
 
+/** Each address of a Service repeats its ports. The addresses beyond these limits name no flow. */
+const MAX_SERVICE_ADDRESSES = 256;
+const MAX_SERVICE_PAIRS = 65_536;
+
 const addressesOf = (nets: readonly string[]): string[] => nets.map((net) => net.slice(0, net.indexOf("/")));
 
 /**
@@ -97,13 +101,17 @@ export function claimsIn(update: Update | undefined, finalAddresses: readonly st
   }
   if (key.kind !== "KubernetesService") return [];
   const service = value as ServiceResource;
+  const limit = Math.min(MAX_SERVICE_ADDRESSES, MAX_SERVICE_PAIRS / (service.spec?.ports?.length ?? 0));
   // A flow is named after a Service only if kube-proxy translates its destination.
   return SERVICE_USES.filter((use) => use !== "requestedIps").flatMap((use, rank) =>
-    serviceAddresses(service, use).map((address) => {
-      const ports = (service.spec?.ports ?? []).map(
-        ({ protocol = "TCP", port, nodePort }) => `${protocol.toLowerCase()} ${use === "nodePorts" ? nodePort : port}`,
-      );
-      return claim(`service ${address}`, { kind: "service", name: `${key.namespace}/${key.name}`, ports, rank });
-    }),
+    serviceAddresses(service, use)
+      .slice(0, limit)
+      .map((address) => {
+        const ports = (service.spec?.ports ?? []).map(
+          ({ protocol = "TCP", port, nodePort }) =>
+            `${protocol.toLowerCase()} ${use === "nodePorts" ? nodePort : port}`,
+        );
+        return claim(`service ${address}`, { kind: "service", name: `${key.namespace}/${key.name}`, ports, rank });
+      }),
   );
 }

@@ -119,7 +119,7 @@ function splitPeer(peer: FlowPeer, nowMs: number): [ThinPeer, Tables["traits"]] 
   const { labels: all = {}, serviceAccount, ports, ...rest } = peer;
   const labels = Object.fromEntries(lastingLabels(peer));
   const own = Object.entries(all).filter(([name]) => !Object.hasOwn(labels, name));
-  const [id, json] = [digest(peerKey(peer)), JSON.stringify({ labels, serviceAccount, ports })];
+  const [id, json] = [digest(peerKey(peer)), JSON.stringify({ labels: peer.labels && labels, serviceAccount, ports })];
   const shared = { id, namespace: peer.namespace ?? "", seen_ms: nowMs, json };
   return [{ ...rest, labels: Object.fromEntries(own), traits: id }, shared];
 }
@@ -135,7 +135,7 @@ export async function peerExpander(db: Database, peers: readonly ThinPeer[]): Pr
     if (id === undefined) return peer;
     const { labels: own, ...bare } = peer;
     const [shared, namespaceLabels] = [traits.get(id), labelsOf.get(peer.namespace ?? "")];
-    if (shared === undefined) return bare;
+    if (shared?.labels === undefined) return bare;
     return { ...bare, ...shared, labels: { ...shared.labels, ...own }, ...(namespaceLabels && { namespaceLabels }) };
   };
 }

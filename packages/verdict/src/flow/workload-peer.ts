@@ -12,6 +12,8 @@ import type { FlowPeer } from "@bulrush/proto/flows";
 import { podOwner } from "./pod-owner.ts";
 
 const DERIVED_LABELS: ReadonlySet<string> = new Set([NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL]);
+/** Every flow repeats the names of its ends, so a pod or a namespace with more bytes of labels and ports is named without them. */
+const MAX_PEER_BYTES = 8192;
 
 /** Describes a pod as the end of a flow. `inherited` is the `labelsToApply` of its namespace's profile. */
 export function workloadPeer(
@@ -28,22 +30,28 @@ export function workloadPeer(
     protocol: String(protocol).toLowerCase(),
     port,
   }));
-  return {
+  const namespaceLabels = inherited && namespaceLabelsOf(inherited);
+  const bare: FlowPeer = {
     kind: "workload",
     name: podOwner(workload, endpoint.generate_name, labels).slice(namespace.length + 1),
     namespace,
     address,
     pod: workload.slice(namespace.length + 1),
     node: hostname,
+  };
+  const peer = {
+    ...bare,
     labels: Object.fromEntries([...labels].filter(([name]) => !DERIVED_LABELS.has(name))),
-    ...(inherited && { namespaceLabels: namespaceLabelsOf(inherited) }),
+    ...(namespaceLabels && { namespaceLabels }),
     ...(serviceAccount !== undefined && { serviceAccount }),
     ...(ports && { ports }),
   };
+  return JSON.stringify(peer).length > MAX_PEER_BYTES ? bare : peer;
 }
 
-/** Returns a namespace's own labels, from the `labelsToApply` of its profile. */
-export function namespaceLabelsOf(inherited: StringMap): StringMap {
+/** Returns a namespace's own labels, from the `labelsToApply` of its profile, or undefined if they are too large. */
+export function namespaceLabelsOf(inherited: StringMap): StringMap | undefined {
+  if (JSON.stringify(inherited).length > MAX_PEER_BYTES) return undefined;
   const labels = Object.entries(inherited).map(([name, value]) => [name.slice(NAMESPACE_LABEL_PREFIX.length), value]);
   return Object.fromEntries(labels.filter(([name]) => name !== NAME_LABEL)) as StringMap;
 }
