@@ -73,7 +73,8 @@ export function serveAdvice(
     // Without this check, `queryAs` would narrow a ServiceAccount's cluster-wide query to its own namespace.
     if (!(await reviewer.canReadFlows(user, namespace))) return [];
     const query: FlowQuery = { verdict: "allow", ...(namespace !== undefined && { namespaces: [namespace] }) };
-    const caller = tenantOf(user.username ?? "");
+    // A review must not wait behind its user's own queries.
+    const caller = `advice ${tenantOf(user.username ?? "")}`;
     const { flows, ...rest } = await queryAs(user, query, reviewer, (authorized, readable) =>
       // A database that hangs must leave time for lint.
       withTimeout(clock, review.timeoutMs / 2, (expiry) =>

@@ -45,11 +45,16 @@ export function enterUpload(ledger: Ledger, upload: FlowUpload): FlowGap[] | und
   ledger.streams = [...ledger.streams.filter(([id]) => id !== stream).slice(1 - MAX_STREAMS), [stream, sequence]];
   const downtime = missing(ledger.toMs, fromMs, "The agent was not running, or lost its spool");
   const gaps = fromMs > ledger.toMs ? [downtime, ...upload.gaps] : upload.gaps;
-  for (const gap of gaps) addLoss(ledger, { ...gap, lostMs: gap.kind === "partial" ? 0 : gap.toMs - gap.fromMs });
+  for (const gap of gaps) addLoss(ledger, { ...gap, lostMs: hidesAnswered(gap) ? gap.toMs - gap.fromMs : 0 });
   ledger.toMs = Math.max(ledger.toMs, toMs);
   return gaps.map(({ kind, namespace, fromMs, toMs, message }) => {
     return { kind, node, ...(namespace !== undefined && { namespace }), fromMs, toMs, message };
   });
+}
+
+/** A scan exceeds only an agent's limits for unanswered and denied flows, which must not fail its victim's checks. */
+function hidesAnswered({ kind, message }: FlowUpload["gaps"][number]): boolean {
+  return kind !== "partial" && !(kind === "over-limit" && /\b(?:unanswered|denied)\b/.test(message));
 }
 
 /** Adds a gap. To stay within its bounds, a ledger joins gaps, but it never forgets lost time. */

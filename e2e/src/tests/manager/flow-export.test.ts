@@ -27,7 +27,7 @@ const receiverBinary = skip ? "" : await otlpReceiverBinary();
 const host = (name: string, address: string) => ({ name, addresses: [must(parseAddress(address), address)] });
 
 labTests(import.meta.filename, () => {
-  test("the shipped agent exports to the Collector's OTLP receiver and a file, after an outage of both", {
+  test("the shipped manager exports to the Collector's OTLP receiver and a file, after an outage of both", {
     skip,
   }, async (t) => {
     mkdirSync(DISK);
@@ -35,10 +35,9 @@ labTests(import.meta.filename, () => {
     writeFileSync(join(DISK, "filler"), Buffer.alloc(2 ** 20));
     const { caFile, certFile, keyFile } = new CertificateAuthority().issue({ commonName: "otlp", ips: ["127.0.0.1"] });
     const env = {
-      FELIX_FLOWLOGSFLUSHINTERVAL: "1",
-      FELIX_FLOWLOGSFILEENABLED: "true",
-      FELIX_FLOWLOGSFILEDIRECTORY: DISK,
-      FELIX_FLOWLOGSOTLPENDPOINT: "https://127.0.0.1:4318",
+      MANAGER_FLOWLOGSFILEENABLED: "true",
+      MANAGER_FLOWLOGSFILEDIRECTORY: DISK,
+      OTEL_EXPORTER_OTLP_ENDPOINT: "https://127.0.0.1:4318",
       OTEL_EXPORTER_OTLP_CERTIFICATE: caFile,
       OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE: certFile,
       OTEL_EXPORTER_OTLP_CLIENT_KEY: keyFile,
@@ -46,7 +45,7 @@ labTests(import.meta.filename, () => {
       OTEL_RESOURCE_ATTRIBUTES: "k8s.cluster.name=lab",
     };
     const hosts = [host("oak", "192.0.2.1"), host("elm", "192.0.2.2")] as const;
-    const lab = new StandaloneAgentLab(hosts, env, { bundle: await buildBundle(), dropTimeoutMs: 300 });
+    const lab = new StandaloneAgentLab(hosts, { FELIX_FLOWLOGSFLUSHINTERVAL: "1" }, { bundle: await buildBundle(), dropTimeoutMs: 300 });
     t.after(() => lab.stop());
     const { namespace } = must(lab.network.host("oak"), "oak");
     for (const port of [LOST, QUEUED, DENIED, ADDED]) lab.prober.serve(namespace, "TCP", port);
@@ -61,14 +60,15 @@ labTests(import.meta.filename, () => {
       lab.waitForVerdicts(`port ${port}`, [lab.probe("elm", "oak", "TCP", port, port !== DENIED)]);
     lab.disableForwarding();
     allow(LOST);
+    const { program: manager } = await lab.startManager(env);
     lab.start();
     await lab.waitUntilReady();
-    const until = (description: string, check: () => void) => waitFor(description, check, lab.agent.whileRunning);
+    const until = (description: string, check: () => void) => waitFor(description, check, manager.whileRunning);
 
     await connect(LOST);
     await until("both exports have failed", () => {
-      assert.match(lab.agent.logTail(100), /ENOSPC/);
-      assert.match(lab.agent.logTail(100), /ECONNREFUSED/);
+      assert.match(manager.logTail(100), /ENOSPC/);
+      assert.match(manager.logTail(100), /ECONNREFUSED/);
     });
     allow(QUEUED, ADDED);
     for (const port of [ADDED, DENIED]) await connect(port);
@@ -116,6 +116,6 @@ labTests(import.meta.filename, () => {
         "bulrush.flow.verdict": "deny",
       },
     });
-    assert.equal(await lab.agent.stop(), 0);
+    assert.equal(await manager.stop(), 0);
   });
 });
