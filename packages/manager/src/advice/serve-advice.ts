@@ -10,7 +10,7 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { messageOf, withTimeout } from "@bulrush/base";
-import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import type { FlowQuery } from "@bulrush/proto/flows";
 import {
   type AccessReviewer,
   type Decision,
@@ -23,14 +23,8 @@ import {
 import type { HttpServerHandle } from "@bulrush/service";
 import { queryAs } from "../api/tenant-view.ts";
 import type { Context } from "../context.ts";
+import type { FlowRecorder } from "../record/create-record.ts";
 import { type Ref, StoredIndex } from "./stored-index.ts";
-
-interface Queryable {
-  query(
-    query: FlowQuery,
-    options: { readable?: ReadonlySet<string> | undefined; caller: string; signal: AbortSignal },
-  ): Promise<FlowRecord>;
-}
 
 export interface AdviceInput {
   readonly nowMs: number;
@@ -56,7 +50,7 @@ const UNFINISHED = "This change was not checked for broken connections in time; 
 export function serveAdvice(
   context: Pick<Context, "config" | "state" | "clock" | "logger" | "metrics">,
   reviewer: Pick<AccessReviewer, "canReadFlows">,
-  record: Queryable,
+  record: Pick<FlowRecorder, "query">,
 ): HttpServerHandle | undefined {
   const { config, clock, logger, metrics } = context;
   if (config.WebhookCertFile === "") return undefined;
