@@ -71,7 +71,10 @@ export const recordedFlow = v.object({
   lastMs: unixMs,
   node: doc(v.string(), "The node that recorded the latest connection."),
   unverified: v.exactOptional(
-    doc(v.literal(true), "Set if Typha cannot confirm that the node ran the workload at which it recorded the flow."),
+    doc(
+      v.literal(true),
+      "Set if the manager cannot confirm that the node ran the workload at which it recorded the flow.",
+    ),
   ),
 });
 /** The totals of like connections, seen at one of their ends. A connection between two pods has two such flows. */
@@ -79,8 +82,8 @@ export type RecordedFlow = Infer<typeof recordedFlow>;
 
 const gap = v.object({
   kind: doc(
-    v.picklist(["not-recording", "partial", "lost-events", "over-limit", "storage", "no-answer", "truncated"]),
-    "Partial means that a node cannot see one kind of traffic, such as denied packets.",
+    v.picklist(["not-recording", "partial", "lost-events", "over-limit", "storage", "flood", "truncated"]),
+    "Partial means that a node cannot see one kind of traffic, such as denied packets. A flood costs only unanswered and denied flows.",
   ),
   node: doc(v.string(), "Empty if the gap is not of one node."),
   namespace: optionalText("Set if only this namespace is affected."),

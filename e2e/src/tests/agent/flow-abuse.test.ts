@@ -95,7 +95,7 @@ labTests(import.meta.filename, () => {
     send("guest/scanner", 1, 65_535);
     const isReported = async (): Promise<boolean> => {
       const { gaps } = await fetchFlows(MANAGER_PORT, { limit: 1 });
-      return gaps.some(({ kind, namespace }) => kind === "over-limit" && namespace === "guest");
+      return gaps.some(({ kind, namespace }) => ["over-limit", "flood"].includes(kind) && namespace === "guest");
     };
     await waitFor("the record reports the scan as a gap", isReported, { intervalMs: 500 });
     send("shop/web", 2002);

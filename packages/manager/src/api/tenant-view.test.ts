@@ -18,7 +18,7 @@ const FLOWS = [
   testFlow(WEB, testPeer("bank/secret-1"), { direction: "ingress" }),
   testFlow({ kind: "node", name: "secret", address: "10.1.0.1" }, WEB),
 ];
-const GAP = { kind: "no-answer", node: "secret", fromMs: 1, toMs: 2, message: "secret" } as const;
+const GAP = { kind: "lost-events", node: "secret", fromMs: 1, toMs: 2, message: "secret" } as const;
 const TENANT = { canReadFlows: async (_: object, namespace?: string) => namespace === "shop" };
 const ALICE = { username: "alice" };
 

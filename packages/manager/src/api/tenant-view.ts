@@ -25,7 +25,7 @@ const GAP_MESSAGES: Readonly<Record<FlowGap["kind"], string>> = {
   "lost-events": "A node lost events",
   "over-limit": "A node had more flows than it keeps",
   storage: "A node could not store flows",
-  "no-answer": "Some nodes did not answer",
+  flood: "A node had more unanswered or denied flows than it keeps",
   truncated: "More flows match than fit in an answer; narrow the query",
 };
 

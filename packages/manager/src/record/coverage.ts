@@ -14,6 +14,8 @@ const MAX_LIKE_GAPS = 16;
 const MAX_GAPS = 100;
 const MAX_STREAMS = 16;
 const MAX_LISTED_PER_KIND = 20;
+/** Gaps that hide no answered connection. A scan must not fail its victim's checks. */
+const HARMLESS: ReadonlySet<FlowGap["kind"]> = new Set(["partial", "flood"]);
 
 /** A gap of which `lostMs` were not observed. That is less than its length if it joins several, or hides only denials. */
 export type Loss = Omit<FlowGap, "node"> & { readonly lostMs: number };
@@ -45,16 +47,13 @@ export function enterUpload(ledger: Ledger, upload: FlowUpload): FlowGap[] | und
   ledger.streams = [...ledger.streams.filter(([id]) => id !== stream).slice(1 - MAX_STREAMS), [stream, sequence]];
   const downtime = missing(ledger.toMs, fromMs, "The agent was not running, or lost its spool");
   const gaps = fromMs > ledger.toMs ? [downtime, ...upload.gaps] : upload.gaps;
-  for (const gap of gaps) addLoss(ledger, { ...gap, lostMs: hidesAnswered(gap) ? gap.toMs - gap.fromMs : 0 });
+  for (const gap of gaps) addLoss(ledger, { ...gap, lostMs: HARMLESS.has(gap.kind) ? 0 : gap.toMs - gap.fromMs });
   ledger.toMs = Math.max(ledger.toMs, toMs);
-  return gaps.map(({ kind, namespace, fromMs, toMs, message }) => {
-    return { kind, node, ...(namespace !== undefined && { namespace }), fromMs, toMs, message };
-  });
+  return gaps.map((gap) => gapOf(gap, node));
 }
 
-/** A scan exceeds only an agent's limits for unanswered and denied flows, which must not fail its victim's checks. */
-function hidesAnswered({ kind, message }: FlowUpload["gaps"][number]): boolean {
-  return kind !== "partial" && !(kind === "over-limit" && /\b(?:unanswered|denied)\b/.test(message));
+function gapOf({ kind, namespace, fromMs, toMs, message }: Omit<FlowGap, "node">, node: string): FlowGap {
+  return { kind, node, ...(namespace !== undefined && { namespace }), fromMs, toMs, message };
 }
 
 /** Adds a gap. To stay within its bounds, a ledger joins gaps, but it never forgets lost time. */
@@ -129,7 +128,7 @@ export async function createMeter(db: Database, meta: Meta, runs: readonly Run[]
     const listed = [...Map.groupBy(sorted, ([{ kind }]) => kind).values()].flatMap((each) =>
       each.slice(0, MAX_LISTED_PER_KIND),
     );
-    return listed.map(([{ lostMs: _, ...gap }, node]) => ({ ...gap, node }));
+    return listed.map(([loss, node]) => gapOf(loss, node));
   }
   return { measure, gaps };
 }

@@ -94,7 +94,11 @@ export class FlowCapture {
       routes: kernel.routes,
       recordsHost: () => config.standalone || this.#hostEndpoints.size > 0,
       onOverLimit: (kind, namespace) =>
-        this.#addGap("over-limit", `Too many distinct ${kind} flows in one second`, namespace),
+        this.#addGap(
+          kind === "answered" ? "over-limit" : "flood",
+          `Too many distinct ${kind} flows in one second`,
+          namespace,
+        ),
       onTally,
     });
     this.#sources = [{ name: "conntrack events", open: (onLost) => this.#openEvents(onLost) }, ...sources];
@@ -332,7 +336,7 @@ export class FlowCapture {
   ): void {
     const key = `${namespace} ${message}`;
     const fromMs = this.#gaps.get(key)?.fromMs ?? sinceMs;
-    const toMs = this.#options.clock.nowMs() + (kind === "over-limit" ? WINDOW_MS : 0);
+    const toMs = this.#options.clock.nowMs() + (kind === "over-limit" || kind === "flood" ? WINDOW_MS : 0);
     this.#gaps.set(key, { kind, message, fromMs, toMs, ...(namespace !== undefined && { namespace }) });
   }
 }

@@ -80,7 +80,7 @@ test("a port scan displaces neither the victim's answered flows nor those of oth
   ]);
   assert.deepEqual(
     gaps.map(({ kind, namespace }) => [kind, namespace]),
-    [["over-limit", "default"]],
+    [["flood", "default"]],
   );
 });
 
