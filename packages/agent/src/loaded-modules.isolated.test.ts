@@ -17,7 +17,7 @@ test("an agent that discovers Typha and publishes its network from a pod loads n
   await import("./cleanup/cleanup.ts");
   const { systemClock } = await import("@bulrush/base");
   const { datastoreConfigFromEnvironment, publishNodeNetwork } = await import("@bulrush/datastore");
-  const { sliceFeed } = await import("@bulrush/sync-client");
+  const { sliceFeed } = await import("@bulrush/sync-client/testing");
 
   const config = datastoreConfigFromEnvironment({ KUBERNETES_SERVICE_HOST: "127.0.0.1", KUBERNETES_SERVICE_PORT: "1" });
   assert.ok(config.type === "kubernetes");

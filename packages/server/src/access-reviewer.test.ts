@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { ManualClock } from "@bulrush/testkit";
-import { FakeCluster } from "./testing/fake-cluster.ts";
+import { FakeCluster } from "./testing/index.ts";
 import { AccessReviewer, tenantOf } from "./access-reviewer.ts";
 
 const ALICE = { username: "alice", uid: "1", groups: ["dev"], extra: { scopes: ["all"] } };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ADMIN_AUDIENCE } from "@bulrush/proto/admin";
 import { ManualClock, waitFor } from "@bulrush/testkit";
-import { API_AUDIENCE, FakeCluster } from "./testing/fake-cluster.ts";
+import { API_AUDIENCE, FakeCluster } from "./testing/index.ts";
 import { AccessReviewer } from "./access-reviewer.ts";
 import { AdminAuthorizer } from "./admin-authorizer.ts";
 import { TokenVerifier } from "./token-verifier.ts";

@@ -5,10 +5,8 @@ export type {
   SyncClientState,
 } from "./options.ts";
 export { formatServerAddress, parseServerAddress, type ServerAddress } from "./server-address.ts";
-export { type TLSMaterial, type TLSParameters, type TLSSource, tlsFromParameters } from "./tls.ts";
+export { type TLSMaterial, type TLSParameters, tlsFromParameters } from "./tls.ts";
 export { addressServers } from "./discovery/address-servers.ts";
-export { sliceFeed } from "./discovery/slice-feed.ts";
-export { serviceServers } from "./discovery/service-servers.ts";
-export type { ServerSource } from "./server-source.ts";
 export { tlsOptions } from "./tls-check.ts";
 export { observeServers, typhaDiscovery, typhaTls } from "./typha-settings.ts";
+export type { ServerSource } from "./server-source.ts";

@@ -1,7 +1,10 @@
 /** What stays the same about a workload across replicas, rollouts and runs. The flow record and drafts share it. */
+import { compareStrings } from "@bulrush/base";
 import type { FlowPeer, RecordedFlow } from "./schemas.ts";
 
 type Label = readonly [name: string, value: string];
+
+const byName = ([a]: Label, [b]: Label): number => compareStrings(a, b);
 
 /** Labels that conventionally identify an application. */
 const IDENTITY = /^(?:app|k8s-app|component|app\.kubernetes\.io\/(?:name|instance|component))$/;
@@ -23,7 +26,7 @@ export function identifyingLabels(labels: readonly Label[]): Label[][] {
 
 /** Returns the labels that all replicas and versions of a pod in the same role have, sorted. */
 export function stableLabels({ labels = {} }: FlowPeer): Label[] {
-  return (identifyingLabels(Object.entries(labels)).at(-1) ?? []).sort();
+  return (identifyingLabels(Object.entries(labels)).at(-1) ?? []).sort(byName);
 }
 
 /** Returns a string that is equal for all pods of a workload: its replicas, versions, roles and runs. */
@@ -34,7 +37,7 @@ export function workloadIdentity({ kind, namespace, name, labels = {}, serviceAc
   // Jobs and an operator's pods have generated names. A short number in a pod's name may be a person's choice.
   const isSeries = identifying.length > 0 && !Object.keys(labels).some((label) => REVISION.test(label));
   const series = isSeries ? name.replace(SERIAL, (part) => (isJob || part.length > 4 ? "" : part)) : name;
-  return JSON.stringify([kind, namespace, series, isJob, serviceAccount, identifying.sort()]);
+  return JSON.stringify([kind, namespace, series, isJob, serviceAccount, identifying.sort(byName)]);
 }
 
 /** Returns a string that is equal for the flows of one connection with one verdict, whichever rule gave it. */

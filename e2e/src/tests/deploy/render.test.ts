@@ -259,7 +259,7 @@ test("the manager writes no status if it is turned off or migrating, and patches
         kind === "ClusterRole" &&
         (metadata.name === "bulrush-status-annotation" || JSON.stringify(rules).includes('"events"')),
     );
-    assert.deepEqual(roles.map(({ metadata }) => metadata.name).sort(), grants);
+    assert.deepEqual(roles.map(({ metadata }) => String(metadata.name)).sort(), grants);
   }
 });
 

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { sliceFeed, serviceServers } from "@bulrush/sync-client";
+import { sliceFeed, serviceServers } from "@bulrush/sync-client/testing";
 import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";

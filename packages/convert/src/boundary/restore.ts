@@ -1,7 +1,7 @@
 /** What the manager may write after a deadline. Typha's webhook holds it to these same functions. */
 import { isBlocking, type Resource, ROLLBACK_ANNOTATIONS } from "@bulrush/model";
-import { toItem } from "../boundary/datastore.ts";
-import { parseObject, readRollbackAnnotations, type SpecRollback } from "./annotations.ts";
+import { parseObject, readRollbackAnnotations, type SpecRollback } from "../rollback/annotations.ts";
+import { toItem } from "./datastore.ts";
 
 /** The manifest that `kubectl apply` wrote last. */
 export const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";

@@ -1,5 +1,6 @@
 /** Finds the warnings for a write. Runs in a worker thread. See docs/reference/admission.md#advice-webhook. */
 import { lint, type StoredObjects } from "@bulrush/analysis/lint";
+import { pushAll } from "@bulrush/base";
 import { type Budget, convertResources, COUNTS } from "@bulrush/convert";
 import { formatKey, type Resource, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { type FlowRecord, localEnd } from "@bulrush/proto/flows";
@@ -60,7 +61,7 @@ export async function advise(request: AdmissionRequest, context: AdviceContext):
   const write = cluster && (await writeOf(old, entry?.resource, updates, cluster.read, nowMs));
   const replayed = write && (await readRecord());
   if (replayed === "failed") warnings.push(NO_RECORD);
-  else if (replayed) warnings.push(...(await replayWarnings(write, replayed, cluster.read, nowMs)));
+  else if (replayed) pushAll(warnings, await replayWarnings(write, replayed, cluster.read, nowMs));
   if (entry === undefined) return warnings;
   // Lint finds only likely mistakes, so a user loses little if it is cut short, and is not told.
   context.onProgress(warnings);

@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { appendFileSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { DatabaseSync, type SQLInputValue } from "node:sqlite";
+import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { pushAll } from "@bulrush/base";
 import { CompiledQuery, type Dialect, Kysely, PostgresDialect, sql, SqliteDialect } from "kysely";
 import { Migrator } from "kysely/migration";
@@ -118,11 +118,12 @@ function sqliteDialect(file: string, role: "writer" | "reader"): Dialect {
   }
   const prepare = (text: string) => {
     const statement = db.prepare(text);
-    const bind = <Result>(method: (...values: SQLInputValue[]) => Result) => {
-      return (values: readonly unknown[]): Result => method.apply(statement, values as SQLInputValue[]);
+    // Kysely passes the parameters as one array.
+    const bind = <Name extends "all" | "run" | "iterate">(name: Name) => {
+      return (values: readonly unknown[]) =>
+        Reflect.apply(statement[name], statement, values) as ReturnType<StatementSync[Name]>;
     };
-    const { all, run, iterate } = statement;
-    return { reader: statement.columns().length > 0, all: bind(all), run: bind(run), iterate: bind(iterate) };
+    return { reader: statement.columns().length > 0, all: bind("all"), run: bind("run"), iterate: bind("iterate") };
   };
   const database = {
     prepare,

@@ -40,12 +40,12 @@ function setUp(t: TestContext) {
   let sweeps = 0;
   return {
     /** Returns a stored policy's order and the keys of its annotations. */
-    async stored(name: string) {
+    stored: async (name: string) => {
       const resource = await read(name);
       return resource && [(resource.spec as { order: number }).order, Object.keys(resource.metadata.annotations ?? {})];
     },
     /** Stores the policies, and waits until the restorer has passed them. It takes them in the order of their names. */
-    async sweep(...policies: Resource[]): Promise<void> {
+    sweep: async (...policies: Resource[]): Promise<void> => {
       const last = policy(`z${sweeps++}`, 0, PAST);
       const all = [...policies, last];
       for (const each of all) writeFileSync(join(directory, `${each.metadata.name}.json`), JSON.stringify(each));

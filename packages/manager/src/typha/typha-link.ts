@@ -2,7 +2,7 @@ import { type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { messageOf, readAtMost, withTimeout } from "@bulrush/base";
 import { kubernetesConfig } from "@bulrush/server";
-import { formatServerAddress, tlsOptions, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
+import { formatServerAddress, type ServerSource, tlsOptions, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
 import type { Context } from "../context.ts";
 
 export type TyphaLink = ReturnType<typeof linkToTypha>;
@@ -12,7 +12,9 @@ const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 /** Starts discovering Typha's replicas. All traffic goes to their sync port, which is a failsafe port. */
 export function linkToTypha(context: Context) {
   const { config, env, datastore, clock } = context;
-  const { servers, close } = typhaDiscovery(context, () => kubernetesConfig(env, datastore))();
+  const { servers, close }: { servers: ServerSource; close: () => void } = typhaDiscovery(context, () =>
+    kubernetesConfig(env, datastore),
+  )();
   const tls = typhaTls(config);
 
   async function send(url: string, body: object | undefined, signal: AbortSignal): Promise<unknown> {

@@ -10,7 +10,6 @@ import type { RecordedFlow } from "@bulrush/proto/flows";
 import { silentLogger } from "@bulrush/service";
 import { CertificateAuthority, tempDirectory, waitFor } from "@bulrush/testkit";
 import { loadManagerConfig } from "../config/load-manager-config.ts";
-import type { Context } from "../context.ts";
 import type { Upload } from "../record/writer.ts";
 import { startTestManager } from "../testing/index.ts";
 import { flow, lines, pod } from "../testing/record-rig.ts";
@@ -32,7 +31,7 @@ async function serve(t: TestContext, store: (upload: Upload) => Promise<void>) {
   const tls = { CAFile: caFile, ServerCertFile: certFile, ServerKeyFile: keyFile, ClientCN: "agent" };
   const config = { ...loadManagerConfig({ env: {} }).values, ...tls, ServerHost: "127.0.0.1", ServerPort: -1 };
   const identifyNode = (node?: string) => Promise.resolve(node ? { node } : { refusal: "No token" });
-  const context = { config, auth: { identifyNode } as Context["auth"], clock: systemClock(), logger: silentLogger };
+  const context = { config, auth: { identifyNode }, clock: systemClock(), logger: silentLogger };
   const server = serveUploads(context, { store }, () => {});
   t.after(() => server.close());
   const { port } = await server.listening;

@@ -6,7 +6,7 @@ import { canonicalAddress } from "@bulrush/ip";
 import { checkIdentity, identityOf } from "@bulrush/proto";
 import { flowUpload } from "@bulrush/proto/admin";
 import type { FlowDecision, FlowUpload, UploadedFlow } from "@bulrush/proto/flows";
-import { createHttpApp, type HttpApp, httpError, requestListener } from "@bulrush/server";
+import { type Auth, createHttpApp, type HttpApp, httpError, requestListener } from "@bulrush/server";
 import { type HttpServerHandle, serveHttp } from "@bulrush/service";
 import * as v from "valibot";
 import type { Context } from "../context.ts";
@@ -34,7 +34,7 @@ interface Arrival {
 
 /** Serves `POST /v1/flows`, and the routes that `addRoutes` adds, which need no client certificate. */
 export function serveUploads(
-  { config, auth, clock, logger }: Pick<Context, "config" | "auth" | "clock" | "logger">,
+  { config, auth, clock, logger }: Pick<Context, "config" | "clock" | "logger"> & { auth: Pick<Auth, "identifyNode"> },
   record: Pick<FlowRecorder, "store">,
   addRoutes: (app: HttpApp) => void,
 ): HttpServerHandle {

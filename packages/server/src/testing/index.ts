@@ -65,3 +65,5 @@ export class FakeCluster {
 function sign(claims: JWTPayload, key: typeof KEYS.privateKey): Promise<string> {
   return new SignJWT({ exp: Date.UTC(2100, 0) / 1000, ...claims }).setProtectedHeader({ alg: "ES256" }).sign(key);
 }
+
+export { datastoreConfig } from "../datastore-settings.ts";
