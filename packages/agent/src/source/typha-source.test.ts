@@ -42,12 +42,12 @@ async function run(
     {
       onUpdates() {},
       onStatusUpdated() {},
-      onAddressChanges: (changes) => void received.push(...changes),
       onSequence(sequence) {
         delivered = sequence;
         if (isApplied) source.ack(sequence);
       },
     },
+    { onAddressChanges: (changes) => void received.push(...changes) },
   );
   try {
     source.setStaticNamespaces?.(["kube-system"]);

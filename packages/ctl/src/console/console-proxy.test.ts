@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { test } from "node:test";
+import { startTestManager } from "@bulrush/manager/testing";
 import { adminClient } from "../fleet/admin-http.ts";
-import { runTypha } from "../testing/running-typha.ts";
 import { startConsoleProxy } from "./console-proxy.ts";
 
 test("the console proxy serves the API only with the session key and a loopback Host", async (t) => {
-  const { admin } = await runTypha(t);
-  const typha = adminClient({ url: admin, baseUrl: admin, options: { agent: false }, getToken: async () => "" });
-  const { server, signInUrl } = await startConsoleProxy(typha, 0);
+  const url = `http://127.0.0.1:${(await startTestManager(t).apiListening)?.port}`;
+  const manager = adminClient({ url, baseUrl: url, options: { agent: false }, getToken: async () => "" });
+  const { server, signInUrl } = await startConsoleProxy(manager, 0);
   t.after(() => server.close());
   const { hash, hostname, port } = new URL(signInUrl);
   const authorization = `Bearer ${hash.slice(1)}`;
