@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startTestManager } from "@bulrush/manager/testing";
 import type { FlowGap, FlowPeer, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { runCli } from "../testing/run-cli.ts";
@@ -35,6 +36,12 @@ test("flows prints one row for both ends of a connection, and the period with it
     err,
     /^Observed 1970-01-01T00:00:01Z to \S+02Z \(1s\) on 2 nodes, coverage 0%\.\n.* on b .*the agent was down\n$/,
   );
+});
+
+test("flows explains an empty answer of a manager to which no agent has uploaded", { timeout: 60_000 }, async (t) => {
+  const port = (await startTestManager(t).apiListening)?.port;
+  const { err } = await runCli(["flows", "-n", "shop", "--admin", `http://localhost:${port}`]);
+  assert.match(err, /on 0 nodes.*\n.*the agents are not connected to the manager/);
 });
 
 test("flows filters by time, workload, verdict, policy and node", async () => {

@@ -129,5 +129,8 @@ export async function reportCoverage(record: SavedRecord, args: Arguments, io: C
   await io.out.flush();
   await io.err.write(`Observed ${periodText(record)}.\n`);
   const low = whyIncomplete({ ...record, gaps: [] }, undefined, minCoverage(args));
+  // Without running pods there is no gap to explain an empty answer.
+  if (record.nodes === 0 && !args.has("flows"))
+    low.push("the agents are not connected to the manager, or do not record");
   await reportWarnings([...low.map((reason) => printable(`Incomplete: ${reason}`)), ...gapTexts(record.gaps)], io);
 }
