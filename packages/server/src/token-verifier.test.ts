@@ -89,6 +89,6 @@ test("says so if the keys cannot be loaded", async () => {
   const verifier = new TokenVerifier(() => Promise.reject(new Error("down")), new ManualClock(0));
   await assert.rejects(
     verifier.verify((await issue("a")).token, "typha"),
-    /cannot load the cluster's signing keys: down/,
+    /Cannot load the cluster's signing keys: down/,
   );
 });

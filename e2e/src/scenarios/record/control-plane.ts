@@ -47,7 +47,9 @@ export class ControlPlane {
     mkdirSync(DIRECTORY);
     const network = new LabNetwork();
     execFileSync("ip", ["address", "add", `${API_ADDRESS}/32`, "dev", "lo"]);
-    const { admin, files, port } = (await KubernetesStore.start({ extraArgs: ["--bind-address=0.0.0.0"] })).server;
+    const store = await KubernetesStore.start({ extraArgs: ["--bind-address=0.0.0.0"] });
+    await store.sync([]);
+    const { admin, files, port } = store.server;
     const { token } = await ShippedRole.install(admin);
     writeKubeconfig(KUBERNETES.KUBECONFIG, `https://${API_ADDRESS}:${port}`, files.caPem, token);
     await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: NAMESPACE } });

@@ -17,7 +17,11 @@ import { serveUploads } from "./serve-uploads.ts";
 
 const WEB = pod("shop/web-1", "10.0.1.2");
 
-function uploadOf(node: string, fields: object = {}, nowMs = Date.now()): string {
+/** The time stands still, so that no upload seems delayed on a slow machine. */
+const NOW_MS = Date.now();
+const clock = { ...systemClock({ keepAlive: true }), nowMs: () => NOW_MS };
+
+function uploadOf(node: string, fields: object = {}, nowMs = NOW_MS): string {
   const times = { firstMs: nowMs - 9000, lastMs: nowMs - 9000 };
   const flows = [flow(WEB.own, { address: "203.0.113.1" }, 0, { ...times, ...fields })];
   const period = { sentMs: nowMs, fromMs: nowMs - 9000, toMs: nowMs };
@@ -31,7 +35,7 @@ async function serve(t: TestContext, store: (upload: Upload) => Promise<void>) {
   const tls = { CAFile: caFile, ServerCertFile: certFile, ServerKeyFile: keyFile, ClientCN: "agent" };
   const config = { ...loadManagerConfig({ env: {} }).values, ...tls, ServerHost: "127.0.0.1", ServerPort: -1 };
   const identifyNode = (node?: string) => Promise.resolve(node ? { node } : { refusal: "No token" });
-  const context = { config, auth: { identifyNode }, clock: systemClock(), logger: silentLogger };
+  const context = { config, auth: { identifyNode }, clock, logger: silentLogger };
   const server = serveUploads(context, { store }, () => {});
   t.after(() => server.close());
   const { port } = await server.listening;
@@ -82,17 +86,17 @@ test("a node has one upload in progress, and keeps no other node waiting", async
 test("a wrong clock is corrected once a retry has confirmed it", async (t) => {
   const stored: Upload[] = [];
   const post = await serve(t, async (upload) => void stored.push(upload));
-  const late = () => post(uploadOf("n1", {}, Date.now() - 3_600_000));
+  const late = () => post(uploadOf("n1", {}, NOW_MS - 3_600_000));
   assert.equal(await late(), 503);
-  await waitFor("the upload is stored", async () => (await late()) === 204);
-  assert.ok(Date.now() - (stored[0]?.toMs ?? 0) < 1_800_000);
+  assert.equal(await late(), 204);
+  assert.equal(stored[0]?.toMs, NOW_MS);
 });
 
 test("a manager reports an unusable StateDir, and records and exports once it is repaired", async (t) => {
   const [stateDir, logs] = [join(tempDirectory(), "state"), tempDirectory()];
   writeFileSync(stateDir, "");
   const env = { MANAGER_STATEDIR: stateDir, MANAGER_FLOWLOGSFILEENABLED: "true", MANAGER_FLOWLOGSFILEDIRECTORY: logs };
-  const { record, uploadsListening } = startTestManager(t, {}, env);
+  const { record, uploadsListening } = startTestManager(t, { clock }, env);
   const url = `http://127.0.0.1:${(await uploadsListening).port}/v1/flows`;
   const post = async () =>
     (await fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body: uploadOf("a") })).status;
