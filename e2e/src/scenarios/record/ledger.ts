@@ -45,7 +45,7 @@ export class Ledger {
    *
    * @param only Limits the check to these ports.
    */
-  expectRecorded({ flows }: FlowRecord, only?: readonly number[]): number {
+  expectRecorded({ flows, gaps }: FlowRecord, only?: readonly number[]): number {
     const expected = Map.groupBy(this.#entries, ({ port }) => port);
     const recorded = flows.filter(({ port, protocol }) => protocol === "tcp" && port !== WARM_UP_PORT);
     const errors = recorded.filter(({ port = 0 }) => !expected.has(port)).map((flow) => `invented: ${describe(flow)}`);
@@ -60,7 +60,8 @@ export class Ledger {
         unknown += sum(rows.filter((flow) => farEnd(flow).kind === "unknown"));
       }
     }
-    assert.ok(errors.length === 0, `The record of ${this.#namespace} is wrong:\n${errors.join("\n")}`);
+    const details = [...errors, ...gaps.map(({ node, message }) => `gap on ${node}: ${message}`)];
+    assert.ok(errors.length === 0, `The record of ${this.#namespace} is wrong:\n${details.join("\n")}`);
     return unknown;
   }
 

@@ -230,8 +230,8 @@ export class Site {
 
   logs(): string {
     const tails = this.nodes.flatMap(({ name, agent, manager }) => [
-      `--- agent on ${name}\n${agent?.logTail(8) ?? "stopped"}`,
-      `--- manager on ${name}\n${manager?.program.logTail(8) ?? "stopped"}`,
+      `--- agent on ${name}\n${agent?.logTail(4) ?? "stopped"}`,
+      `--- manager on ${name}\n${manager?.program.logTail(4) ?? "stopped"}`,
     ]);
     return tails.join("\n");
   }

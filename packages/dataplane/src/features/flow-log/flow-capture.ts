@@ -18,6 +18,8 @@ const CHUNK_EVENTS = 32;
 const BATCH_FLOWS = 250;
 /** The most time to spend on waiting events when a pod gains or loses an address, and at a stop. */
 const DRAIN_MS = { handover: 20, stop: 500 } as const;
+/** A handover reads this many events whatever the time, which a busy host may have spent on other processes. */
+const HANDOVER_EVENTS = 256;
 const RETRY_MS = 10_000;
 /** The time between dumps of the conntrack table, and the least time if events were lost. */
 const DUMP_MS = { regular: 300_000, afterLoss: 30_000 } as const;
@@ -159,8 +161,11 @@ export class FlowCapture {
     return this.#outbox.length > 0 ? 0 : delayMs;
   }
 
-  /** Reads events for about `limitMs` at most. Returns the delay until the next poll, which is 0 if some are left. */
-  #read(limitMs: number): number {
+  /**
+   * Reads `minEvents`, and more until about `limitMs` have passed. Returns the delay until the next poll, which is 0 if
+   * some are left.
+   */
+  #read(limitMs: number, minEvents = 0): number {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + limitMs;
     const wasBehind = this.window.caughtUpMs < this.window.nowMs;
@@ -177,7 +182,7 @@ export class FlowCapture {
         hasMore ||= count > 0;
         events += count;
       }
-      if (hasMore && clock.monotonicMs() >= endMs) return 0;
+      if (hasMore && events >= minEvents && clock.monotonicMs() >= endMs) return 0;
     }
     this.window.contested.clear();
     this.window.caughtUpMs = this.window.nowMs;
@@ -189,7 +194,7 @@ export class FlowCapture {
     if (this.#cancel === undefined) return;
     this.#hasDrained ??= this.#guard(() => {
       if (this.judge.refresh()) this.#closeWindow();
-      return this.#read(DRAIN_MS.handover) > 0;
+      return this.#read(DRAIN_MS.handover, HANDOVER_EVENTS) > 0;
     });
     if (this.#hasDrained !== true) for (const address of addresses) this.window.contested.add(address);
   }

@@ -208,16 +208,21 @@ test("a flow's period includes the time of its packet, although the event is rea
   assert.ok(flow !== undefined && flow.firstMs <= sentMs && sentMs <= flow.lastMs);
 });
 
-test("events that are still unread when an address changes hands are a gap, and not the new pod's", async () => {
-  const { collect, connect, dataplane, events, host } = await start();
-  await collect();
-  const monotonicMs = host.clock.monotonicMs.bind(host.clock);
-  events.push(() => void (host.clock.monotonicMs = () => monotonicMs() + 100));
-  for (const port of [1, 2]) connect(tcp(POD, PEER, port), false);
-  const next = workload("next", { ipv4_nets: [`${POD}/32`] });
-  await host.send(dataplane, { msg: "WorkloadEndpointRemove", id: workload("a").id }, next);
-  const { flows, gaps } = await collect();
-  connect(tcp(POD, PEER, 3));
-  const names = [...flows, ...(await collect()).flows].map((flow) => `${flow.workload} ${flow.port}`);
-  assert.deepEqual([names, gaps[0]?.kind], [["default/a 1", "default/next 3"], "lost-events"]);
-});
+for (const [title, backlog, expected, gap] of [
+  ["a few events are the old pod's, although the host stalls", 1, ["a 1", "a 2", "next 3"], undefined],
+  ["events that are still unread are a gap, and not the new pod's", 300, ["a 1", "next 3"], "lost-events"],
+] as const)
+  test(`when an address changes hands, ${title}`, async () => {
+    const { collect, connect, dataplane, events, host } = await start();
+    await collect();
+    const monotonicMs = host.clock.monotonicMs.bind(host.clock);
+    events.push(() => void (host.clock.monotonicMs = () => monotonicMs() + 100));
+    for (let i = 0; i < backlog; i++) connect(tcp(POD, PEER, 1), false);
+    connect(tcp(POD, PEER, 2), false);
+    const next = workload("next", { ipv4_nets: [`${POD}/32`] });
+    await host.send(dataplane, { msg: "WorkloadEndpointRemove", id: workload("a").id }, next);
+    const { flows, gaps } = await collect();
+    connect(tcp(POD, PEER, 3));
+    const names = [...flows, ...(await collect()).flows].map((flow) => `${flow.workload?.split("/")[1]} ${flow.port}`);
+    assert.deepEqual([names, gaps[0]?.kind], [expected, gap]);
+  });
