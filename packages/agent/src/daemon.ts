@@ -67,7 +67,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   const shutdown = createShutdown({ logger, clock, timeoutMs: STOP_TIMEOUT_MS });
   const health = new HealthAggregator(clock);
   const startup = health.register("FelixStartup");
-  startup.report({ live: true, ready: false, detail: "reading the settings" });
+  startup.report({ ready: false, detail: "reading the settings" });
 
   const healthServer = liveServer<HealthSettings>(({ HealthEnabled, HealthHost: host, HealthPort: port }) =>
     HealthEnabled ? serveHealth({ health, host, port, clock, logger }) : undefined,
@@ -87,7 +87,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     onAttempt({ loaded }, problems) {
       // Only local settings are known here. A FelixConfiguration may still enable the health server later.
       if (loaded.values.HealthEnabled) healthServer.update(healthSettings(loaded.values));
-      if (problems !== "") startup.report({ live: true, ready: false, detail: `invalid settings: ${problems}` });
+      if (problems !== "") startup.report({ ready: false, detail: `invalid settings: ${problems}` });
     },
   });
   if (initial === undefined) return shutdown.done;
@@ -164,7 +164,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   }
   shutdown.onStop("agent", () => agent.stop());
   void agent.start();
-  startup.report({ live: true, ready: true, detail: "started" });
+  startup.report({ ready: true, detail: "started" });
   return shutdown.done;
 }
 

@@ -57,7 +57,7 @@ export class Controller {
     this.#working = fieldsOf(this.#saved["working"]);
     this.#readiness = new Readiness([this.#saved["established"] ?? []].flat().map(String));
     this.#quietUntilMs = options.clock.monotonicMs() + START_MS;
-    this.#health = options.health.register("BGP", { timeoutMs: 120_000 });
+    this.#health = options.health.register("BGP", 120_000);
   }
 
   problems(): string[] {
@@ -138,6 +138,6 @@ export class Controller {
       awaited = `a valid configuration: ${problems.slice(0, 3).join("; ")}`;
     else awaited = this.#readiness.waitingFor(router.state, clock.monotonicMs());
     const detail = awaited === undefined ? "BIRD is configured and running" : `waiting for ${awaited}`;
-    this.#health.report({ live: true, ready: awaited === undefined, detail });
+    this.#health.report({ ready: awaited === undefined, detail });
   }
 }

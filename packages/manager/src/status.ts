@@ -28,8 +28,8 @@ export function trackStatus(
 ): () => ManagerStatus {
   const [name, version, epoch, hasTypha] = [hostname(), programVersion(), randomUUID(), usesTypha(config)];
   const source = hasTypha ? "Typha" : "the datastore";
-  const readiness = health.register("ClusterState", { live: true, ready: true });
-  readiness.report({ live: true, ready: false, detail: `waiting for ${source}` });
+  const readiness = health.register("ClusterState");
+  readiness.report({ ready: false, detail: `waiting for ${source}` });
   let lostAtMs: number | undefined = clock.monotonicMs();
   metrics.gaugeFrom(
     { name: "bulrush_manager_problems", help: "Problems with recording flows, and a lack of sync" },
@@ -39,7 +39,7 @@ export function trackStatus(
     onUpdates() {},
     onStatusUpdated(status) {
       lostAtMs = status === "in-sync" ? undefined : (lostAtMs ?? clock.monotonicMs());
-      if (status === "in-sync") readiness.report({ live: true, ready: true, detail: "has been in sync" });
+      if (status === "in-sync") readiness.report({ ready: true, detail: "has been in sync" });
     },
   });
   const notInSync = (): Problem => ({

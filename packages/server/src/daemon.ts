@@ -86,8 +86,8 @@ export async function runDaemon<Config extends DaemonSettings>(options: DaemonOp
   const early = { clock, logger: createLogger({ program, outputs: [{ to: "stdout", level: earlyLevel }] }) };
   const shutdown = createShutdown({ ...early, timeoutMs: Math.max(0, ShutdownTimeoutSecs) * 1000 + STOP_EXTRA_MS });
   const health = new HealthAggregator(clock);
-  const startup = health.register("Startup", { live: true, ready: true });
-  startup.report({ live: true, ready: false, detail: "reading the settings" });
+  const startup = health.register("Startup");
+  startup.report({ ready: false, detail: "reading the settings" });
 
   let serving = false;
   const serveHealthOnce = (config: Config): void => {
@@ -110,7 +110,7 @@ export async function runDaemon<Config extends DaemonSettings>(options: DaemonOp
     }),
     onAttempt({ loaded }, problems) {
       serveHealthOnce(loaded.values);
-      if (problems !== "") startup.report({ live: true, ready: false, detail: `invalid settings: ${problems}` });
+      if (problems !== "") startup.report({ ready: false, detail: `invalid settings: ${problems}` });
     },
   });
   if (settled === undefined) return shutdown.done;
@@ -136,6 +136,6 @@ export async function runDaemon<Config extends DaemonSettings>(options: DaemonOp
   shutdown.onStop("metrics server", () => metricsServer.close());
   const server = options.start({ loaded, datastore, clock, logger, metrics, health });
   shutdown.onStop(program, () => server.stop());
-  startup.report({ live: true, ready: true, detail: "started" });
+  startup.report({ ready: true, detail: "started" });
   return shutdown.done;
 }

@@ -77,7 +77,7 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
 
   it("serves the health components", async () => {
     const health = new HealthAggregator(new ManualClock());
-    health.register("CNI").report({ live: true, ready: false, detail: "why" });
+    health.register("CNI").report({ ready: false, detail: "why" });
     const { close, path } = await serve({ health });
     const [{ name, ready, detail }] = JSON.parse(await readBody(await get(path, "/api/v1/health"))).components;
     assert.deepEqual([name, ready, detail], ["CNI", false, "why"]);

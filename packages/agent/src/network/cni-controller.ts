@@ -151,7 +151,7 @@ export class CniController implements AgentListener {
   async #run(): Promise<void> {
     const { clock, health, logger } = this.#options;
     const reporter = health.register("CNI");
-    reporter.report({ live: true, ...notReady("Installing CNI plugins") });
+    reporter.report(notReady("Installing CNI plugins"));
     let last = { detail: "", sinceMs: 0, warned: false };
     while (!this.#stop.signal.aborted) {
       this.#wake = new AbortController();
@@ -165,7 +165,7 @@ export class CniController implements AgentListener {
         state = notReady(messageOf(error));
       }
       if (this.#stop.signal.aborted) return;
-      reporter.report({ live: true, ...state });
+      reporter.report(state);
       const { detail, ready } = state;
       if (detail !== last.detail) {
         last = { detail, sinceMs: clock.monotonicMs(), warned: ready || state === WAITING_FOR_RULES };

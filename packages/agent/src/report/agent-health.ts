@@ -35,8 +35,8 @@ export class AgentHealth {
   constructor(options: AgentHealthOptions) {
     this.#options = options;
     const { health } = options;
-    this.#graph = health.register("CalculationGraph", { timeoutMs: GRAPH_TIMEOUT_MS });
-    this.#dataplane = health.register("InternalDataplaneMainLoop", { timeoutMs: WATCHDOG_MS });
+    this.#graph = health.register("CalculationGraph", GRAPH_TIMEOUT_MS);
+    this.#dataplane = health.register("InternalDataplaneMainLoop", WATCHDOG_MS);
     this.#cancel = () => {};
     this.#tick();
   }
@@ -65,7 +65,7 @@ export class AgentHealth {
   }
 
   onGraphChange(): void {
-    this.#graph.report({ live: true, ...this.#options.graph() });
+    this.#graph.report(this.#options.graph());
   }
 
   stop(): void {
@@ -101,7 +101,6 @@ export class AgentHealth {
   #reportDataplane(): void {
     const status = this.#status;
     this.#dataplane.report({
-      live: true,
       ready: status?.ready === true && status.protection.problems.length === 0,
       detail: status === undefined ? "not started: waiting for the datastore" : readinessText(status),
     });

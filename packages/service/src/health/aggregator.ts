@@ -1,23 +1,8 @@
 import { assert, type Clock, compareStrings } from "@bulrush/base";
 import { type HealthRow, renderHealthTable } from "./table.ts";
 
-/** The probes that a health reporter affects, and its timeout. */
-export interface ReporterOptions {
-  /** Whether the reporter affects /liveness. Defaults to true. */
-  readonly live?: boolean;
-  /** Whether the reporter affects /readiness. Defaults to true. */
-  readonly ready?: boolean;
-  /**
-   * Maximum age of a component's last health report. After that, the liveness and readiness probes that depend on the
-   * component fail. The default, 0, disables the timeout.
-   */
-  readonly timeoutMs?: number;
-}
-
 /** The health of one component. A report is valid until it is replaced or times out. */
 export interface HealthReport {
-  /** Whether the component is live. `live` and `ready` are ignored unless the reporter affects that probe. */
-  readonly live: boolean;
   readonly ready: boolean;
   /** Explanation for operators, such as "waiting for the first snapshot from typha-2 (10.0.0.7:5473)". */
   readonly detail?: string;
@@ -41,8 +26,6 @@ export interface HealthSummary {
 
 interface Entry {
   readonly name: string;
-  readonly affectsLiveness: boolean;
-  readonly affectsReadiness: boolean;
   /** The timeout that the health reporter registered with. It applies unless the configuration overrides it. */
   readonly defaultTimeoutMs: number;
   timeoutMs: number;
@@ -51,8 +34,8 @@ interface Entry {
 }
 
 /**
- * Combines the health reports of a process's components. A probe passes if every reporter that affects it passes, or if
- * there are no reporters. A reporter is live but not ready until its first report.
+ * Combines the health reports of a process's components. A probe passes if every reporter passes it, or if there are
+ * no reporters. A reporter is live until its report times out, and is not ready until its first report.
  */
 export class HealthAggregator {
   readonly #clock: Clock;
@@ -63,17 +46,19 @@ export class HealthAggregator {
     this.#clock = clock;
   }
 
-  /** Registers a health reporter. Throws an assertion error if the name is already in use. */
-  register(name: string, options: ReporterOptions = {}): HealthReporter {
+  /**
+   * Registers a health reporter. Throws an assertion error if the name is already in use.
+   *
+   * @param timeoutMs The age of the last report at which both probes fail, or 0 for none.
+   */
+  register(name: string, timeoutMs = 0): HealthReporter {
     assert(!this.#entries.has(name), () => `Health reporter ${name} is registered twice`);
     const entry: Entry = {
       name,
-      affectsLiveness: options.live ?? true,
-      affectsReadiness: options.ready ?? true,
-      defaultTimeoutMs: options.timeoutMs ?? 0,
-      timeoutMs: this.#overridesMs.get(name) ?? options.timeoutMs ?? 0,
+      defaultTimeoutMs: timeoutMs,
+      timeoutMs: this.#overridesMs.get(name) ?? timeoutMs,
       reportedAtMs: this.#clock.monotonicMs(),
-      report: { live: true, ready: false, detail: "no report yet" },
+      report: { ready: false, detail: "no report yet" },
     };
     this.#entries.set(name, entry);
     return {
@@ -96,8 +81,8 @@ export class HealthAggregator {
   summary(): HealthSummary {
     const rows = this.rows();
     return {
-      live: rows.every((row) => row.live !== false),
-      ready: rows.every((row) => row.ready !== false),
+      live: rows.every((row) => row.live),
+      ready: rows.every((row) => row.ready),
       text: renderHealthTable(rows),
     };
   }
@@ -113,8 +98,8 @@ export class HealthAggregator {
         return {
           name: entry.name,
           timeoutMs: entry.timeoutMs,
-          live: entry.affectsLiveness ? entry.report.live && !overdue : undefined,
-          ready: entry.affectsReadiness ? entry.report.ready && !overdue : undefined,
+          live: !overdue,
+          ready: entry.report.ready && !overdue,
           overdueMs: overdue ? ageMs : undefined,
           detail: entry.report.detail ?? "",
         };

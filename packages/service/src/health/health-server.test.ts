@@ -18,12 +18,12 @@ test("serveHealth() returns 204 without reporters, and otherwise 200 or 503 with
   try {
     assert.deepEqual(await get("/readiness"), [204, ""]);
     const reporter = health.register("cache");
-    reporter.report({ live: true, ready: false, detail: "resync" });
+    reporter.report({ ready: false, detail: "resync" });
     const [status, body] = await get("/readiness");
     assert.equal(status, 503);
     assert.match(body, /cache .* NOT READY +resync/);
     assert.equal((await get("/liveness?verbose"))[0], 200);
-    reporter.report({ live: true, ready: true });
+    reporter.report({ ready: true });
     assert.equal((await get("/readiness"))[0], 200);
     assert.equal((await get("/"))[0], 404);
     const posted = await fetch(`http://localhost:${port}/liveness`, { method: "POST" });

@@ -1,11 +1,11 @@
 import { maxOf } from "@bulrush/base";
 
-/** A row of the health table. `live` or `ready` is undefined if the reporter does not affect that probe. */
+/** A row of the health table. */
 export interface HealthRow {
   readonly name: string;
   readonly timeoutMs: number;
-  readonly live: boolean | undefined;
-  readonly ready: boolean | undefined;
+  readonly live: boolean;
+  readonly ready: boolean;
   /** Age of the last health report if it has timed out, and otherwise undefined. */
   readonly overdueMs: number | undefined;
   readonly detail: string;
@@ -36,8 +36,7 @@ export function renderHealthTable(rows: readonly HealthRow[]): string {
     .join("");
 }
 
-function formatProbe(state: boolean | undefined, good: string, bad: string, row: HealthRow): string {
-  if (state === undefined) return "-";
+function formatProbe(state: boolean, good: string, bad: string, row: HealthRow): string {
   if (state) return good;
   return row.overdueMs === undefined ? bad : `${bad} (last report ${Math.round(row.overdueMs / 1000)}s ago)`;
 }

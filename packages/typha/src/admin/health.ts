@@ -37,9 +37,9 @@ export class TyphaHealth {
   constructor(options: TyphaHealthOptions) {
     this.#options = options;
     const { health, pipelines } = options;
-    this.#server = health.register("SyncServer", { timeoutMs: TIMEOUT_MS });
+    this.#server = health.register("SyncServer", TIMEOUT_MS);
     this.#caches = new Map(
-      pipelines.map((pipeline) => [pipeline, health.register(`${pipeline.type}-cache`, { timeoutMs: TIMEOUT_MS })]),
+      pipelines.map((pipeline) => [pipeline, health.register(`${pipeline.type}-cache`, TIMEOUT_MS)]),
     );
     for (const { cache } of pipelines) cache.onPublish(() => this.#onPublish());
   }
@@ -50,10 +50,10 @@ export class TyphaHealth {
     this.#cancelTimer();
     this.#datastoreSinceMs = datastoreProblem() === undefined ? undefined : (this.#datastoreSinceMs ?? clock.nowMs());
     this.#statuses = this.#readStatuses();
-    for (const [pipeline, reporter] of this.#caches) reporter.report({ live: true, ...this.#readiness(pipeline) });
+    for (const [pipeline, reporter] of this.#caches) reporter.report(this.#readiness(pipeline));
     const problem = serverProblem();
     const detail = problem ?? [`${streams()} streams`, ...serverNotices()].join("; ");
-    this.#server.report({ live: true, ready: problem === undefined, detail });
+    this.#server.report({ ready: problem === undefined, detail });
     this.#cancelTimer = clock.after(REPORT_MS, () => this.report());
   }
 
