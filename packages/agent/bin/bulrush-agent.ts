@@ -1,7 +1,6 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
 import "../src/thread-pool.ts";
-import { parseArgs } from "node:util";
-import { programVersion } from "@bulrush/base/version";
+import { readCommandLine } from "@bulrush/service";
 import { runCleanup, runHandOver } from "../src/cleanup/cleanup.ts";
 import { DEFAULT_CONFIG_FILE } from "../src/config/local-settings.ts";
 import { runDaemon } from "../src/daemon.ts";
@@ -22,7 +21,7 @@ Commands:
 Options:
   -c, --config-file PATH  Read settings from this file, if it exists. Default: ${DEFAULT_CONFIG_FILE}.
   -h, --help              Show this help.
-      --version           Show the version.
+  -v, --version           Show the version.
 
 Exit codes:
   0    stopped by a signal
@@ -37,29 +36,9 @@ Exit codes of cleanup and hand-over:
   3    an agent is running on this node; nothing was changed (cleanup only)
 `;
 
-let values: { readonly help?: boolean; readonly version?: boolean; readonly "config-file"?: string };
-let positionals: readonly string[];
-try {
-  ({ values, positionals } = parseArgs({
-    allowPositionals: true,
-    options: {
-      help: { type: "boolean", short: "h" },
-      version: { type: "boolean" },
-      "config-file": { type: "string", short: "c" },
-    },
-  }));
-  if (positionals.length > 0 && !["cleanup", "hand-over"].includes(positionals.join(" ")))
-    throw new Error(`Unknown command "${positionals.join(" ")}"`);
-} catch (error) {
-  console.error(`${(error as Error).message}\nTry bulrush-agent --help`);
-  process.exit(2);
-}
-if (values.help === true || values.version === true) {
-  console.log(values.help === true ? HELP : programVersion());
-  process.exit(0);
-}
-const options = { env: process.env, configFile: values["config-file"] };
+const { command, configFile } = readCommandLine("bulrush-agent", HELP, ["cleanup", "hand-over"]);
+const options = { env: process.env, configFile };
 // The commands do not call exit(), which could truncate their output on a pipe.
-if (positionals.length > 0)
-  process.exitCode = await (positionals[0] === "cleanup" ? runCleanup : runHandOver)(options, console);
+if (command !== undefined)
+  process.exitCode = await (command === "cleanup" ? runCleanup : runHandOver)(options, console);
 else process.exit(await runDaemon(options));

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
-import { readCommandLine } from "@bulrush/server";
+import { readCommandLine } from "@bulrush/service";
 import { runManager } from "../src/run-manager.ts";
 
 const HELP = `Usage: bulrush-manager [--config-file PATH]
@@ -19,4 +19,4 @@ Options:
   -v, --version           Show the version.
 `;
 
-process.exit(await runManager(process.env, readCommandLine("bulrush-manager", HELP)));
+process.exit(await runManager(process.env, readCommandLine("bulrush-manager", HELP).configFile));

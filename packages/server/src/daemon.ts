@@ -1,5 +1,4 @@
-import { parseArgs } from "node:util";
-import { type Clock, messageOf, systemClock } from "@bulrush/base";
+import { type Clock, systemClock } from "@bulrush/base";
 import type { commonSettings, LoadedConfig, ValuesOf } from "@bulrush/config";
 import { type DatastoreConfig, removedSettingWarnings } from "@bulrush/datastore";
 import {
@@ -47,28 +46,6 @@ interface DaemonOptions<Config> {
 
 /** Time allowed for shutdown in addition to `ShutdownTimeoutSecs`. */
 const STOP_EXTRA_MS = 10_000;
-
-/** Returns the value of --config-file. Ends the process after --help, --version or an invalid command line. */
-export function readCommandLine(program: string, help: string): string | undefined {
-  try {
-    const { values, positionals } = parseArgs({
-      allowPositionals: true,
-      options: {
-        help: { type: "boolean", short: "h" },
-        version: { type: "boolean", short: "v" },
-        "config-file": { type: "string", short: "c" },
-      },
-    });
-    const isVersion = positionals.join(" ") === "version";
-    if (positionals.length > 0 && !isVersion) throw new Error(`Unexpected argument "${positionals[0]}"`);
-    if (!values.help && !values.version && !isVersion) return values["config-file"];
-    console.log(values.help ? help : programVersion());
-    return process.exit(0);
-  } catch (error) {
-    console.error(`${messageOf(error)}\nTry ${program} --help`);
-    return process.exit(2);
-  }
-}
 
 /**
  * Runs a server's process and resolves with its exit code, which is 0 after SIGTERM or SIGINT. Invalid settings are not

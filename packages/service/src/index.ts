@@ -8,6 +8,7 @@ export { serveHealth } from "./health/health-server.ts";
 export { liveServer } from "./http/live-server.ts";
 export { type Reply, type Routes, simpleRouter, textReply } from "./http/router.ts";
 export { type HttpServerHandle, serveHttp, serveUnixSocket } from "./http/server.ts";
+export { readCommandLine } from "./lifecycle/command-line.ts";
 export { extendConnectTimeout } from "./lifecycle/connect-timeout.ts";
 export {
   createShutdown,

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
-import { readCommandLine } from "@bulrush/server";
+import { readCommandLine } from "@bulrush/service";
 import { runTypha } from "../src/daemon/run-daemon.ts";
 
 const HELP = `Usage: bulrush-typha [--config-file PATH]
@@ -35,4 +35,4 @@ Exit codes:
 With invalid settings, Typha keeps running, reports the errors and rereads the settings every second.
 `;
 
-process.exit(await runTypha(process.env, readCommandLine("bulrush-typha", HELP)));
+process.exit(await runTypha(process.env, readCommandLine("bulrush-typha", HELP).configFile));
