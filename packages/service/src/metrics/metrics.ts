@@ -8,7 +8,7 @@ export interface Counter {
 export interface Gauge {
   set(value: number): void;
   /** Adds to the gauge. `by` defaults to 1 and may be negative. */
-  add(by?: number): void;
+  inc(by?: number): void;
 }
 
 /** A summary (quantiles over the last 10 minutes) or a histogram (buckets). Times are in seconds. */

@@ -12,8 +12,8 @@ test("createMetrics() exports counters, gauges, summaries and histograms", async
   counter.inc(2);
   const gauge = metrics.gauge({ name: "g", help: "Goes" });
   gauge.set(5);
-  gauge.add();
-  gauge.add(-3);
+  gauge.inc();
+  gauge.inc(-3);
   metrics.gaugeFrom({ name: "g_read", help: "Read" }, () => 7);
   metrics.counterFrom({ name: "c_read", help: "Read" }, () => 9);
   metrics.summary({ name: "s_seconds", help: "Times" }).observe(2);
@@ -46,7 +46,7 @@ test("Family exports a series per label value", async () => {
   const family = metrics.gaugeFamily({ name: "f", help: "Family", labels: ["syncer"] });
   const felix = family.with({ syncer: "felix" });
   felix.set(1);
-  family.with({ syncer: "felix" }).add();
+  family.with({ syncer: "felix" }).inc();
   family.with({ syncer: "bgp" }).set(9);
   assert.deepEqual(samples(await metrics.text(), "f"), ['f{syncer="felix"} 2', 'f{syncer="bgp"} 9']);
 });

@@ -6,7 +6,7 @@ import {
   Summary as PromSummary,
 } from "prom-client";
 import { assert } from "@bulrush/base";
-import type { Family, Gauge, LabeledOptions, MetricOptions, Metrics, Sample } from "./metrics.ts";
+import type { Family, LabeledOptions, MetricOptions, Metrics, Sample } from "./metrics.ts";
 
 /** Summaries compute quantiles over a sliding 10-minute window that advances every 2 minutes. */
 const SUMMARY = { percentiles: [0.5, 0.9, 0.99], maxAgeSeconds: 600, ageBuckets: 5, pruneAgedBuckets: false };
@@ -25,11 +25,11 @@ export function createMetrics(): Metrics {
 
   const metrics: Metrics = {
     counter: (options) => new PromCounter(common(options)),
-    counterFamily: (options) => family(new PromCounter(labeled(options)), (child) => child),
+    counterFamily: (options) => family(new PromCounter(labeled(options))),
     counterFrom: (options, read) => metrics.counterFamilyFrom({ ...options, labels: [] }, () => [[{}, read()]]),
-    gauge: (options) => gauge(new PromGauge(common(options))),
+    gauge: (options) => new PromGauge(common(options)),
     gaugeFrom: (options, read) => metrics.gaugeFamilyFrom({ ...options, labels: [] }, () => [[{}, read()]]),
-    gaugeFamily: (options) => family(new PromGauge(labeled(options)), gauge),
+    gaugeFamily: (options) => family(new PromGauge(labeled(options))),
     counterFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>) {
       const metric: PromCounter<L> = new PromCounter<L>({
         ...labeled(options),
@@ -49,21 +49,15 @@ export function createMetrics(): Metrics {
       });
     },
     summary: (options) => new PromSummary({ ...common(options), ...SUMMARY }),
-    summaryFamily: (options) => family(new PromSummary({ ...labeled(options), ...SUMMARY }), (child) => child),
-    histogramFamily: (options) =>
-      family(new PromHistogram({ ...labeled(options), buckets: [...options.buckets] }), (child) => child),
+    summaryFamily: (options) => family(new PromSummary({ ...labeled(options), ...SUMMARY })),
+    histogramFamily: (options) => family(new PromHistogram({ ...labeled(options), buckets: [...options.buckets] })),
     text: () => registry.metrics(),
   };
   return metrics;
 }
 
-function gauge(metric: { set(value: number): void; inc(by: number): void }): Gauge {
-  return { set: (value) => metric.set(value), add: (by = 1) => metric.inc(by) };
-}
-
-function family<PromChild, Child, L extends string>(
-  metric: { labels(labels: Partial<Record<L, string | number>>): PromChild },
-  wrap: (child: PromChild) => Child,
-): Family<Child, L> {
-  return { with: (labels) => wrap(metric.labels(labels)) };
+function family<Child, L extends string>(metric: {
+  labels(values: Partial<Record<L, string>>): Child;
+}): Family<Child, L> {
+  return { with: (labels) => metric.labels(labels) };
 }

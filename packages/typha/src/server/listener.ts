@@ -185,9 +185,9 @@ export class SyncListener {
       },
     };
     this.#handshakes.set(peer, handshake);
-    metrics.active.add(1);
+    metrics.active.inc(1);
     socket.once("close", () => {
-      metrics.active.add(-1);
+      metrics.active.inc(-1);
       handshake.finish();
     });
   }

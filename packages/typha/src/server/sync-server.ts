@@ -362,7 +362,7 @@ export class SyncServer {
         otherPeers: duplicates.slice(0, 8).map((other) => other.transport.peer),
       });
     }
-    if (session.hello !== undefined) this.#options.metrics.stream(session.hello.syncer).streaming.add(1);
+    if (session.hello !== undefined) this.#options.metrics.stream(session.hello.syncer).streaming.inc(1);
     this.#options.metrics.duplicates.set(this.#registry.duplicateNames);
   }
 
@@ -373,7 +373,7 @@ export class SyncServer {
     this.#managers.delete(session);
     if (session.hello !== undefined && session.stream !== undefined) {
       this.#registry.remove(session);
-      this.#options.metrics.stream(session.hello.syncer).streaming.add(-1);
+      this.#options.metrics.stream(session.hello.syncer).streaming.inc(-1);
       this.#options.metrics.duplicates.set(this.#registry.duplicateNames);
     }
     if (this.#sessions.size === 0) this.#drain?.onEmpty();
