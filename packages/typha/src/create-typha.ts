@@ -65,11 +65,6 @@ export interface Typha {
   stop(): Promise<void>;
 }
 
-type Lifecycle =
-  | { readonly name: "created" }
-  | { readonly name: "running"; readonly admin: HttpServerHandle | undefined }
-  | { readonly name: "stopping"; readonly done: Promise<void> };
-
 /**
  * Creates a Typha. No port or datastore is opened before `start`.
  *
@@ -80,7 +75,9 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   const adminListening = Promise.withResolvers<AddressInfo | undefined>();
   const parts = wire(config, deps, stopping.signal);
   const { datastore, listener, balancer, history, fleet, health, auth, limits } = parts;
-  let lifecycle: Lifecycle = { name: "created" };
+  let isStarted = false;
+  let stopped: Promise<void> | undefined;
+  let admin: HttpServerHandle | undefined;
   let webhook: Promise<HttpServerHandle> | undefined;
 
   /** Loads the webhook on demand, so that a Typha without it does not pay for its code. */
@@ -104,7 +101,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     });
   }
 
-  async function shutDown(admin: HttpServerHandle | undefined): Promise<void> {
+  async function shutDown(): Promise<void> {
     stopping.abort(new Error("Typha is stopping"));
     health.report();
     listener.close();
@@ -126,7 +123,8 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     listening: listener.listening.finally(() => health.report()),
     adminListening: adminListening.promise,
     start() {
-      assert(lifecycle.name === "created", "Typha can only be started once");
+      assert(!isStarted && stopped === undefined, "Typha can only be started once");
+      isStarted = true;
       auth.start(stopping.signal);
       if (config.LimitsConfigMapEnabled) void limits.followConfigMap(auth.fetch, deps.clock, stopping.signal);
       listener.start();
@@ -136,16 +134,11 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       health.report();
       void datastore.open(stopping.signal);
       if (config.WebhookCertFile !== "") webhook = startWebhook();
-      const admin = serveAdmin();
+      admin = serveAdmin();
       void Promise.resolve(admin?.listening).then(adminListening.resolve);
-      lifecycle = { name: "running", admin };
     },
     reload: (loaded) => limits.setLocal(loaded),
-    stop() {
-      if (lifecycle.name !== "stopping")
-        lifecycle = { name: "stopping", done: shutDown(lifecycle.name === "running" ? lifecycle.admin : undefined) };
-      return lifecycle.done;
-    },
+    stop: () => (stopped ??= shutDown()),
   };
 }
 

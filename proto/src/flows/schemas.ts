@@ -1,4 +1,4 @@
-/** The flow record as agents store it and Typha serves it. See docs/design/flows.md. */
+/** The flow record as agents upload it and the manager serves it. See docs/design/flows.md. */
 import * as v from "valibot";
 import { count } from "../admin/schemas.ts";
 import { doc, type Infer } from "../schema.ts";

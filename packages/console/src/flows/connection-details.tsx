@@ -49,7 +49,7 @@ export function ConnectionDetails({ connection }: { readonly connection: Connect
       </p>
       <p class="dim">{facts.filter(Boolean).join(", ")}</p>
       {status === "unanswered" && <p>No denial was recorded, but the destination never replied.</p>}
-      {latest.unverified && <p class="text-warn">Typha cannot confirm that this node ran the workload.</p>}
+      {latest.unverified && <p class="text-warn">The manager cannot confirm that this node ran the workload.</p>}
       {(isStoppedAtSource ? [latest] : connection.sides).map((flow) => (
         <Side key={flow.direction} flow={flow} />
       ))}

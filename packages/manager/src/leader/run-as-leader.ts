@@ -14,7 +14,6 @@ const LOG_INTERVAL_MS = 60_000;
 
 /** Runs `tasks` while this replica holds the Lease. Resolves once the manager has stopped and released it. */
 export async function runAsLeader(context: Context, tasks: readonly LeaderTask[]): Promise<void> {
-  if (tasks.length === 0) return;
   const { config, env, datastore, clock, logger, signal } = context;
   const loggedAtMs = new Map<string, number>();
   const warn = (error: unknown): void => {

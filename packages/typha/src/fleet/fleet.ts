@@ -72,20 +72,13 @@ export class Fleet {
 
   /** Returns the clients of all replicas that respond, and the names of the other replicas. */
   async clients(): Promise<FleetClientsView> {
-    const { replicas, unreachable } = await this.#states();
+    const { replicas, discoveryError } = await this.#states();
+    const unreachable = replicas.flatMap(({ name, value }) => (value === undefined ? name : []));
+    if (discoveryError !== undefined) unreachable.push(`unknown replicas (${discoveryError})`);
     const clients = replicas.flatMap(
       ({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [],
     );
     return { clients, unreachable };
-  }
-
-  /** Returns the other known replicas, which include this one until it has recognized itself. */
-  async #otherReplicas(): Promise<{ replicas: readonly TyphaReplica[]; discoveryError: string | undefined }> {
-    const discoveryError = await this.#discover();
-    const replicas = this.#replicas
-      .filter(({ id }) => id !== this.#self?.id)
-      .map((replica) => ({ ...replica, name: replica.name ?? this.#past.nameAt(replica.addresses[0] ?? "") }));
-    return { replicas, discoveryError };
   }
 
   /** Copies the other replicas' histories until `signal` aborts, because users open the console after one has failed. */
@@ -101,7 +94,7 @@ export class Fleet {
     const { clock, nodes } = this.#options;
     const { replicas, discoveryError, stopped } = await this.#readReplicas(ROUTES.peerState.url);
     const view = { ...assessFleet({ replicas, discoveryError, nodes: nodes(), nowMs: clock.nowMs() }), stopped };
-    return { replicas, discoveryError, view, unreachable: unreachableNames(replicas, discoveryError) };
+    return { replicas, discoveryError, view };
   }
 
   async #readReplicas(path: string) {
@@ -129,7 +122,11 @@ export class Fleet {
   /** Returns one result per replica, including this one, even if the list has several entries for a replica. */
   async #queryAll(path: string): Promise<{ results: readonly ReplicaResult[]; discoveryError: string | undefined }> {
     const { instance, name, local } = this.#options;
-    const { replicas: others, discoveryError } = await this.#otherReplicas();
+    const discoveryError = await this.#discover();
+    // These include this replica until it has recognized itself.
+    const others = this.#replicas
+      .filter(({ id }) => id !== this.#self?.id)
+      .map((replica) => ({ ...replica, name: replica.name ?? this.#past.nameAt(replica.addresses[0] ?? "") }));
     const results = await Promise.all(others.map((replica) => this.#query(replica, path)));
     const seen = new Set([instance]);
     const distinct = results.filter(
@@ -171,9 +168,4 @@ export class Fleet {
     let result: Promise<T> | undefined;
     return () => (result ??= load().finally(() => void this.#options.clock.after(ttlMs, () => (result = undefined))));
   }
-}
-
-function unreachableNames(results: readonly ReplicaResult[], discoveryError: string | undefined): string[] {
-  const names = results.flatMap(({ name, value }) => (value === undefined ? name : []));
-  return discoveryError === undefined ? names : [...names, `unknown replicas (${discoveryError})`];
 }

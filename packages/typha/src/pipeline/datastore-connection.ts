@@ -22,17 +22,14 @@ interface Options extends DatastoreOpeners, Pick<DatastoreInitializerOptions, "m
   readonly onProblemChanged: () => void;
 }
 
-type State =
-  | { readonly name: "opening"; readonly problem: string }
-  | { readonly name: "open"; readonly problem: string | undefined; readonly driver: DatastoreDriver };
-
 const RETRY_MS = 1000;
 const NOT_OPEN = "The datastore is not open yet";
 
 /** Opens, checks and initializes the datastore, retrying until it succeeds. */
 export class DatastoreConnection {
   readonly #options: Options;
-  #state: State = { name: "opening", problem: NOT_OPEN };
+  #driver: DatastoreDriver | undefined;
+  #problem: string | undefined = NOT_OPEN;
   #manifestProblems: readonly Problem[] = [];
 
   constructor(options: Options) {
@@ -41,7 +38,7 @@ export class DatastoreConnection {
 
   /** Why the datastore is not usable, or undefined if it is. */
   get problem(): string | undefined {
-    return this.#state.problem;
+    return this.#problem;
   }
 
   /** Current problems with the files of a directory datastore. */
@@ -52,7 +49,7 @@ export class DatastoreConnection {
   /** Opens the datastore and keeps it initialized until `signal` aborts. Never rejects. */
   async open(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
-    while (!signal.aborted && this.#state.name === "opening") {
+    while (!signal.aborted && this.#driver === undefined) {
       try {
         await this.#attempt(signal);
       } catch (error) {
@@ -67,7 +64,7 @@ export class DatastoreConnection {
 
   /** Closes the datastore driver. Abort `open` and stop all readers first. */
   async close(): Promise<void> {
-    if (this.#state.name === "open") await this.#state.driver.close();
+    await this.#driver?.close();
   }
 
   async #attempt(signal: AbortSignal): Promise<void> {
@@ -84,7 +81,8 @@ export class DatastoreConnection {
         return;
       }
       onOpen(driver);
-      this.#state = { name: "open", driver, problem: undefined };
+      this.#driver = driver;
+      this.#problem = undefined;
       await initializer?.initializeInBackground(signal);
       await initializer?.keepInitialized(this.#options.isUninitialized, signal);
     } finally {
@@ -93,8 +91,7 @@ export class DatastoreConnection {
   }
 
   #setProblem(problem: string | undefined): void {
-    const state = this.#state;
-    this.#state = state.name === "open" ? { ...state, problem } : { ...state, problem: problem ?? NOT_OPEN };
+    this.#problem = problem ?? (this.#driver === undefined ? NOT_OPEN : undefined);
     this.#options.onProblemChanged();
   }
 }

@@ -36,7 +36,11 @@ export function typhaReplicas(
     const port = ports.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
     if (port === undefined) continue;
     for (const endpoint of endpoints) {
-      const { addresses = [], conditions = {} } = endpoint;
+      const {
+        addresses = [],
+        conditions = {},
+        targetRef,
+      }: typeof endpoint & { readonly targetRef?: Target } = endpoint;
       const [address] = addresses;
       if (address === undefined) continue;
       const id = identityOf(endpoint, address);
@@ -47,7 +51,7 @@ export function typhaReplicas(
       if (known?.state === "ready" && state !== "ready") continue;
       const hostPorts = addresses.map((host) => joinHostPort(host, port));
       const all = new Set([...(known?.state === state ? known.addresses : []), ...hostPorts]);
-      byId.set(id, { id, name: nameOf(endpoint), state, addresses: [...all].toSorted(byFamily) });
+      byId.set(id, { id, name: targetRef?.name, state, addresses: [...all].toSorted(byFamily) });
     }
   }
   return [...byId.values()].toSorted((a, b) => compareStrings(a.id, b.id));
@@ -56,10 +60,6 @@ export function typhaReplicas(
 /** Returns the replicas at the addresses of the `Peers` setting. Their state is unknown, so all count as ready. */
 export function staticReplicas(addresses: readonly string[]): readonly TyphaReplica[] {
   return [...new Set(addresses)].map((address) => ({ id: address, addresses: [address], state: "ready" }));
-}
-
-function nameOf(endpoint: { readonly addresses?: unknown; readonly targetRef?: Target }): string | undefined {
-  return endpoint.targetRef?.name;
 }
 
 /** Identifies an endpoint by pod, then node, then address. Typha uses the host network, so a node has one replica. */

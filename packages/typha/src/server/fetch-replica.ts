@@ -34,15 +34,10 @@ export async function fetchReplica<T>(options: ReplicaRequest<T>): Promise<T> {
 
 /** Sends a GET request. Rejects unless the response has status 200. */
 async function requestReplica({ address, path, name, tls, signal }: ReplicaRequest<unknown>): Promise<IncomingMessage> {
-  const options = { agent: false, signal };
+  const options = { agent: false, signal, ...(tls && tlsOptions(tls)) };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const request =
-      tls === undefined
-        ? httpRequest(`http://${address}${path}`, options)
-        : httpsRequest(`https://${address}${path}`, { ...options, ...tlsOptions(tls) });
-    request.on("response", resolve);
-    request.on("error", reject);
-    request.end();
+    const url = `${tls ? "https" : "http"}://${address}${path}`;
+    (tls ? httpsRequest : httpRequest)(url, options, resolve).on("error", reject).end();
   });
   if (response.statusCode === 200) return response;
   response.destroy();

@@ -2,7 +2,6 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { FastifyRequest } from "fastify";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
 import { type PeerState, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
@@ -172,7 +171,9 @@ export class SyncEndpoint {
     if (peerViews !== undefined) {
       app.route({
         ...ROUTES.peerState,
-        onRequest: this.#requireReplica,
+        onRequest: async ({ socket }) => {
+          if (this.#peers.get(socket)?.isReplica !== true) throw httpError(403, "A Typha certificate is required");
+        },
         handler: ({ query }) => ({ ...peerViews.state(), ...(query.brief && { clients: [], objects: [] }) }),
       });
     }
@@ -198,10 +199,6 @@ export class SyncEndpoint {
     });
     return requestListener(app);
   }
-
-  readonly #requireReplica = async ({ socket }: Pick<FastifyRequest, "socket">): Promise<void> => {
-    if (this.#peers.get(socket)?.isReplica !== true) throw httpError(403, "A Typha certificate is required");
-  };
 
   #track(socket: Socket, peer: Peer): void {
     this.#peers.set(socket, peer);

@@ -1,6 +1,5 @@
 import { constants, createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import type { TlsOptions } from "node:tls";
 import { messageOf } from "@bulrush/base";
 import { identityOf, type IdentityRule } from "@bulrush/proto";
@@ -39,26 +38,19 @@ export interface TlsMaterial extends TlsFiles {
  * @throws TyphaError TYPHA_TLS_FILE if a file is unreadable or invalid.
  */
 export function readTlsMaterial(settings: SyncTlsSettings): TlsMaterial {
+  return checkTlsFiles(settings, readTlsFiles(settings));
+}
+
+/** Reads the TLS files without validating them. Throws TYPHA_TLS_FILE if a file is unreadable. */
+export function readTlsFiles({ keyFile, certFile, caFile }: SyncTlsSettings): TlsFiles {
   const read = (file: string): Buffer => {
     try {
       return readFileSync(file);
     } catch (cause) {
-      throw readError(file, cause);
+      throw fileError(file, `Cannot read ${file}: ${messageOf(cause)}`, cause);
     }
   };
-  return checkTlsFiles(settings, {
-    key: read(settings.keyFile),
-    cert: read(settings.certFile),
-    ca: read(settings.caFile),
-  });
-}
-
-/** Reads the TLS files without validating them. Rejects with TYPHA_TLS_FILE if a file is unreadable. */
-export async function readTlsFiles(settings: SyncTlsSettings): Promise<TlsFiles> {
-  const read = (file: string): Promise<Buffer> =>
-    readFile(file).catch((cause: unknown) => Promise.reject(readError(file, cause)));
-  const [key, cert, ca] = await Promise.all([read(settings.keyFile), read(settings.certFile), read(settings.caFile)]);
-  return { key, cert, ca };
+  return { key: read(keyFile), cert: read(certFile), ca: read(caFile) };
 }
 
 export function sameTlsFiles(a: TlsFiles, b: TlsFiles): boolean {
@@ -89,10 +81,6 @@ export function checkTlsFiles(settings: SyncTlsSettings, files: TlsFiles, nowMs?
 
 function fileError(file: string, message: string, cause?: unknown): TyphaError {
   return new TyphaError(message, { code: "TYPHA_TLS_FILE", cause, data: { file } });
-}
-
-function readError(file: string, cause: unknown): TyphaError {
-  return fileError(file, `Cannot read ${file}: ${messageOf(cause)}`, cause);
 }
 
 function replicaRuleOf(certificate: X509Certificate): IdentityRule | undefined {

@@ -22,7 +22,7 @@ const POLL_INTERVAL_MS = 10_000;
  * Invalid files are ignored, and reported only if the next poll finds the same error, because a rotation may be half
  * written.
  *
- * Invariant: a read or a timer is pending until `close`.
+ * Invariant: a timer is pending until `close`.
  */
 export class TlsReloader {
   readonly #options: TlsReloaderOptions;
@@ -30,7 +30,6 @@ export class TlsReloader {
   /** The error from the last attempt to reload the TLS files, and whether it has been reported. */
   #failure: { readonly reason: string; isReported: boolean } | undefined = undefined;
   #cancelTimer: CancelTimer = () => {};
-  #closed = false;
 
   constructor(options: TlsReloaderOptions) {
     this.#options = options;
@@ -49,23 +48,20 @@ export class TlsReloader {
   }
 
   close(): void {
-    this.#closed = true;
     this.#cancelTimer();
   }
 
   #schedule(): void {
-    if (this.#closed) return;
-    this.#cancelTimer = this.#options.clock.after(
-      POLL_INTERVAL_MS,
-      () => void this.#poll().then(() => this.#schedule()),
-    );
+    this.#cancelTimer = this.#options.clock.after(POLL_INTERVAL_MS, () => {
+      this.#poll();
+      this.#schedule();
+    });
   }
 
-  async #poll(): Promise<void> {
+  #poll(): void {
     const { settings, clock, logger, onReloaded, onResult } = this.#options;
     try {
-      const files = await readTlsFiles(settings);
-      if (this.#closed) return;
+      const files = readTlsFiles(settings);
       if (sameTlsFiles(files, this.#material)) {
         this.#failure = undefined;
         return;
@@ -77,7 +73,6 @@ export class TlsReloader {
       onResult("reloaded");
       logger.info("Reloaded TLS certificates", { expiresAt: new Date(material.expiresAtMs).toISOString() });
     } catch (error) {
-      if (this.#closed) return;
       const reason = messageOf(error);
       if (this.#failure?.reason !== reason) {
         this.#failure = { reason, isReported: false };
