@@ -3,13 +3,13 @@ import {
   bool,
   commonSettings,
   existingFile,
-  host,
   oneOf,
   port,
   type SettingsTable,
   text,
   type ValuesOf,
 } from "@bulrush/config";
+import { SERVER_SETTINGS } from "@bulrush/server";
 
 /** The parsed settings of a manager process. */
 export type ManagerConfig = ValuesOf<typeof MANAGER_TABLE>;
@@ -17,6 +17,7 @@ export type ManagerConfig = ValuesOf<typeof MANAGER_TABLE>;
 /** All settings of the manager, in the order of SETTINGS.md. They are read once, at startup. */
 export const MANAGER_TABLE = {
   ...commonSettings({ logFile: "", healthPort: 9086, metricsPort: 9085 }),
+  ...SERVER_SETTINGS,
   StateDir: {
     type: text("path"),
     default: "auto",
@@ -45,43 +46,17 @@ export const MANAGER_TABLE = {
     doc: "Token of Typha's `ManagerServiceAccount`, for the audience `bulrush-typha`.",
   },
 
-  ServerHost: { type: host(), critical: true, doc: "Address for uploads and the webhook. Defaults to all addresses." },
   ServerPort: { type: port(), default: 5474, doc: "Port to which agents upload flows." },
-  ServerKeyFile: { type: existingFile(), critical: true, doc: "Key of the upload port's certificate." },
-  ServerCertFile: { type: existingFile(), critical: true, doc: "Certificate of the upload port." },
-  CAFile: { type: existingFile(), critical: true, doc: "CA that the agents' certificates must chain to." },
-  ClientCN: { type: text(), doc: "Common name that an agent's certificate must have." },
-  ClientURISAN: { type: text(), doc: "URI SAN that an agent's certificate must have, unless `ClientCN` matches." },
   AgentServiceAccount: {
     type: text(),
     doc: "Name of the agents' ServiceAccount in `K8sNamespace`. If set, each upload must prove its node name with a token of this account for the audience `bulrush-manager`.",
   },
   K8sNamespace: { type: text(), default: "kube-system", doc: "Namespace of the manager, its Lease and the agents." },
 
-  AdminAuthentication: {
-    type: oneOf(["auto", "kubernetes", "none"]),
-    default: "auto",
-    critical: true,
-    doc: "`kubernetes` requires a bearer token for the API, on loopback too. `auto` means `kubernetes` in a cluster.",
-  },
-  AdminHost: {
-    type: host(),
-    default: "localhost",
-    doc: "Address of the API and console. A non-loopback address requires the upload port's TLS settings and a client certificate signed by `CAFile`.",
-  },
   AdminPort: { type: port(), default: 9087, doc: "Port of the API and console; 0 disables them." },
   ConsoleDir: { type: text(), doc: "Directory of the built console. If set, the API serves it at `/`." },
 
   WebhookPort: { type: port(), default: 5476, doc: "Port of the advice webhook, on `ServerHost`." },
-  WebhookCertFile: {
-    type: text("path"),
-    doc: "Certificate of the advice webhook, which is served only if this is set.",
-  },
-  WebhookKeyFile: { type: text("path"), doc: "Key of the webhook's certificate." },
-  WebhookTokenFile: {
-    type: text("path"),
-    doc: "File with the secret that callers of the webhook must present in the path.",
-  },
 
   PolicyStatus: {
     type: oneOf(["off", "events", "annotations"]),
@@ -95,5 +70,4 @@ export const MANAGER_TABLE = {
   },
   FlowLogsFileEnabled: { type: bool(), doc: "Also write each uploaded flow to a file, as a line of JSON." },
   FlowLogsFileDirectory: { type: text("path"), default: "/var/log/calico/flowlogs", doc: "Directory of that file." },
-  DebugMemoryProfilePath: { type: text("path"), doc: "File to which SIGUSR1 writes a V8 heap snapshot." },
 } satisfies SettingsTable;

@@ -2,7 +2,6 @@ import {
   authority,
   bool,
   commonSettings,
-  existingFile,
   host,
   int,
   listOf,
@@ -15,6 +14,7 @@ import {
   type ValuesOf,
 } from "@bulrush/config";
 import { DEFAULT_LIMITS, LIMITS_CONFIG_MAP } from "@bulrush/proto/admin";
+import { SERVER_SETTINGS } from "@bulrush/server";
 
 /** The parsed settings of a Typha process. Times are in seconds. */
 export type TyphaConfig = ValuesOf<typeof TYPHA_TABLE>;
@@ -25,6 +25,7 @@ export type TyphaConfig = ValuesOf<typeof TYPHA_TABLE>;
  */
 export const TYPHA_TABLE = {
   ...commonSettings({ logFile: "/var/log/calico/typha.log", healthPort: 9098, metricsPort: 9093 }),
+  ...SERVER_SETTINGS,
   InitializeDatastore: {
     type: oneOf(["auto", "always", "never"]),
     default: "auto",
@@ -87,16 +88,7 @@ export const TYPHA_TABLE = {
     default: 120,
     doc: "A client is disconnected if a write to it takes longer than this.",
   },
-  ServerHost: { type: host(), critical: true, doc: "Address of the sync server. Defaults to all addresses." },
   ServerPort: { type: port(), default: 0, doc: "Port of the sync server; 0 means 5473." },
-  ServerKeyFile: { type: existingFile(), critical: true, doc: "Key of the server certificate." },
-  ServerCertFile: { type: existingFile(), critical: true, doc: "Certificate of the sync server." },
-  CAFile: { type: existingFile(), critical: true, doc: "CA that client certificates must chain to." },
-  ClientCN: { type: text(), doc: "Common name that a client certificate must have." },
-  ClientURISAN: {
-    type: text(),
-    doc: "URI SAN that a client certificate must have. If `ClientCN` is also set, either match is sufficient.",
-  },
   AgentServiceAccount: {
     type: text(),
     doc: "Name of the agents' ServiceAccount in `K8sNamespace`. If set, each client must prove its node name with a token of this account for the audience `bulrush-typha`.",
@@ -107,28 +99,8 @@ export const TYPHA_TABLE = {
     doc: "Name of the manager's ServiceAccount in `K8sNamespace`. With `AgentServiceAccount`, only its tokens open the full stream, and the fleet views on the sync port.",
   },
 
-  AdminAuthentication: {
-    type: oneOf(["auto", "kubernetes", "none"]),
-    default: "auto",
-    critical: true,
-    doc: "`kubernetes` requires a bearer token whose user may get `typha-admin.bulrush.io`, on loopback too. `auto` means `kubernetes` with the Kubernetes datastore, or with etcd in a pod.",
-  },
-  AdminHost: {
-    type: host(),
-    default: "localhost",
-    doc: "Address of the admin API. A non-loopback address requires the server's TLS settings and a client certificate signed by `CAFile`.",
-  },
   AdminPort: { type: port(), default: 9097, doc: "Port of the admin API; 0 disables it." },
   WebhookPort: { type: port(), default: 5475, doc: "Port of the validating webhook, on `ServerHost`." },
-  WebhookCertFile: {
-    type: text("path"),
-    doc: "Certificate of the validating webhook, which is served only if this is set. Typha waits for a missing file.",
-  },
-  WebhookKeyFile: { type: text("path"), doc: "Key of the webhook's certificate." },
-  WebhookTokenFile: {
-    type: text("path"),
-    doc: "File with the secret that callers must present in the path `/validate/TOKEN`. Without this file, the webhook accepts any caller and checks each object alone, without the cluster's state.",
-  },
   BGPRequired: {
     type: bool(),
     default: false,
@@ -203,10 +175,6 @@ export const TYPHA_TABLE = {
   K8sServiceName: { type: text(), default: "calico-typha", doc: "Name of Typha's Service." },
   K8sPortName: { type: text(), default: "calico-typha", doc: "Name of the sync port in Typha's Service." },
 
-  DebugMemoryProfilePath: {
-    type: text("path"),
-    doc: "File to which SIGUSR1 writes a V8 heap snapshot (`.heapsnapshot`). `<timestamp>` is replaced with the local time. Writing blocks Typha, for several seconds with a large cache.",
-  },
   DebugHost: {
     type: host(),
     default: "localhost",
