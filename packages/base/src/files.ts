@@ -1,4 +1,4 @@
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { hasCode, ignoreMissing } from "./coded-error.ts";
@@ -51,5 +51,23 @@ export function listDirectory(path: string): string[] {
     return readdirSync(path);
   } catch (error) {
     return ignoreMissing(error) ?? [];
+  }
+}
+
+/** Returns a file's text, or undefined if it does not exist. Throws other `node:fs` errors. */
+export function readIfExists(path: string): string | undefined {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    return ignoreMissing(error);
+  }
+}
+
+/** Returns a file's text, or "" if it cannot be read. */
+export function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
   }
 }

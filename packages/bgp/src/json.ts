@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
-import { replaceFile } from "@bulrush/base/files";
+import { tryParseJson } from "@bulrush/base";
+import { readOrEmpty, replaceFile } from "@bulrush/base/files";
 import { isObject, type JsonObject } from "@bulrush/model";
 
 /** Returns an object's fields, or none for any other value. */
@@ -9,11 +9,7 @@ export function fieldsOf(value: unknown): JsonObject {
 
 /** Returns the fields of a JSON file, or none if it is missing or corrupt. */
 export function readFields(file: string): JsonObject {
-  try {
-    return fieldsOf(JSON.parse(readFileSync(file, "utf8")));
-  } catch {
-    return {};
-  }
+  return fieldsOf(tryParseJson(readOrEmpty(file)));
 }
 
 /** Replaces a JSON file atomically. Only its owner can read it. */

@@ -1,10 +1,11 @@
 /** Serves Typha's and the manager's admission webhooks. See docs/reference/admission.md#validating-webhook. */
 import { hash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Transferable } from "node:worker_threads";
-import { ignoreMissing, messageOf, readAtMost } from "@bulrush/base";
+import { messageOf, readAtMost } from "@bulrush/base";
+import { readIfExists } from "@bulrush/base/files";
 import { type HttpServerHandle, serveHttp } from "@bulrush/service";
 import { FairWorkers, type FairWorkersOptions } from "./fair-workers.ts";
 import { httpError, statusOf } from "./http-app.ts";
@@ -69,7 +70,8 @@ export function serveWebhook(options: WebhookOptions): HttpServerHandle {
     logger.warn("The webhook has no token, and checks each object alone", { file: config.WebhookTokenFile });
 
   async function answer(request: IncomingMessage, done: AbortController): Promise<object> {
-    const token = readToken(config.WebhookTokenFile);
+    // The file is read for each request, so that a new token needs no restart.
+    const token = readIfExists(config.WebhookTokenFile)?.trim() || undefined;
     const [path = "", query = ""] = (request.url ?? "").split("?");
     // Comparing digests keeps the time of the comparison independent of the token.
     if (token !== undefined && hash("sha256", path) !== hash("sha256", `${options.path}/${token}`)) {
@@ -146,13 +148,4 @@ async function readBody(request: IncomingMessage, head: Buffer): Promise<Buffer>
   const rest = await readAtMost(request.iterator({ destroyOnReturn: false }), MAX_BODY_BYTES - head.length);
   if (rest === undefined) throw httpError(413, `the review exceeds ${MAX_BODY_BYTES / 2 ** 20} MiB`);
   return Buffer.concat([head, rest]);
-}
-
-/** Reads the file for each request, so that a new token needs no restart. Throws if it exists but is unreadable. */
-function readToken(file: string): string | undefined {
-  try {
-    return readFileSync(file, "utf8").trim() || undefined;
-  } catch (error) {
-    return ignoreMissing(error);
-  }
 }

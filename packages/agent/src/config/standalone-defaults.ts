@@ -1,5 +1,6 @@
-import { globSync, readFileSync } from "node:fs";
+import { globSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { readOrEmpty } from "@bulrush/base/files";
 import { type FelixConfig, isStandalone, STANDALONE_FAILSAFE_PORTS } from "@bulrush/config";
 import { datastoreOf } from "../source/datastore-writer.ts";
 
@@ -34,7 +35,7 @@ export function sshPorts(configFile: string = SSHD_CONFIG): number[] {
   // The iterator also visits the files that are added while it runs.
   const files = new Set([configFile]);
   for (const file of files.values().take(MAX_SSHD_FILES))
-    for (const line of readLines(file)) {
+    for (const line of readOrEmpty(file).split("\n")) {
       const [keyword = "", ...values] = line
         .replaceAll(/#.*|"/g, "")
         .trim()
@@ -47,12 +48,4 @@ export function sshPorts(configFile: string = SSHD_CONFIG): number[] {
           files.add(included);
     }
   return ports.filter((port) => Number.isInteger(port) && port > 0 && port <= 65_535);
-}
-
-function readLines(file: string): string[] {
-  try {
-    return readFileSync(file, "utf8").split("\n");
-  } catch {
-    return [];
-  }
 }

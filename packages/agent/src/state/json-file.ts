@@ -1,16 +1,12 @@
-import { readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { replaceFile } from "@bulrush/base/files";
+import { tryParseJson } from "@bulrush/base";
+import { readOrEmpty, replaceFile } from "@bulrush/base/files";
 import { SerialQueue } from "../serial-queue.ts";
 
 /** Reads a JSON file from the state directory. Returns undefined if `directory` is "" or the file is unreadable. */
 export function readJsonFile(directory: string, name: string): unknown {
-  try {
-    return directory === "" ? undefined : JSON.parse(readFileSync(join(directory, name), "utf8"));
-  } catch {
-    return undefined;
-  }
+  return directory === "" ? undefined : tryParseJson(readOrEmpty(join(directory, name)));
 }
 
 /**

@@ -50,7 +50,10 @@ export const testCommand: Command = withOutputFormat({
     const [path, ...extraArgs] = args.positionals;
     if (path === undefined || extraArgs.length > 0)
       throw usageError("Specify exactly one test file: bulrushctl test FILE");
-    const file = readTestFile(await readText(path), path);
+    const text = await readFile(path, "utf8").catch((error: unknown) => {
+      throw inputError(`Cannot read "${path}": ${messageOf(error)}`, error);
+    });
+    const file = readTestFile(text, path);
     const cluster = await readStateUnderTest(file, path, args, io);
     // Skipping an invalid policy could allow traffic that no test covers, so invalid manifests fail the run.
     const invalidSummary = summarizeInvalid(cluster.problems);
@@ -84,12 +87,4 @@ async function readStateUnderTest(file: TestFile, path: string, args: Arguments,
     throw usageError(`Nothing to test: specify -f PATH or --live, or "manifests" in ${path}`);
   const paths = file.manifests.map((manifest) => (isAbsolute(manifest) ? manifest : join(dirname(path), manifest)));
   return requireEndpoints(await readAnalysisState(paths, args, io));
-}
-
-async function readText(path: string): Promise<string> {
-  try {
-    return await readFile(path, "utf8");
-  } catch (error) {
-    throw inputError(`Cannot read "${path}": ${messageOf(error)}`, error);
-  }
 }

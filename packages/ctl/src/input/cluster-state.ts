@@ -1,4 +1,4 @@
-import { systemClock } from "@bulrush/base";
+import { setOrDelete, systemClock } from "@bulrush/base";
 import { createSyncer, openDatastore } from "@bulrush/datastore";
 import type { Input } from "@bulrush/analysis/diff";
 import { type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
@@ -82,10 +82,8 @@ export async function readLiveState(io: CommandIo): Promise<ClusterState> {
     budget: config.budget,
     callbacks: {
       onUpdates(updates) {
-        for (const update of updates) {
-          if (update.value === undefined) updatesByPath.delete(update.path);
-          else updatesByPath.set(update.path, update);
-        }
+        for (const update of updates)
+          setOrDelete(updatesByPath, update.path, update.value === undefined ? undefined : update);
       },
       onStatusUpdated(status) {
         if (status === "in-sync") inSync.resolve();

@@ -1,3 +1,4 @@
+import { setOrDelete } from "@bulrush/base";
 import type { CalcGraph, CalcMessage } from "@bulrush/calc";
 import { type SyncerCallbacks, type SyncStatus, type Update, updateInEffect } from "@bulrush/model";
 import { createSyncedGraph } from "./graph.ts";
@@ -25,10 +26,8 @@ export class StreamedHost implements SyncerCallbacks {
       this.#graph.onUpdates(updates);
       return;
     }
-    for (const update of updates) {
-      if (update.value === undefined) this.#buffered.delete(update.path);
-      else this.#buffered.set(update.path, update);
-    }
+    for (const update of updates)
+      setOrDelete(this.#buffered, update.path, update.value === undefined ? undefined : update);
   }
 
   onStatusUpdated(status: SyncStatus): void {

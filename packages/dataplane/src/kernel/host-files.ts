@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { hasCode, ignoreMissing } from "@bulrush/base";
 
 /**
  * Access to small files that other processes on the host read. All calls are synchronous and throw `node:fs` errors.
@@ -34,20 +35,8 @@ const FILE_MODE = 0o644;
 
 export function hostFiles(): HostFiles {
   return {
-    read(path) {
-      try {
-        return readFileSync(path, "utf8");
-      } catch (error) {
-        return fallbackIfMissing(error, undefined);
-      }
-    },
-    list(directory) {
-      try {
-        return readdirSync(directory);
-      } catch (error) {
-        return fallbackIfMissing(error, []);
-      }
-    },
+    read: (path) => unlessMissing(() => readFileSync(path, "utf8")),
+    list: (directory) => unlessMissing(() => readdirSync(directory)) ?? [],
     write(path, text, { isDurable = false } = {}) {
       const directory = dirname(path);
       mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE });
@@ -71,8 +60,10 @@ function syncDirectory(directory: string): void {
   }
 }
 
-function fallbackIfMissing<T>(error: unknown, fallback: T): T {
-  if (error instanceof Error && "code" in error && (error.code === "ENOENT" || error.code === "ENOTDIR"))
-    return fallback;
-  throw error;
+function unlessMissing<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    return hasCode(error, "ENOTDIR") ? undefined : ignoreMissing(error);
+  }
 }

@@ -1,17 +1,11 @@
-import { readFileSync, writeFileSync } from "node:fs";
-import { ignoreMissing } from "@bulrush/base";
+import { writeFileSync } from "node:fs";
+import { readIfExists } from "@bulrush/base/files";
 import type { Sysctls } from "./kernel.ts";
 
 /** Returns an accessor for kernel parameters that are exposed as files. `pathOf` maps a parameter name to its file. */
 function settingFiles(pathOf: (name: string) => string): Sysctls {
   return {
-    read(name) {
-      try {
-        return readFileSync(pathOf(name), "latin1").trimEnd();
-      } catch (error) {
-        return ignoreMissing(error);
-      }
-    },
+    read: (name) => readIfExists(pathOf(name))?.trimEnd(),
     write(name, value) {
       // Open without O_CREAT, so that a write for a deleted interface fails even in a test's ordinary directory.
       writeFileSync(pathOf(name), `${value}\n`, { flag: "r+" });

@@ -1,6 +1,7 @@
-import { readFileSync, readlinkSync } from "node:fs";
+import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { hasCode, tryParseJson } from "@bulrush/base";
+import { readOrEmpty } from "@bulrush/base/files";
 import { isObject } from "@bulrush/model";
 
 /** Identifies the process that holds a lock, in enough detail to check whether it is still running. */
@@ -22,7 +23,7 @@ export function currentOwner(token: string): LockOwner {
   return {
     pid: process.pid,
     startTime: startTimeOf(process.pid) ?? "",
-    bootId: readTextOrEmpty("/proc/sys/kernel/random/boot_id"),
+    bootId: readOrEmpty("/proc/sys/kernel/random/boot_id").trim(),
     host: hostname(),
     pidNamespace: pidNamespace(),
     token,
@@ -73,7 +74,7 @@ export function isStaleLock(owner: LockOwner | undefined, current: LockOwner, ag
  * parentheses.
  */
 function startTimeOf(pid: number): string | undefined {
-  const stat = readTextOrEmpty(`/proc/${pid}/stat`);
+  const stat = readOrEmpty(`/proc/${pid}/stat`).trim();
   return stat === "" ? undefined : stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19];
 }
 
@@ -90,14 +91,6 @@ function isRunning(pid: number): boolean {
 function pidNamespace(): string {
   try {
     return readlinkSync("/proc/self/ns/pid");
-  } catch {
-    return "";
-  }
-}
-
-function readTextOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "utf8").trim();
   } catch {
     return "";
   }
