@@ -67,7 +67,7 @@ export {
 } from "./v1/value.ts";
 export {
   describeRollback,
-  formatDeadline,
+  formatTimestamp,
   ROLLBACK_ANNOTATIONS,
   rollbackOf,
   stateInEffect,

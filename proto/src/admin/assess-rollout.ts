@@ -1,6 +1,6 @@
 /** The status of single policies, by the rules that `assessFleet` applies to the manifests of `wait`. */
 import { formatList, getOrInsert, pluralize, truncate } from "@bulrush/base";
-import { describeRollback, formatDeadline } from "@bulrush/model";
+import { describeRollback, formatTimestamp } from "@bulrush/model";
 import { ANY_NAMESPACE, hasApplied, namespaceOf, unlistedNamespaces } from "./assess-fleet.ts";
 import type { PolicyVersion, Rollout } from "./fleet-schemas.ts";
 
@@ -54,7 +54,7 @@ export class RolloutAssessment {
     const { deadlineMs, hasPrevious } = rollback;
     if (nowMs >= deadlineMs)
       return { reason: "NotConfirmed", message: `The policy ${describeRollback(deadlineMs, hasPrevious, nowMs)}` };
-    const message = `${status.message}; reverts at ${formatDeadline(deadlineMs)} unless confirmed`;
+    const message = `${status.message}; reverts at ${formatTimestamp(deadlineMs)} unless confirmed`;
     return { ...status, message, deadlineMs };
   }
 

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { formatDeadline } from "@bulrush/model";
+import { formatTimestamp } from "@bulrush/model";
 import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { freePorts, IS_LONG, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
@@ -239,10 +239,10 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
   test("shows the version in effect before a deadline, after it, and after a confirmation", async () => {
     const setDeadline = (deadline: string | null): Promise<unknown> =>
       kube.admin.patch(native("web"), { metadata: { annotations: { "bulrush.io/confirm-by": deadline } } });
-    const future = formatDeadline(Date.now() + 3_600_000);
+    const future = formatTimestamp(Date.now() + 3_600_000);
     await setDeadline(future);
     await expectDescribed(native("web"), `Enforced on 3 of 3 nodes; reverts at ${future} unless confirmed`);
-    const soon = formatDeadline(Date.now() + 1500);
+    const soon = formatTimestamp(Date.now() + 1500);
     await setDeadline(soon);
     await expectDescribed(native("web"), `The policy was not confirmed by ${soon}, so it is not in effect`);
     await setDeadline(null);

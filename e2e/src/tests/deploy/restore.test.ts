@@ -7,7 +7,7 @@ import { systemClock } from "@bulrush/base";
 import { resourceIdOf, withPreviousSpec } from "@bulrush/convert";
 import { runCli } from "@bulrush/ctl/testing";
 import { datastoreConfigFromEnvironment, withDatastoreWriter } from "@bulrush/datastore";
-import { formatDeadline, type Resource } from "@bulrush/model";
+import { formatTimestamp, type Resource } from "@bulrush/model";
 import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
@@ -62,7 +62,7 @@ const annotationsOf = ({ metadata }: KubeObject) => (metadata["annotations"] ?? 
 
 function withTrial(object: KubeObject, deadlineMs: number, previous?: KubeObject): KubeObject {
   const annotations = {
-    [DEADLINE]: formatDeadline(deadlineMs),
+    [DEADLINE]: formatTimestamp(deadlineMs),
     ...(previous && { [PREVIOUS]: JSON.stringify(previous["spec"]) }),
   };
   return { ...object, metadata: { ...object.metadata, annotations } };
@@ -95,7 +95,7 @@ describe("restoring expired policies", { skip: skipWithoutKube() }, () => {
     for (const item of items) {
       await waitFor("a deadline is stored before it passes", () => {
         deadlineMs = Date.now() + 2000;
-        return kube.admin.patch(item, { metadata: { annotations: { [DEADLINE]: formatDeadline(deadlineMs) } } });
+        return kube.admin.patch(item, { metadata: { annotations: { [DEADLINE]: formatTimestamp(deadlineMs) } } });
       });
     }
     await waitFor("the deadline", () => Date.now() >= deadlineMs);

@@ -4,7 +4,7 @@ import {
   applyDefaults,
   errorAt,
   type FieldPath,
-  formatDeadline,
+  formatTimestamp,
   isObject,
   type Issue,
   type JsonObject,
@@ -76,7 +76,7 @@ export function withRollback(resource: Resource, rollback: SpecRollback | undefi
   const { [ROLLBACK_ANNOTATIONS.deadline]: _deadline, [ROLLBACK_ANNOTATIONS.previous]: _previous, ...rest } = old ?? {};
   const annotations = {
     ...rest,
-    ...(rollback && { [ROLLBACK_ANNOTATIONS.deadline]: formatDeadline(rollback.deadlineMs) }),
+    ...(rollback && { [ROLLBACK_ANNOTATIONS.deadline]: formatTimestamp(rollback.deadlineMs) }),
     ...(rollback?.previous && { [ROLLBACK_ANNOTATIONS.previous]: JSON.stringify(rollback.previous) }),
   };
   return { ...resource, metadata: { ...metadata, ...(Object.keys(annotations).length > 0 && { annotations }) } };
@@ -127,7 +127,7 @@ export function checkRollback(stored: Resource | undefined, written: Resource, n
   if (after.issues.length > 0) return [];
   const isSameChange = isSameSpec && sameValue(before, after);
   if (after.deadlineMs <= nowMs) {
-    const message = `The deadline ${formatDeadline(after.deadlineMs)} has passed, so the spec would not take effect; remove the annotation or set a later time`;
+    const message = `The deadline ${formatTimestamp(after.deadlineMs)} has passed, so the spec would not take effect; remove the annotation or set a later time`;
     // A write of only labels or finalizers must succeed.
     return [(isSameChange ? warningAt : errorAt)(DEADLINE_PATH, message)];
   }

@@ -7,7 +7,7 @@ import {
   type StoredResource,
 } from "@bulrush/datastore";
 import { type ManifestResource, type Problem, problemOf, readRollback, resourceIdOf } from "@bulrush/convert";
-import { errorAt, formatDeadline, type Resource } from "@bulrush/model";
+import { errorAt, formatTimestamp, type Resource } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -89,7 +89,7 @@ export const apply: Command = withOutputFormat({
       await io.err.write(
         unconfirmed === 0
           ? "No policy changed, so nothing will be reverted.\n"
-          : `Run "bulrushctl confirm" before ${formatDeadline(deadlineMs)}, or the change will be reverted.\n`,
+          : `Run "bulrushctl confirm" before ${formatTimestamp(deadlineMs)}, or the change will be reverted.\n`,
       );
     }
     return exitCode;

@@ -7,7 +7,7 @@ import {
   type StoredResource,
   listStoredPolicies,
 } from "@bulrush/datastore";
-import { formatDeadline, objectName, type Resource } from "@bulrush/model";
+import { formatTimestamp, objectName, type Resource } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
@@ -92,7 +92,7 @@ function deadlineOf({ resource }: StoredResource): number {
 
 function describe(policies: readonly StoredResource[]): string {
   return formatList(
-    policies.map((stored) => `${objectName(resourceIdOf(stored.resource))} (${formatDeadline(deadlineOf(stored))})`),
+    policies.map((stored) => `${objectName(resourceIdOf(stored.resource))} (${formatTimestamp(deadlineOf(stored))})`),
   );
 }
 

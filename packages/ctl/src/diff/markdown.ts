@@ -1,7 +1,7 @@
 import { compareStrings, printable, truncate } from "@bulrush/base";
 import { networkPeer } from "@bulrush/analysis";
 import type { Comparison, FlowChange, Member } from "@bulrush/analysis/diff";
-import { timeText } from "../flows/read-record.ts";
+import { formatTimestamp } from "@bulrush/model";
 import { changedTrafficText, DNS_ADVICE } from "./print.ts";
 import { type Replay, replayReport } from "./replay.ts";
 
@@ -82,7 +82,15 @@ function summary({ added, removed, incomplete, losesDns }: Comparison, rows: rea
 export function replayMarkdown(replay: Replay, incomplete: readonly string[] = []): string {
   const { title, rows, notes } = replayReport(replay);
   const table = rows.map(({ effect, from, to, traffic, seen, lastMs, causes }) => {
-    const cells = [effect, code(from), code(to), escapeText(traffic), seen, timeText(lastMs), formatNames(causes)];
+    const cells = [
+      effect,
+      code(from),
+      code(to),
+      escapeText(traffic),
+      seen,
+      formatTimestamp(lastMs),
+      formatNames(causes),
+    ];
     return `| ${cells.join(" | ")} |`;
   });
   if (table.length > 0)

@@ -1,13 +1,13 @@
 /** Replays the flow record against the change that `diff` compares. */
 import { type BrokenConnection, replayChange, type ReplayResult } from "@bulrush/analysis/replay";
 import { addCount, formatList, hasCode, messageOf, pluralize, printable } from "@bulrush/base";
-import { type Key, sameValue, SERVICE_ACCOUNT_PROFILE_PREFIX, type Update } from "@bulrush/model";
+import { formatTimestamp, type Key, sameValue, SERVICE_ACCOUNT_PROFILE_PREFIX, type Update } from "@bulrush/model";
 import { whyIncomplete } from "@bulrush/proto/flows";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import type { SavedRecord } from "../flows/flow-file.ts";
-import { gapTexts, minCoverage, periodText, readRecord, timeText } from "../flows/read-record.ts";
+import { gapTexts, minCoverage, periodText, readRecord } from "../flows/read-record.ts";
 import { analysisInput, type ClusterState } from "../input/cluster-state.ts";
 
 /** Unanswered connections that are listed from one source, and to one port of a destination. More are likely a scan. */
@@ -133,7 +133,7 @@ export function replayText(replay: Replay, out: Output): string {
   const { title, rows, notes } = replayReport(replay);
   const lines = rows.flatMap(({ effect, from, to, traffic, seen, lastMs, causes }) => [
     out.style(effect === "breaks" ? "red" : "yellow", effect) +
-      printable(`  ${from} -> ${to}  ${traffic}  ${seen}, last seen ${timeText(lastMs)}`),
+      printable(`  ${from} -> ${to}  ${traffic}  ${seen}, last seen ${formatTimestamp(lastMs)}`),
     ...causes.map((cause) => `    ${printable(cause)}`),
   ]);
   return [title, ...lines, ...notes.map((note) => printable(note)), ""].join("\n");

@@ -1,5 +1,6 @@
 import { setTimeout } from "node:timers/promises";
 import { messageOf } from "@bulrush/base";
+import { formatTimestamp } from "@bulrush/model";
 import { connectionsOf, type FlowGap, flowKey, type FlowRecord, type RecordedFlow } from "@bulrush/proto/flows";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -10,7 +11,7 @@ import { printItems, printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { FILTER_OPTIONS, flowFilter } from "./flow-filter.ts";
 import { connectionCells, TITLES } from "./format-flow.ts";
-import { ageText, gapTexts, openRecord, RECORD_OPTIONS, reportCoverage, timeText } from "./read-record.ts";
+import { ageText, gapTexts, openRecord, RECORD_OPTIONS, reportCoverage } from "./read-record.ts";
 
 const POLL_INTERVAL_MS = 2000;
 const FOLLOW_HISTORY_MS = 60_000;
@@ -92,7 +93,7 @@ async function follow(
     if (!isText) await printItems(io.out, "ndjson", [...changed].reverse());
     else if (changed.size > 0) {
       const connections = connectionsOf(record.flows).filter((each) => each.flows.some((flow) => changed.has(flow)));
-      const rows = connections.map((each) => connectionCells(each, timeText));
+      const rows = connections.map((each) => connectionCells(each, formatTimestamp));
       widths = await printRows(io.out, TITLES, rows.reverse(), widths);
     }
     await io.out.flush();

@@ -1,5 +1,6 @@
 /** Reads the flow record from the manager or from files. */
 import { formatList, parseDurationNs, pluralize, printable, systemClock } from "@bulrush/base";
+import { formatTimestamp } from "@bulrush/model";
 import { coverageText, type FlowGap, type FlowQuery, MIN_COVERAGE_PERCENT, whyIncomplete } from "@bulrush/proto/flows";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
@@ -87,11 +88,6 @@ function timeOption(args: Arguments, name: string): number | undefined {
   throw usageError(`--${name} ${text} is neither a duration, such as 30m or 7d, nor a time in RFC 3339 format`);
 }
 
-/** Formats Unix milliseconds as an RFC 3339 time in whole seconds. */
-export function timeText(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
-}
-
 /** Formats a duration in one unit, such as 90s, 5m, 36h or 7d. */
 export function ageText(ms: number): string {
   const units = [["d", 86_400_000] as const, ["h", 3_600_000] as const, ["m", 60_000] as const];
@@ -102,7 +98,7 @@ export function ageText(ms: number): string {
 /** Returns "FROM to TO (7d) on 3 nodes, coverage 99.9%". */
 export function periodText({ fromMs, toMs, nodes, namespaces, coverage }: Omit<SavedRecord, "flows">): string {
   const scope = namespaces ? printable(`, only from and to namespace ${formatList(namespaces)}`) : "";
-  return `${timeText(fromMs)} to ${timeText(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}${scope}, ${printable(coverageText(coverage))}`;
+  return `${formatTimestamp(fromMs)} to ${formatTimestamp(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}${scope}, ${printable(coverageText(coverage))}`;
 }
 
 /** Describes gaps in a few lines, one for each cause, that are safe to print to a terminal. */
@@ -117,7 +113,7 @@ export function gapTexts(gaps: readonly FlowGap[]): string[] {
     const whose = namespace === undefined ? "" : ` of namespace ${namespace}`;
     const where = nodes.length === 0 ? "" : ` on ${formatList(nodes)}`;
     const parts = longestMs < toMs - fromMs ? ` (${group.length} gaps of up to ${ageText(longestMs)})` : "";
-    const when = `from ${timeText(fromMs)} to ${timeText(toMs)}${parts}`;
+    const when = `from ${formatTimestamp(fromMs)} to ${formatTimestamp(toMs)}${parts}`;
     return printable(`Flows${whose} may be missing${where} ${when}: ${message}`);
   });
   if (lines.length <= MAX_GAP_LINES) return lines;

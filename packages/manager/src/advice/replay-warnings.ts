@@ -1,7 +1,7 @@
 /** Warns about the recorded connections that a write breaks. See docs/reference/admission.md#broken-connections. */
 import type { BrokenConnection } from "@bulrush/analysis/replay";
 import { pluralize } from "@bulrush/base";
-import { formatDeadline } from "@bulrush/model";
+import { formatTimestamp } from "@bulrush/model";
 import { type FlowRecord, whyIncomplete } from "@bulrush/proto/flows";
 import { formatFindings } from "@bulrush/server/admission";
 import { replayWrite, type Write } from "./replay-state.ts";
@@ -29,7 +29,7 @@ export async function replayWarnings(
     const { from, to, traffic, count, answered, lastMs } = connection;
     const verb = unknown.includes(connection) ? "may break" : "breaks";
     const seen = `${pluralize(count, "time")}${answered > 0 ? "" : ", never answered"}`;
-    return `${subject} ${verb} ${from} -> ${to} ${traffic} (${seen}, last seen ${formatDeadline(lastMs)})`;
+    return `${subject} ${verb} ${from} -> ${to} ${traffic} (${seen}, last seen ${formatTimestamp(lastMs)})`;
   };
   const warnings = found.slice(0, MAX_LISTED).map(describe);
   if (found.length > MAX_LISTED)

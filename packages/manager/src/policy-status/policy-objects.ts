@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { copyString, hasCode, maxOf, sleep } from "@bulrush/base";
 import { type Collection, collectionPath, listAll, listPages, openWatch } from "@bulrush/kube";
 import {
-  formatDeadline,
+  formatTimestamp,
   formatKey,
   KIND_BY_KEY,
   objectName,
@@ -144,7 +144,7 @@ function writerOf(access: ClusterAccess, target: PolicySource["target"], policy:
   return ({ reason, message }: PolicyStatus) => {
     const { collection, kind, namespace, name, uid, generation, revision: resourceVersion, conditions } = policy;
     const nowMs = access.clock.nowMs();
-    const now = formatDeadline(nowMs);
+    const now = formatTimestamp(nowMs);
     const send = (method: string, path: string, type: string, body: object): Promise<unknown> =>
       access.transport.fetch({
         op: `Write the status of ${objectName(policy)}`,

@@ -31,14 +31,14 @@ export function stateInEffect(updates: readonly Update[], nowMs: number): Update
 }
 
 /** Formats a deadline in RFC 3339 format, in UTC and to the second. */
-export function formatDeadline(deadlineMs: number): string {
+export function formatTimestamp(deadlineMs: number): string {
   // oxlint-disable-next-line no-restricted-globals -- Formatting does not read the clock.
   return new Date(deadlineMs).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
 /** Describes an unconfirmed change at Unix time `nowMs`, in a phrase that follows the policy's name. */
 export function describeRollback(deadlineMs: number, hasPrevious: boolean, nowMs: number): string {
-  const deadline = formatDeadline(deadlineMs);
+  const deadline = formatTimestamp(deadlineMs);
   if (nowMs < deadlineMs)
     return `${hasPrevious ? "returns to its previous version" : "stops applying"} at ${deadline} unless it is confirmed`;
   return `was not confirmed by ${deadline}, so ${hasPrevious ? "its previous version is" : "it is not"} in effect`;

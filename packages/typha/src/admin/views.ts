@@ -1,12 +1,12 @@
 import { type Clock, compareStrings } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
+import { formatTimestamp } from "@bulrush/model";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
 import { type HealthAggregator, programVersion } from "@bulrush/service";
 import type { BgpFeed } from "../bgp/bgp-feed.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { LiveLimits } from "../config/live-limits.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
-import { formatTimestamp } from "../pipeline/kind-status.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { Balancer } from "../rebalance/balancer.ts";
 import type { NodeCounter } from "../rebalance/node-counter.ts";

@@ -1,6 +1,7 @@
 import { minOf, pluralize } from "@bulrush/base";
 import type { KindReport } from "@bulrush/datastore";
 import { formatProblem } from "@bulrush/convert";
+import { formatTimestamp } from "@bulrush/model";
 
 /** Maximum length of an error reason, to keep the readiness table readable. */
 const MAX_REASON_LENGTH = 240;
@@ -37,9 +38,4 @@ function formatInvalidObjects({ kind, invalid }: KindReport): readonly string[] 
   const first = formatProblem(oldest).slice(0, MAX_REASON_LENGTH);
   const count = pluralize(items, `invalid ${kind} object`);
   return [`${count} (since ${formatTimestamp(sinceMs)})${items === 1 ? "" : ", the oldest"}: ${first}`];
-}
-
-/** Formats Unix milliseconds as an ISO 8601 timestamp with second precision, such as `2026-11-30T02:00:00Z`. */
-export function formatTimestamp(ms: number): string {
-  return `${new Date(ms).toISOString().slice(0, 19)}Z`;
 }
