@@ -1,13 +1,10 @@
-import type { Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import { type DatastoreWriter, openStatusStore, withDatastoreWriter } from "@bulrush/datastore";
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
-import type { HealthAggregator, Logger, Metrics } from "@bulrush/service";
 import type { AgentListener } from "./agent.ts";
-import type { ProcessOptions } from "./config/local-settings.ts";
+import type { ModeContext } from "./mode/mode.ts";
 import { CniController } from "./network/cni-controller.ts";
 import { datastoreOf } from "./source/datastore-writer.ts";
-import type { SourceFactory } from "./source/source.ts";
 import { StatusReporter } from "./status/status-reporter.ts";
 import { TunnelAddresses } from "./tunnel/tunnel-addresses.ts";
 import { WireguardKeys } from "./tunnel/wireguard-keys.ts";
@@ -21,18 +18,12 @@ interface Controller extends AgentListener {
   stop(): void | Promise<void>;
 }
 
-interface ControllerContext extends Pick<ProcessOptions, "env"> {
+interface ControllerContext extends ModeContext {
   /**
    * The agent's settings as known before the datastore is read. Controllers receive the complete settings later,
    * through `onSettings`.
    */
   readonly config: FelixConfig;
-  readonly source: SourceFactory;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
-  readonly health: HealthAggregator;
-  readonly metrics: Metrics;
   readonly hasRules: () => boolean;
 }
 

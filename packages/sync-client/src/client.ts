@@ -303,7 +303,7 @@ class Client implements SyncClient {
       programVersion,
       stream: this.#stream,
       clientId: this.#clientId,
-      dialTimeoutMs: this.#options.dialTimeoutMs ?? 10_000,
+      dialTimeoutMs: 10_000,
       readTimeoutMs: positiveOr(this.#options.readTimeoutMs, 30_000),
       writeTimeoutMs: positiveOr(this.#options.writeTimeoutMs, 10_000),
       onHello: () => {

@@ -53,8 +53,6 @@ export interface SyncClientOptions {
   readonly readTimeoutMs?: number;
   /** The timeout for writing a message to the socket. Defaults to 10 s. */
   readonly writeTimeoutMs?: number;
-  /** The combined timeout for the TCP connection, TLS handshake and WebSocket upgrade. Defaults to 10 s. */
-  readonly dialTimeoutMs?: number;
   /** The initial and maximum backoff after all servers have failed. Default to 500 ms and 30 s, with 50% jitter. */
   readonly backoffInitialMs?: number;
   readonly backoffMaxMs?: number;

@@ -3,7 +3,7 @@ import type { Clock } from "@bulrush/base";
 import type { KubeSettings } from "@bulrush/kube";
 import type { Logger } from "@bulrush/service";
 import { addressServers } from "./discovery/address-servers.ts";
-import { serviceServers } from "./discovery/service-servers.ts";
+import { ServiceServers } from "./discovery/service-servers.ts";
 import { sliceFeed } from "./discovery/slice-feed.ts";
 import type { ServerAddress } from "./server-address.ts";
 import type { ServerSource } from "./server-source.ts";
@@ -47,7 +47,7 @@ export function typhaDiscovery(
   const kube = kubernetesConfig();
   const watch = (): Discovery => {
     const feed = sliceFeed({ kube, namespace, serviceName, clock });
-    const servers = serviceServers({ feed, serviceName, portName, clock, random, logger });
+    const servers = new ServiceServers({ feed, serviceName, portName, clock, random, logger });
     const close = (): void => {
       servers.close();
       feed.close();

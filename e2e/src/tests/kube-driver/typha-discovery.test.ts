@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { sliceFeed, serviceServers } from "@bulrush/sync-client/testing";
+import { sliceFeed, ServiceServers } from "@bulrush/sync-client/testing";
 import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
@@ -58,7 +58,7 @@ test("discovers Typha through its Service and tracks EndpointSlice changes", {
     clock,
   });
   const service = { serviceName: "calico-typha", portName: "calico-typha" };
-  const servers = serviceServers({ feed, ...service, clock, random: testRandom });
+  const servers = new ServiceServers({ feed, ...service, clock, random: testRandom });
   try {
     const { admin } = kube;
     await admin.create(slice("a", "calico-typha", ["10.0.0.1"]));

@@ -1,21 +1,9 @@
 import { join } from "node:path";
-import type { Clock } from "@bulrush/base";
-import type { FelixConfig } from "@bulrush/config";
-import type { DatastoreConfig } from "@bulrush/datastore";
-import type { Logger } from "@bulrush/service";
 import { MANIFESTS_DIRECTORY } from "../state/state-files.ts";
 import { datastoreOf } from "./datastore-writer.ts";
 import { datastoreSource } from "./datastore-source.ts";
-import type { SourceFactory } from "./source.ts";
+import type { SourceFactory, SourceOptions } from "./source.ts";
 import { typhaSource } from "./typha-source.ts";
-
-export interface ChooseSourceOptions {
-  readonly config: FelixConfig;
-  readonly env: Readonly<Record<string, string | undefined>>;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
-}
 
 /**
  * Returns a factory for the agent's source of updates: Typha if it is configured, otherwise the datastore. The returned
@@ -23,13 +11,9 @@ export interface ChooseSourceOptions {
  *
  * @throws SYNC_CLIENT_BAD_ADDRESS, SYNC_CLIENT_TLS_INCOMPLETE or DATASTORE_BAD_CONFIG if a setting is invalid.
  */
-export function chooseSource(options: ChooseSourceOptions): SourceFactory {
+export function chooseSource(options: SourceOptions): SourceFactory {
   const { config, clock, logger } = options;
-  if (config.TyphaAddr !== "" || config.TyphaK8sServiceName !== "") {
-    const kubernetesConfig = (): DatastoreConfig =>
-      datastoreOf({ ...config, DatastoreType: "kubernetes" }, options.env);
-    return typhaSource({ ...options, kubernetesConfig });
-  }
+  if (config.TyphaAddr !== "" || config.TyphaK8sServiceName !== "") return typhaSource(options);
   let datastore = datastoreOf(config, options.env);
   if (datastore.type === "file") {
     const saved = config.StateDir !== "" && { stateDirectory: join(config.StateDir, MANIFESTS_DIRECTORY) };

@@ -1,5 +1,10 @@
 import type { FelixConfig } from "@bulrush/config";
-import { type DatastoreConfig, datastoreConfigFromEnvironment, withEtcdSettings } from "@bulrush/datastore";
+import {
+  type DatastoreConfig,
+  datastoreConfigFromEnvironment,
+  type KubernetesDatastoreConfig,
+  withEtcdSettings,
+} from "@bulrush/datastore";
 
 /** Returns the datastore connection settings, even if the agent reads from Typha. Throws DATASTORE_BAD_CONFIG. */
 export function datastoreOf(config: FelixConfig, env: Readonly<Record<string, string | undefined>>): DatastoreConfig {
@@ -13,4 +18,9 @@ export function datastoreOf(config: FelixConfig, env: Readonly<Record<string, st
     },
     "FELIX_",
   );
+}
+
+/** Returns the settings of the Kubernetes API, for discovering a Service. Throws DATASTORE_BAD_CONFIG. */
+export function kubernetesOf(config: FelixConfig, env: Readonly<Record<string, string | undefined>>) {
+  return datastoreOf({ ...config, DatastoreType: "kubernetes" }, env) as KubernetesDatastoreConfig;
 }

@@ -1,5 +1,8 @@
+import type { Clock } from "@bulrush/base";
+import type { FelixConfig } from "@bulrush/config";
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
 import type { AddressChange, KindPosition, NodeReport } from "@bulrush/proto";
+import type { Logger } from "@bulrush/service";
 import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
 import type { DirectoryState } from "./directory-tracker.ts";
 
@@ -69,3 +72,12 @@ export interface Source {
  * defaults to `felix`.
  */
 export type SourceFactory = (callbacks: SourceCallbacks, syncer?: SyncerType) => Source;
+
+/** What the agent needs to connect to Typha, the datastore or the manager. */
+export interface SourceOptions {
+  readonly config: FelixConfig;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly logger: Logger;
+}

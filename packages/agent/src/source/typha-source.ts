@@ -1,8 +1,5 @@
-import { assert, type Clock } from "@bulrush/base";
-import type { FelixConfig } from "@bulrush/config";
-import type { DatastoreConfig } from "@bulrush/datastore";
 import { MAX_SCOPE_NAMESPACES, SHADOW_AGENT_INFO } from "@bulrush/proto";
-import { type Logger, programVersion } from "@bulrush/service";
+import { programVersion } from "@bulrush/service";
 import {
   createSyncClient,
   formatServerAddress,
@@ -11,34 +8,23 @@ import {
   typhaDiscovery,
   typhaTls,
 } from "@bulrush/sync-client";
-import type { SourceCallbacks, SourceFactory, SourceReport } from "./source.ts";
-
-export interface TyphaSourceOptions {
-  readonly config: FelixConfig;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
-  /**
-   * Returns the Kubernetes API settings for discovering Typha's Service. Called only if TyphaAddr is unset. May throw.
-   */
-  readonly kubernetesConfig: () => DatastoreConfig;
-}
+import { kubernetesOf } from "./datastore-writer.ts";
+import type { SourceCallbacks, SourceFactory, SourceOptions, SourceReport } from "./source.ts";
 
 /**
  * Returns a factory for an update source that connects to TyphaAddr or to an endpoint of Typha's Service. This function
  * validates the settings, so that agent startup can wait for them to be corrected. The returned factory never throws.
  *
- * @throws SYNC_CLIENT_TLS_INCOMPLETE, SYNC_CLIENT_BAD_ADDRESS, or an error from `kubernetesConfig`.
+ * @throws SYNC_CLIENT_TLS_INCOMPLETE, SYNC_CLIENT_BAD_ADDRESS, or DATASTORE_BAD_CONFIG.
  */
-export function typhaSource(options: TyphaSourceOptions): SourceFactory {
+export function typhaSource(options: SourceOptions): SourceFactory {
   const { config, clock, random, logger } = options;
   // The streams share one discovery, and only the main stream has this callback.
   let observer: SourceCallbacks | undefined;
-  const startDiscovery = typhaDiscovery(options, () => {
-    const kube = options.kubernetesConfig();
-    assert(kube.type === "kubernetes", "Typha discovery uses the Kubernetes API");
-    return { ...kube, onServers: async (servers) => observer?.onServers?.("the API server", servers) };
-  });
+  const startDiscovery = typhaDiscovery(options, () => ({
+    ...kubernetesOf(config, options.env),
+    onServers: async (servers) => observer?.onServers?.("the API server", servers),
+  }));
   const tls = typhaTls(config);
   // Typha sees the datastore's settings, but not the local ones.
   const allPeers = config.RouteSource === "WorkloadIPs";

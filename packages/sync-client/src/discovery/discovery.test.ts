@@ -4,7 +4,7 @@ import type { EndpointSliceResource } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
 import { addressServers } from "./address-servers.ts";
-import { type ServiceServers, serviceServers, type SliceEvent } from "./service-servers.ts";
+import { ServiceServers, type SliceEvent } from "./service-servers.ts";
 import { sliceServers } from "./slice-servers.ts";
 
 const SERVICE = { serviceName: "calico-typha", portName: "calico-typha" };
@@ -106,13 +106,13 @@ class FakeApi {
 
 function startDiscovery(api: FakeApi): { servers: ServiceServers; clock: ManualClock; changes: () => number } {
   const clock = new ManualClock();
-  const servers = serviceServers({ ...SERVICE, feed: api, clock, random: () => 0 });
+  const servers = new ServiceServers({ ...SERVICE, feed: api, clock, random: () => 0 });
   let changes = 0;
   servers.subscribe(() => void changes++);
   return { servers, clock, changes: () => changes };
 }
 
-test("serviceServers() lists once and then watches for changes", async () => {
+test("ServiceServers lists once and then watches for changes", async () => {
   const api = new FakeApi();
   api.slices = [slice("a", [endpoint("10.0.0.1")])];
   const { servers, clock, changes } = startDiscovery(api);
@@ -135,7 +135,7 @@ test("serviceServers() lists once and then watches for changes", async () => {
   servers.close();
 });
 
-test("serviceServers() uses unready endpoints only while none is ready, and reports changes of readiness", async (t) => {
+test("ServiceServers uses unready endpoints only while none is ready, and reports changes of readiness", async (t) => {
   const api = new FakeApi();
   const { servers, clock, changes } = startDiscovery(api);
   t.after(() => servers.close());
@@ -161,7 +161,7 @@ test("serviceServers() uses unready endpoints only while none is ready, and repo
   }
 });
 
-test("serviceServers() relists after a watch ends and keeps its servers during an API outage", async () => {
+test("ServiceServers relists after a watch ends and keeps its servers during an API outage", async () => {
   const api = new FakeApi();
   api.slices = [slice("a", [endpoint("10.0.0.1")])];
   const { servers, clock } = startDiscovery(api);
@@ -180,13 +180,13 @@ test("serviceServers() relists after a watch ends and keeps its servers during a
   servers.close();
 });
 
-test("serviceServers() reports the API error or a timeout until the first list succeeds", async () => {
+test("ServiceServers reports the API error or a timeout until the first list succeeds", async () => {
   const api = new FakeApi();
   api.slices = new Error("endpointslices is forbidden");
   const { servers, clock } = startDiscovery(api);
   await assert.rejects(servers.list(), /EndpointSlices of calico-typha: endpointslices is forbidden/);
   servers.close();
-  const silent = serviceServers({
+  const silent = new ServiceServers({
     ...SERVICE,
     feed: {
       list: () => new Promise(() => {}),

@@ -27,14 +27,6 @@ export interface ServiceServersOptions {
   readonly logger?: Logger;
 }
 
-/** A server source that watches a Kubernetes Service and must be closed after use. */
-export interface ServiceServers extends ServerSource {
-  /** Calls `onChange` whenever the server list changes. Returns a function that unsubscribes. */
-  subscribe(onChange: () => void): () => void;
-  /** Stops listing and watching. The last server list remains available. */
-  close(): void;
-}
-
 /** The timeout for listing EndpointSlices, which also bounds the wait for the first server list. */
 const LIST_TIMEOUT_MS = 10_000;
 
@@ -46,11 +38,7 @@ const LIST_TIMEOUT_MS = 10_000;
  *  list --slices--> watch --end--> list ...      backoff: 1 s doubling to 30 s, with 50% jitter
  * ```
  */
-export function serviceServers(options: ServiceServersOptions): ServiceServers {
-  return new ServiceWatcher(options);
-}
-
-class ServiceWatcher implements ServiceServers {
+export class ServiceServers implements ServerSource {
   readonly #options: ServiceServersOptions;
   readonly #backoff: Backoff;
   readonly #abort = new AbortController();
@@ -86,6 +74,7 @@ class ServiceWatcher implements ServiceServers {
     return () => void this.#listeners.delete(onChange);
   }
 
+  /** Stops listing and watching. The last server list remains available. */
   close(): void {
     this.#abort.abort(new Error("Service discovery was stopped"));
     this.#firstList.resolve();

@@ -4,7 +4,7 @@ import { createSyncClient, type SyncClient, type SyncClientOptions } from "../in
 
 export { AckTracker } from "../ack-tracker.ts";
 export { DedupeBuffer } from "../dedupe-buffer.ts";
-export { serviceServers } from "../discovery/service-servers.ts";
+export { ServiceServers } from "../discovery/service-servers.ts";
 export { sliceFeed } from "../discovery/slice-feed.ts";
 export { Session } from "../session.ts";
 export { ScriptedServer } from "./scripted-server.ts";
