@@ -35,7 +35,9 @@ export async function expectCoverage(site: Site, { startedMs, untilMs, blind }: 
   const slackMs = ledger.pods.length * SLACK_PER_POD_MS;
   // No manager has seen the pods that came and went during the outage.
   const seen = ledger.pods.filter(({ mayBeUnknown }) => !mayBeUnknown);
-  const [leastMs, mostMs] = [ledger.runningMs(fromMs, untilMs, seen), ledger.runningMs(fromMs, toMs)];
+  const leastMs = ledger.runningMs(fromMs, untilMs, seen);
+  const longest = ledger.pods.map((pod) => ({ ...pod, endMs: pod.foundMissingMs ?? pod.endMs ?? toMs }));
+  const mostMs = ledger.runningMs(fromMs, toMs, longest);
   expectWithin("The running time", runningMs, leastMs - seen.length * 1000, mostMs + slackMs);
 
   const stoppedMs = ledger.runningMs(untilMs, toMs);

@@ -10,6 +10,8 @@ export interface LedgerPod {
   /** When the pod got its address, and when it lost it, in Unix milliseconds. */
   readonly startMs: number;
   endMs?: number;
+  /** If no manager saw the pod end, when one was there again. */
+  foundMissingMs?: number;
   /** True if a manager may lack the evidence of who had the pod's address. */
   mayBeUnknown?: boolean;
 }

@@ -108,9 +108,11 @@ async function swapAddresses(site: Site): Promise<void> {
 }
 
 async function stopManagers(site: Site, { rounds, roundMs }: typeof OUTAGE.full): Promise<void> {
+  const before = [...site.pods.values()];
   for (const node of site.nodes) if (node.manager !== undefined) await site.stopManager(node, "SIGTERM");
   for (let round = 0; round < rounds; round++) await Promise.all([swapAddresses(site), sleep(roundMs)]);
   await startManagers(site);
+  for (const pod of before) pod.foundMissingMs = Date.now();
   await waitForRecord(site, PORTS.outage);
 }
 
