@@ -123,7 +123,7 @@ class Namer {
     const isEgress = flow.direction === "egress";
     const [ownEnd, farEnd] = isEgress ? [source, destination] : [destination, source];
     const own = this.#ownPeer(ownEnd, uploaded, report);
-    const far = this.#claimedPeer(farEnd, uploaded, report) ?? this.#peerAt(farEnd, uploaded, report);
+    const far = this.#claimedPeer(farEnd, uploaded, report) ?? this.#peerAt(farEnd, uploaded);
     if (own === undefined || far === undefined) return undefined;
     const ends = isEgress ? { source: own.peer, destination: far } : { source: far, destination: own.peer };
     const name = service && this.#serviceAt(service, flow.protocol, uploaded);
@@ -137,7 +137,7 @@ class Namer {
       ...(service && { service: name ? { ...address, name } : address }),
       ...(hasDomain && isTrusted && domain !== undefined && { domain }),
       node: report.node,
-      ...(report.isAuthenticated && !own.isVerified && { unverified: true }),
+      ...(!own.isVerified && (report.isAuthenticated || own.peer.kind === "unknown") && { unverified: true }),
     };
   }
 
@@ -160,7 +160,7 @@ class Namer {
       const isKept = mayHaveRun || !report.isAuthenticated;
       return { peer: isKept ? { ...claim, address, node: report.node } : unknown(address), isVerified: false };
     }
-    peer ??= this.#peerAt(end, flow, report);
+    peer ??= this.#peerAt(end, flow);
     if (peer === undefined) return undefined;
     const host = peer.kind === "node" ? peer.name : (peer.node ?? report.node);
     if (host !== report.node && report.isAuthenticated) return { peer: unknown(address), isVerified: false };
@@ -174,11 +174,11 @@ class Namer {
       (pod) => pod.node === report.node && isClaimed(pod, end) && flow.firstMs <= pod.until_ms + DELETION_DELAY_MS,
     );
     const pod = pods.find((each) => isCertain(each, flow)) ?? pods[0];
-    return pod && podPeer(pod, end.address, flow, report);
+    return pod && podPeer(pod, end.address, flow);
   }
 
   /** Names an end by its address. */
-  #peerAt({ address, primary }: End, flow: UploadedFlow, report: Report): ThinPeer | undefined {
+  #peerAt({ address, primary }: End, flow: UploadedFlow): ThinPeer | undefined {
     const { nowMs, ranges, starting } = this.#now;
     const ageMs = nowMs - flow.lastMs;
     const parsed = parseAddress(primary ?? address);
@@ -204,7 +204,7 @@ class Namer {
     const isCovered =
       holders.some(({ sureFromMs }) => sureFromMs <= flow.firstMs + SLACK_MS) &&
       holders.some(({ sureUntilMs }) => sureUntilMs >= flow.lastMs - SLACK_MS);
-    const peers = holders.map((pod) => podPeer(pod, address, flow, report));
+    const peers = holders.map((pod) => podPeer(pod, address, flow));
     if (owner === undefined || !isCovered || peers.some(({ traits }) => traits !== peers[0]?.traits))
       return unknown(address);
     // The address may already belong to a pod of the same node that has not reported it.
@@ -225,10 +225,10 @@ class Namer {
   }
 }
 
-/** A node chooses the names and labels of its mirror pods, so with node identity they stand for no workload. */
-function podPeer({ holder, versions }: Tenure, address: string, flow: UploadedFlow, report: Report): ThinPeer {
+/** A kubelet chooses the names and labels of its mirror pods, so they stand for no workload, even to an honest agent. */
+function podPeer({ holder, versions }: Tenure, address: string, flow: UploadedFlow): ThinPeer {
   const { peer } = versions.findLast(({ sinceMs }) => sinceMs <= flow.lastMs) ?? (versions[0] as Tenure["versions"][0]);
-  if (!holder.isMirror || !report.isAuthenticated) return { ...peer, address };
+  if (!holder.isMirror) return { ...peer, address };
   const { traits: _traits, labels: _labels, ...place } = peer;
   return { ...place, ...unknown(address) };
 }

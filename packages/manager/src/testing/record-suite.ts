@@ -189,11 +189,10 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     assert.deepEqual(await rig.settle(), [...refused, "203.0.113.1 > shop/cache:0 1/1", "? > shop/web:80 1/1"]);
     assert.deepEqual((await rig.query({ workload: "cache" })).flows[0]?.destination.labels, { app: "cache" });
 
+    // Without node identity, a node's word is taken, but a mirror pod still stands for no workload.
     await rig.upload("a1", [flows[1], flows[4]] as typeof flows, { isAuthenticated: false });
-    assert.deepEqual(
-      await rig.settle({ workload: "db" }),
-      [1, 4].map((port) => `203.0.113.1 > shop/db:${port} 1/1`),
-    );
+    assert.deepEqual(await rig.settle({ workload: "db" }), ["203.0.113.1 > shop/db:4 1/1"]);
+    assert.ok(lines(await rig.query({})).includes("203.0.113.1 > ?:1 2/2 unverified"));
   });
 
   it("few outside clients stay exact, and many are summed by networks that hold no pod", async (start) => {
