@@ -36,7 +36,8 @@ export function followTypha(
   const client = createSyncClient({
     ...(tls && { tls }),
     servers,
-    hostname: hostname(),
+    // The agent of this host has the plain name.
+    hostname: `${hostname()}/manager`,
     info: MANAGER_INFO,
     programVersion: programVersion(),
     syncer: "felix",
