@@ -57,6 +57,11 @@ export function localEnd(flow: RecordedFlow): FlowPeer {
   return flow.direction === "egress" ? flow.source : flow.destination;
 }
 
+/** Returns the source and the destination. */
+export function endsOf<Peer>({ source, destination }: Readonly<Record<"source" | "destination", Peer>>): Peer[] {
+  return [source, destination];
+}
+
 /** Returns true for the drops that every rollout causes: late packets of a closed connection or for a deleted pod. */
 export function isRoutineDrop({ decision: { builtIn } }: RecordedFlow): boolean {
   return builtIn === "conntrack-invalid" || builtIn === "unknown-pod";

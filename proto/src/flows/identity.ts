@@ -40,12 +40,16 @@ export function workloadIdentity({ kind, namespace, name, labels = {}, serviceAc
   return JSON.stringify([kind, namespace, series, isJob, serviceAccount, identifying.sort(byName)]);
 }
 
-/** Returns a string that is equal for the flows of one connection with one verdict, whichever rule gave it. */
-export function connectionKey(flow: RecordedFlow): string {
+/**
+ * Returns a string that is equal for the flows of one connection with one verdict, whichever rule gave it.
+ *
+ * @param identityOf Returns {@link workloadIdentity}, or a hash of it.
+ */
+export function connectionKey(flow: RecordedFlow, identityOf: (peer: FlowPeer) => string): string {
   const { direction, ipVersion, protocol, port, icmp, service, domain, decision, loggedBy, unverified } = flow;
   const far = direction === "egress" ? flow.destination : flow.source;
   const keyOf = (peer: FlowPeer): string => {
-    if (peer.kind !== "node") return workloadIdentity(peer);
+    if (peer.kind !== "node") return identityOf(peer);
     // Probes and a DNS cache are the same connection on whichever node a pod runs.
     const isOwnNode = peer === far && peer.name === flow.node && service === undefined;
     if (!isOwnNode) return `${peer.name} ${peer.address}`;

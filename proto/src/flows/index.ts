@@ -5,6 +5,7 @@ export {
   type Connection,
   connectionsOf,
   DEFAULT_FLOW_LIMIT,
+  endsOf,
   flowKey,
   isRoutineDrop,
   lastingLabels,

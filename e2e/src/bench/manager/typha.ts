@@ -5,6 +5,7 @@
 import { builtInResources, toItem } from "@bulrush/convert";
 import type { DatastoreDriver } from "@bulrush/datastore";
 import { lookupKind } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import { startTestTypha } from "@bulrush/typha/testing";
 import type { Env } from "../../harness/program.ts";
 import { type SizeName, SIZES } from "../processes/workload.ts";
@@ -43,5 +44,6 @@ const driver: DatastoreDriver = {
 };
 
 const env = { ...(process.env as Env), TYPHA_INITIALIZEDATASTORE: "never" };
-const { port } = await startTestTypha({ openDatastore: () => Promise.resolve(driver) }, env);
+const { health, port } = await startTestTypha({ openDatastore: () => Promise.resolve(driver) }, env);
+await waitFor("Typha is ready", () => health.summary().ready, { timeoutMs: 600_000, intervalMs: 500 });
 process.stdout.write(`${JSON.stringify({ port })}\n`);

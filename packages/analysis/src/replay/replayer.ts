@@ -55,6 +55,9 @@ interface End extends ResolvedEnd {
   readonly network?: Cidr | undefined;
 }
 
+/** Each peer is looked up in several states and cases. */
+const STAND_IN_KEYS = new WeakMap<FlowPeer, string>();
+
 /** Evaluates recorded flows under a state, which needs no pods, Namespaces or Nodes. Staged policies are ignored. */
 export class Replayer {
   /** Has every enforced policy, and no workloads. */
@@ -177,7 +180,9 @@ export class Replayer {
 
   #standInOf(peer: FlowPeer): StandIn | undefined {
     if (peer.namespace === undefined) return isUnidentified(peer) ? UNKNOWN : undefined;
-    const key = JSON.stringify([peerName(peer), peer.labels, peer.namespaceLabels, peer.serviceAccount, peer.ports]);
+    const key = getOrInsert(STAND_IN_KEYS, peer, () =>
+      JSON.stringify([peerName(peer), peer.labels, peer.namespaceLabels, peer.serviceAccount, peer.ports]),
+    );
     const inherited = (profile: string) =>
       this.#input.assumedProfiles?.has(profile) ? undefined : this.#open.profileLabels.get(profile);
     return getOrInsert(this.#standIns, key, () => standInOf(peer, this.#pods.get(peerName(peer)) ?? {}, inherited));

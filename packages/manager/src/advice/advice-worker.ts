@@ -36,8 +36,8 @@ function clusterAt(port: MessagePort): Cluster {
       return found as Update[];
     },
     async readFlows(user, namespace) {
-      const [record, ...flows] = (await ask({ user, namespace })).map((text): unknown => JSON.parse(String(text)));
-      return record === undefined ? undefined : { ...(record as FlowRecord), flows: flows as RecordedFlow[] };
+      const [record, ...pages] = (await ask({ user, namespace })).map((text): unknown => JSON.parse(String(text)));
+      return record === undefined ? undefined : { ...(record as FlowRecord), flows: pages.flat() as RecordedFlow[] };
     },
   };
 }

@@ -19,7 +19,7 @@ import {
   stateInEffect,
   type Update,
 } from "@bulrush/model";
-import { type FlowPeer, labelVariants, type RecordedFlow } from "@bulrush/proto/flows";
+import { endsOf, type FlowPeer, labelVariants, type RecordedFlow } from "@bulrush/proto/flows";
 import { parseSelector } from "@bulrush/selector";
 import { isKubernetesPolicy } from "@bulrush/verdict";
 import type { ReadStored, Ref } from "./stored-index.ts";
@@ -83,17 +83,19 @@ export async function replayWrite(
   const { namespace } = write;
   const written = [...write.before, ...write.after];
   const maySelect = await selectorTest(recorded.flatMap(endsOf), read);
-  // A policy changes only the verdicts of the endpoints that it selects.
-  const selectors = written.map(({ key, value }) => (key.type === "Policy" ? (value as Policy).selector : "all()"));
-  const isAffected = (peer: FlowPeer): boolean =>
-    peer.kind === "workload" && selectors.some((selector) => maySelect(selector, peer));
+  // A policy changes only the verdicts of the endpoints that it selects, in the directions of its types.
+  const isAffected = (flow: RecordedFlow): boolean =>
+    written.some(({ key, value }) => {
+      const { selector = "all()", types = [] } = key.type === "Policy" ? (value as Policy) : {};
+      const ends =
+        types.length === 1 ? [types[0]?.toLowerCase() === "egress" ? flow.source : flow.destination] : endsOf(flow);
+      return ends.some((peer) => peer.kind === "workload" && maySelect(selector, peer));
+    });
   const hosts = new Set(namespace === undefined ? recorded.flatMap((flow) => [flow.node, ...peerNodesOf(flow)]) : []);
   const hostEndpoints = await read(hosts.values().map((node): Ref => ["hostEndpoint", node]));
   const guarded = new Set(hostEndpoints.flatMap(({ key }) => (key.type === "HostEndpoint" ? key.hostname : [])));
   const guardsOf = (flow: RecordedFlow): string[] => [flow.node, ...peerNodesOf(flow)].filter((n) => guarded.has(n));
-  const affected = recorded.filter(
-    (flow) => guardsOf(flow).length > 0 || labelVariants(flow).flatMap(endsOf).some(isAffected),
-  );
+  const affected = recorded.filter((flow) => guardsOf(flow).length > 0 || labelVariants(flow).some(isAffected));
 
   const scopesOf = (flow: RecordedFlow): string[] => endsOf(flow).map((end) => namespace ?? end.namespace ?? "");
   const scopes = new Set(new Set(["", ...affected.flatMap(scopesOf)]).values().take(MAX_NAMESPACES + 1));
@@ -168,10 +170,6 @@ function asEnforced(update: Update): Update {
   if (update.key.type !== "Policy") return update;
   const key = { ...update.key, kind: update.key.kind.replace(/^Staged/, "") as PolicyKind };
   return { ...update, key, path: formatKey(key) };
-}
-
-function endsOf({ source, destination }: RecordedFlow): FlowPeer[] {
-  return [source, destination];
 }
 
 function peerNodesOf(flow: RecordedFlow): string[] {

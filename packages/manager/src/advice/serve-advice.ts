@@ -24,6 +24,7 @@ import type { HttpServerHandle } from "@bulrush/service";
 import { queryAs } from "../api/tenant-view.ts";
 import type { Context } from "../context.ts";
 import type { FlowRecorder } from "../record/create-record.ts";
+import { chunks } from "../record/chunks.ts";
 import { type Ref, StoredIndex } from "./stored-index.ts";
 
 export interface AdviceInput {
@@ -62,7 +63,7 @@ export function serveAdvice(
   });
   const count = (result: "complete" | "incomplete" | "unauthorized"): void => results.with({ result }).inc();
 
-  /** Returns the record without its flows, and then each flow. JSON crosses threads faster than objects do. */
+  /** Returns the record without its flows, and then pages of flows. JSON crosses threads faster than objects do. */
   async function readFlows(user: UserInfo, namespace: string | undefined, review: Review): Promise<Iterable<string>> {
     // Without this check, `queryAs` would narrow a ServiceAccount's cluster-wide query to its own namespace.
     if (!(await reviewer.canReadFlows(user, namespace))) return [];
@@ -75,7 +76,7 @@ export function serveAdvice(
         record.query(authorized, { readable, caller, signal: AbortSignal.any([expiry, review.signal]) }),
       ),
     );
-    return [rest, ...flows].values().map((part) => JSON.stringify(part));
+    return [rest, ...chunks(flows)].values().map((part) => JSON.stringify(part));
   }
 
   async function reply(port: MessagePort, question: Read, review: Review): Promise<void> {

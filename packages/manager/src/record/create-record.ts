@@ -19,7 +19,7 @@ import type { Context } from "../context.ts";
 import { startFlowExport } from "../export/flow-export.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { isDamage } from "./damage.ts";
-import type { Batch, Committed, Upload } from "./writer.ts";
+import type { Committed, Upload } from "./writer.ts";
 
 const HOUR_MS = 3_600_000;
 /** The pauses between commits: after one, so that uploads share the next; without uploads; and after a failure. */
@@ -41,7 +41,8 @@ export interface QueryOptions {
 export type FlowRecorder = ReturnType<typeof createRecord>;
 
 type Problem = Pick<FleetProblem, "kind" | "message" | "remedy">;
-type Queued = { readonly upload: Upload; readonly bytes: number } & PromiseWithResolvers<void>;
+/** As text, an upload that waits is one object for the garbage collector. */
+type Queued = PromiseWithResolvers<void> & { readonly json: string; readonly flows: number };
 
 const scriptOf = (name: string): URL => new URL(`${name}.${import.meta.url.slice(-2)}`, import.meta.url);
 
@@ -82,18 +83,19 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
     const taken: Queued[] = [];
     const mayTake = watched.watchedFromMs !== undefined;
     for (let bytes = 0; mayTake && queue[0] && bytes < BATCH.bytes && taken.length < BATCH.uploads; ) {
-      bytes += queue[0].bytes;
+      bytes += queue[0].json.length;
       taken.push(queue.shift() as Queued);
     }
-    const batch: Batch = { ...watched, nowMs: clock.nowMs(), uploads: taken.map(({ upload }) => upload), isDamaged };
+    const batch = { ...watched, nowMs: clock.nowMs(), isDamaged, isExported: flowExport !== undefined };
+    const uploads = taken.map(({ json }) => json);
     [isDamaged, committingMs] = [false, clock.monotonicMs()];
     try {
-      const committed = await call<Committed>("commit", batch, flowExport !== undefined);
+      const committed = await call<Committed>("commit", batch, uploads);
       if (failure !== undefined) logger.info("Resumed writing the flow record");
       [failure, replacedMs] = [undefined, committed.replacedMs];
       flowExport?.add(committed.flows, committed.gaps);
-      for (const { upload, resolve } of taken) {
-        stored.inc(upload.flows.length);
+      for (const { flows, resolve } of taken) {
+        stored.inc(flows);
         resolve();
       }
     } catch (error) {
@@ -143,10 +145,10 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
 
   return {
     /** Resolves once an upload is committed. Rejects with HTTP status 503 if it should be sent again. */
-    store(upload: Upload, bytes: number): Promise<void> {
-      const queued = { upload, bytes, ...Promise.withResolvers<void>() };
+    store(upload: Upload): Promise<void> {
       const refusal = refusalOf();
       if (refusal !== undefined) return Promise.reject(refusal);
+      const queued = { json: JSON.stringify(upload), flows: upload.flows.length, ...Promise.withResolvers<void>() };
       queue.push(queued);
       wake.abort();
       return queued.promise;

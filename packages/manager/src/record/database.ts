@@ -6,13 +6,12 @@ import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { pushAll } from "@bulrush/base";
 import { CompiledQuery, type Dialect, Kysely, PostgresDialect, sql, SqliteDialect } from "kysely";
 import { Migrator } from "kysely/migration";
+import { chunks } from "./chunks.ts";
 
 export const HOUR_MS = 3_600_000;
 export const RETENTION_MS = 30 * 24 * HOUR_MS;
 /** The end of a period that still lasts. */
 export const OPEN = 8.64e15;
-/** Keeps a statement below both databases' limits on parameters. */
-const ROWS_PER_STATEMENT = 500;
 
 /** A PostgreSQL URL, or else the path of a SQLite file. */
 export interface Location {
@@ -111,7 +110,8 @@ function sqliteDialect(file: string, role: "writer" | "reader"): Dialect {
     // The root file system may be read-only, and then has no place for temporary files.
     db.exec("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16384");
     if (role === "writer")
-      db.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 33554432");
+      db.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;
+        PRAGMA wal_autocheckpoint = 8000; PRAGMA journal_size_limit = 67108864`);
   } catch (error) {
     db.close();
     throw error;
@@ -173,12 +173,6 @@ export function write<T>(db: Database, initial: Meta, change: (tx: Database, met
     await tx.updateTable("meta").set("json", JSON.stringify(meta)).execute();
     return result;
   });
-}
-
-/** Splits distinct values into lists that fit in a statement. */
-export function* chunks<T>(values: Iterable<T>): Generator<T[]> {
-  const all = [...new Set(values)];
-  for (let i = 0; i < all.length; i += ROWS_PER_STATEMENT) yield all.slice(i, i + ROWS_PER_STATEMENT);
 }
 
 /** Returns the rows in which a column has one of `values`. */

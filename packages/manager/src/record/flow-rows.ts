@@ -1,12 +1,13 @@
 /** Merges named flows into one row per connection, within bounds. See docs/design/flows.md#storage. */
 import { addCount, addMember, getOrInsert, maxOf, minOf } from "@bulrush/base";
 import { type Cidr, containsCidr, formatCidr, maskCidr, NOT_PUBLIC, parseCidr, siteOf } from "@bulrush/ip";
-import { connectionKey, localEnd, type RecordedFlow, workloadIdentity } from "@bulrush/proto/flows";
+import { connectionKey, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import { sql } from "kysely";
 import { addLoss, type Ledger, ledgerOf, saveLedgers } from "./coverage.ts";
-import { chunks, type Database, digest, loadJson, type Meta, save, type Tables } from "./database.ts";
+import { chunks } from "./chunks.ts";
+import { type Database, digest, loadJson, type Meta, save, type Tables } from "./database.ts";
 import type { NamedFlow, PodRanges } from "./naming.ts";
-import { peerExpander, type ThinPeer } from "./tenures.ts";
+import { identityOf, type ThinPeer } from "./tenures.ts";
 
 /** The rows of one account. */
 const MAX_ANSWERED = 100_000;
@@ -33,8 +34,6 @@ export type StoredFlow = RecordedFlow & Record<"source" | "destination", StoredP
 interface Part {
   readonly flow: StoredFlow;
   readonly outcome: "answered" | "unanswered" | "denied";
-  /** With all labels. */
-  readonly full: RecordedFlow;
   readonly key: string;
   /** For an outside peer, the networks into which it may be summed, narrowest first. */
   readonly networks: readonly Cidr[];
@@ -42,12 +41,11 @@ interface Part {
 
 /** Stores flows, and returns them as they were before the merge, with counts that are increments. */
 export async function storeFlows(db: Database, meta: Meta, flows: readonly NamedFlow[], ranges: PodRanges) {
-  const peers = flows.flatMap(({ source, destination }) => [source, destination]);
-  const expand = await peerExpander(db, peers);
-  const split = flows.map(({ isOngoing, ...flow }) => {
-    const full = { ...flow, source: expand(flow.source), destination: expand(flow.destination) };
-    return { full, isOngoing, parts: partsOf(flow, full, isOngoing === true, ranges) };
-  });
+  const split = flows.map(({ isOngoing = false, ...flow }) => ({
+    flow,
+    isOngoing,
+    parts: partsOf(flow, isOngoing, ranges),
+  }));
   const parts = split.flatMap((each) => each.parts);
   const ids = await placeParts(db, parts);
   const stored = await loadJson<StoredFlow>(db, "flows", ids.values());
@@ -74,7 +72,7 @@ export async function storeFlows(db: Database, meta: Meta, flows: readonly Named
       namespace,
       peer_namespace: (flow.direction === "egress" ? destination : source).namespace ?? null,
       account: account.id,
-      opener: digest(namespace + workloadIdentity(part.full.source)).slice(0, 8),
+      opener: namespace + identityOf(source).slice(0, 8),
       pool: part.networks.length > 0 ? part.key : null,
       verdict: flow.decision.verdict,
       last_ms: flow.count > 0 || flow.open > 0 ? flow.lastMs : 0,
@@ -87,8 +85,9 @@ export async function storeFlows(db: Database, meta: Meta, flows: readonly Named
   meta.flows += fresh.size;
   await enforceLimits(db, meta, accounts, added);
   // The connections of a table dump count only for a flow that is new.
-  return split.map(({ full, isOngoing, parts: own }) =>
-    isOngoing && !own.some((part) => fresh.has(part)) ? { ...full, count: 0, answered: 0 } : full,
+  return split.map(
+    ({ flow, isOngoing, parts: own }): NamedFlow =>
+      isOngoing && !own.some((part) => fresh.has(part)) ? { ...flow, count: 0, answered: 0 } : flow,
   );
 }
 
@@ -96,20 +95,20 @@ export async function storeFlows(db: Database, meta: Meta, flows: readonly Named
  * Splits a flow by its outcomes. An answer that arrives in a later upload than its attempt gives the unanswered part a
  * negative count, which takes the attempt back.
  */
-function partsOf(flow: NamedFlow, full: RecordedFlow, isOngoing: boolean, ranges: PodRanges): Part[] {
+function partsOf(flow: NamedFlow, isOngoing: boolean, ranges: PodRanges): Part[] {
   const { count, answered } = flow;
   const counts = flow.decision.verdict === "deny" ? { denied: count } : { answered, unanswered: count - answered };
   const far = flow.direction === "egress" ? "destination" : "source";
   // The backends of a Service are few, and a draft needs their addresses.
-  const isSummed = full[far].kind === "external" && (far === "source" || flow.service === undefined);
-  const networks = isSummed ? networksOf(full[far].address, ranges) : [];
-  const key = connectionKey(networks.length > 0 ? { ...full, [far]: { ...full[far], name: "" } } : full);
+  const isSummed = flow[far].kind === "external" && (far === "source" || flow.service === undefined);
+  const networks = isSummed ? networksOf(flow[far].address, ranges) : [];
+  const key = connectionKey(networks.length > 0 ? { ...flow, [far]: { ...flow[far], name: "" } } : flow, identityOf);
   return (Object.entries(counts) as [Part["outcome"], number][])
     .filter(([, number]) => number !== 0)
     .map(([outcome, number]) => {
       const totals = isOngoing ? { count: 0, open: Math.max(0, number) } : { count: number, open: 0 };
       const part = { ...flow, ...totals, answered: outcome === "answered" ? 1 : 0 };
-      return { flow: part, outcome, full, key: digest(outcome + key), networks };
+      return { flow: part, outcome, key: digest(outcome + key), networks };
     });
 }
 

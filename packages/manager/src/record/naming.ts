@@ -229,6 +229,6 @@ class Namer {
 function podPeer({ holder, versions }: Tenure, address: string, flow: UploadedFlow): ThinPeer {
   const { peer } = versions.findLast(({ sinceMs }) => sinceMs <= flow.lastMs) ?? (versions[0] as Tenure["versions"][0]);
   if (!holder.isMirror) return { ...peer, address };
-  const { traits: _traits, labels: _labels, ...place } = peer;
+  const { traits: _traits, identity: _identity, labels: _labels, ...place } = peer;
   return { ...place, ...unknown(address) };
 }

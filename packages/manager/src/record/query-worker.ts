@@ -1,6 +1,7 @@
 /** A thread that answers queries of the flow record. */
 import workerpool from "workerpool";
-import { chunks, type Database, type Location, openDatabase } from "./database.ts";
+import { chunks } from "./chunks.ts";
+import { type Database, type Location, openDatabase } from "./database.ts";
 import { type ReadRequest, readRecord } from "./read-record.ts";
 
 let postgres: Database | undefined;

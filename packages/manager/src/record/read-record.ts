@@ -1,6 +1,7 @@
 import { addCount } from "@bulrush/base";
 import {
   DEFAULT_FLOW_LIMIT,
+  endsOf,
   type FlowGap,
   type FlowPeer,
   type FlowQuery,
@@ -10,7 +11,8 @@ import {
   stableLabels,
 } from "@bulrush/proto/flows";
 import { OVERDUE_MS, readCoverage } from "./coverage.ts";
-import { chunks, type Database, loadJson, type Meta, OPEN, RETENTION_MS } from "./database.ts";
+import { chunks } from "./chunks.ts";
+import { type Database, loadJson, type Meta, OPEN, RETENTION_MS } from "./database.ts";
 import type { StoredFlow, StoredPeer } from "./flow-rows.ts";
 import { peerExpander } from "./tenures.ts";
 
@@ -85,7 +87,7 @@ function selectCandidates(db: Database, query: FlowQuery, readable: ReadRequest[
 
 async function loadFlows(db: Database, ids: readonly string[], sinceMs: number): Promise<Map<string, RecordedFlow>> {
   const stored = await loadJson<StoredFlow>(db, "flows", ids);
-  const peers = [...stored.values()].flatMap(({ source, destination }) => [source, destination]);
+  const peers = [...stored.values()].flatMap(endsOf<StoredPeer>);
   const othersOf = ({ earlier = [], ...peer }: StoredPeer) =>
     earlier.filter(([, lastMs]) => lastMs >= sinceMs).map(([traits]) => ({ ...peer, traits }));
   const others = peers.flatMap(othersOf);

@@ -1,8 +1,9 @@
 /** The history of claims in the database. Every replica writes the same changes, so each write is idempotent. */
-import { type FlowPeer, lastingLabels, peerKey } from "@bulrush/proto/flows";
+import { type FlowPeer, lastingLabels, peerKey, workloadIdentity } from "@bulrush/proto/flows";
 import type { Holder } from "./claims.ts";
 import type { Change } from "./cluster-watch.ts";
-import { chunks, type Database, digest, load, loadJson, type Meta, OPEN, save, type Tables } from "./database.ts";
+import { chunks } from "./chunks.ts";
+import { type Database, digest, load, loadJson, type Meta, OPEN, save, type Tables } from "./database.ts";
 
 /** The usual longest time from a change until its update arrives. */
 const UPDATE_DELAY_MS = 2000;
@@ -13,8 +14,13 @@ const POD_START_MS = 300_000;
 const MAX_VERSIONS = 4;
 const MAX_WATCHES = 200;
 
-/** A peer whose lasting labels, service account and ports may be in a row of `traits`. */
-export type ThinPeer = FlowPeer & { readonly traits?: string };
+/** A peer whose lasting labels, service account and ports may be in a row of `traits`. It then has its `identity`. */
+export type ThinPeer = FlowPeer & { readonly traits?: string; readonly identity?: string };
+
+/** Returns a hash of a peer's `workloadIdentity`. */
+export function identityOf(peer: ThinPeer): string {
+  return peer.identity ?? digest(workloadIdentity(peer));
+}
 
 /**
  * The time for which a holder had a claim. Where the manager did not watch, the two periods differ:
@@ -121,7 +127,7 @@ function splitPeer(peer: FlowPeer, nowMs: number): [ThinPeer, Tables["traits"]] 
   const own = Object.entries(all).filter(([name]) => !Object.hasOwn(labels, name));
   const [id, json] = [digest(peerKey(peer)), JSON.stringify({ labels: peer.labels && labels, serviceAccount, ports })];
   const shared = { id, namespace: peer.namespace ?? "", seen_ms: nowMs, json };
-  return [{ ...rest, labels: Object.fromEntries(own), traits: id }, shared];
+  return [{ ...rest, labels: Object.fromEntries(own), traits: id, identity: identityOf(peer) }, shared];
 }
 
 /** Returns a function that restores any of `peers`, with the latest labels of its namespace. */
@@ -131,7 +137,7 @@ export async function peerExpander(db: Database, peers: readonly ThinPeer[]): Pr
   const claims = peers.flatMap(({ kind, namespace }) => (kind === "workload" ? `namespace ${namespace}` : []));
   const namespaces = (await loadTenures(db, "claim", claims)).sort((a, b) => a.until_ms - b.until_ms);
   const labelsOf = new Map(namespaces.map(({ holder }) => [holder.name, holder.labels]));
-  return ({ traits: id, ...peer }) => {
+  return ({ traits: id, identity: _, ...peer }) => {
     if (id === undefined) return peer;
     const { labels: own, ...bare } = peer;
     const [shared, namespaceLabels] = [traits.get(id), labelsOf.get(peer.namespace ?? "")];

@@ -1,15 +1,13 @@
 /** The thread that writes the flow record. */
 import workerpool from "workerpool";
 import type { Location } from "./database.ts";
-import { type Batch, Writer } from "./writer.ts";
+import { type Batch, type Upload, Writer } from "./writer.ts";
 
 let writer: Writer | undefined;
 
 workerpool.worker({
-  async commit(location: Location, batch: Batch, isExported: boolean) {
-    const committed = await (writer ??= new Writer(location)).commit(batch);
-    return isExported ? committed : { ...committed, flows: [], gaps: [] };
-  },
+  commit: (location: Location, batch: Omit<Batch, "uploads">, uploads: readonly string[]) =>
+    (writer ??= new Writer(location)).commit({ ...batch, uploads: uploads.map((json) => JSON.parse(json) as Upload) }),
   cleanUp: (location: Location, nowMs: number) => (writer ??= new Writer(location)).cleanUp(nowMs),
   close: () => writer?.close(),
 });

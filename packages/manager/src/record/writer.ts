@@ -2,15 +2,15 @@ import { randomUUID } from "node:crypto";
 import { existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { assert, pushAll } from "@bulrush/base";
 import { type Cidr, CidrTrie, maskCidr, parseCidr } from "@bulrush/ip";
-import type { FlowGap, FlowUpload, RecordedFlow } from "@bulrush/proto/flows";
+import { endsOf, type FlowGap, type FlowUpload, type RecordedFlow } from "@bulrush/proto/flows";
 import { cleanUp } from "./clean-up.ts";
 import type { WatchBatch } from "./cluster-watch.ts";
 import { enterUpload, type Ledger, ledgerOf, saveLedgers } from "./coverage.ts";
 import { isDamage } from "./damage.ts";
 import { type Database, loadJson, type Location, type Meta, migrate, openDatabase, save, write } from "./database.ts";
 import { storeFlows } from "./flow-rows.ts";
-import { nameFlows, type PodRanges, type Report } from "./naming.ts";
-import { addWatch, applyChanges, endMissing } from "./tenures.ts";
+import { type NamedFlow, nameFlows, type PodRanges, type Report } from "./naming.ts";
+import { addWatch, applyChanges, endMissing, peerExpander } from "./tenures.ts";
 
 /** The pause before waiting flows are tried again, and how much of them one batch tries. */
 const RETRY = { afterMs: 1500, bytes: 4 * 1024 * 1024, reports: 500 } as const;
@@ -24,6 +24,8 @@ export interface Batch extends WatchBatch {
   readonly uploads: readonly Upload[];
   /** Set if a reader has found the file corrupt. */
   readonly isDamaged: boolean;
+  /** Unless this is set, the result has no flows and gaps. */
+  readonly isExported: boolean;
 }
 
 export interface Committed {
@@ -109,7 +111,7 @@ export class Writer {
     this.#found = undefined;
   }
 
-  async #record(db: Database, meta: Meta, { nowMs, uploads, starting }: Batch) {
+  async #record(db: Database, meta: Meta, { nowMs, uploads, starting, isExported }: Batch) {
     const reports = await takeWaiting(db, nowMs);
     const nodes = uploads.map(({ node }) => node);
     const ledgers = await loadJson<Ledger>(db, "ledgers", nodes);
@@ -130,7 +132,15 @@ export class Writer {
       return { id: randomUUID(), due_ms: nowMs + RETRY.afterMs, size: json.length, json };
     });
     await save(db, "waiting", rows, ["json"]);
-    return { flows: await storeFlows(db, meta, named, ranges), gaps };
+    const flows = await storeFlows(db, meta, named, ranges);
+    if (!isExported) return { flows: [], gaps: [] };
+    const expand = await peerExpander(db, flows.flatMap(endsOf));
+    const withLabels = (flow: NamedFlow) => ({
+      ...flow,
+      source: expand(flow.source),
+      destination: expand(flow.destination),
+    });
+    return { flows: flows.map(withLabels), gaps };
   }
 }
 

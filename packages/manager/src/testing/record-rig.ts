@@ -124,7 +124,7 @@ export class RecordRig {
   }
 
   async commit(...uploads: Upload[]): Promise<Committed> {
-    const batch = { ...this.#watch.take(), nowMs: ms(this.#second), uploads, isDamaged: false };
+    const batch = { ...this.#watch.take(), nowMs: ms(this.#second), uploads, isDamaged: false, isExported: true };
     return this.writer.commit(batch).catch((error: unknown) => {
       this.#watch.repeat(batch.changes);
       throw error;

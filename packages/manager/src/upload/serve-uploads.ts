@@ -55,6 +55,17 @@ export function serveUploads(
     return confirmedMs;
   }
 
+  /** Does not wait for the commit itself, which would keep the parsed upload alive. */
+  async function store(text: string, { node, atMs }: Arrival): Promise<void> {
+    const parsed = parseUpload(text);
+    if (node !== undefined && parsed.node !== node)
+      throw httpError(403, `The token is for node ${node}, not for ${parsed.node}`);
+    const upload = normalize(parsed, offsetOf(parsed.node, atMs - parsed.sentMs), atMs + MAX_SKEW_MS);
+    const latestMs = upload.flows.reduce((latest, { lastMs }) => Math.max(latest, lastMs), 0);
+    if (latestMs + SETTLE_MS > clock.nowMs()) await sleep(clock, latestMs + SETTLE_MS - clock.nowMs());
+    return record.store({ ...upload, isAuthenticated: node !== undefined });
+  }
+
   const app = createHttpApp(logger);
   addRoutes(app);
   void app.register(async (scope) => {
@@ -85,16 +96,7 @@ export function serveUploads(
     });
     scope.post("/v1/flows", { bodyLimit: MAX_BODY_BYTES }, async (request, reply) => {
       const arrival = arrivals.get(request) as Arrival;
-      const { node, atMs } = arrival;
-      const text = String(request.body);
-      const parsed = parseUpload(text);
-      if (node !== undefined && parsed.node !== node)
-        throw httpError(403, `The token is for node ${node}, not for ${parsed.node}`);
-      const upload = normalize(parsed, offsetOf(parsed.node, atMs - parsed.sentMs), atMs + MAX_SKEW_MS);
-      const latestMs = upload.flows.reduce((latest, { lastMs }) => Math.max(latest, lastMs), 0);
-      const settled = sleep(clock, Math.max(0, latestMs + SETTLE_MS - clock.nowMs()));
-      arrival.done = settled.then(() => record.store({ ...upload, isAuthenticated: node !== undefined }, text.length));
-      await arrival.done;
+      await (arrival.done = store(String(request.body), arrival));
       return reply.code(204).send();
     });
     // The record reports its own failures once, and not for every upload.
