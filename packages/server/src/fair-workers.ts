@@ -75,6 +75,8 @@ export class FairWorkers {
         return await withTimeout(this.#options.clock, timeoutMs, async (expiry): Promise<Result> => {
           const args = await input();
           AbortSignal.any([expiry, signal]).throwIfAborted();
+          // A terminated pool would start another thread, which nothing would end.
+          if (this.#isStopped) throw httpError(503, "the server is stopping");
           return (await thread.exec("run", [...args], { transfer: [...transfer] })) as Result;
         });
       } finally {

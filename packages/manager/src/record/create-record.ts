@@ -25,7 +25,7 @@ const HOUR_MS = 3_600_000;
 /** The pauses between commits: after one, so that uploads share the next; without uploads; and after a failure. */
 const PAUSE_MS = { busy: 50, idle: 2000, failed: 1000 } as const;
 const BATCH = { bytes: 2 * 1024 * 1024, uploads: 400 } as const;
-const TIMEOUT_MS = { commit: 60_000, cleanUp: 600_000, query: 30_000, stop: 2000 } as const;
+const TIMEOUT_MS = { commit: 60_000, cleanUp: 600_000, query: 30_000, close: 2000 } as const;
 /** A commit that takes longer is reported. */
 const STALLED_MS = 15_000;
 const QUERY_HEAP_MIB = 384;
@@ -65,6 +65,7 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
   const stored = metrics.counter({ name: "bulrush_flow_record_uploaded_flows_total", help: "Flows in stored uploads" });
   const queue: Queued[] = [];
   const opened = Promise.withResolvers<void>();
+  const terminated = new AbortController();
   let wake = new AbortController();
   let [isStopping, isDamaged, committingMs] = [false, false, Infinity];
   let failure: string | undefined;
@@ -75,8 +76,11 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
   });
   state.subscribe({ onUpdates() {}, onStatusUpdated: () => wake.abort() });
 
-  const call = async <T>(method: "commit" | "cleanUp", ...args: unknown[]): Promise<T> =>
-    (await writer.exec(method, [location, ...args]).timeout(TIMEOUT_MS[method])) as T;
+  async function call<T>(method: "commit" | "cleanUp" | "close", ...args: unknown[]): Promise<T> {
+    // The pool would start another thread, which nothing would end.
+    terminated.signal.throwIfAborted();
+    return (await writer.exec(method, [location, ...args]).timeout(TIMEOUT_MS[method])) as T;
+  }
 
   async function commit(): Promise<void> {
     const watched = watch.take();
@@ -139,7 +143,7 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
     }
     // The last batch tells the next process until when this one has watched.
     await commit();
-    await writer.exec("close");
+    await call("close");
   }
   const running = run().catch((error: unknown) => logger.debug("The flow record's writer has ended", { error }));
 
@@ -202,7 +206,8 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
       isStopping = true;
       wake.abort();
       cancelTick();
-      await withTimeout(clock, TIMEOUT_MS.stop, () => running).catch(() => {});
+      await withTimeout(clock, TIMEOUT_MS.close, () => running).catch(() => {});
+      terminated.abort();
       await Promise.all([writer.terminate(true), readers.stop(), flowExport?.stop()]);
     },
   };
