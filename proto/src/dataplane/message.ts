@@ -13,39 +13,43 @@ export type ToDataplane =
   | ConfigUpdate
   | IPSetUpdate
   | IPSetDeltaUpdate
-  | IPSetRemove
+  | Removal<"IPSetRemove", IPSetUpdate, "id">
   | ActivePolicyUpdate
-  | ActivePolicyRemove
+  | Removal<"ActivePolicyRemove", ActivePolicyUpdate, "id">
   | ActiveProfileUpdate
-  | ActiveProfileRemove
+  | Removal<"ActiveProfileRemove", ActiveProfileUpdate, "id">
   | WorkloadEndpointUpdate
-  | WorkloadEndpointRemove
+  | Removal<"WorkloadEndpointRemove", WorkloadEndpointUpdate, "id">
   | SandboxesUpdate
   | AddressesReleased
   | DomainTargetsUpdate
   | ResolversUpdate
   | HostEndpointUpdate
-  | HostEndpointRemove
+  | Removal<"HostEndpointRemove", HostEndpointUpdate, "id">
   | HostMetadataUpdate
-  | HostMetadataRemove
+  // Also sent when a node no longer has any metadata.
+  | Removal<"HostMetadataRemove", HostMetadataUpdate, "hostname">
   | IPAMPoolUpdate
-  | IPAMPoolRemove
+  | Removal<"IPAMPoolRemove", IPAMPoolUpdate, "id">
   | ServiceAccountUpdate
-  | ServiceAccountRemove
+  | Removal<"ServiceAccountRemove", ServiceAccountUpdate, "id">
   | NamespaceUpdate
-  | NamespaceRemove
+  | Removal<"NamespaceRemove", NamespaceUpdate, "id">
   | RouteUpdate
-  | RouteRemove
+  | Removal<"RouteRemove", RouteUpdate, "dst">
   | VXLANTunnelEndpointUpdate
-  | VXLANTunnelEndpointRemove
+  | Removal<"VXLANTunnelEndpointRemove", VXLANTunnelEndpointUpdate, "node">
   | WireguardEndpointUpdate
-  | WireguardEndpointRemove
+  | Removal<"WireguardEndpointRemove", WireguardEndpointUpdate, "hostname">
   | WireguardEndpointV6Update
-  | WireguardEndpointV6Remove
+  | Removal<"WireguardEndpointV6Remove", WireguardEndpointV6Update, "hostname">
   | GlobalBGPConfigUpdate
   | Encapsulation
   | ServiceUpdate
-  | ServiceRemove;
+  | Removal<"ServiceRemove", ServiceUpdate, "name" | "namespace">;
+
+/** Removes the object that an `Update` with the same values in its `Key` fields created. */
+type Removal<Msg extends string, Update, Key extends keyof Update> = { readonly msg: Msg } & Pick<Update, Key>;
 
 /** Signals that the initial state is complete. Sent once, after the first flush with the datastore in sync. */
 export interface InSync {
@@ -85,12 +89,6 @@ export interface IPSetDeltaUpdate {
   readonly removed_members: readonly string[];
 }
 
-/** Removes an IP set. Sent after the last rule that references the set is removed. */
-export interface IPSetRemove {
-  readonly msg: "IPSetRemove";
-  readonly id: string;
-}
-
 /** Identifies a policy. A name is unique only within its kind and namespace. */
 export interface PolicyID {
   readonly name: string;
@@ -100,9 +98,7 @@ export interface PolicyID {
 }
 
 /** A policy with its selectors resolved to IP sets and its rules in evaluation order. */
-export interface DataplanePolicy {
-  readonly inbound_rules: readonly DataplaneRule[];
-  readonly outbound_rules: readonly DataplaneRule[];
+export interface DataplanePolicy extends DataplaneProfile {
   readonly untracked: boolean;
   readonly pre_dnat: boolean;
   /** The policy's namespace, or "" for cluster-scoped kinds. */
@@ -126,12 +122,6 @@ export interface ActivePolicyUpdate {
   readonly policy: DataplanePolicy;
 }
 
-/** Removes a policy. Sent once no endpoint references it. */
-export interface ActivePolicyRemove {
-  readonly msg: "ActivePolicyRemove";
-  readonly id: PolicyID;
-}
-
 /** The rules of a profile, in evaluation order. */
 export interface DataplaneProfile {
   readonly inbound_rules: readonly DataplaneRule[];
@@ -143,12 +133,6 @@ export interface ActiveProfileUpdate {
   readonly msg: "ActiveProfileUpdate";
   readonly id: string;
   readonly profile: DataplaneProfile;
-}
-
-/** Removes a profile. Sent once no endpoint references it. */
-export interface ActiveProfileRemove {
-  readonly msg: "ActiveProfileRemove";
-  readonly id: string;
 }
 
 /** The policies of a tier that apply to an endpoint, in evaluation order. Tiers without any are omitted. */
@@ -286,11 +270,6 @@ export interface WorkloadEndpointUpdate {
   readonly endpoint: DataplaneWorkloadEndpoint;
 }
 
-export interface WorkloadEndpointRemove {
-  readonly msg: "WorkloadEndpointRemove";
-  readonly id: WorkloadEndpointID;
-}
-
 /** A host endpoint on this host. It has one tier list per policy category, each in evaluation order. */
 export interface DataplaneHostEndpoint {
   /** The interface name, "*" for all interfaces, or "" to find the interface by its expected addresses. */
@@ -317,11 +296,6 @@ export interface HostEndpointUpdate {
   readonly endpoint: DataplaneHostEndpoint;
 }
 
-export interface HostEndpointRemove {
-  readonly msg: "HostEndpointRemove";
-  readonly id: string;
-}
-
 /** The addresses and labels of a node. Also sent for the local node. */
 export interface HostMetadataUpdate {
   readonly msg: "HostMetadataUpdate";
@@ -337,12 +311,6 @@ export interface HostMetadataUpdate {
   readonly pod_cidrs?: readonly string[];
   /** Set if the node runs Bulrush's networking in CrossSubnet mode. Nodes differ while a change of the mode rolls out. */
   readonly cross_subnet?: true;
-}
-
-/** Sent when a node is deleted or no longer has any metadata. */
-export interface HostMetadataRemove {
-  readonly msg: "HostMetadataRemove";
-  readonly hostname: string;
 }
 
 /** The NAT and encapsulation settings of an IP pool. `ipip_mode` and `vxlan_mode` are "" when disabled. */
@@ -361,11 +329,6 @@ export interface IPAMPoolUpdate {
   };
 }
 
-export interface IPAMPoolRemove {
-  readonly msg: "IPAMPoolRemove";
-  readonly id: string;
-}
-
 /** A service account and its labels. */
 export interface ServiceAccountUpdate {
   readonly msg: "ServiceAccountUpdate";
@@ -373,21 +336,11 @@ export interface ServiceAccountUpdate {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-export interface ServiceAccountRemove {
-  readonly msg: "ServiceAccountRemove";
-  readonly id: ServiceAccountUpdate["id"];
-}
-
 /** The namespace named `id`, and its labels. */
 export interface NamespaceUpdate {
   readonly msg: "NamespaceUpdate";
   readonly id: string;
   readonly labels: Readonly<Record<string, string>>;
-}
-
-export interface NamespaceRemove {
-  readonly msg: "NamespaceRemove";
-  readonly id: string;
 }
 
 /** The kind of route destination: a workload, host address or tunnel endpoint, on the local or a remote node. */
@@ -424,12 +377,6 @@ export interface RouteUpdate {
   readonly borrowed: boolean;
 }
 
-/** Removes the route that a RouteUpdate with the same `dst` created. */
-export interface RouteRemove {
-  readonly msg: "RouteRemove";
-  readonly dst: string;
-}
-
 /**
  * A node's VXLAN tunnel endpoint (VTEP). Also sent for the local node. If the data for an IP family is incomplete, its
  * MAC, tunnel address and parent address are all "".
@@ -448,11 +395,6 @@ export interface VXLANTunnelEndpointUpdate {
   readonly parent_device_ipv6: string;
 }
 
-export interface VXLANTunnelEndpointRemove {
-  readonly msg: "VXLANTunnelEndpointRemove";
-  readonly node: string;
-}
-
 /** A node's WireGuard public key and interface address for IPv4. Also sent for the local node. */
 export interface WireguardEndpointUpdate {
   readonly msg: "WireguardEndpointUpdate";
@@ -462,22 +404,12 @@ export interface WireguardEndpointUpdate {
   readonly interface_ipv4_addr: string;
 }
 
-export interface WireguardEndpointRemove {
-  readonly msg: "WireguardEndpointRemove";
-  readonly hostname: string;
-}
-
 /** The IPv6 counterpart of {@link WireguardEndpointUpdate}. */
 export interface WireguardEndpointV6Update {
   readonly msg: "WireguardEndpointV6Update";
   readonly hostname: string;
   readonly public_key_v6: string;
   readonly interface_ipv6_addr: string;
-}
-
-export interface WireguardEndpointV6Remove {
-  readonly msg: "WireguardEndpointV6Remove";
-  readonly hostname: string;
 }
 
 /** Settings from the BGPConfiguration named `default`. All fields are empty after that resource is deleted. */
@@ -521,10 +453,4 @@ export interface ServiceUpdate {
   readonly external_ips: readonly string[];
   readonly ports: readonly ServicePort[];
   readonly loadbalancer_ingress_ips: readonly string[];
-}
-
-export interface ServiceRemove {
-  readonly msg: "ServiceRemove";
-  readonly name: string;
-  readonly namespace: string;
 }
