@@ -1,6 +1,7 @@
 import { compareStrings, formatList, pluralize } from "@bulrush/base";
 import { BGP_INFO, type BgpReport } from "../sync/bgp-report.ts";
 import { isToolClient } from "../sync/message.ts";
+import { error, warning } from "./fleet-problem.ts";
 import type { FleetProblem, FleetView, PeerState } from "./fleet-schemas.ts";
 import type { ClientView } from "./schemas.ts";
 
@@ -42,13 +43,8 @@ export function assessBgp(
 }
 
 function missingProcess(node: string): FleetProblem {
-  return {
-    severity: "error",
-    kind: "BGPMissing",
-    subject: node,
-    message: `No bulrush-bgp process reports from node ${node}`,
-    remedy: "Check the node's bulrush-bgp pod, and the logs of its containers bgp and bird",
-  };
+  const remedy = "Check the node's bulrush-bgp pod, and the logs of its containers bgp and bird";
+  return error("BGPMissing", node, `No bulrush-bgp process reports from node ${node}`, remedy);
 }
 
 /** Combines equal problems, because one invalid BGPPeer can affect every node. */
@@ -60,30 +56,21 @@ function reportedProblems(reports: ReadonlyMap<string, BgpReport>): FleetProblem
   });
   return [...Map.groupBy(all, ({ text }) => text)].map(([text, group]) => {
     const nodes = group.map(({ node }) => node).sort(compareStrings);
-    return {
-      severity: "error",
-      kind: "BGPProblem",
-      subject: nodes[0] ?? "",
-      message: `On ${nodes.length > 1 ? "nodes" : "node"} ${formatList(nodes)}: ${text}`,
-      remedy: "Correct the object that the message names, or read the logs of the node's bulrush-bgp pod",
-    };
+    const message = `On ${nodes.length > 1 ? "nodes" : "node"} ${formatList(nodes)}: ${text}`;
+    const remedy = "Correct the object that the message names, or read the logs of the node's bulrush-bgp pod";
+    return error("BGPProblem", nodes[0] ?? "", message, remedy);
   });
 }
 
 function sessionsDown(node: string, { sessions, sessionCount, establishedCount }: BgpReport): FleetProblem[] {
   if (establishedCount >= sessionCount) return [];
   const down = sessions.filter(({ state }) => state !== "Established");
-  const peers = down.map(({ address, source, state, error }) => `${address} (${source}: ${error || state})`);
+  const peers = down.map((each) => `${each.address} (${each.source}: ${each.error || each.state})`);
   // Routers and reflectors are usually redundant, but nothing replaces a session of the mesh.
   const isCutOff = establishedCount === 0 || down.some(({ source }) => source === "mesh");
   const share = `${sessionCount - establishedCount} of ${pluralize(sessionCount, "BGP session")}`;
-  return [
-    {
-      severity: isCutOff ? "error" : "warning",
-      kind: "BGPSessionDown",
-      subject: node,
-      message: `Node ${node} has ${share} down: ${formatList(peers, 3)}`,
-      remedy: "Check that the peer is running, that its BGP port is reachable, and that AS numbers and passwords match",
-    },
-  ];
+  const message = `Node ${node} has ${share} down: ${formatList(peers, 3)}`;
+  const remedy =
+    "Check that the peer is running, that its BGP port is reachable, and that AS numbers and passwords match";
+  return [(isCutOff ? error : warning)("BGPSessionDown", node, message, remedy)];
 }

@@ -5,6 +5,7 @@ import { isToolClient, SHADOW_AGENT_INFO } from "../sync/message.ts";
 import { NODE_REPORT_LIMITS, type NodeReport } from "../sync/reports.ts";
 import { assessBgp } from "./assess-bgp.ts";
 import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport } from "./fleet-schemas.ts";
+import { error, warning } from "./fleet-problem.ts";
 import type { ClientView } from "./schemas.ts";
 import { usageOf } from "./usage.ts";
 
@@ -487,14 +488,6 @@ function selectProblems(all: readonly FleetProblem[]): FleetProblem[] {
       message: printable(message),
       remedy: printable(remedy),
     }));
-}
-
-function error(kind: string, subject: string, message: string, remedy: string): FleetProblem {
-  return { severity: "error", kind, subject, message, remedy };
-}
-
-function warning(kind: string, subject: string, message: string, remedy: string): FleetProblem {
-  return { severity: "warning", kind, subject, message, remedy };
 }
 
 function seconds(ms: number): string {

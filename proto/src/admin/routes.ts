@@ -16,47 +16,28 @@ import {
 const error = (description: string) => doc(v.object({ error: v.string() }), description);
 /** The maximum size of a flow query, which fits 1,000 namespaces. */
 const MAX_QUERY_BYTES = 100_000;
-const probeResponses = { 200: doc(v.string(), "The check passes."), 503: doc(v.string(), "The check fails.") };
+
+/** Describes a route of the admin port that has no parameters and always succeeds. */
+function adminView<Schema extends v.GenericSchema>(url: string, summary: string, view: Schema) {
+  return { method: "GET", url, schema: { tags: ["admin"], summary, response: { 200: view } } } as const;
+}
+
+function probe(url: string, summary: string) {
+  const response = { 200: doc(v.string(), "The check passes."), 503: doc(v.string(), "The check fails.") };
+  return { method: "GET", url, schema: { tags: ["health"], summary, produces: ["text/plain"], response } } as const;
+}
 
 /**
  * The HTTP routes of Typha and the manager. Each is tagged with the port that serves it. proto/openapi.json is generated from this table.
  */
 export const ROUTES = {
-  status: {
-    method: "GET",
-    url: "/api/v1/status",
-    schema: { tags: ["admin"], summary: "Get health and connection limits", response: { 200: status } },
-  },
-  clients: {
-    method: "GET",
-    url: "/api/v1/clients",
-    schema: { tags: ["admin"], summary: "List connected clients, oldest first", response: { 200: clients } },
-  },
-  caches: {
-    method: "GET",
-    url: "/api/v1/caches",
-    schema: { tags: ["admin"], summary: "List the cache of each syncer type", response: { 200: caches } },
-  },
-  state: {
-    method: "GET",
-    url: "/api/v1/state",
-    schema: { tags: ["admin"], summary: "Get the status and clients of this replica", response: { 200: peerState } },
-  },
-  fleet: {
-    method: "GET",
-    url: "/api/v1/fleet",
-    schema: { tags: ["admin"], summary: "Get the health of all replicas and agents", response: { 200: fleet } },
-  },
-  fleetState: {
-    method: "GET",
-    url: "/api/v1/fleet/state",
-    schema: { tags: ["admin"], summary: "Get the facts from which health is assessed", response: { 200: fleetState } },
-  },
-  fleetClients: {
-    method: "GET",
-    url: "/api/v1/fleet/clients",
-    schema: { tags: ["admin"], summary: "List the clients of all replicas", response: { 200: fleetClients } },
-  },
+  status: adminView("/api/v1/status", "Get health and connection limits", status),
+  clients: adminView("/api/v1/clients", "List connected clients, oldest first", clients),
+  caches: adminView("/api/v1/caches", "List the cache of each syncer type", caches),
+  state: adminView("/api/v1/state", "Get the status and clients of this replica", peerState),
+  fleet: adminView("/api/v1/fleet", "Get the health of all replicas and agents", fleet),
+  fleetState: adminView("/api/v1/fleet/state", "Get the facts from which health is assessed", fleetState),
+  fleetClients: adminView("/api/v1/fleet/clients", "List the clients of all replicas", fleetClients),
   managerStatus: {
     method: "GET",
     url: "/api/v1/manager",
@@ -119,21 +100,9 @@ export const ROUTES = {
       response: { 200: compareResponse, 400: error("Invalid body."), 404: error("Unknown syncer type.") },
     },
   },
-  openApi: {
-    method: "GET",
-    url: "/api/v1/openapi.json",
-    schema: { tags: ["admin"], summary: "Get this document", response: { 200: v.unknown() } },
-  },
-  liveness: {
-    method: "GET",
-    url: "/liveness",
-    schema: { tags: ["health"], summary: "Check liveness", produces: ["text/plain"], response: probeResponses },
-  },
-  readiness: {
-    method: "GET",
-    url: "/readiness",
-    schema: { tags: ["health"], summary: "Check readiness", produces: ["text/plain"], response: probeResponses },
-  },
+  openApi: adminView("/api/v1/openapi.json", "Get this document", v.unknown()),
+  liveness: probe("/liveness", "Check liveness"),
+  readiness: probe("/readiness", "Check readiness"),
   metrics: {
     method: "GET",
     url: "/metrics",
