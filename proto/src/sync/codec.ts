@@ -64,21 +64,14 @@ function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: b
     throw new ProtoError("PROTO_TOO_BIG", `The ${message.type} message is too large: ${packed.length} bytes`, {
       data: { bytes: packed.length, limit: SERVER_MESSAGE_LIMITS.maxFrameBytes },
     });
-  let codec = CODEC_PLAIN;
-  let body = packed;
-  if (packed.length >= (options.compressFromBytes ?? Number.POSITIVE_INFINITY)) {
-    const compressed = compressBody(packed);
-    if (compressed.length < packed.length) {
-      codec = CODEC_ZSTD;
-      body = compressed;
-    }
-  }
+  const compressed = packed.length >= (options.compressFromBytes ?? Infinity) ? compressBody(packed) : packed;
+  const body = compressed.length < packed.length ? compressed : packed;
   const frameBytes = 1 + body.length;
   const headerBytes = withHeader ? websocketHeaderBytes(frameBytes) : 0;
   // Bypass Node's Buffer pool: frames are cached, and a cached slice would retain its whole pool block.
   const out = Buffer.allocUnsafeSlow(headerBytes + frameBytes);
   if (withHeader) writeWebsocketHeader(out, frameBytes);
-  out[headerBytes] = codec;
+  out[headerBytes] = body === packed ? CODEC_PLAIN : CODEC_ZSTD;
   out.set(body, headerBytes + 1);
   return out;
 }

@@ -15,14 +15,17 @@ export interface PeerIdentity {
   readonly uris: readonly string[];
 }
 
+/** Matches successive entries of Node's subject alternative names, `DNS:a, URI:b`. Ambiguous values are JSON-quoted. */
+const ALT_NAME = /([^:,"]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/gy;
+
 /** Extracts the identity from a certificate. The TLS layer verifies the chain and the validity period. */
 export function identityOf(certificate: X509Certificate): PeerIdentity {
   const commonName: unknown = certificate.toLegacyObject().subject.CN;
   return {
     commonName: typeof commonName === "string" ? commonName : undefined,
-    uris: parseAltNames(certificate.subjectAltName ?? "")
-      .filter(({ kind }) => kind === "URI")
-      .map(({ value }) => value),
+    uris: [...(certificate.subjectAltName ?? "").matchAll(ALT_NAME)]
+      .filter(([, kind]) => kind === "URI")
+      .map(([, , value = ""]) => (value.startsWith('"') ? (JSON.parse(value) as string) : value)),
   };
 }
 
@@ -43,15 +46,4 @@ export function checkIdentity(identity: PeerIdentity, rule: IdentityRule): strin
 
 function quote(text: string | undefined): string {
   return JSON.stringify(text);
-}
-
-/** Parses Node's subject alternative name format, `DNS:a, URI:b`, in which ambiguous values are JSON-quoted. */
-function parseAltNames(text: string): { readonly kind: string; readonly value: string }[] {
-  const names: { kind: string; value: string }[] = [];
-  const pattern = /([^:,"]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;
-  for (let match = pattern.exec(text); match !== null && match[0] !== ""; match = pattern.exec(text)) {
-    const [, kind = "", raw = ""] = match;
-    names.push({ kind, value: raw.startsWith('"') ? (JSON.parse(raw) as string) : raw });
-  }
-  return names;
 }
