@@ -1,3 +1,4 @@
+import { cidrToName } from "@bulrush/datastore";
 import { formatCidr, parseCidr } from "@bulrush/ip";
 import { isObject, type Resource } from "@bulrush/model";
 import { hostnameHash } from "./hostname-hash.ts";
@@ -5,7 +6,6 @@ import { emptyBlock, hostAffinity } from "./block.ts";
 import {
   affinityName,
   calicoId,
-  createBlock,
   getBlock,
   type IpamContext,
   listAll,
@@ -17,9 +17,9 @@ import {
 export async function listAffineCidrs(context: IpamContext, node: string): Promise<readonly string[]> {
   const affinities = await listAll(context, "BlockAffinity");
   const networks = affinities.flatMap(({ resource }) => {
-    const { cidr, node: host, type = "host", state } = specOf(resource);
+    const { cidr, node: host, type = "host", state, deleted } = specOf(resource);
     const parsed = typeof cidr === "string" ? parseCidr(cidr) : undefined;
-    const isOwned = host === node && (type === "host" || type === "") && !isDeleted(resource);
+    const isOwned = host === node && (type === "host" || type === "") && deleted !== true && deleted !== "true";
     return parsed !== undefined && isOwned && state !== "pendingDeletion" ? [formatCidr(parsed)] : [];
   });
   return networks.sort();
@@ -41,7 +41,7 @@ export async function claimBlock(context: IpamContext, node: string, cidr: strin
     "projectcalico.org/ip-version": cidr.includes(":") ? "6" : "4",
   };
   await tryCreate(context, "BlockAffinity", name, { state: "pending", node, type: "host", cidr }, labels);
-  const isCreated = await createBlock(context, emptyBlock(cidr, node, context.now()));
+  const isCreated = await tryCreate(context, "IPAMBlock", cidrToName(cidr), emptyBlock(cidr, node, context.now()));
   const isOwned = isCreated || (await getBlock(context, cidr))?.block.affinity === hostAffinity(node);
   return retryOnConflict(`BlockAffinity ${name}`, async () => {
     const { writer, signal } = context;
@@ -58,9 +58,4 @@ export async function claimBlock(context: IpamContext, node: string, cidr: strin
 
 function specOf({ spec }: Resource): Readonly<Record<string, unknown>> {
   return isObject(spec) ? spec : {};
-}
-
-function isDeleted(resource: Resource): boolean {
-  const { deleted } = specOf(resource);
-  return deleted === true || deleted === "true";
 }

@@ -93,11 +93,8 @@ function toBigInt(address: Address): bigint {
 export function assignmentAt({ block }: ParsedBlock, ordinal: number): Assignment | undefined {
   const index = block.allocations[ordinal];
   const attribute = typeof index === "number" ? block.attributes[index] : undefined;
-  return attribute === undefined || isCoolingDown(attribute) ? undefined : assignmentOf(attribute);
-}
-
-function assignmentOf({ handle_id, secondary }: BlockAttribute): Assignment {
-  return { handle: handle_id ?? "", attributes: new Map(Object.entries(secondary ?? {})) };
+  if (attribute === undefined || isCoolingDown(attribute)) return undefined;
+  return { handle: attribute.handle_id ?? "", attributes: new Map(Object.entries(attribute.secondary ?? {})) };
 }
 
 function isCoolingDown({ releasedAt }: BlockAttribute): boolean {
@@ -112,7 +109,7 @@ export function expireCooldowns(block: Block, cooldownSeconds: number, nowMs: nu
     const releasedAtMs = Date.parse(attribute.releasedAt ?? "");
     return nowMs - releasedAtMs >= cooldownSeconds * 1000 ? [ordinal] : [];
   });
-  return expired.length === 0 ? block : freeOrdinals(block, expired);
+  return expired.length === 0 ? block : withoutOwner(block, expired, 0, nowMs);
 }
 
 /** Returns a copy of the block with the address at `ordinal` assigned to `owner`, replacing any previous owner. */
@@ -131,16 +128,19 @@ export function withOwner(block: Block, ordinal: number, owner: Owner): Block {
 
 /** Returns a copy of the block with the given addresses released. They are free immediately if there is no cooldown. */
 export function withoutOwner(block: Block, ordinals: readonly number[], cooldownSeconds: number, nowMs: number): Block {
-  if (cooldownSeconds === 0) return freeOrdinals(block, ordinals);
-  const releaseMarker: BlockAttribute = { releasedAt: new Date(nowMs).toISOString() };
   const released = new Set(ordinals);
-  const index = block.attributes.length;
+  // An address that is cooling down refers to an attribute with the time of its release.
+  const marker = cooldownSeconds === 0 ? null : block.attributes.length;
+  const sequences = Object.entries(block.sequenceNumberForAllocation ?? {});
   return compact({
     ...block,
-    allocations: block.allocations.map((allocation, ordinal) => (released.has(ordinal) ? index : allocation)),
-    attributes: [...block.attributes, releaseMarker],
+    allocations: block.allocations.map((allocation, ordinal) => (released.has(ordinal) ? marker : allocation)),
+    // Append to the free list, so that released addresses are reused last.
+    ...(marker === null
+      ? { unallocated: [...block.unallocated, ...ordinals] }
+      : { attributes: [...block.attributes, { releasedAt: new Date(nowMs).toISOString() }] }),
     sequenceNumber: nextSequence(block.sequenceNumber ?? 0),
-    sequenceNumberForAllocation: omitOrdinals(block.sequenceNumberForAllocation, released),
+    sequenceNumberForAllocation: Object.fromEntries(sequences.filter(([ordinal]) => !released.has(Number(ordinal)))),
   });
 }
 
@@ -149,25 +149,6 @@ export function ordinalsOf(parsed: ParsedBlock, handle: string): readonly number
   return parsed.block.allocations.flatMap((_, ordinal) =>
     assignmentAt(parsed, ordinal)?.handle === handle ? [ordinal] : [],
   );
-}
-
-function freeOrdinals(block: Block, ordinals: readonly number[]): Block {
-  const released = new Set(ordinals);
-  return compact({
-    ...block,
-    allocations: block.allocations.map((allocation, ordinal) => (released.has(ordinal) ? null : allocation)),
-    // Append to the free list, so that released addresses are reused last.
-    unallocated: [...block.unallocated, ...ordinals],
-    sequenceNumber: nextSequence(block.sequenceNumber ?? 0),
-    sequenceNumberForAllocation: omitOrdinals(block.sequenceNumberForAllocation, released),
-  });
-}
-
-function omitOrdinals(
-  sequences: Block["sequenceNumberForAllocation"],
-  ordinals: ReadonlySet<number>,
-): Readonly<Record<string, number>> {
-  return Object.fromEntries(Object.entries(sequences ?? {}).filter(([ordinal]) => !ordinals.has(Number(ordinal))));
 }
 
 /** Removes unreferenced attributes from a block and renumbers the remaining references. */

@@ -2,7 +2,7 @@ import { compareStrings } from "@bulrush/base";
 import { type Cidr, parseCidr, maxPrefixLength } from "@bulrush/ip";
 import { isObject, type NodeResource, type Resource } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
-import { type TunnelKind, tunnelDescriptor } from "./tunnel-kind.ts";
+import { DESCRIPTORS, type TunnelKind } from "./tunnel-kind.ts";
 
 /** The IPPool fields that address allocation uses. */
 export interface AddressPool {
@@ -36,8 +36,9 @@ export function eligiblePools(
   node: NodeResource,
   pools: readonly Resource[],
 ): readonly AddressPool[] {
-  const { family, mode } = tunnelDescriptor(kind);
-  if (mode === undefined && publicKeyOf(kind, node) === "") return [];
+  const { family, mode } = DESCRIPTORS[kind];
+  const publicKey = family === 6 ? node.status?.wireguardPublicKeyV6 : node.status?.wireguardPublicKey;
+  if (mode === undefined && !publicKey) return [];
   const labels = new Map(Object.entries(node.metadata.labels ?? {}));
   // Pools come from the datastore unvalidated, so check the type of each field.
   const isEligible = ({ metadata, spec }: Resource): boolean => {
@@ -50,13 +51,8 @@ export function eligiblePools(
     return parsed?.ok === true && parsed.selector.evaluate(labels);
   };
   return pools
-    .filter((pool) => isEligible(pool))
-    .map((pool) => parsePool(pool))
-    .filter((pool) => pool?.cidr.family === family)
-    .filter((pool) => pool !== undefined)
+    .filter(isEligible)
+    .flatMap((pool) => parsePool(pool) ?? [])
+    .filter(({ cidr }) => cidr.family === family)
     .sort((a, b) => compareStrings(a.name, b.name));
-}
-
-function publicKeyOf(kind: TunnelKind, { status }: NodeResource): string {
-  return (kind === "wireguardV6" ? status?.wireguardPublicKeyV6 : status?.wireguardPublicKey) ?? "";
 }

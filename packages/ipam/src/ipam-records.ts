@@ -67,13 +67,8 @@ export async function getBlock({ writer, signal }: IpamContext, cidr: string): P
   if (stored === undefined || (isObject(spec) && spec["deleted"] === true)) return undefined;
   const parsed = parseBlock(spec);
   if (parsed !== undefined) return { ...parsed, stored };
-  throw new DatastoreError(
-    `IPAMBlock ${stored.resource.metadata.name} has an invalid CIDR or inconsistent allocation lists`,
-    {
-      code: "DATASTORE_MALFORMED",
-      data: { cidr },
-    },
-  );
+  const message = `IPAMBlock ${stored.resource.metadata.name} has an invalid CIDR or inconsistent allocation lists`;
+  throw new DatastoreError(message, { code: "DATASTORE_MALFORMED", data: { cidr } });
 }
 
 /** Creates a resource. Returns false if it already exists. */
@@ -92,10 +87,6 @@ export async function tryCreate(
     if (datastoreCodeOf(error) === "DATASTORE_ALREADY_EXISTS") return false;
     throw error;
   }
-}
-
-export function createBlock(context: IpamContext, block: Block): Promise<boolean> {
-  return tryCreate(context, "IPAMBlock", cidrToName(block.cidr), block);
 }
 
 /**

@@ -90,38 +90,31 @@ export interface AssignRequest {
  * @throws DatastoreError DATASTORE_FAILED if there is no free address.
  */
 export async function assignAddress(context: IpamContext, request: AssignRequest): Promise<string> {
-  const { node, pools, settings } = request;
-  const affineCidrs = await listAffineCidrs(context, node);
-  const eligibleCidrs = affineCidrs.filter((network) => pools.some(({ cidr }) => isInside(network, cidr)));
-  for (const network of eligibleCidrs) {
-    if (!(await claimBlock(context, node, network))) continue;
+  for await (const network of candidateBlocks(context, request)) {
     const address = await assignFromBlock(context, network, request);
     if (address !== undefined) return address;
   }
-  if (settings.autoAllocate && eligibleCidrs.length < settings.maxBlocksPerHost) {
-    for (const network of unclaimedNetworks(request, await listBlocks(context))) {
-      if (!(await claimBlock(context, node, network))) continue;
-      const address = await assignFromBlock(context, network, request);
-      if (address !== undefined) return address;
-    }
+  const { node, pools, owner } = request;
+  const message = `Cannot assign an address: no free addresses in IP pools: ${pools.map(({ name }) => name).join(", ")}`;
+  throw new DatastoreError(message, { code: "DATASTORE_FAILED", data: { node, handle: owner.handle } });
+}
+
+/** Yields the CIDRs of the blocks to try, in order. Claims a block only when the caller asks for the next one. */
+async function* candidateBlocks(context: IpamContext, request: AssignRequest): AsyncGenerator<string> {
+  const { node, pools, settings } = request;
+  const affineCidrs = await listAffineCidrs(context, node);
+  const eligibleCidrs = affineCidrs.filter((network) => pools.some(({ cidr }) => isInside(network, cidr)));
+  for (const network of eligibleCidrs) if (await claimBlock(context, node, network)) yield network;
+  if (settings.autoAllocate && eligibleCidrs.length < settings.maxBlocksPerHost)
+    for (const network of unclaimedNetworks(request, await listBlocks(context)))
+      if (await claimBlock(context, node, network)) yield network;
+  if (settings.strictAffinity) return;
+  // List the blocks again to include any that other nodes have just claimed.
+  for (const { block, cidr } of await listBlocks(context)) {
+    // Blocks with a virtual affinity are reserved for other uses, such as LoadBalancer Services.
+    const isForHosts = !(block.affinity ?? "").startsWith("virtual:");
+    if (isForHosts && pools.some((pool) => containsCidr(pool.cidr, cidr))) yield formatCidr(cidr);
   }
-  if (!settings.strictAffinity) {
-    // List the blocks again to include any that other nodes have just claimed.
-    for (const block of await listBlocks(context)) {
-      // Blocks with a virtual affinity are reserved for other uses, such as LoadBalancer Services.
-      const isForHosts = !(block.block.affinity ?? "").startsWith("virtual:");
-      if (!isForHosts || !pools.some(({ cidr }) => containsCidr(cidr, block.cidr))) continue;
-      const address = await assignFromBlock(context, formatCidr(block.cidr), request);
-      if (address !== undefined) return address;
-    }
-  }
-  throw new DatastoreError(
-    `Cannot assign an address: no free addresses in IP pools: ${pools.map(({ name }) => name).join(", ")}`,
-    {
-      code: "DATASTORE_FAILED",
-      data: { node, handle: request.owner.handle },
-    },
-  );
 }
 
 function isInside(network: string, pool: Cidr): boolean {

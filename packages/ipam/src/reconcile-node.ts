@@ -6,7 +6,7 @@ import { parsePool, type AddressPool, eligiblePools } from "./eligible-pools.ts"
 import { assignAddress, claimAddress, releaseAddress, releaseHandle, findAllocation, type Allocation } from "./ipam.ts";
 import { calicoId, type IpamContext, listAll, retryOnConflict } from "./ipam-records.ts";
 import { type IpamSettings, readIpamSettings } from "./ipam-settings.ts";
-import { planTunnelAddress, type TunnelPlan } from "./plan-tunnel-address.ts";
+import { planTunnelAddress, type TunnelPlan, type TunnelState } from "./plan-tunnel-address.ts";
 import {
   TUNNEL_KINDS,
   tunnelAddressOf,
@@ -61,10 +61,15 @@ export async function reconcileTunnelAddresses(
   try {
     for (const kind of TUNNEL_KINDS) {
       const eligible = options.releaseAll === true ? [] : eligiblePools(kind, node, pools);
-      const device = await readDevice(context, kind, node, eligible, allPools);
-      const planContext = { context, node: name, device, settings, assigned };
-      const after = dryRun ? expectedAfter(device) : await executePlan(planContext);
-      results.push({ kind, plan: device.plan, before: device.before, after });
+      const before = tunnelAddressOf(kind, node);
+      const address = parseAddress(before);
+      const allocation = address && (await findAllocation(context, allPools, address));
+      const device = { kind, node: name, pools: eligible, address: before, assignment: allocation?.observed };
+      const plan = planTunnelAddress(device);
+      const after = dryRun
+        ? { keep: before, reclaim: before, clear: "", assign: undefined }[plan.action]
+        : await executePlan(context, { ...device, plan, allocation, settings }, assigned);
+      results.push({ kind, plan, before, after });
     }
     if (!dryRun) await writeNode(context, name, results);
     return results;
@@ -85,63 +90,22 @@ async function readNode({ writer, signal }: IpamContext, name: string): Promise<
 }
 
 /** A tunnel device's current state and planned action. */
-interface Device {
-  readonly kind: TunnelKind;
-  readonly eligible: readonly AddressPool[];
-  readonly before: string;
+interface Step extends TunnelState {
+  readonly pools: readonly AddressPool[];
   /** The IPAM allocation of the device's current address, or undefined if the address is unassigned. */
   readonly allocation: Allocation | undefined;
   readonly plan: TunnelPlan;
-}
-
-async function readDevice(
-  context: IpamContext,
-  kind: TunnelKind,
-  node: NodeResource,
-  eligible: readonly AddressPool[],
-  allPools: readonly AddressPool[],
-): Promise<Device> {
-  const before = tunnelAddressOf(kind, node);
-  const address = parseAddress(before);
-  const allocation = address && (await findAllocation(context, allPools, address));
-  const { name } = node.metadata;
-  const plan = planTunnelAddress({
-    kind,
-    node: name,
-    pools: eligible,
-    address: before,
-    assignment: allocation?.observed,
-  });
-  return { kind, eligible, before, allocation, plan };
-}
-
-function expectedAfter({ plan, before }: Device): string | undefined {
-  switch (plan.action) {
-    case "keep":
-    case "reclaim":
-      return before;
-    case "clear":
-      return "";
-    case "assign":
-      return undefined;
-  }
-}
-
-interface PlanContext {
-  readonly context: IpamContext;
-  readonly node: string;
-  readonly device: Device;
   readonly settings: IpamSettings;
-  /** IPAM handles to which this reconciliation may have assigned an address. They must be released on an error. */
-  readonly assigned: string[];
 }
 
 /**
  * Performs the planned IPAM action for a tunnel device. Returns the device's resulting address, or "" if the address is
  * cleared.
+ *
+ * @param assigned Receives the IPAM handle if an address may have been assigned to it. It must be released on an error.
  */
-async function executePlan({ context, node, device, settings, assigned }: PlanContext): Promise<string> {
-  const { kind, eligible, before, allocation, plan } = device;
+async function executePlan(context: IpamContext, step: Step, assigned: string[]): Promise<string> {
+  const { kind, node, pools, address: before, allocation, plan, settings } = step;
   if (plan.action === "keep") return before;
   const handle = tunnelHandle(kind, node);
   const owner: Owner = { handle, attributes: tunnelAttributes(kind, node) };
@@ -158,7 +122,7 @@ async function executePlan({ context, node, device, settings, assigned }: PlanCo
   }
   // A reclaimed address is not listed, because the Node keeps using it after an error.
   assigned.push(handle);
-  return assignAddress(context, { node, pools: eligible, owner, settings });
+  return assignAddress(context, { node, pools, owner, settings });
 }
 
 /** Writes the tunnel addresses to the latest version of the Node, preserving its other fields. */
@@ -171,15 +135,9 @@ async function writeNode(
     const stored = await writer.get(calicoId("Node", name), signal);
     const node = stored?.resource as NodeResource | undefined;
     if (stored === undefined || node === undefined || results.some((result) => hasConcurrentChange(node, result))) {
-      throw new DatastoreError(
-        `Cannot update Node ${name}: another writer deleted it or changed its tunnel addresses`,
-        {
-          // Do not use DATASTORE_CONFLICT here. It would retry the write with tunnel addresses chosen for an outdated
-          // version of the Node.
-          code: "DATASTORE_FAILED",
-          data: { node: name },
-        },
-      );
+      const message = `Cannot update Node ${name}: another writer deleted it or changed its tunnel addresses`;
+      // DATASTORE_CONFLICT would retry the write with tunnel addresses chosen for an outdated version of the Node.
+      throw new DatastoreError(message, { code: "DATASTORE_FAILED", data: { node: name } });
     }
     let desired = node;
     for (const { kind, after = "" } of results) {

@@ -15,7 +15,7 @@ interface TunnelDescriptor {
   readonly field: string;
 }
 
-const DESCRIPTORS: Readonly<Record<TunnelKind, TunnelDescriptor>> = {
+export const DESCRIPTORS: Readonly<Record<TunnelKind, TunnelDescriptor>> = {
   wireguard: { family: 4, mode: undefined, handle: "wireguard", section: "wireguard", field: "interfaceIPv4Address" },
   wireguardV6: {
     family: 6,
@@ -28,10 +28,6 @@ const DESCRIPTORS: Readonly<Record<TunnelKind, TunnelDescriptor>> = {
   vxlan: { family: 4, mode: "vxlanMode", handle: "vxlan", field: "ipv4VXLANTunnelAddr" },
   vxlanV6: { family: 6, mode: "vxlanMode", handle: "vxlan-v6", field: "ipv6VXLANTunnelAddr" },
 };
-
-export function tunnelDescriptor(kind: TunnelKind): Pick<TunnelDescriptor, "family" | "mode"> {
-  return DESCRIPTORS[kind];
-}
 
 /** Returns the IPAM handle ID for a device's address. */
 export function tunnelHandle(kind: TunnelKind, node: string): string {
