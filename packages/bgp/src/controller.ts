@@ -1,13 +1,14 @@
 import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import { messageOf } from "@bulrush/base";
+import { messageOf, tryParseJson } from "@bulrush/base";
+import { readOrEmpty, replaceFile } from "@bulrush/base/files";
 import { bgpReport } from "@bulrush/proto";
 import { canonicalCidr } from "@bulrush/ip";
 import type { JsonObject } from "@bulrush/model";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
 import { render } from "./config/render.ts";
 import type { Context } from "./context.ts";
-import { fieldsOf, readFields, writeFields } from "./json.ts";
+import { fieldsOf } from "./json.ts";
 import { Readiness } from "./readiness.ts";
 import type { Router } from "./router.ts";
 import type { Secrets } from "./secrets.ts";
@@ -53,7 +54,7 @@ export class Controller {
 
   constructor(options: ControllerOptions) {
     this.#options = options;
-    this.#saved = readFields(options.stateFile);
+    this.#saved = fieldsOf(tryParseJson(readOrEmpty(options.stateFile)));
     this.#working = fieldsOf(this.#saved["working"]);
     this.#readiness = new Readiness([this.#saved["established"] ?? []].flat().map(String));
     this.#quietUntilMs = options.clock.monotonicMs() + START_MS;
@@ -112,7 +113,8 @@ export class Controller {
     const state = { established: [...this.#readiness.established], working: this.#working };
     if (isDeepStrictEqual(state, this.#saved)) return;
     try {
-      await writeFields(this.#options.stateFile, state);
+      // The state includes passwords.
+      await replaceFile(this.#options.stateFile, JSON.stringify(state), { mode: 0o600 });
       this.#saved = state;
       this.#saveError = undefined;
     } catch (error) {

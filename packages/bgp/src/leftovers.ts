@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { messageOf } from "@bulrush/base";
+import { closing, messageOf } from "@bulrush/base";
 import { type Cidr, containsCidr } from "@bulrush/ip";
 import { openRouteConnection } from "@bulrush/netlink";
 import { networksOf } from "./config/resources.ts";
@@ -20,16 +20,12 @@ export function removeLeftovers(pods: readonly Cidr[], directory: string, logger
   try {
     const sockets = readFileSync("/proc/net/unix", "utf8").match(/ \S*bird\S*$/gm) ?? [];
     if (sockets.some((path) => !path.includes(directory))) return [];
-    const kernel = openRouteConnection();
-    try {
-      for (const route of kernel.routes({ family: 4, protocol: RTPROT_BIRD })) {
-        const [cidr] = route.metric ? [] : networksOf([route.destination]);
-        if (cidr === undefined || !pods.some((each) => containsCidr(each, cidr))) continue;
-        kernel.write({ kind: "delete-route", route });
-        logger.info("Removed a route that an earlier BGP daemon left", { destination: route.destination });
-      }
-    } finally {
-      kernel.close();
+    using kernel = closing(openRouteConnection());
+    for (const route of kernel.routes({ family: 4, protocol: RTPROT_BIRD })) {
+      const [cidr] = route.metric ? [] : networksOf([route.destination]);
+      if (cidr === undefined || !pods.some((each) => containsCidr(each, cidr))) continue;
+      kernel.write({ kind: "delete-route", route });
+      logger.info("Removed a route that an earlier BGP daemon left", { destination: route.destination });
     }
     return [];
   } catch (error) {
