@@ -1,14 +1,6 @@
 import { compareStrings } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
-import {
-  Explainer,
-  type FlowText,
-  type KnownEnds,
-  knownEnds,
-  nodeEndsText,
-  parseFlow,
-  Services,
-} from "@bulrush/verdict";
+import { Explainer, type FlowText, knownEnds, nodeEndsText, parseFlow, Services } from "@bulrush/verdict";
 import { readKV, rollbackOf, stateInEffect, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
 import type { FlowInput } from "./flow-input.ts";
@@ -22,7 +14,6 @@ const MAX_PODS = 1000;
 export class LoadedGraph implements Queries {
   readonly #explainer = new Explainer();
   #updates: Update[] = [];
-  #endpoints: KnownEnds | undefined;
   #unknownKeys = 0;
   #sequence = 0;
   #status = "";
@@ -42,8 +33,6 @@ export class LoadedGraph implements Queries {
   finish(epoch: string, atMs: number): LoadedSnapshot {
     this.#updates = stateInEffect(this.#updates, atMs);
     this.#explainer.update(this.#updates);
-    const { state } = this.#explainer;
-    this.#endpoints = knownEnds(state, this.#updates);
     const deadlines = this.#updates.flatMap((update) => rollbackOf(update)?.deadlineMs ?? []);
     return {
       epoch,
@@ -82,12 +71,12 @@ export class LoadedGraph implements Queries {
   explain(input: FlowInput): ExplainResult {
     const [from, to] = [this.#podOf(input.from.trim()), this.#podOf(input.to.trim())];
     const text: FlowText = { ...input, from, to, protocol: input.protocol.trim(), port: input.port.trim() };
-    if (this.#endpoints === undefined) return { ok: false, problem: "No snapshot is loaded yet" };
-    const targets = new Services(this.#explainer.state, this.#endpoints, this.#updates).targetsOf(text);
+    const ends = knownEnds(this.#explainer.state, this.#updates);
+    const targets = new Services(this.#explainer.state, ends, this.#updates).targetsOf(text);
     if ("problem" in targets) return { ok: false, problem: targets.problem };
     const explanations: FlowExplanation[] = [];
     for (const target of targets.flows) {
-      const parsed = parseFlow(target, this.#endpoints);
+      const parsed = parseFlow(target, ends);
       if ("problem" in parsed) return { ok: false, problem: parsed.problem };
       try {
         const flow = { ...input, from, to: String(target.to), port: String(target.port) };
