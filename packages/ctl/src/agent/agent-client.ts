@@ -20,18 +20,15 @@ export const SOCKET_OPTION: OptionSpec = {
  * @throws CtlError CTL_INPUT if the agent is unreachable or responds with a status other than 200.
  */
 export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string): Promise<T> {
-  return JSON.parse(await readText(await open(args, path))) as T;
-}
-
-async function open(args: Pick<Arguments, "get">, path: string): Promise<IncomingMessage> {
   const socketPath = args.get("socket") ?? DEFAULT_SOCKET;
   // A later error also destroys the response, and reaches its reader.
   const call = request({ socketPath, path, agent: false }).on("error", () => {});
   const timer = setTimeout(() => call.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
   try {
     const [response] = (await once(call.end(), "response")) as [IncomingMessage];
-    if (response.statusCode !== 200) throw new Error((await readText(response)).slice(0, 500).trim());
-    return response;
+    const text = await readText(response);
+    if (response.statusCode !== 200) throw new Error(text.slice(0, 500).trim());
+    return JSON.parse(text) as T;
   } catch (error) {
     throw inputError(`Failed to query the agent at ${socketPath}: ${messageOf(error)}${hintOf(error)}`, error);
   } finally {

@@ -39,12 +39,8 @@ export async function request<T>(operation: string, response: Promise<T>): Promi
   try {
     return await response;
   } catch (error) {
-    throw inputError(`Failed to ${operation}: ${reasonOf(error)}`, error);
+    const status = error instanceof KubeError && error.data["status"];
+    const detail = error instanceof KubeError ? error.detail : messageOf(error);
+    throw inputError(`Failed to ${operation}: ${typeof status === "number" ? `${status} ` : ""}${detail}`, error);
   }
-}
-
-function reasonOf(error: unknown): string {
-  if (!(error instanceof KubeError)) return messageOf(error);
-  const { status } = error.data;
-  return typeof status === "number" ? `${status} ${error.detail}` : error.detail;
 }

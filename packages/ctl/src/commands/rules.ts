@@ -47,10 +47,9 @@ export const rules: Command = withOutputFormat({
     const stray = ["since", "until", "flows", "min-coverage"].find((name) => args.has(name));
     if (stray !== undefined) throw usageError(`--${stray} requires --unused`);
     const shown = selectPolicies(await readPolicies(args, io), args.positionals);
-    const rows = shown.flatMap(([policy, manifest]) =>
-      sourcedRules(manifest).map(({ source, ...rule }): RuleRow => ({ policy, ...rule, ...source })),
-    );
-    if (format !== "text") await printItems(io.out, format, rows);
+    const rows = shown.flatMap(([policy, manifest]) => sourcedRules(manifest).map((rule) => ({ policy, ...rule })));
+    const items = rows.map(({ source, ...rule }) => ({ ...rule, ...source }));
+    if (format !== "text") await printItems(io.out, format, items);
     else await printRows(io.out, ["POLICY", "DIRECTION", "RULE", "ACTION", "PROTOCOL", "SOURCE"], rows.map(cellsOf));
     return 0;
   },
@@ -84,17 +83,8 @@ function selectPolicies(manifests: readonly PolicyManifest[], queries: readonly 
   return all.filter(([name]) => queries.length === 0 || queries.some((query) => matchesName(name, query)));
 }
 
-/** One row of `bulrushctl rules` output. */
-interface RuleRow extends Omit<SourcedRule, "source"> {
-  readonly policy: string;
-  readonly file?: string;
-  readonly line?: number;
-  readonly field?: string;
-}
-
-function cellsOf({ policy, direction, rule, action, protocol, field, ...position }: RuleRow): readonly string[] {
-  const location = field === undefined ? "-" : sourceText({ ...position, field });
-  return [policy, direction, String(rule), action, protocol === "" ? "any" : protocol, location];
+function cellsOf({ policy, direction, rule, action, protocol, source }: SourcedRule & { policy: string }): string[] {
+  return [policy, direction, String(rule), action, protocol || "any", source ? sourceText(source) : "-"];
 }
 
 function nameOf({ resource }: PolicyManifest): string {

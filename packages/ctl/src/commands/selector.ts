@@ -1,4 +1,4 @@
-import { explainMismatch, type Selector, type SelectorError, tryParseSelector } from "@bulrush/selector";
+import { explainMismatch, type Selector, tryParseSelector } from "@bulrush/selector";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { parseAssignments } from "../cli/option-values.ts";
@@ -51,12 +51,9 @@ export const selector: Command = withOutputFormat({
       if (format === "text") await io.out.write(`${text}\n`);
       else await printValue(io.out, format, value);
     };
-    if (verb === "format") {
-      await printResult(parsed.text, { selector: parsed.text });
-      return 0;
-    }
-    if (verb === "id") {
-      await printResult(parsed.id, { selector: parsed.text, id: parsed.id });
+    if (verb !== "match") {
+      const { text, id } = parsed;
+      await (verb === "id" ? printResult(id, { selector: text, id }) : printResult(text, { selector: text }));
       return 0;
     }
     const pairs = args.all("labels").flatMap((text) => text.split(",").map((pair) => pair.trim()));
@@ -71,14 +68,11 @@ export const selector: Command = withOutputFormat({
   },
 });
 
+/** Throws CTL_INPUT for a syntax error, with a caret under its position on a terminal. */
 function parseSelectorArgument(expression: string, io: CommandIo): Selector {
   const result = tryParseSelector(expression);
   if (result.ok) return result.selector;
-  throw inputError(formatSyntaxError(expression, result.error, io), result.error);
-}
-
-/** Formats a selector syntax error, adding a caret under the error position on a terminal. */
-function formatSyntaxError(expression: string, error: SelectorError, io: CommandIo): string {
-  if (!io.err.terminal || expression.includes("\n") || expression.length > 200) return error.message;
-  return `${error.message}\n  ${expression}\n  ${" ".repeat(error.position)}^`;
+  const { message, position } = result.error;
+  const hasCaret = io.err.terminal && !expression.includes("\n") && expression.length <= 200;
+  throw inputError(hasCaret ? `${message}\n  ${expression}\n  ${" ".repeat(position)}^` : message, result.error);
 }

@@ -62,21 +62,16 @@ export const testCommand: Command = withOutputFormat({
     const read = args.has("live") ? storeReader(io) : manifestReader(cluster);
     const results: TestResult[] = [];
     for (const test of file.tests) results.push(await runTest(test, explainer, read));
-    switch (format) {
-      case "text":
-        for (const result of results) await io.out.write(testText(result, io.out));
-        await io.out.write(`\n${summaryText(results, io.out)}`);
-        break;
-      case "junit":
-        await io.out.write(junitXml(path, results));
-        break;
-      default: {
-        const passed = results.filter((result) => result.passed).length;
-        const tests = results.map((result) => testRecord(path, result));
-        await printValue(io.out, format, { passed, failed: results.length - passed, tests });
-      }
+    const passed = results.filter((result) => result.passed).length;
+    if (format === "text") {
+      for (const result of results) await io.out.write(testText(result, io.out));
+      await io.out.write(`\n${summaryText(results, io.out)}`);
+    } else if (format === "junit") await io.out.write(junitXml(path, results));
+    else {
+      const tests = results.map((result) => testRecord(path, result));
+      await printValue(io.out, format, { passed, failed: results.length - passed, tests });
     }
-    return results.every(({ passed }) => passed) ? 0 : 1;
+    return passed === results.length ? 0 : 1;
   },
 });
 

@@ -20,7 +20,7 @@ export interface BlockedPods {
 
 /** Asks Typha for the blocked pods if --live is set. Prints a warning instead of failing if Typha does not respond. */
 export async function readBlockedPods(
-  { updates, state }: Explainer,
+  { updates, core }: Explainer,
   args: Arguments,
   io: CommandIo,
 ): Promise<BlockedPods> {
@@ -49,7 +49,7 @@ export async function readBlockedPods(
   };
   return {
     annotate(verdict, flow) {
-      const pods = [...new Set(podsOfFlow(state, flow))];
+      const pods = [...new Set(podsOfFlow(core.state, flow))];
       const problems = pods.flatMap(noticesOf);
       const notes = [...(verdict.notes ?? []), ...pods.flatMap(unlistedNote)];
       return { ...verdict, ...(problems.length > 0 && { problems }), ...(notes.length > 0 && { notes }) };

@@ -1,4 +1,3 @@
-import type { DataplaneState } from "@bulrush/calc";
 import {
   Explainer as FlowExplainer,
   type Flow,
@@ -26,8 +25,6 @@ export interface Explainer {
    * names that kubectl accepts.
    */
   targets(text: FlowText): FlowTargets;
-  /** The combined dataplane state of all hosts. */
-  readonly state: DataplaneState;
   /**
    * Evaluates a flow against policy. With `full`, the result also has the rule that would match next, the verdict if
    * staged policies were enforced, and the policies that do not apply.
@@ -51,11 +48,10 @@ export function explainerFor({ updates, resources }: Omit<ClusterState, "problem
     updates,
     targets(text) {
       services ??= new Services(explainer.state, ends, updates);
-      return kubectlTargets(text, namespace, { core: explainer, services, updates });
+      return kubectlTargets(text, namespace, explainer, services, updates);
     },
     ends,
     core: explainer,
-    state: explainer.state,
     explain(flow, full = false) {
       const verdict = explainer.explain(flow, full);
       if (!full) return verdict;

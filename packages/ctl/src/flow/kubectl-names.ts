@@ -39,11 +39,9 @@ export function qualifiedEnd(end: unknown, namespace: string, isNamespace: (name
 export function kubectlTargets(
   text: FlowText,
   namespace: string | undefined,
-  {
-    core,
-    services,
-    updates,
-  }: { readonly core: Explainer; readonly services: Services; readonly updates: readonly Update[] },
+  core: Explainer,
+  services: Services,
+  updates: readonly Update[],
 ): FlowTargets {
   const { state } = core;
   const qualify = (end: unknown, within: string): unknown =>

@@ -30,20 +30,13 @@ export function parseStreamLine(text: string): StreamItem {
   const unknownKeys: string[] = [];
   for (const item of Array.isArray(line) ? (line as unknown[]) : [line]) {
     if (!isObject(item) || typeof item["key"] !== "string") return invalidLine('missing string field "key"');
-    const update = toUpdate(item["key"], item["value"] ?? undefined, item["revision"]);
-    if (update === undefined) unknownKeys.push(item["key"]);
-    else updates.push(update);
+    const kv = readKV(item["key"], item["value"] ?? undefined);
+    const revision = typeof item["revision"] === "string" ? item["revision"] : "";
+    if (kv === undefined) unknownKeys.push(item["key"]);
+    else if (kv.value === undefined) updates.push({ ...kv, revision, value: undefined, type: "deleted" });
+    else updates.push({ ...kv, revision, value: valueFromPlain(kv.key, kv.value), type: "unknown" });
   }
   return { type: "updates", updates, unknownKeys };
-}
-
-function toUpdate(text: string, plain: unknown, revision: unknown): Update | undefined {
-  const read = readKV(text, plain);
-  if (read === undefined) return undefined;
-  const { key, path, value } = read;
-  const common = { key, path, revision: typeof revision === "string" ? revision : "" };
-  if (value === undefined) return { ...common, value: undefined, type: "deleted" };
-  return { ...common, value: valueFromPlain(key, value), type: "unknown" };
 }
 
 function invalidLine(message: string): StreamItem {

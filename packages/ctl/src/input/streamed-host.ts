@@ -14,7 +14,7 @@ export class StreamedHost implements SyncerCallbacks {
   readonly #hostname: string;
   readonly #buffered = new Map<string, Update>();
   #graph: CalcGraph | undefined;
-  #sent: CalcMessage[] = [];
+  readonly #sent: CalcMessage[] = [];
 
   constructor(hostname: string) {
     this.#hostname = hostname;
@@ -51,8 +51,6 @@ export class StreamedHost implements SyncerCallbacks {
   /** Returns the dataplane messages produced since the last flush. Returns none before the stream is in sync. */
   flush(): readonly CalcMessage[] {
     this.#graph?.flush();
-    const sent = this.#sent;
-    this.#sent = [];
-    return sent;
+    return this.#sent.splice(0);
   }
 }

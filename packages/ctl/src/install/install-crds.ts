@@ -1,4 +1,3 @@
-import { pushAll } from "@bulrush/base";
 import type { CalicoGroupVersion } from "@bulrush/datastore";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { customResourceDefinitions, withoutAddressRules } from "@bulrush/model/crd";
@@ -72,10 +71,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
     for (const [apiVersion, kinds] of Map.groupBy(applied, (kind) => kind.apiVersion)) {
       const served = await requestIfFound(`discover ${apiVersion}`, api.getAPIResources(parseApiVersion(apiVersion)));
       const plurals = new Set(served?.resources.map(({ name }) => name));
-      pushAll(
-        pending,
-        kinds.map(({ plural }) => plural).filter((plural) => !plurals.has(plural)),
-      );
+      for (const { plural } of kinds) if (!plurals.has(plural)) pending.push(plural);
     }
     return { summary: `${applied.length - pending.length} of ${applied.length} applied CRDs are served`, pending };
   });

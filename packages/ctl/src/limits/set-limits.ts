@@ -152,6 +152,7 @@ async function printPlan(
   const change = (from: number, to: number): string => (from === to ? `${to}` : `${from} -> ${to}`);
   // Below the limit, the replicas even out their load from reports that are seconds old.
   const about = moves > 0 && status.balance?.settings.rebalanceBelowLimit === true ? "about " : "";
+  const unitOf = (name: LimitName): string => (name === "dropIntervalSeconds" ? " s" : "");
   const total = streams.reduce((sum, count) => sum + count, 0);
   const rows = [
     ...LIMIT_NAMES.map((name) => [OPTION_OF[name], change(previous[name], settings[name]) + unitOf(name)] as const),
@@ -161,10 +162,6 @@ async function printPlan(
   for (const [name, value] of rows) await out.write(`${name.padEnd(22)}${value}\n`);
   for (const { message } of warnings) await out.write(`${out.style("yellow", "warning:")} ${message}\n`);
   await out.flush();
-}
-
-function unitOf(name: LimitName): string {
-  return name === "dropIntervalSeconds" ? " s" : "";
 }
 
 /** Returns the number of replicas once all of them report `settings`. Throws CTL_INPUT, naming the others, on timeout. */

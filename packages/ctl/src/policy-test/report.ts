@@ -1,4 +1,4 @@
-import { pluralize, printable, pushAll } from "@bulrush/base";
+import { pluralize, printable } from "@bulrush/base";
 import { type FlowText, nodeEndsText } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
 import { sideLines, verdictRecord } from "../flow/print-verdict.ts";
@@ -9,11 +9,7 @@ export function testText({ test, passed, flows }: TestResult, out: Output): stri
   const count = flows.length === 1 ? "" : out.style("dim", ` (${flows.length} flows)`);
   const lines = [`${passed ? out.style("green", "pass") : out.style("red", "FAIL")}  ${printable(test.name)}${count}`];
   const failed = flows.filter(isFailed);
-  for (const flow of failed.slice(0, MAX_SHOWN))
-    pushAll(
-      lines,
-      flowLines(flow, out).map((line) => `      ${line}`),
-    );
+  for (const line of failed.slice(0, MAX_SHOWN).flatMap((flow) => flowLines(flow, out))) lines.push(`      ${line}`);
   if (failed.length > MAX_SHOWN) lines.push(`      ... and ${failed.length - MAX_SHOWN} more flows`);
   return `${lines.join("\n")}\n`;
 }

@@ -1,4 +1,3 @@
-import { pushAll } from "@bulrush/base";
 import {
   decidedBy,
   type FlowText,
@@ -11,7 +10,7 @@ import {
 } from "@bulrush/verdict";
 import type { Explainer } from "../flow/explain-input.ts";
 import { type PolicyReader, type SourcedVerdict, withSources } from "../flow/find-source.ts";
-import type { PolicyTest, SideExpectation } from "./test-file.ts";
+import type { PolicyTest } from "./test-file.ts";
 
 /** Maximum number of failing flows per test that are explained in full and printed. */
 export const MAX_SHOWN = 10;
@@ -88,23 +87,16 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
       });
   }
   for (const direction of ["egress", "ingress"] as const) {
-    const expected = test[direction];
-    if (expected !== undefined) pushAll(out, sideDifferences(direction, expected, verdict[direction]));
+    if (test[direction] === undefined) continue;
+    const { expect, by } = test[direction];
+    const side = verdict[direction];
+    if (side === undefined)
+      compare(direction, [expect, by].filter(Boolean).join(" by "), "not evaluated: not a known endpoint");
+    else compare(direction, expect, side.verdict);
+    if (side !== undefined && by !== undefined && !isDecidedBy(by, expect, side))
+      out.push({ field: `${direction} by`, expected: by, actual: deciderText(side) });
   }
   compare("with staged policies enforced", test.staged, verdict.staged ?? verdict.verdict);
-  return out;
-}
-
-function sideDifferences(direction: string, expected: SideExpectation, side: SideVerdict | undefined): Difference[] {
-  if (side === undefined) {
-    const expectedText = [expected.expect, expected.by].filter((part) => part !== undefined).join(" by ");
-    return [{ field: direction, expected: expectedText, actual: "not evaluated: not a known endpoint" }];
-  }
-  const out: Difference[] = [];
-  if (expected.expect !== undefined && expected.expect !== side.verdict)
-    out.push({ field: direction, expected: expected.expect, actual: side.verdict });
-  if (expected.by !== undefined && !isDecidedBy(expected.by, expected.expect, side))
-    out.push({ field: `${direction} by`, expected: expected.by, actual: deciderText(side) });
   return out;
 }
 
@@ -127,6 +119,5 @@ function isDecidedBy(text: string, expect: string | undefined, side: SideVerdict
 }
 
 function deciderText(side: Outcome): string {
-  const decider = decidedBy(side);
-  return decider === "" ? side.why : decider;
+  return decidedBy(side) || side.why;
 }

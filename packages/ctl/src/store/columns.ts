@@ -1,61 +1,49 @@
 import { isObject, type Resource } from "@bulrush/model";
 
-/** A column of a table of resources. */
-export interface Column {
-  readonly title: string;
-  /** The dotted path of the field that the column shows. */
-  readonly path: string;
-}
+/** The columns of a table of resources, in order: the dotted path of the field that each shows, by title. */
+type Columns = Readonly<Record<string, string>>;
 
-const spec = (title: string, path: string): Column => ({ title, path: `spec.${path}` });
-const status = (title: string, path: string): Column => ({ title, path: `status.${path}` });
+const POLICY: Columns = { TIER: "spec.tier", ORDER: "spec.order", TYPES: "spec.types", SELECTOR: "spec.selector" };
 
-const POLICY: readonly Column[] = [
-  spec("TIER", "tier"),
-  spec("ORDER", "order"),
-  spec("TYPES", "types"),
-  spec("SELECTOR", "selector"),
-];
-
-const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
+const COLUMNS: Readonly<Record<string, Columns>> = {
   NetworkPolicy: POLICY,
   GlobalNetworkPolicy: POLICY,
-  StagedNetworkPolicy: [...POLICY, spec("ACTION", "stagedAction")],
-  StagedGlobalNetworkPolicy: [...POLICY, spec("ACTION", "stagedAction")],
-  Tier: [spec("ORDER", "order"), spec("DEFAULT", "defaultAction")],
-  NetworkSet: [spec("NETS", "nets"), spec("DOMAINS", "allowedEgressDomains")],
-  GlobalNetworkSet: [spec("NETS", "nets"), spec("DOMAINS", "allowedEgressDomains")],
-  HostEndpoint: [spec("NODE", "node"), spec("INTERFACE", "interfaceName"), spec("IPS", "expectedIPs")],
-  WorkloadEndpoint: [spec("NODE", "node"), spec("INTERFACE", "interfaceName"), spec("NETWORKS", "ipNetworks")],
-  IPPool: [
-    spec("CIDR", "cidr"),
-    spec("IPIP", "ipipMode"),
-    spec("VXLAN", "vxlanMode"),
-    spec("NAT", "natOutgoing"),
-    spec("SELECTOR", "nodeSelector"),
-  ],
-  BGPPeer: [spec("PEER", "peerIP"), spec("NODE", "node"), spec("ASN", "asNumber")],
-  BGPConfiguration: [spec("ASN", "asNumber"), spec("MESH", "nodeToNodeMeshEnabled")],
-  ClusterInformation: [spec("READY", "datastoreReady"), spec("VERSION", "calicoVersion"), spec("TYPE", "clusterType")],
-  IPAMBlock: [spec("CIDR", "cidr"), spec("AFFINITY", "affinity")],
-  BlockAffinity: [spec("CIDR", "cidr"), spec("NODE", "node"), spec("STATE", "state")],
-  CalicoNodeStatus: [spec("NODE", "node"), status("UPDATED", "lastUpdated")],
-  Node: [spec("IPV4", "bgp.ipv4Address"), spec("IPV6", "bgp.ipv6Address"), spec("ASN", "bgp.asNumber")],
-  Pod: [spec("NODE", "nodeName"), status("IP", "podIP"), status("PHASE", "phase")],
-  EndpointSlice: [{ title: "ADDRESSTYPE", path: "addressType" }],
-  Service: [spec("TYPE", "type"), spec("CLUSTER-IP", "clusterIP")],
+  StagedNetworkPolicy: { ...POLICY, ACTION: "spec.stagedAction" },
+  StagedGlobalNetworkPolicy: { ...POLICY, ACTION: "spec.stagedAction" },
+  Tier: { ORDER: "spec.order", DEFAULT: "spec.defaultAction" },
+  NetworkSet: { NETS: "spec.nets", DOMAINS: "spec.allowedEgressDomains" },
+  GlobalNetworkSet: { NETS: "spec.nets", DOMAINS: "spec.allowedEgressDomains" },
+  HostEndpoint: { NODE: "spec.node", INTERFACE: "spec.interfaceName", IPS: "spec.expectedIPs" },
+  WorkloadEndpoint: { NODE: "spec.node", INTERFACE: "spec.interfaceName", NETWORKS: "spec.ipNetworks" },
+  IPPool: {
+    CIDR: "spec.cidr",
+    IPIP: "spec.ipipMode",
+    VXLAN: "spec.vxlanMode",
+    NAT: "spec.natOutgoing",
+    SELECTOR: "spec.nodeSelector",
+  },
+  BGPPeer: { PEER: "spec.peerIP", NODE: "spec.node", ASN: "spec.asNumber" },
+  BGPConfiguration: { ASN: "spec.asNumber", MESH: "spec.nodeToNodeMeshEnabled" },
+  ClusterInformation: { READY: "spec.datastoreReady", VERSION: "spec.calicoVersion", TYPE: "spec.clusterType" },
+  IPAMBlock: { CIDR: "spec.cidr", AFFINITY: "spec.affinity" },
+  BlockAffinity: { CIDR: "spec.cidr", NODE: "spec.node", STATE: "spec.state" },
+  CalicoNodeStatus: { NODE: "spec.node", UPDATED: "status.lastUpdated" },
+  Node: { IPV4: "spec.bgp.ipv4Address", IPV6: "spec.bgp.ipv6Address", ASN: "spec.bgp.asNumber" },
+  Pod: { NODE: "spec.nodeName", IP: "status.podIP", PHASE: "status.phase" },
+  EndpointSlice: { ADDRESSTYPE: "addressType" },
+  Service: { TYPE: "spec.type", "CLUSTER-IP": "spec.clusterIP" },
 };
 
 /** Returns the table columns of a kind, other than namespace and name. */
-export function columnsOf({ apiVersion, kind }: Resource): readonly Column[] {
-  if (apiVersion === "networking.k8s.io/v1") return [spec("TYPES", "policyTypes"), spec("POD-SELECTOR", "podSelector")];
-  return COLUMNS[kind] ?? [];
+export function columnsOf({ apiVersion, kind }: Resource): Columns {
+  if (apiVersion === "networking.k8s.io/v1") return { TYPES: "spec.policyTypes", "POD-SELECTOR": "spec.podSelector" };
+  return COLUMNS[kind] ?? {};
 }
 
 /**
  * Formats a table cell, joining lists with commas and truncating to `MAX_CELL` characters. Missing values become "".
  */
-export function cellText(resource: Resource, { path }: Column): string {
+export function cellText(resource: Resource, path: string): string {
   let value: unknown = resource;
   for (const step of path.split(".")) value = isObject(value) ? value[step] : undefined;
   if (value === undefined || value === null) return "";

@@ -20,14 +20,12 @@ const SERVER_MANAGED_FIELDS: ReadonlySet<string> = new Set([
  * directory, the user writes the status, such as a pod's addresses, so it is kept.
  */
 export function toExportable(resource: Resource, source: DatastoreWriter["type"]): Resource {
-  const { status: _status, ...rest } = resource as Resource & { readonly status?: unknown };
-  const metadata = Object.fromEntries(
-    Object.entries(resource.metadata).filter(([name]) => !SERVER_MANAGED_FIELDS.has(name)),
-  );
+  const stripped = withoutStoreFields(resource) as Resource;
+  const metadata = { ...stripped.metadata };
   // Only etcd allows uppercase letters in a handle's name, and only one API group knows the kind IPAMConfiguration.
-  if (resource.kind === "IPAMHandle") metadata["name"] = resource.metadata.name.toLowerCase();
+  if (resource.kind === "IPAMHandle") metadata.name = resource.metadata.name.toLowerCase();
   const kind = resource.kind === "IPAMConfiguration" ? "IPAMConfig" : resource.kind;
-  return { ...(source === "file" ? resource : rest), kind, metadata: metadata as unknown as Resource["metadata"] };
+  return { ...(source === "file" ? resource : stripped), kind, metadata };
 }
 
 /** Returns a resource under the name by which `target` stores it: etcd names an IPAMHandle by its exact ID. */
@@ -40,7 +38,7 @@ export function namedFor(resource: Resource, target: DatastoreWriter["type"]): R
 
 /** Returns a resource without its status and server-managed metadata. */
 export function withoutStoreFields(resource: unknown): unknown {
-  const { status: _, metadata, ...rest } = resource as Readonly<Record<string, unknown>>;
-  const userMetadata = Object.entries(metadata ?? {}).filter(([name]) => !SERVER_MANAGED_FIELDS.has(name));
+  const { status: _, ...rest } = resource as Readonly<Record<string, unknown>>;
+  const userMetadata = Object.entries(rest["metadata"] ?? {}).filter(([name]) => !SERVER_MANAGED_FIELDS.has(name));
   return { ...rest, metadata: Object.fromEntries(userMetadata) };
 }

@@ -12,11 +12,11 @@ export async function printResourceTable(
   const [first] = resources;
   if (first === undefined) return;
   const columns = columnsOf(first);
-  const titles = [...(withNamespace ? ["NAMESPACE"] : []), "NAME", ...columns.map(({ title }) => title)];
+  const titles = [...(withNamespace ? ["NAMESPACE"] : []), "NAME", ...Object.keys(columns)];
   const rows = resources.map((resource) => [
     ...(withNamespace ? [resource.metadata.namespace ?? ""] : []),
     resource.metadata.name,
-    ...columns.map((column) => cellText(resource, column)),
+    ...Object.values(columns).map((path) => cellText(resource, path)),
   ]);
   await printRows(out, titles, rows);
 }

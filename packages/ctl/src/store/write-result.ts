@@ -7,6 +7,8 @@ import { printItems } from "../output/format.ts";
 import { typeName } from "./resource-types.ts";
 import { WRITE_CONCURRENCY } from "./write-order.ts";
 
+const CONFLICT_HINT = " (get the latest version and retry, or omit metadata.resourceVersion)";
+
 /** The outcome of applying or deleting one resource. */
 export interface WriteResult {
   readonly id: ResourceId;
@@ -16,25 +18,25 @@ export interface WriteResult {
   readonly message?: string;
 }
 
-/** Writes the groups one after another, and the items of each group concurrently. */
+/** Writes the groups one after another, and the items of each group concurrently. An error becomes a "failed" result. */
 export async function writeGroups<T>(
   groups: readonly (readonly T[])[],
   idOf: (item: T) => ResourceId,
   write: (item: T) => Promise<WriteResult["action"]>,
 ): Promise<WriteResult[]> {
   const results: WriteResult[] = [];
-  const attempt = (item: T) => attemptWrite(idOf(item), () => write(item));
+  const attempt = (item: T): Promise<WriteResult> =>
+    write(item).then(
+      (action) => ({ id: idOf(item), action }),
+      (error: unknown) => ({
+        id: idOf(item),
+        action: "failed",
+        code: datastoreCodeOf(error),
+        message: messageOf(error),
+      }),
+    );
   for (const group of groups) pushAll(results, await pMap(group, attempt, { concurrency: WRITE_CONCURRENCY }));
   return results;
-}
-
-/** Runs a datastore write and converts any error into a "failed" result. */
-async function attemptWrite(id: ResourceId, write: () => Promise<WriteResult["action"]>): Promise<WriteResult> {
-  try {
-    return { id, action: await write() };
-  } catch (error) {
-    return { id, action: "failed", code: datastoreCodeOf(error), message: messageOf(error) };
-  }
 }
 
 /**
@@ -46,24 +48,14 @@ export async function printWriteResults(
   suffix: string,
   io: CommandIo,
 ): Promise<number> {
-  const hasFailure = results.some(({ action }) => action === "failed");
-  if (format !== "text") {
-    await printItems(
-      io.out,
-      format,
-      results.map(({ id: { kind, namespace, name }, ...rest }) => ({ kind, namespace, name, ...rest })),
-    );
-    return hasFailure ? 1 : 0;
-  }
-  for (const { id, action, code = "", message = "" } of results) {
-    const name = `${typeName(id)}/${id.namespace === "" ? "" : `${id.namespace}/`}${id.name}`;
-    if (action !== "failed") await io.out.write(`${name} ${action}${suffix}\n`);
-    else await io.err.write(`${io.err.style("red", "error:")} ${name}: ${withConflictHint(code, message)}\n`);
-  }
-  return hasFailure ? 1 : 0;
-}
-
-function withConflictHint(code: string, message: string): string {
-  if (code !== "DATASTORE_CONFLICT") return message;
-  return `${message} (get the latest version and retry, or omit metadata.resourceVersion)`;
+  const items = results.map(({ id: { kind, namespace, name }, ...rest }) => ({ kind, namespace, name, ...rest }));
+  if (format !== "text") await printItems(io.out, format, items);
+  else
+    for (const { id, action, code, message } of results) {
+      const name = `${typeName(id)}/${id.namespace === "" ? "" : `${id.namespace}/`}${id.name}`;
+      const hint = code === "DATASTORE_CONFLICT" ? CONFLICT_HINT : "";
+      if (action !== "failed") await io.out.write(`${name} ${action}${suffix}\n`);
+      else await io.err.write(`${io.err.style("red", "error:")} ${name}: ${message}${hint}\n`);
+    }
+  return results.some(({ action }) => action === "failed") ? 1 : 0;
 }

@@ -1,8 +1,6 @@
-import { systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
-import { reconcileTunnelAddresses, type TunnelAddressResult } from "@bulrush/ipam";
+import { reconcileTunnelAddresses } from "@bulrush/ipam";
 import type { Command } from "../cli/command.ts";
-import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
@@ -38,36 +36,23 @@ export const tunnelAddresses: Command = withOutputFormat({
       if (format !== "text") await printValue(io.out, format, { node, dryRun, addresses: [] });
       return 0;
     }
-    const clock = systemClock();
     const results = await withWriterOf(config, (writer, signal) =>
-      reconcileTunnelAddresses(writer, {
-        node,
-        signal,
-        dryRun,
-        now: () => clock.nowMs(),
-      }),
+      reconcileTunnelAddresses(writer, { node, signal, dryRun, now: Date.now }),
     );
-    if (format === "text") await printTable(results, dryRun, io);
-    else await printValue(io.out, format, { node, dryRun, addresses: results.map((result) => entryOf(result)) });
+    const addresses = results.map(({ kind, plan, before, after = null }) => {
+      // Clearing an address that was never set changes nothing.
+      const action = plan.action === "clear" && before === "" ? "none" : plan.action;
+      return { kind, action, before, after };
+    });
+    const suffix = dryRun ? " (dry run)" : "";
+    const rows = addresses.map((each) => [
+      each.kind,
+      each.action + suffix,
+      each.before,
+      each.after ?? "(to be allocated)",
+    ]);
+    if (format === "text") await printRows(io.out, ["DEVICE", "ACTION", "BEFORE", "AFTER"], rows);
+    else await printValue(io.out, format, { node, dryRun, addresses });
     return 0;
   },
 });
-
-function entryOf({ kind, plan, before, after }: TunnelAddressResult): object {
-  return { kind, action: displayAction(plan.action, before), before, after: after ?? null };
-}
-
-/** Returns the action to display. Clearing an address that was never set is shown as "none". */
-function displayAction(action: TunnelAddressResult["plan"]["action"], before: string): string {
-  return action === "clear" && before === "" ? "none" : action;
-}
-
-async function printTable(results: readonly TunnelAddressResult[], dryRun: boolean, io: CommandIo): Promise<void> {
-  const rows = results.map(({ kind, plan, before, after }) => [
-    kind,
-    `${displayAction(plan.action, before)}${dryRun ? " (dry run)" : ""}`,
-    before,
-    after ?? "(to be allocated)",
-  ]);
-  await printRows(io.out, ["DEVICE", "ACTION", "BEFORE", "AFTER"], rows);
-}
