@@ -1,9 +1,9 @@
 import { getServers } from "node:dns";
 import { lookup } from "node:dns/promises";
-import { once } from "node:events";
-import { connect, isIP } from "node:net";
+import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { type CancelTimer, type Clock, compareStrings, withTimeout } from "@bulrush/base";
+import { canConnect } from "@bulrush/base/can-connect";
 import type { FelixConfig } from "@bulrush/config";
 import {
   changeHostPath,
@@ -266,13 +266,6 @@ async function remoteAddresses(host: string): Promise<string[]> {
   return addresses.filter((address) => address !== "::1" && !address.startsWith("127."));
 }
 
-async function answers({ address, port }: Server, clock: Clock): Promise<boolean> {
-  const socket = connect(port, address);
-  const connected = withTimeout(clock, ANSWER_TIMEOUT_MS, (signal) => once(socket, "connect", { signal }));
-  return connected
-    .then(
-      () => true,
-      () => false,
-    )
-    .finally(() => socket.destroy());
+function answers({ address: host, port }: Server, clock: Clock): Promise<boolean> {
+  return withTimeout(clock, ANSWER_TIMEOUT_MS, (signal) => canConnect({ host, port, signal })).catch(() => false);
 }

@@ -1,7 +1,6 @@
 /** Decides which Typhas or managers a command queries: the --admin URLs, the pods of a cluster, or the one on this host. */
-import { once } from "node:events";
-import { connect } from "node:net";
 import { messageOf } from "@bulrush/base";
+import { canConnect } from "@bulrush/base/can-connect";
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
 import { hasKubeconfig } from "@bulrush/kube";
 import { ROUTES } from "@bulrush/proto/admin";
@@ -104,12 +103,12 @@ async function findReplicas(program: Program, args: Arguments, io: CommandIo): P
   if (config.type !== "kubernetes") return localReplica(localUrl, tokenFileOf(args, io));
   if (hasKubeconfig(config))
     return inCluster().catch(async (error: unknown) => {
-      if (!(await isListening(port))) throw error;
+      if (!(await canConnect({ port: Number(port) }))) throw error;
       await reportWarnings([`Using ${localUrl} instead of the cluster. ${messageOf(error).split("\n")[0]}`], io);
       // A configured token is meant for the cluster.
       return localReplica(localUrl, undefined);
     });
-  if (await isListening(port)) return localReplica(localUrl, tokenFileOf(args, io));
+  if (await canConnect({ port: Number(port) })) return localReplica(localUrl, tokenFileOf(args, io));
   if (config.inCluster !== undefined) return inCluster();
   throw inputError(
     `Cannot find ${program === MANAGER ? "the manager" : "Typha"}: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin.`,
@@ -220,15 +219,4 @@ async function replicasIn(
     });
   });
   return { admins, installation, pods };
-}
-
-async function isListening(port: string): Promise<boolean> {
-  try {
-    const socket = connect(Number(port), "localhost");
-    await once(socket, "connect");
-    socket.destroy();
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
-import { type AddressInfo, connect, type Socket } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import { dirname } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { canConnect } from "@bulrush/base/can-connect";
 import { FairPool } from "../fair-pool.ts";
 import type { Logger } from "../log/logger.ts";
 import { createHttpsServer, type HttpTlsOptions } from "./tls.ts";
@@ -62,7 +63,7 @@ export function serveUnixSocket(path: string, options: ServerOptions): HttpServe
   return serve(options, async (server) => {
     server.maxConnections = options.maxConnections ?? MAX_CONNECTIONS;
     mkdirSync(dirname(path), { recursive: true });
-    if (await isInUse(path)) throw new Error(`Another process is listening on ${path}`);
+    if (await canConnect({ path })) throw new Error(`Another process is listening on ${path}`);
     rmSync(path, { force: true });
     await once(server.listen(path), "listening");
     chmodSync(path, 0o600);
@@ -141,16 +142,4 @@ function limitPipelining(handler: RequestListener): RequestListener {
     response.once("close", () => inFlight.set(socket, (inFlight.get(socket) ?? 1) - 1));
     handler(request, response);
   };
-}
-
-async function isInUse(path: string): Promise<boolean> {
-  const socket = connect(path);
-  try {
-    await once(socket, "connect");
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.destroy();
-  }
 }
