@@ -33,3 +33,18 @@ test("withTimeout() aborts the signal and rejects even if the call never settles
   await assert.rejects(result, /timed out after 1\.5 s/);
   assert.equal(signals[0]?.aborted, true);
 });
+
+test("withTimeout() aborts the signal and rejects with the parent's reason", async () => {
+  const parent = new AbortController();
+  const signals: AbortSignal[] = [];
+  const hang = (signal: AbortSignal): Promise<never> => new Promise(() => void signals.push(signal));
+  const result = withTimeout(
+    { nowMs: () => 0, monotonicMs: () => 0, after: () => () => {} },
+    1000,
+    hang,
+    parent.signal,
+  );
+  parent.abort(new Error("stopping"));
+  await assert.rejects(result, /stopping/);
+  assert.equal(signals[0]?.aborted, true);
+});
