@@ -2,12 +2,11 @@ import { assert } from "./assert.ts";
 
 /**
  * A FIFO queue with a fixed capacity. It never drops items: producers apply backpressure by checking `isFull` or
- * awaiting `whenSpace()` before they push.
+ * awaiting `whenSpace()` before they push. It suits capacities of a few thousand, at which `Array.shift` is cheap.
  */
 export class BoundedQueue<T> {
   readonly capacity: number;
-  #items: T[] = [];
-  #head = 0;
+  readonly #items: T[] = [];
   readonly #weigh: (item: T) => number;
   #weight = 0;
   #spaceWaiters: (() => void)[] = [];
@@ -24,7 +23,7 @@ export class BoundedQueue<T> {
 
   /** The number of queued items. */
   get size(): number {
-    return this.#items.length - this.#head;
+    return this.#items.length;
   }
 
   get isFull(): boolean {
@@ -42,14 +41,8 @@ export class BoundedQueue<T> {
   /** Removes and returns the oldest item, or returns undefined if the queue is empty. */
   shift(): T | undefined {
     if (this.size === 0) return undefined;
-    const item = this.#items[this.#head] as T;
+    const item = this.#items.shift() as T;
     this.#weight -= this.#weigh(item);
-    this.#items[this.#head] = undefined as T;
-    this.#head++;
-    if (this.#head > 1024 && this.#head * 2 > this.#items.length) {
-      this.#items = this.#items.slice(this.#head);
-      this.#head = 0;
-    }
     wake(this.#spaceWaiters);
     return item;
   }
