@@ -1,4 +1,4 @@
-import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { type Clock, messageOf, sleep, withTimeout } from "@bulrush/base";
 import {
   CLUSTER_INFORMATION_ID,
   datastoreCodeOf,
@@ -51,14 +51,12 @@ export class DatastoreInitializer {
    */
   async waitUntilServable(signal: AbortSignal): Promise<void> {
     const { mode, writer } = this.#options;
-    await this.#retry(signal, "Cannot check the datastore for legacy v1 data", async (attemptSignal) => {
-      const legacy = await findLegacyData(writer, attemptSignal);
+    await this.#retry(signal, "Cannot check the datastore for legacy v1 data", async () => {
+      const legacy = await this.#withTimeout(signal, (attempt) => findLegacyData(writer, attempt));
       if (legacy !== undefined) throw legacyDataError(legacy, writer);
     });
     if (mode === "always")
-      await this.#retry(signal, "The datastore cannot be initialized", (attemptSignal) =>
-        this.#initialize(attemptSignal),
-      );
+      await this.#retry(signal, "The datastore cannot be initialized", () => this.#initialize(signal));
   }
 
   /**
@@ -70,14 +68,14 @@ export class DatastoreInitializer {
     if (mode === "always" || writer.type === "file") return;
     try {
       if (mode !== "never") {
-        await this.#withTimeout(signal, (attemptSignal) => this.#initialize(attemptSignal)).catch((error: unknown) => {
+        await this.#initialize(signal).catch((error: unknown) => {
           signal.throwIfAborted();
           const isUnauthorized = datastoreCodeOf(error) === "DATASTORE_UNAUTHORIZED";
           logger[isUnauthorized ? "info" : "warn"]("Failed to initialize the datastore", { error });
         });
       }
       for (;;) {
-        const problem = await this.#withTimeout(signal, (attemptSignal) => this.#checkInitialized(attemptSignal));
+        const problem = await this.#checkInitialized(signal);
         signal.throwIfAborted();
         this.#report(problem);
         if (problem === undefined) return;
@@ -98,20 +96,19 @@ export class DatastoreInitializer {
     for (;;) {
       await sleep(clock, POLL_INTERVAL_MS, signal);
       if (!isUninitialized() && this.#problem === undefined) continue;
-      await this.#withTimeout(signal, async (attemptSignal) => {
-        if (mode !== "never")
-          await this.#initialize(attemptSignal).catch((error: unknown) => {
-            if (this.#problem === undefined) logger.warn("Failed to initialize the datastore", { error });
-          });
-        this.#report(await this.#checkInitialized(attemptSignal));
-      });
+      if (mode !== "never")
+        await this.#initialize(signal).catch((error: unknown) => {
+          if (this.#problem === undefined) logger.warn("Failed to initialize the datastore", { error });
+        });
+      this.#report(await this.#checkInitialized(signal));
     }
   }
 
   /** Returns a message if ClusterInformation or its CRD is missing. Ignores other errors, which the syncer reports. */
   async #checkInitialized(signal: AbortSignal): Promise<string | undefined> {
     try {
-      if ((await this.#options.writer.get(CLUSTER_INFORMATION_ID, signal)) !== undefined) return undefined;
+      if (await this.#withTimeout(signal, (attempt) => this.#options.writer.get(CLUSTER_INFORMATION_ID, attempt)))
+        return undefined;
     } catch (error) {
       if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND") return undefined;
       return `The datastore is not initialized: the ClusterInformation resource type is missing (${messageOf(error)}); install the CRDs (DATASTORE_NOT_INITIALIZED)`;
@@ -121,18 +118,15 @@ export class DatastoreInitializer {
 
   #initialize(signal: AbortSignal): Promise<void> {
     const { writer, clock, newGuid } = this.#options;
-    return ensureInitialized(writer, { version: "", clusterType: "typha", clock, signal, newGuid });
+    const options = { version: "", clusterType: "typha", clock, newGuid };
+    return this.#withTimeout(signal, (attempt) => ensureInitialized(writer, { ...options, signal: attempt }));
   }
 
-  async #retry(
-    signal: AbortSignal,
-    errorPrefix: string,
-    work: (attemptSignal: AbortSignal) => Promise<void>,
-  ): Promise<void> {
+  async #retry(signal: AbortSignal, errorPrefix: string, work: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#options;
     for (;;) {
       try {
-        await this.#withTimeout(signal, work);
+        await work();
         this.#report(undefined);
         return;
       } catch (error) {
@@ -150,16 +144,8 @@ export class DatastoreInitializer {
     }
   }
 
-  async #withTimeout<T>(signal: AbortSignal, work: (attemptSignal: AbortSignal) => Promise<T>): Promise<T> {
-    const controller = new AbortController();
-    const cancel = this.#options.clock.after(ATTEMPT_TIMEOUT_MS, () =>
-      controller.abort(new Error("Datastore request timed out after 30 s")),
-    );
-    try {
-      return await work(AbortSignal.any([signal, controller.signal]));
-    } finally {
-      cancel();
-    }
+  #withTimeout<T>(signal: AbortSignal, work: (attemptSignal: AbortSignal) => Promise<T>): Promise<T> {
+    return withTimeout(this.#options.clock, ATTEMPT_TIMEOUT_MS, work, signal);
   }
 
   #report(problem: string | undefined): void {

@@ -1,16 +1,9 @@
 import type { Counter, Metrics } from "@bulrush/service";
 
-export interface BalancerMetrics {
-  /** Records the connection limit and the replica and node counts, which are undefined if unknown. */
-  setLimit(limit: number, typhas: number | undefined, nodes: number | undefined): void;
-  shed(reason: "limit" | "imbalance"): void;
-  setStuck(isStuck: boolean): void;
-  /** Records the number of recently shed clients that have reconnected to this replica. */
-  setReconnected(count: number): void;
-}
+export type BalancerMetrics = ReturnType<typeof createBalancerMetrics>;
 
 /** Registers the rebalancing metrics. Call once per registry. `dropped` is Calico's `typha_connections_dropped`. */
-export function createBalancerMetrics(metrics: Metrics, dropped: Counter): BalancerMetrics {
+export function createBalancerMetrics(metrics: Metrics, dropped: Counter) {
   const limit = metrics.gauge({
     name: "bulrush_typha_connection_limit",
     help: "Number of connections above which this replica sheds clients",
@@ -37,16 +30,17 @@ export function createBalancerMetrics(metrics: Metrics, dropped: Counter): Balan
     help: "Clients shed in the last ten minutes that have reconnected to this replica; a high value indicates a rebalancing loop",
   });
   return {
-    setReconnected: (count) => reconnected.set(count),
-    setLimit(newLimit, typhaCount = -1, nodeCount = -1) {
+    setReconnected: (count: number) => reconnected.set(count),
+    /** Records the connection limit and the replica and node counts, which are undefined if unknown. */
+    setLimit(newLimit: number, typhaCount = -1, nodeCount = -1) {
       limit.set(newLimit);
       typhas.set(typhaCount);
       nodes.set(nodeCount);
     },
-    shed(reason) {
+    shed(reason: "limit" | "imbalance") {
       dropped.inc();
       shed.with({ reason }).inc();
     },
-    setStuck: (isStuck) => stuck.set(isStuck ? 1 : 0),
+    setStuck: (isStuck: boolean) => stuck.set(isStuck ? 1 : 0),
   };
 }

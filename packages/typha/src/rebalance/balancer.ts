@@ -160,12 +160,11 @@ export class Balancer {
   load(reserve: Reserve): ServerLoad {
     const { clock, instance, streams, acceptsClients } = this.#options;
     const all = streams();
-    const types = countTypes(all);
-    for (const [type, count] of this.#reservations.countTypes(clock.nowMs(), all)) addCount(types, type, count);
+    const expected = [...all, ...this.#reservations.outstanding(clock.nowMs(), all)];
     const load = {
       instance,
-      streams: all.length + this.#reservations.count(clock.nowMs(), all),
-      types: Object.fromEntries(types),
+      streams: expected.length,
+      types: Object.fromEntries(countTypes(expected)),
       nodeTypes: countNodeTypes(all),
       syncerTypes: this.#streamTypes.counted,
       limit: this.#ownLimit(),
@@ -419,9 +418,7 @@ export class Balancer {
   }
 
   #withTimeout<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return withTimeout(this.#options.clock, REQUEST_TIMEOUT_MS, (timeout) =>
-      call(AbortSignal.any([this.#stopping.signal, timeout])),
-    );
+    return withTimeout(this.#options.clock, REQUEST_TIMEOUT_MS, call, this.#stopping.signal);
   }
 }
 
@@ -433,8 +430,8 @@ function countNodeTypes(streams: readonly BalancedStream[]): Record<string, numb
   return Object.fromEntries([...byType].map(([type, group]) => [type, new Set(group.map(({ node }) => node)).size]));
 }
 
-function countTypes(streams: readonly BalancedStream[]): Map<string, number> {
+function countTypes(streams: readonly { readonly type: string | undefined }[]): Map<string, number> {
   const counts = new Map<string, number>();
-  for (const { type } of streams) addCount(counts, type, 1);
+  for (const { type } of streams) if (type !== undefined) addCount(counts, type, 1);
   return counts;
 }

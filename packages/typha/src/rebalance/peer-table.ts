@@ -1,8 +1,7 @@
+import { addCount } from "@bulrush/base";
 import type { KnownPeer } from "./plan-shed.ts";
 import type { ServerLoad } from "@bulrush/proto/admin";
 import type { TyphaEndpoint } from "./typha-endpoints.ts";
-
-const NONE: ReadonlyMap<string, number> = new Map();
 
 /** Age at which a replica's reported load expires. It corresponds to two missed polls. */
 const MAX_AGE_MS = 25_000;
@@ -14,7 +13,7 @@ interface Entry {
   loadAtMs: number;
   /** Clients redirected to the replica since its last response. `sentTypes` has the counts by syncer type, if known. */
   sent: number;
-  sentTypes: ReadonlyMap<string, number>;
+  readonly sentTypes: Map<string, number>;
 }
 
 /**
@@ -40,7 +39,7 @@ export class PeerTable {
       if (this.#localIds.has(endpoint.id)) continue;
       const known = before.get(endpoint.id);
       const [address = ""] = endpoint.addresses;
-      const fresh: Entry = { endpoint, address, load: undefined, loadAtMs: 0, sent: 0, sentTypes: NONE };
+      const fresh: Entry = { endpoint, address, load: undefined, loadAtMs: 0, sent: 0, sentTypes: new Map() };
       const keep = known !== undefined && endpoint.addresses.includes(known.address);
       this.#entries.set(endpoint.id, keep ? { ...known, endpoint } : fresh);
     }
@@ -66,7 +65,7 @@ export class PeerTable {
     entry.load = load;
     entry.loadAtMs = nowMs;
     entry.sent = 0;
-    entry.sentTypes = NONE;
+    entry.sentTypes.clear();
   }
 
   /** Records that a client was redirected to `address`. `type` is its syncer type, if known. */
@@ -74,7 +73,7 @@ export class PeerTable {
     const entry = this.#findByAddress(address);
     if (entry === undefined) return;
     entry.sent++;
-    if (type !== undefined) entry.sentTypes = addCounts(entry.sentTypes, [[type, 1]]);
+    if (type !== undefined) addCount(entry.sentTypes, type, 1);
   }
 
   /** Forgets the connection counts last reported by a Typha replica that has stopped responding. */
@@ -94,7 +93,8 @@ export class PeerTable {
       const load = freshLoad(entry, nowMs);
       if (load?.acceptsClients !== true) return [];
       const { address, sent, sentTypes } = entry;
-      const types = addCounts(sentTypes, Object.entries(load.types));
+      const types = new Map(Object.entries(load.types));
+      for (const [type, count] of sentTypes) addCount(types, type, count);
       return [{ address, streams: load.streams + sent, types, limit: load.limit }];
     });
   }
@@ -106,15 +106,6 @@ export class PeerTable {
   #findByAddress(address: string): Entry | undefined {
     return [...this.#entries.values()].find((entry) => entry.address === address);
   }
-}
-
-function addCounts(
-  counts: ReadonlyMap<string, number>,
-  additions: Iterable<readonly [type: string, count: number]>,
-): ReadonlyMap<string, number> {
-  const sum = new Map(counts);
-  for (const [type, count] of additions) sum.set(type, (sum.get(type) ?? 0) + count);
-  return sum;
 }
 
 function freshLoad({ load, loadAtMs }: Entry, nowMs: number): ServerLoad | undefined {

@@ -1,3 +1,5 @@
+import { putRecent } from "@bulrush/base";
+
 /**
  * Minimum time before the same client is asked again to move to another replica. A client that returns sooner has found
  * no better replica.
@@ -14,12 +16,7 @@ export class RecentlyShed {
   readonly #shedAtMs = new Map<string, number>();
 
   add(clientId: string, nowMs: number): void {
-    this.#shedAtMs.delete(clientId);
-    this.#shedAtMs.set(clientId, nowMs);
-    for (const [oldest, atMs] of this.#shedAtMs) {
-      if (nowMs - atMs <= COOLDOWN_MS && this.#shedAtMs.size <= MAX_ENTRIES) return;
-      this.#shedAtMs.delete(oldest);
-    }
+    putRecent(this.#shedAtMs, clientId, nowMs, MAX_ENTRIES);
   }
 
   /**
@@ -30,13 +27,9 @@ export class RecentlyShed {
     streams: readonly { readonly clientId: string; readonly connectedAtMs: number }[],
     nowMs: number,
   ): number {
-    if (this.#shedAtMs.size === 0) return 0;
-    let count = 0;
-    for (const { clientId, connectedAtMs } of streams) {
-      const atMs = this.#shedAtMs.get(clientId);
-      if (atMs !== undefined && nowMs - atMs <= COOLDOWN_MS && connectedAtMs > atMs) count++;
-    }
-    return count;
+    return streams.filter(
+      ({ clientId, connectedAtMs }) => this.has(clientId, nowMs) && connectedAtMs > (this.#shedAtMs.get(clientId) ?? 0),
+    ).length;
   }
 
   has(clientId: string, nowMs: number): boolean {

@@ -1,5 +1,3 @@
-import { addCount } from "@bulrush/base";
-
 /**
  * How long a connection slot stays reserved for a client that another Typha replica has redirected here. A client that
  * has not connected by then is assumed to have gone elsewhere.
@@ -42,24 +40,10 @@ export class Reservations {
   }
 
   /**
-   * Returns the number of connection slots still reserved for clients that other replicas are sending to this replica.
-   * `arrivals` must contain all connected client streams.
+   * Returns the connection slots still reserved for clients that other replicas are sending to this replica. `arrivals`
+   * must contain all connected client streams.
    */
-  count(nowMs: number, arrivals: Iterable<Arrival>): number {
-    return this.#outstanding(nowMs, arrivals).length;
-  }
-
-  /**
-   * Returns the number of reserved connection slots for each syncer type. Omits slots that were reserved without a
-   * type.
-   */
-  countTypes(nowMs: number, arrivals: Iterable<Arrival>): ReadonlyMap<string, number> {
-    const counts = new Map<string, number>();
-    for (const { type } of this.#outstanding(nowMs, arrivals)) if (type !== undefined) addCount(counts, type, 1);
-    return counts;
-  }
-
-  #outstanding(nowMs: number, arrivals: Iterable<Arrival>): readonly Reservation[] {
+  outstanding(nowMs: number, arrivals: Iterable<Arrival>): readonly Reservation[] {
     // Drop connection slot reservations that are dated in the future. They were made before the clock was set back and
     // would last too long.
     const reservations = this.#reservations.filter(({ atMs }) => atMs <= nowMs && nowMs - atMs < RETENTION_MS);

@@ -76,14 +76,18 @@ export class AcceptProbe {
     this.#cancel = this.#options.clock.after(INTERVAL_MS, () => this.#begin(address.port, hosts));
   }
 
-  #begin(port: number, [host, ...others]: readonly [string, ...string[]]): void {
+  /** Probes the first address, and the next if that is unreachable. If none remains, ends without a failure. */
+  #begin(port: number, [host, ...others]: readonly string[]): void {
+    if (host === undefined) return this.#end(undefined);
+    this.#cancel();
+    this.#closeSocket();
     const { clock, connect = connectTcp } = this.#options;
     const socket = connect(host, port);
     this.#socket = socket;
     this.#cancel = clock.after(TIMEOUT_MS, () => this.#fail(socket, `not accepted within ${TIMEOUT_MS / 1000} s`));
     socket.on("error", (error) => {
       if (!UNREACHABLE_CODES.some((code) => hasCode(error, code))) this.#fail(socket, messageOf(error));
-      else if (this.#socket === socket) this.#tryNextAddress(port, others);
+      else if (this.#socket === socket) this.#begin(port, others);
     });
     socket.on("close", () => this.#fail(socket, "closed before being accepted"));
     // On the next tick the socket has a local port, but the listener has not accepted the connection yet.
@@ -92,20 +96,6 @@ export class AcceptProbe {
       if (this.#socket !== socket || remotePort === undefined) return;
       this.#localAddress = peerName({ remoteAddress, remotePort });
     });
-  }
-
-  /**
-   * Probes the listener on the next address, because the previous address was unreachable. If no address remains, the
-   * probe ends without reporting a failure.
-   */
-  #tryNextAddress(port: number, [host, ...others]: readonly string[]): void {
-    if (host === undefined) {
-      this.#end(undefined);
-      return;
-    }
-    this.#cancel();
-    this.#closeSocket();
-    this.#begin(port, [host, ...others]);
   }
 
   #fail(socket: Socket, reason: string): void {
@@ -133,7 +123,7 @@ function connectTcp(host: string, port: number): Socket {
 }
 
 /** Returns the local addresses to try for a listen address. With IPv6 disabled, `::` binds but `::1` is unreachable. */
-function probeAddresses(address: string): readonly [string, ...string[]] {
+function probeAddresses(address: string): readonly string[] {
   if (address === "::") return ["::1", "127.0.0.1"];
   return [address === "0.0.0.0" ? "127.0.0.1" : address];
 }

@@ -41,20 +41,6 @@ export type StreamVerdict =
   | { readonly abort: false; readonly code: GoodbyeCode; readonly reason: string }
   | { readonly abort: true; readonly reason: string };
 
-/** The progress of a stream, for the admin API. */
-export interface StreamProgress {
-  /** The last sequence written to the socket. 0 until the snapshot is complete. */
-  readonly sentSequence: number;
-  /** The last sequence number that the client has acknowledged, or that has nothing new in its scope. */
-  readonly appliedSequence: number | undefined;
-  /** Unix time of the oldest change after `appliedSequence`, if there is one. */
-  readonly unappliedSinceMs: number | undefined;
-  /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
-  readonly lagMs: number;
-  readonly bytesSent: number;
-  readonly inSnapshot: boolean;
-}
-
 type State = { readonly type: "opening" | "stopped" } | SendingSnapshot | SendingDeltas;
 
 interface SendingSnapshot {
@@ -230,13 +216,18 @@ export class ClientStream {
     return state.type === "deltas" ? (this.#checkLag(state, nowMs) ?? this.#checkPing(state, nowMs)) : undefined;
   }
 
-  progress(): StreamProgress {
+  /** Returns the progress of the stream, for the admin API. */
+  progress() {
     const state = this.#state;
     return {
+      /** The last sequence written to the socket. 0 until the snapshot is complete. */
       sentSequence: state.type === "deltas" ? state.cursor.sequence : 0,
+      /** The last sequence number that the client has acknowledged, or that has nothing new in its scope. */
       appliedSequence:
         this.#lastAck && (this.#cursor?.appliedSequence(this.#lastAck.sequence) ?? this.#lastAck.sequence),
+      /** Unix time of the oldest change after `appliedSequence`, if there is one. */
       unappliedSinceMs: this.#lastAck && this.#cursor?.unappliedSinceMs(this.#lastAck.sequence),
+      /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
       lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
       bytesSent: this.#counts.bytes,
       inSnapshot: state.type === "opening" || state.type === "snapshot",

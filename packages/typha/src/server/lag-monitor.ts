@@ -33,12 +33,9 @@ export class LagMonitor {
       return "grace-used";
     }
     const checkpoint = this.#checkpoint;
-    if (checkpoint === undefined) {
-      this.#checkpoint = { atMs: nowMs, lagMs };
-      return "catching-up";
-    }
-    if (nowMs - checkpoint.atMs < Math.min(PROGRESS_MAX_MS, this.#maxMs * PROGRESS_CHECK_RATIO)) return "catching-up";
-    if (lagMs >= checkpoint.lagMs) return "too-far";
+    const intervalMs = Math.min(PROGRESS_MAX_MS, this.#maxMs * PROGRESS_CHECK_RATIO);
+    if (checkpoint !== undefined && nowMs - checkpoint.atMs < intervalMs) return "catching-up";
+    if (checkpoint !== undefined && lagMs >= checkpoint.lagMs) return "too-far";
     this.#checkpoint = { atMs: nowMs, lagMs };
     return "catching-up";
   }

@@ -13,7 +13,7 @@ import type { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { StreamSource } from "./client-position.ts";
 import { ClientRegistry } from "./client-registry.ts";
 import { type RetryHints, ClientSession, type SessionContext } from "./client-session.ts";
-import { Drain } from "./drain.ts";
+import { startDrain } from "./drain.ts";
 import { FanOut } from "./fan-out.ts";
 import { openFullStream } from "./opening.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
@@ -132,7 +132,8 @@ export class SyncServer {
   readonly #propagation = new Map<SyncerType, PropagationWindow>();
   readonly #scopeThrottles = new Map<string, Throttle>();
   #nextId = 1;
-  #drain: Drain | undefined = undefined;
+  /** Set once the drain has started. Resolves when the last session has closed. */
+  #drain: PromiseWithResolvers<void> | undefined = undefined;
   #cancelSweep: () => void = () => {};
 
   constructor(options: SyncServerOptions) {
@@ -230,9 +231,10 @@ export class SyncServer {
    * session is left. Idempotent.
    */
   drain(): Promise<void> {
-    const { clock, random, settings, logger } = this.#options;
-    this.#drain ??= new Drain({ clock, random, settings, logger, sessions: () => [...this.#sessions] });
-    return this.#drain.done;
+    if (this.#drain === undefined) startDrain(this.#sessions, this.#options);
+    this.#drain ??= Promise.withResolvers();
+    if (this.#sessions.size === 0) this.#drain.resolve();
+    return this.#drain.promise;
   }
 
   /** Aborts the remaining connections and stops the timers. For a graceful shutdown, call `drain` first. */
@@ -376,7 +378,7 @@ export class SyncServer {
       this.#options.metrics.stream(session.hello.syncer).streaming.inc(-1);
       this.#options.metrics.duplicates.set(this.#registry.duplicateNames);
     }
-    if (this.#sessions.size === 0) this.#drain?.onEmpty();
+    if (this.#sessions.size === 0) this.#drain?.resolve();
   }
 
   #scheduleSweep(): void {
