@@ -1,4 +1,4 @@
-import { truncate } from "@bulrush/base";
+import { type CodedError, truncate } from "@bulrush/base";
 import { isSecretName, REDACTED } from "./redact.ts";
 import type { LogFields } from "./logger.ts";
 
@@ -58,17 +58,6 @@ function clean(value: unknown, depth: number): unknown {
 }
 
 function cleanError(error: Error, depth: number): Record<string, unknown> {
-  const { code, op, data } = error as { code?: unknown; op?: unknown; data?: unknown };
-  return cleanEntries(
-    Object.entries({
-      name: error.name,
-      message: error.message,
-      code,
-      op,
-      data,
-      cause: error.cause,
-      stack: error.stack,
-    }),
-    depth,
-  );
+  const { name, message, code, op, data, cause, stack } = error as Partial<CodedError>;
+  return cleanEntries(Object.entries({ name, message, code, op, data, cause, stack }), depth);
 }
