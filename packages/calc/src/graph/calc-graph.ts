@@ -70,20 +70,6 @@ export type IpSetDescription =
   | { readonly kind: "named-port"; readonly selector: string; readonly protocol: string; readonly port: string }
   | { readonly kind: "service"; readonly service: string; readonly withPorts: boolean };
 
-/** Counts of the objects that are active on this host, for leak and cost checks. */
-export interface GraphActivity {
-  readonly localEndpoints: number;
-  /** Number of policies currently active in the dataplane. */
-  readonly activePolicies: number;
-  readonly activeProfiles: number;
-  readonly activeIpSets: number;
-  /** Number of endpoints, peer groups and network sets that IP set selectors are matched against. */
-  readonly indexedItems: number;
-  readonly indexedSelectors: number;
-  /** Number of selector evaluations since the graph was created. */
-  readonly selectorEvaluations: number;
-}
-
 // Defaults for datastore values that omit an empty profile list or label map.
 const NO_PROFILES: readonly string[] = [];
 const EMPTY_MAP: LabelMap = new Map();
@@ -189,7 +175,7 @@ export class CalcGraph {
     const servers = config.dnsTrustedServers;
     this.#domains = new DomainTargets(this.#sequencer, { ...indexes, servers });
     this.#passthrough = new Passthrough(this.#sequencer);
-    this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
+    this.#encapsulation = new EncapsulationResolver(config);
     this.#config = new ConfigBatcher(this.#sequencer, options.parametersOf ?? felixParametersOf);
     if (options.hostname !== "*" && needsRoutes(config))
       this.#routes = new L3RouteResolver(this.#sequencer, options.hostname);
@@ -261,7 +247,7 @@ export class CalcGraph {
    */
   flush(maxRestoredSets: number = Infinity): void {
     const sandboxes = this.#sandboxes.flush();
-    if (sandboxes !== undefined) this.#sequencer.onSandboxes({ msg: "SandboxesUpdate", sandboxes });
+    if (sandboxes !== undefined) this.#sequencer.set({ msg: "SandboxesUpdate", sandboxes });
     this.#overBudgetPeers.flush();
     this.#rules.flush(maxRestoredSets);
     this.#rules.markSent();
@@ -271,9 +257,9 @@ export class CalcGraph {
     this.#vteps?.flush();
     if (this.#inSync) {
       this.#resolver.flush(this.#rules);
-      this.#encapsulation.flush();
+      this.#sequencer.set(this.#encapsulation.flush());
       this.#config.flush();
-      this.#sequencer.onReleased(this.#releases.flush(this.#isScoped));
+      this.#sequencer.set(this.#releases.flush(this.#isScoped));
     }
     this.#domains.flush();
     this.#sequencer.flush();
@@ -301,20 +287,10 @@ export class CalcGraph {
   describeIpSet(id: string): IpSetDescription | undefined {
     const spec = this.#sets.specOf(id);
     if (spec === undefined) return undefined;
-    switch (spec.kind) {
-      case "selector":
-      case "node":
-        return { kind: spec.kind, selector: spec.selector.text };
-      case "named-port":
-        return {
-          kind: "named-port",
-          selector: spec.selector.text,
-          protocol: spec.protocol,
-          port: [...spec.names].join(", "),
-        };
-      case "service":
-        return { kind: "service", service: spec.service, withPorts: spec.withPorts };
-    }
+    if (spec.kind === "service") return { kind: spec.kind, service: spec.service, withPorts: spec.withPorts };
+    const selector = spec.selector.text;
+    if (spec.kind !== "named-port") return { kind: spec.kind, selector };
+    return { kind: spec.kind, selector, protocol: spec.protocol, port: [...spec.names].join(", ") };
   }
 
   /** Returns up to three endpoints, peer groups and network sets, or Nodes, that have an address. Scans all of them. */
@@ -327,14 +303,9 @@ export class CalcGraph {
     return new Set(this.#rules.replacedByStaged);
   }
 
-  /** Counts of the objects that are active on this host. */
-  get activity(): GraphActivity {
+  /** The selectors in the IP set indexes, and the evaluations since the graph was created. For tests. */
+  get activity(): { readonly indexedSelectors: number; readonly selectorEvaluations: number } {
     return {
-      localEndpoints: this.#rules.endpointCount,
-      activePolicies: this.#sequencer.policies.sentCount,
-      activeProfiles: this.#sequencer.profiles.sentCount,
-      activeIpSets: this.#sets.size,
-      indexedItems: this.#members.items.size,
       indexedSelectors: this.#members.selectorCount + this.#local.selectorCount,
       selectorEvaluations: this.#members.evaluations + this.#local.evaluations + this.#rules.evaluations,
     };

@@ -209,7 +209,7 @@ for (const [title, [bad, reason, objects = []]] of Object.entries(ATTACKS))
       ["bad", "good", "victim"].map((name) => rules(name).map(({ action }) => action)),
       [[], ["allow"], ["allow"]],
     );
-    assert.equal(harness.graph.activity.activeIpSets, 1);
+    assert.equal(harness.state.ipSets.size, 1);
     harness.setState([]);
     harness.flush();
     assert.deepEqual([harness.graph.rejections(), harness.graph.activity.indexedSelectors], [[], 0]);

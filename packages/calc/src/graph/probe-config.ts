@@ -73,14 +73,12 @@ export function probeGraphConfig(
 }
 
 function probeEncapsulation(inputs: readonly Update[], config: CalcGraphConfig): Encapsulation {
-  const messages: Encapsulation[] = [];
-  const resolver = new EncapsulationResolver({ onEncapsulation: (message) => void messages.push(message) }, config);
+  const resolver = new EncapsulationResolver(config);
   const pools = new PodCidrPools(config.podCidrPools, (cidr, pool) => resolver.setPool(cidr, pool));
   for (const { key, value } of inputs)
     if (key.type === "IPPool") pools.setPool(key.cidr, value as IPPool);
     else if (key.type === "Resource" && key.kind === "Node") pools.setNode(key.name, value as NodeResource);
-  resolver.flush();
-  return must(messages[0], "the message of the first flush");
+  return must(resolver.flush(), "the message of the first flush");
 }
 
 function isOfOtherHost({ key }: Update, hostname: string): boolean {

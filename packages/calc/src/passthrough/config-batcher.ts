@@ -60,7 +60,7 @@ export class ConfigBatcher {
   flush(): void {
     if (!this.#dirty) return;
     this.#dirty = false;
-    if (!this.#ready) this.#sequencer.onDatastoreNotReady();
+    if (!this.#ready) this.#sequencer.set({ msg: "DatastoreNotReady" });
     const sources = new Map<string, ReadonlyMap<string, string>>([
       ["global", new Map(this.#global)],
       ["selector", this.#selected],
@@ -68,7 +68,7 @@ export class ConfigBatcher {
     ]);
     const config = new Map<string, string>();
     for (const source of sources.values()) for (const [name, value] of source) config.set(name, value);
-    this.#sequencer.onConfig({ msg: "ConfigUpdate", config, source_to_raw_config: sources });
+    this.#sequencer.set({ msg: "ConfigUpdate", config, source_to_raw_config: sources });
   }
 
   #set(map: Map<string, string>, name: string, value: string | undefined): void {

@@ -2,20 +2,17 @@ import { setOrDelete } from "@bulrush/base";
 import { type IPPool, sameValue } from "@bulrush/model";
 import type { Encapsulation } from "@bulrush/proto";
 import type { CalcGraphConfig } from "../graph/config.ts";
-import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 
 /**
  * Derives the required encapsulation types from the IP pools. Reports them on the first flush and after each change.
  */
 export class EncapsulationResolver {
-  readonly #sequencer: Pick<EventSequencer, "onEncapsulation">;
   readonly #config: CalcGraphConfig;
   readonly #pools = new Map<string, IPPool>();
   #last: Encapsulation | undefined;
   #dirty = true;
 
-  constructor(sequencer: Pick<EventSequencer, "onEncapsulation">, config: CalcGraphConfig) {
-    this.#sequencer = sequencer;
+  constructor(config: CalcGraphConfig) {
     this.#config = config;
   }
 
@@ -24,37 +21,28 @@ export class EncapsulationResolver {
     this.#dirty = true;
   }
 
-  /** Queues the encapsulation message if it changed. Must not be called before the first in-sync status. */
-  flush(): void {
-    if (!this.#dirty) return;
+  /** Returns the encapsulation message if it changed. Must not be called before the first in-sync status. */
+  flush(): Encapsulation | undefined {
+    if (!this.#dirty) return undefined;
     this.#dirty = false;
     const message = this.#compute();
-    if (sameValue(this.#last, message)) return;
+    if (sameValue(this.#last, message)) return undefined;
     this.#last = message;
-    this.#sequencer.onEncapsulation(message);
+    return message;
   }
 
   #compute(): Encapsulation {
-    let ipip = false;
-    let vxlan = false;
-    let vxlanV6 = false;
-    let noEncap = false;
-    for (const [cidr, pool] of this.#pools) {
-      const usesIpip = isEnabled(pool.ipip_mode);
-      const usesVxlan = isEnabled(pool.vxlan_mode);
-      if (usesIpip) ipip = true;
-      if (usesVxlan && cidr.includes(":")) vxlanV6 = true;
-      else if (usesVxlan) vxlan = true;
-      if (!usesIpip && !usesVxlan) noEncap = true;
-    }
+    const pools = [...this.#pools.values()];
+    const vxlanCidrs = [...this.#pools].flatMap(([cidr, pool]) => (isEnabled(pool.vxlan_mode) ? cidr : []));
     const { explicitIPIPEnabled, explicitVXLANEnabled, programClusterRoutes } = this.#config;
     const programsNoEncap = programClusterRoutes === "Enabled" || programClusterRoutes === "EnabledNoEncapOnly";
     return {
       msg: "Encapsulation",
-      ipip_enabled: explicitIPIPEnabled ?? ipip,
-      vxlan_enabled: explicitVXLANEnabled ?? vxlan,
-      vxlan_enabled_v6: vxlanV6,
-      no_encap_needed: programsNoEncap && noEncap,
+      ipip_enabled: explicitIPIPEnabled ?? pools.some((pool) => isEnabled(pool.ipip_mode)),
+      vxlan_enabled: explicitVXLANEnabled ?? vxlanCidrs.some((cidr) => !cidr.includes(":")),
+      vxlan_enabled_v6: vxlanCidrs.some((cidr) => cidr.includes(":")),
+      no_encap_needed:
+        programsNoEncap && pools.some((pool) => !isEnabled(pool.ipip_mode) && !isEnabled(pool.vxlan_mode)),
     };
   }
 }

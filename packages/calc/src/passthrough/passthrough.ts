@@ -92,6 +92,6 @@ export class Passthrough {
     const message = globalBgpMessage(config);
     if (sameValue(this.#bgp, message)) return;
     this.#bgp = message;
-    this.#sequencer.onGlobalBgpConfig(message);
+    this.#sequencer.set(message);
   }
 }

@@ -4,8 +4,7 @@ import type { ServiceUpdate } from "@bulrush/proto";
 export function serviceMessage(namespace: string, name: string, service: ServiceResource): ServiceUpdate {
   const spec = service.spec ?? {};
   const clusterIPs = spec.clusterIPs ?? (spec.clusterIP ? [spec.clusterIP] : []);
-  const ingress: string[] = [];
-  for (const { ip } of service.status?.loadBalancer?.ingress ?? []) if (ip) ingress.push(ip);
+  const ingress = (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip || []);
   return {
     msg: "ServiceUpdate",
     name,

@@ -120,10 +120,6 @@ export class ActiveRules {
     return this.#endpoints.values();
   }
 
-  get endpointCount(): number {
-    return this.#endpoints.size;
-  }
-
   get rejections(): Iterable<Rejection> {
     return this.#rejections.values();
   }

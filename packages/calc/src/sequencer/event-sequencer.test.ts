@@ -66,10 +66,10 @@ test("flush() adds dependencies first and removes them last", () => {
   sequencer.ipSets.onSetRemoved(removed);
   sequencer.ipSets.onSetAdded(added);
   retained.add("10.0.0.1/32");
-  sequencer.onGlobalBgpConfig({ msg: "GlobalBGPConfigUpdate" } as GlobalBGPConfigUpdate);
-  sequencer.onEncapsulation({ msg: "Encapsulation" } as Encapsulation);
-  sequencer.onConfig({ msg: "ConfigUpdate" } as ConfigUpdate);
-  sequencer.onDatastoreNotReady();
+  sequencer.set({ msg: "GlobalBGPConfigUpdate" } as GlobalBGPConfigUpdate);
+  sequencer.set({ msg: "Encapsulation" } as Encapsulation);
+  sequencer.set({ msg: "ConfigUpdate" } as ConfigUpdate);
+  sequencer.set({ msg: "DatastoreNotReady" });
   assert.deepEqual(harness.names(), [
     "DatastoreNotReady",
     "ConfigUpdate",

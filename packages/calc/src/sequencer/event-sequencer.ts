@@ -1,15 +1,17 @@
-import type {
-  AddressesReleased,
-  ConfigUpdate,
-  Encapsulation,
-  GlobalBGPConfigUpdate,
-  SandboxesUpdate,
-} from "@bulrush/proto";
 import type { CalcMessage, RemoveOf, UpdateOf } from "../graph/message.ts";
 import { PendingIpSets } from "./pending-ip-sets.ts";
 import { PendingTable } from "./pending-table.ts";
 
 export type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf<Kind>>;
+
+/** Types of messages that have no ID, so that a flush sends only the newest of each. */
+type Singleton =
+  | "DatastoreNotReady"
+  | "ConfigUpdate"
+  | "Encapsulation"
+  | "GlobalBGPConfigUpdate"
+  | "SandboxesUpdate"
+  | "AddressesReleased";
 
 /**
  * Buffers the graph's output and sends it on flush in dependency order, so that no message references a missing object:
@@ -48,55 +50,28 @@ export class EventSequencer {
   /** Messages that rules depend on, and messages that must wait until those rules are gone. */
   readonly beforeRules: CalcMessage[] = [];
   readonly afterRules: CalcMessage[] = [];
-  #notReady = false;
-  #config: ConfigUpdate | undefined;
-  #encapsulation: Encapsulation | undefined;
-  #globalBgp: GlobalBGPConfigUpdate | undefined;
-  #sandboxes: SandboxesUpdate | undefined;
-  #released: AddressesReleased | undefined;
+  readonly #singletons = new Map<Singleton, CalcMessage>();
   readonly #sink: (message: CalcMessage) => void;
 
   constructor(sink: (message: CalcMessage) => void) {
     this.#sink = sink;
   }
 
-  onDatastoreNotReady(): void {
-    this.#notReady = true;
-  }
-
-  onConfig(config: ConfigUpdate): void {
-    this.#config = config;
-  }
-
-  onEncapsulation(encapsulation: Encapsulation): void {
-    this.#encapsulation = encapsulation;
-  }
-
-  onGlobalBgpConfig(config: GlobalBGPConfigUpdate): void {
-    this.#globalBgp = config;
-  }
-
-  onSandboxes(sandboxes: SandboxesUpdate): void {
-    this.#sandboxes = sandboxes;
-  }
-
-  onReleased(released: AddressesReleased | undefined): void {
-    this.#released = released;
+  /** Queues a message in place of any pending one of its type. Ignores undefined. */
+  set(message: Extract<CalcMessage, { readonly msg: Singleton }> | undefined): void {
+    if (message !== undefined) this.#singletons.set(message.msg, message);
   }
 
   flush(): void {
     const sink = this.#sink;
-    if (this.#notReady) sink({ msg: "DatastoreNotReady" });
-    this.#notReady = false;
-    if (this.#config !== undefined) sink(this.#config);
-    this.#config = undefined;
+    this.#flushSingleton("DatastoreNotReady");
+    this.#flushSingleton("ConfigUpdate");
     this.ipSets.flushAdded(sink);
     this.ipSets.flushDeltas(sink);
     for (const message of this.beforeRules.splice(0)) sink(message);
     this.policies.flushUpdates(sink);
     this.profiles.flushUpdates(sink);
-    if (this.#sandboxes !== undefined) sink(this.#sandboxes);
-    this.#sandboxes = undefined;
+    this.#flushSingleton("SandboxesUpdate");
     this.workloads.flushUpdates(sink);
     this.hosts.flushUpdates(sink);
     this.workloads.flushRemoves(sink);
@@ -114,12 +89,15 @@ export class EventSequencer {
     this.wireguardV6.flush(sink);
     this.hostMetadata.flush(sink);
     this.pools.flush(sink);
-    if (this.#encapsulation !== undefined) sink(this.#encapsulation);
-    this.#encapsulation = undefined;
-    if (this.#globalBgp !== undefined) sink(this.#globalBgp);
-    this.#globalBgp = undefined;
+    this.#flushSingleton("Encapsulation");
+    this.#flushSingleton("GlobalBGPConfigUpdate");
     this.services.flush(sink);
-    if (this.#released !== undefined) sink(this.#released);
-    this.#released = undefined;
+    this.#flushSingleton("AddressesReleased");
+  }
+
+  #flushSingleton(type: Singleton): void {
+    const message = this.#singletons.get(type);
+    if (message !== undefined) this.#sink(message);
+    this.#singletons.delete(type);
   }
 }

@@ -50,11 +50,6 @@ export class PendingTable<U, R> {
     this.flushRemoves(sink);
     this.flushUpdates(sink);
   }
-
-  /** Number of objects that were sent to the dataplane and have not been removed since. */
-  get sentCount(): number {
-    return this.#sent.size;
-  }
 }
 
 export function sortedKeys(map: ReadonlyMap<string, unknown>): string[] {

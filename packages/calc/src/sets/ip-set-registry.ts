@@ -51,10 +51,6 @@ export class IpSetRegistry {
     return this.#entries.get(id)?.spec;
   }
 
-  get size(): number {
-    return this.#entries.size;
-  }
-
   /** Creates newly referenced IP sets, removes unreferenced sets and updates the members of the others. */
   flush(): void {
     const { local, members, nodes, services } = this.#indexes;

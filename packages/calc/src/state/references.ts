@@ -1,5 +1,5 @@
 import { addCount, memoize, pushAll } from "@bulrush/base";
-import type { DataplaneRule, TierInfo } from "@bulrush/proto";
+import type { DataplaneProfile, DataplaneRule, TierInfo } from "@bulrush/proto";
 import { policyIdText } from "./id-text.ts";
 
 /** Returns the IDs of all IP sets that a rule references. */
@@ -21,10 +21,7 @@ export function ipSetsOfRule(rule: DataplaneRule): string[] {
 }
 
 /** Returns the IDs of all IP sets that a policy or profile references. */
-export function ipSetsOfRules(owner: {
-  readonly inbound_rules: readonly DataplaneRule[];
-  readonly outbound_rules: readonly DataplaneRule[];
-}): Set<string> {
+export function ipSetsOfRules(owner: DataplaneProfile): Set<string> {
   const out = new Set<string>();
   for (const rule of owner.inbound_rules) for (const id of ipSetsOfRule(rule)) out.add(id);
   for (const rule of owner.outbound_rules) for (const id of ipSetsOfRule(rule)) out.add(id);
