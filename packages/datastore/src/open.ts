@@ -55,6 +55,7 @@ export async function withDatastoreWriter<T>(
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
   work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
+  const writer = await openDatastoreWriter(config, { clock });
   const timeout = new AbortController();
   const cancel = clock.after(timeoutMs, () =>
     timeout.abort(
@@ -62,14 +63,10 @@ export async function withDatastoreWriter<T>(
     ),
   );
   try {
-    const writer = await openDatastoreWriter(config, { clock });
-    try {
-      return await work(writer, timeout.signal);
-    } finally {
-      await writer.close();
-    }
+    return await work(writer, timeout.signal);
   } finally {
     cancel();
+    await writer.close();
   }
 }
 

@@ -1,15 +1,8 @@
 import { isObject, type JsonObject, type Resource } from "@bulrush/model";
 
 /** Accepted encodings of `spec.deleted` in a BlockAffinity. Other values are left for validation to report. */
-const FLAGS: ReadonlyMap<unknown, boolean> = new Map<unknown, boolean>([
-  [true, true],
-  ["true", true],
-  [false, false],
-  ["false", false],
-  ["", false],
-  [undefined, false],
-  [null, false],
-]);
+const TRUE: readonly unknown[] = [true, "true"];
+const FALSE: readonly unknown[] = [false, "false", "", undefined, null];
 
 /** Encodes a BlockAffinity's `deleted` as true or absent, for `projectcalico.org/v3`. Other kinds are unchanged. */
 export function withDeletedAsBoolean(resource: Resource): Resource {
@@ -27,6 +20,6 @@ export function withDeletedAsString(resource: Resource): Resource {
 function withDeleted(resource: Resource, write: (flag: boolean) => JsonObject): Resource {
   if (resource.kind !== "BlockAffinity" || !isObject(resource.spec)) return resource;
   const { deleted, ...spec } = resource.spec as JsonObject;
-  const flag = FLAGS.get(deleted);
-  return flag === undefined ? resource : { ...resource, spec: { ...spec, ...write(flag) } };
+  const flag = TRUE.includes(deleted);
+  return flag || FALSE.includes(deleted) ? { ...resource, spec: { ...spec, ...write(flag) } } : resource;
 }

@@ -31,17 +31,11 @@ export class Pacer {
    * healthy.
    */
   failed(error: unknown): void {
-    switch (datastoreCodeOf(error)) {
-      case "DATASTORE_NOT_FOUND":
-      case "DATASTORE_EXPIRED":
-        this.succeeded();
-        return;
-      default: {
-        const retryAfterMs = error instanceof DatastoreError ? Number(error.data["retryAfterMs"] ?? 0) : 0;
-        const delayMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS) + this.#backoff.nextMs();
-        this.#notBeforeMs = this.#clock.monotonicMs() + delayMs;
-      }
-    }
+    const code = datastoreCodeOf(error);
+    if (code === "DATASTORE_NOT_FOUND" || code === "DATASTORE_EXPIRED") return this.succeeded();
+    const retryAfterMs = error instanceof DatastoreError ? Number(error.data["retryAfterMs"] ?? 0) : 0;
+    const delayMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS) + this.#backoff.nextMs();
+    this.#notBeforeMs = this.#clock.monotonicMs() + delayMs;
   }
 }
 

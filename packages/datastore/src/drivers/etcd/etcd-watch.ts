@@ -1,6 +1,6 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { WatchEvent, WatchRequest, WatchStream } from "../../api/driver.ts";
-import { DatastoreError } from "../../api/errors.ts";
+import { DatastoreError, type DatastoreErrorCode } from "../../api/errors.ts";
 import type { EtcdClient, OpenWatch } from "./client/etcd-client.ts";
 import {
   ALL_WATCHES,
@@ -241,28 +241,28 @@ export class EtcdWatch implements WatchStream {
     const { client } = this.#options;
     const { member } = this.#open;
     client.failOver(member);
-    return new DatastoreError(`Watch request to etcd at ${member.name} timed out waiting for a response`, {
-      code: "DATASTORE_TIMEOUT",
-      op: "Watch",
-      data: { endpoint: member.name },
-    });
+    return watchError(
+      member,
+      "DATASTORE_TIMEOUT",
+      `Watch request to etcd at ${member.name} timed out waiting for a response`,
+    );
   }
 }
 
 function canceledError({ compact_revision, cancel_reason }: WatchResponse, { member }: OpenWatch): DatastoreError {
   const code = compact_revision > 0 ? "DATASTORE_EXPIRED" : (codeForMessage(cancel_reason) ?? "DATASTORE_FAILED");
   const reason = cancel_reason === "" ? `compacted up to ${compact_revision}` : cancel_reason;
-  return new DatastoreError(`The etcd member at ${member.name} canceled the watch: ${reason}`, {
-    code,
-    op: "Watch",
-    data: { endpoint: member.name },
-  });
+  return watchError(member, code, `The etcd member at ${member.name} canceled the watch: ${reason}`);
 }
 
 function clusterChangedError({ member }: OpenWatch): DatastoreError {
-  return new DatastoreError(`The etcd cluster ID at ${member.name} has changed since the last list`, {
-    code: "DATASTORE_EXPIRED",
-    op: "Watch",
-    data: { endpoint: member.name },
-  });
+  return watchError(
+    member,
+    "DATASTORE_EXPIRED",
+    `The etcd cluster ID at ${member.name} has changed since the last list`,
+  );
+}
+
+function watchError({ name }: OpenWatch["member"], code: DatastoreErrorCode, message: string): DatastoreError {
+  return new DatastoreError(message, { code, op: "Watch", data: { endpoint: name } });
 }

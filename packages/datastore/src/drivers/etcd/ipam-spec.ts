@@ -1,17 +1,12 @@
 import { type DatastoreKind, isObject, type JsonObject, parseKey } from "@bulrush/model";
 
 /** The IPAM kinds. etcd stores them without metadata, and some of their spec fields are encoded in the key. */
-export type IpamKind = Extract<DatastoreKind, "IPAMBlock" | "BlockAffinity" | "IPAMHandle" | "IPAMConfig">;
+export type IpamKind = (typeof IPAM_KINDS)[number];
 
-const IPAM_KINDS: ReadonlySet<DatastoreKind> = new Set([
-  "IPAMBlock",
-  "BlockAffinity",
-  "IPAMHandle",
-  "IPAMConfig",
-] satisfies IpamKind[]);
+const IPAM_KINDS = ["IPAMBlock", "BlockAffinity", "IPAMHandle", "IPAMConfig"] as const;
 
 export function isIpamKind(kind: DatastoreKind): kind is IpamKind {
-  return IPAM_KINDS.has(kind);
+  return IPAM_KINDS.some((each) => each === kind);
 }
 
 /** Builds an IPAM resource's spec from its etcd key and value. */

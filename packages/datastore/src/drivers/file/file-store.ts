@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { EventEmitter } from "node:events";
 import { getOrInsert } from "@bulrush/base";
 import type { ConvertedItem, ItemKey, SourcedItem } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
@@ -34,10 +35,11 @@ const MAX_STALE_BYTES = 4 * 1024 * 1024;
  * Invariant: a kind's log contains, in order, every event after that kind's compacted revision.
  */
 export class FileStore {
+  /** Emits after each `replaceAll` that changed an item. Every watch listens, so there is no listener limit. */
+  readonly changes: EventEmitter<{ change: [] }> = new EventEmitter<{ change: [] }>().setMaxListeners(0);
   readonly #items = new Map<DatastoreKind, Map<string, StoredItem>>();
   readonly #logs = new Map<DatastoreKind, LogEntry[]>();
   readonly #compactedRevisions = new Map<DatastoreKind, number>();
-  readonly #listeners = new Set<() => void>();
   readonly #staleBytes = new Map<DatastoreKind, number>();
   readonly #digests = new WeakMap<ConvertedItem, Digest>();
   /** The revision before each retained change of the contents, oldest first. */
@@ -90,7 +92,7 @@ export class FileStore {
     const [oldest = 0] = this.#changeSets;
     for (const [kind, log] of this.#logs)
       this.#compact(kind, log.length - 1 - log.findLastIndex(({ revision }) => revision <= oldest));
-    for (const listener of this.#listeners) listener();
+    this.changes.emit("change");
   }
 
   list(kind: DatastoreKind): Packed<Item>[] {
@@ -104,14 +106,6 @@ export class FileStore {
     let start = log.length;
     while (start > 0 && (log[start - 1]?.revision ?? 0) > revision) start--;
     return log.slice(start, start + limit).map((entry) => entry.event);
-  }
-
-  /** Registers a change listener and returns a function that removes it. */
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => {
-      this.#listeners.delete(listener);
-    };
   }
 
   #log(kind: DatastoreKind, event: WatchEvent, staleBytes = 0): void {

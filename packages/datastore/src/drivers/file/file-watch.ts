@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { type Item, LazyItemEvent, type WatchEvent, type WatchRequest, type WatchStream } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
 import type { FileStore } from "./file-store.ts";
@@ -9,18 +10,19 @@ const MAX_EVENTS_PER_READ = 500;
 export class FileWatch implements WatchStream {
   readonly #store: FileStore;
   readonly #request: WatchRequest;
+  readonly #closed = new AbortController();
+  readonly #signal: AbortSignal;
   #position: number;
-  #isClosed = false;
-  #wake: (() => void) | undefined;
 
   constructor(store: FileStore, request: WatchRequest) {
     this.#store = store;
     this.#request = request;
+    this.#signal = AbortSignal.any([request.signal, this.#closed.signal]);
     this.#position = Number(request.revision);
   }
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
-    while (!this.#isClosed && !this.#request.signal.aborted) {
+    while (!this.#signal.aborted) {
       const events = this.#store.eventsAfter(this.#request.kind, this.#position, MAX_EVENTS_PER_READ);
       if (events === undefined) {
         const error = new DatastoreError(`Events after revision ${this.#position} have been compacted`, {
@@ -33,29 +35,13 @@ export class FileWatch implements WatchStream {
         this.#position = positionOf(last);
         const matching = events.filter((event) => this.#matchesRequest(event));
         if (matching.length > 0) return matching.map(withUnpackedItem);
-      } else await this.#waitForChange();
+      } else await once(this.#store.changes, "change", { signal: this.#signal }).catch(() => {});
     }
     return undefined;
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#wake?.();
-  }
-
-  /** Resolves when the store changes, the signal aborts or the watch is closed. */
-  #waitForChange(): Promise<void> {
-    const { signal } = this.#request;
-    return new Promise((resolve) => {
-      const stopListening = this.#store.onChange(() => this.#wake?.());
-      this.#wake = (): void => {
-        stopListening();
-        signal.removeEventListener("abort", this.#wake as () => void);
-        this.#wake = undefined;
-        resolve();
-      };
-      signal.addEventListener("abort", this.#wake, { once: true });
-    });
+    this.#closed.abort();
   }
 
   #matchesRequest(event: WatchEvent): boolean {
