@@ -40,23 +40,22 @@ test("stop() works while the client is backing off or dialing", async () => {
   assert.equal(dialing.clock.pending, 0);
 });
 
-test("skips and counts unrecognized keys, and logs at most one warning in five minutes", async (t) => {
+test("skips unrecognized keys, and logs at most one warning in five minutes", async (t) => {
   const logger = recordingLogger();
   const fixture = await startFixture(t, { logger, readTimeoutMs: 10_000_000 });
-  const { client, clock, recorder, server } = fixture;
+  const { clock, recorder, server } = fixture;
   const peer = await sync(fixture, server);
   const kvAtPath = (path: string): KV => ({ path, value: "v", revision: "", updateType: "new" });
   peer.send(deltaOf(10, 11, kvAtPath("/calico/v9/x"), kv("c"), kvAtPath("/other")));
   await waitFor("the change is delivered", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["+c", "#"]);
-  assert.equal(client.state().counts.badKeys, 2);
   assert.deepEqual(
     logger.records.filter(({ level }) => level === "warn").map(({ fields }) => fields),
     [{ path: "/calico/v9/x" }],
   );
   await clock.advance(300_000);
   peer.send(deltaOf(11, 12, kvAtPath("/third")));
-  await waitFor("the third key is counted", () => client.state().counts.badKeys === 3);
+  await waitFor("the third key is skipped", () => recorder.calls.includes("#"));
   assert.equal(logger.records.filter(({ level }) => level === "warn").length, 2);
 });
 

@@ -97,7 +97,6 @@ test("delivers only the differences in another server's snapshot, and defers del
   client.ack(recorder.sequence);
   assert.deepEqual(await second.next("ack"), { type: "ack", sequence: 5 }, "the ack for the old epoch is dropped");
   assert.equal(client.state().counts.synthesizedDeletes, 1);
-  assert.equal(client.state().counts.suppressedUpdates, 1);
 });
 
 test("deletes no keys while the server is not in sync", async (t) => {

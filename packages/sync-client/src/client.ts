@@ -6,7 +6,7 @@ import { Delivery } from "./delivery.ts";
 import { type DialFailure, type DialOutcome, DialRace, type DialAttempt } from "./dial-race.ts";
 import { SyncClientError } from "./errors.ts";
 import { Link } from "./link.ts";
-import type { RestoredState, SyncClient, SyncClientCallbacks, SyncClientOptions, SyncClientState } from "./options.ts";
+import type { RestoredState, SyncClient, SyncClientOptions, SyncClientState } from "./options.ts";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 import { ReconnectPolicy } from "./reconnect-policy.ts";
 import type { SessionStream } from "./session.ts";
@@ -124,13 +124,13 @@ class Client implements SyncClient {
     this.#maxPending = options.maxPendingUpdates ?? 5000;
     this.#state = new StateTracker(options, () => ({
       serverSequence: this.#stream.sequence,
-      suppressedUpdates: this.#stream.buffer.suppressedUpdates,
       synthesizedDeletes: this.#stream.buffer.synthesizedDeletes,
     }));
     this.#reports = new ReportSender(this.#stream.acks, clock);
     this.#delivery = new Delivery({
       buffer: this.#stream.buffer,
-      callbacks: this.#wrapCallbacks(),
+      callbacks: options.callbacks,
+      onStatus: (status) => this.#state.set({ status }),
       onBadKey: (path) => this.#onBadKey(path),
       onProgress: () => this.#resumeIfDrained(),
     });
@@ -429,21 +429,7 @@ class Client implements SyncClient {
     if (isHolding || backlog <= this.#maxPending / 2) this.#link?.connection.resume();
   }
 
-  #wrapCallbacks(): SyncClientCallbacks {
-    const { callbacks } = this.#options;
-    return {
-      onUpdates: (updates) => callbacks.onUpdates(updates),
-      onStatusUpdated: (status) => {
-        this.#state.set({ status });
-        return callbacks.onStatusUpdated(status);
-      },
-      onAddressChanges: (changes) => callbacks.onAddressChanges?.(changes),
-      onSequence: (sequence) => callbacks.onSequence?.(sequence),
-    };
-  }
-
   #onBadKey(path: string): void {
-    this.#state.countBadKey();
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#badKeyWarnedMs !== undefined && nowMs - this.#badKeyWarnedMs < BAD_KEY_WARNING_MS) return;
     this.#badKeyWarnedMs = nowMs;

@@ -107,7 +107,6 @@ export class DedupeBuffer {
   #hasReceivedInSync = false;
   #isLive = false;
 
-  suppressedUpdates = 0;
   synthesizedDeletes = 0;
 
   /** The number of keys and addresses waiting for delivery. */
@@ -271,10 +270,8 @@ export class DedupeBuffer {
 
   #set(path: string, value: unknown, revision: string, lifetime: Lifetime | undefined): void {
     const hash = hashValue(path, value) + (lifetime?.isTerminating ? " terminating" : "");
-    if (this.#delivered.get(path) === hash) {
-      this.suppressedUpdates++;
-      this.#cancel(path);
-    } else this.#enqueue(path, value, hash, revision, lifetime);
+    if (this.#delivered.get(path) === hash) this.#cancel(path);
+    else this.#enqueue(path, value, hash, revision, lifetime);
   }
 
   #remove(path: string, revision: string, lifetime?: Lifetime): void {
@@ -304,7 +301,6 @@ export class DedupeBuffer {
   ): void {
     const queued = this.#queue.get(path);
     if (queued?.kind === "kv") {
-      if (hash !== undefined && queued.hash === hash) this.suppressedUpdates++;
       this.#isReordered = true;
       queued.value = value;
       queued.hash = hash;

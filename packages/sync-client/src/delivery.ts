@@ -1,4 +1,4 @@
-import { readKV, type Update, type Value } from "@bulrush/model";
+import { readKV, type SyncStatus, type Update, type Value } from "@bulrush/model";
 import type { BufferedUpdate, DedupeBuffer } from "./dedupe-buffer.ts";
 import type { SyncClientCallbacks } from "./options.ts";
 
@@ -9,6 +9,8 @@ const BATCHES_PER_YIELD = 10;
 export interface DeliveryOptions {
   readonly buffer: DedupeBuffer;
   readonly callbacks: SyncClientCallbacks;
+  /** Called just before the consumer receives a sync status. */
+  onStatus(status: SyncStatus): void;
   /** Called when a KV is skipped because its path is not a recognized key. */
   onBadKey(path: string): void;
   /** Called after each delivery of an update batch, a sync status or a sequence number. */
@@ -64,7 +66,10 @@ export class Delivery {
         if (updates.length > 0) await callbacks.onUpdates(updates);
       } else {
         if (step.addresses !== undefined) await callbacks.onAddressChanges?.(step.addresses);
-        if (step.status !== undefined) await callbacks.onStatusUpdated(step.status);
+        if (step.status !== undefined) {
+          this.#options.onStatus(step.status);
+          await callbacks.onStatusUpdated(step.status);
+        }
         if (step.mark !== undefined) await callbacks.onSequence?.(step.mark);
       }
       this.#options.onProgress();

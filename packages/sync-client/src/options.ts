@@ -105,9 +105,6 @@ export interface SyncClientCounts {
   readonly moves: number;
   readonly failures: number;
   readonly receivedKVs: number;
-  /** Updates dropped because the same value was already delivered or queued. */
-  readonly suppressedUpdates: number;
-  readonly badKeys: number;
   /** Number of keys that the client deleted because a newly connected server reported in-sync without having them. */
   readonly synthesizedDeletes: number;
 }

@@ -60,6 +60,13 @@ export interface SessionOptions {
 
 type Phase = "handshake" | "snapshot" | "streaming";
 
+/** The messages that a server may send in each phase. */
+const EXPECTED: Readonly<Record<Phase, ReadonlySet<ServerMessage["type"]>>> = {
+  handshake: new Set(["welcome", "reject", "goodbye"]),
+  snapshot: new Set(["snapshot", "snapshot-end", "ping", "position", "goodbye"]),
+  streaming: new Set(["delta", "status", "ping", "position", "goodbye"]),
+};
+
 /**
  * Implements the client side of the protocol for one connection: validates the message order and fills the buffer.
  * Throws SYNC_CLIENT_PROTOCOL for a protocol violation and SYNC_CLIENT_REJECTED for a reject message.
@@ -114,37 +121,24 @@ export class Session {
   }
 
   onMessage(message: ServerMessage): void {
+    if (!EXPECTED[this.#phase].has(message.type))
+      throw protocolError(`Server sent an unexpected ${message.type} message during the ${this.#phase} phase`);
     switch (message.type) {
       case "welcome":
-        this.#expect("handshake", message);
-        this.#onWelcome(message);
-        return;
+        return this.#onWelcome(message);
       case "snapshot":
-        this.#expect("snapshot", message);
-        this.#onSnapshotChunk(message);
-        return;
+        return this.#onSnapshotChunk(message);
       case "snapshot-end":
-        this.#expect("snapshot", message);
-        this.#onSnapshotEnd(message);
-        return;
+        return this.#onSnapshotEnd(message);
       case "delta":
-        this.#expect("streaming", message);
-        this.#onDelta(message);
-        return;
+        return this.#onDelta(message);
       case "status":
-        this.#expect("streaming", message);
-        this.#onStatus(message);
-        return;
+        return this.#onStatus(message);
       case "ping":
-        if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
-        this.#onPing(message);
-        return;
+        return this.#onPing(message);
       case "position":
-        if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
-        this.#onPosition(message.position);
-        return;
+        return this.#onPosition(message.position);
       case "reject":
-        this.#expect("handshake", message);
         throw disconnectError("SYNC_CLIENT_REJECTED", "rejected this client", message);
       default:
         this.#options.onGoodbye(disconnectError("SYNC_CLIENT_GOODBYE", "ended the stream", message));
@@ -239,14 +233,6 @@ export class Session {
     stream.sequence = sequence;
     stream.buffer.onMark(stream.acks.mark(sequence));
   }
-
-  #expect(phase: Phase, message: ServerMessage): void {
-    if (this.#phase !== phase) throw outOfOrder(message, this.#phase);
-  }
-}
-
-function outOfOrder(message: ServerMessage, phase: Phase): SyncClientError {
-  return protocolError(`Server sent an unexpected ${message.type} message during the ${phase} phase`);
 }
 
 function protocolError(message: string): SyncClientError {

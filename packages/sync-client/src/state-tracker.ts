@@ -7,8 +7,7 @@ import type { SyncClientCounts, SyncClientOptions, SyncClientState } from "./opt
  * The sync client's state fields that `StateTracker` does not store. They are fetched from other components on each
  * read.
  */
-type ExternalState = Pick<SyncClientCounts, "suppressedUpdates" | "synthesizedDeletes"> &
-  Pick<SyncClientState, "serverSequence">;
+type ExternalState = Pick<SyncClientCounts, "synthesizedDeletes"> & Pick<SyncClientState, "serverSequence">;
 
 /** Maintains the connection state and counters that `SyncClient.state()` returns. */
 export class StateTracker {
@@ -18,7 +17,6 @@ export class StateTracker {
     moves: 0,
     failures: 0,
     receivedKVs: 0,
-    badKeys: 0,
   };
   #state: Omit<SyncClientState, "counts" | "serverSequence"> = {
     phase: "stopped",
@@ -71,9 +69,5 @@ export class StateTracker {
         atMs: this.#options.clock.nowMs(),
       },
     };
-  }
-
-  countBadKey(): void {
-    this.#counts.badKeys++;
   }
 }

@@ -105,9 +105,8 @@ export class ServiceServers implements ServerSource {
 
   async #list(): Promise<string> {
     const { feed, clock } = this.#options;
-    const { slices, revision } = await withTimeout(clock, LIST_TIMEOUT_MS, (timeout) =>
-      feed.list(AbortSignal.any([this.#abort.signal, timeout])),
-    );
+    const list = (signal: AbortSignal) => feed.list(signal);
+    const { slices, revision } = await withTimeout(clock, LIST_TIMEOUT_MS, list, this.#abort.signal);
     this.#slices = new Map(slices.map((slice) => [slice.metadata.name, slice]));
     this.#lastError = "";
     this.#update();
