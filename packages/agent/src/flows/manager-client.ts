@@ -1,6 +1,6 @@
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
-import { assert, type Clock, formatList, messageOf, readAtMost, truncate, withTimeout } from "@bulrush/base";
+import { type Clock, formatList, messageOf, readAtMost, truncate, withTimeout } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { NodeProblem } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
@@ -12,7 +12,7 @@ import {
   typhaDiscovery,
   typhaTls,
 } from "@bulrush/sync-client";
-import { datastoreOf } from "../source/datastore-writer.ts";
+import { kubernetesOf } from "../source/datastore-writer.ts";
 
 const UPLOAD_PORT = 5474;
 /** Name of the upload port in the manager's Service. */
@@ -102,13 +102,9 @@ export class ManagerClient {
     const { ManagerAddr, ManagerK8sServiceName: service, TyphaAddr } = config;
     const host = TyphaAddr === "" ? "localhost" : parseServerAddress(TyphaAddr).host;
     const address = ManagerAddr || (service === "" ? formatServerAddress({ host, port: UPLOAD_PORT }) : "");
-    const kubernetesConfig = () => {
-      const kube = datastoreOf({ ...config, DatastoreType: "kubernetes" }, env);
-      assert(kube.type === "kubernetes", "discovery uses the Kubernetes API");
-      return kube;
-    };
+
     const settings = { ...config, TyphaAddr: address, TyphaK8sServiceName: service };
-    return typhaDiscovery({ ...this.#options, config: settings }, kubernetesConfig, PORT_NAME)();
+    return typhaDiscovery({ ...this.#options, config: settings }, () => kubernetesOf(config, env), PORT_NAME)();
   }
 
   async #post({ host, port }: ServerAddress, body: () => string, signal: AbortSignal) {

@@ -286,7 +286,8 @@ export class LiveDataplane implements DataplaneHandle {
       if (this.#stopped) return;
       if (this.#replacement !== undefined) return this.#startReplacement(settings);
       await this.#activate(await this.#startNext(settings));
-      for (const slice of slicesOf(replay(this.#state))) await this.#active.handle.send(slice);
+      const messages = [...replay(this.#state)];
+      while (messages.length > 0) await this.#active.handle.send(messages.splice(0, REPLAY_BATCH_SIZE));
       if (this.#mark !== undefined) this.#active.handle.mark(this.#mark);
     });
   }
@@ -456,17 +457,6 @@ function endpointOf(
   message: Exclude<FromDataplane, { readonly msg: "DataplaneInSync" | "WireguardStatusUpdate" }>,
 ): string {
   return typeof message.id === "string" ? `host/${message.id}` : `workload/${workloadIdText(message.id)}`;
-}
-
-function* slicesOf(messages: Iterable<ToDataplane>): Generator<readonly ToDataplane[]> {
-  let slice: ToDataplane[] = [];
-  for (const message of messages) {
-    slice.push(message);
-    if (slice.length < REPLAY_BATCH_SIZE) continue;
-    yield slice;
-    slice = [];
-  }
-  if (slice.length > 0) yield slice;
 }
 
 /** Placeholder handle that is used until the first dataplane has started. */
