@@ -43,7 +43,8 @@ const driver: DatastoreDriver = {
   close: () => Promise.resolve(),
 };
 
-const env = { ...(process.env as Env), TYPHA_INITIALIZEDATASTORE: "never" };
+// The watches are silent for good.
+const env = { ...(process.env as Env), TYPHA_INITIALIZEDATASTORE: "never", TYPHA_STALEAFTERSECS: "0" };
 const { health, port } = await startTestTypha({ openDatastore: () => Promise.resolve(driver) }, env);
 await waitFor("Typha is ready", () => health.summary().ready, { timeoutMs: 600_000, intervalMs: 500 });
 process.stdout.write(`${JSON.stringify({ port })}\n`);
