@@ -1,4 +1,4 @@
-/** Identity, selection and sums of recorded flows. Agents, Typha, bulrushctl and the console share these. */
+/** Identity, selection and sums of recorded flows. The manager, bulrushctl and the console share these. */
 import type { FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
 
 /** The number of flows in an answer, unless the query has a limit. */

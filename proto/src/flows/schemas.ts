@@ -111,7 +111,7 @@ export const flowQuery = v.strictObject({
   untilMs: v.exactOptional(unixMs),
   namespaces: v.exactOptional(doc(names, "Selects flows with either end in one of these namespaces.")),
   workload: v.exactOptional(doc(name, "Either end, as NAME or NAMESPACE/NAME, or a domain name.")),
-  node: v.exactOptional(doc(name, "Reads only this node's record.")),
+  node: v.exactOptional(doc(name, "Selects the flows whose latest connection this node recorded.")),
   verdict: v.exactOptional(v.picklist(["allow", "deny", "staged-allow", "staged-deny", "log"])),
   policy: v.exactOptional(doc(name, "NAME, NAMESPACE/NAME or the whole ID.")),
   limit: v.exactOptional(doc(v.pipe(count, v.maxValue(100_000)), "Keeps the latest flows. The default is 10,000.")),
@@ -119,14 +119,14 @@ export const flowQuery = v.strictObject({
 export type FlowQuery = Infer<typeof flowQuery>;
 
 export const flowRecord = v.object({
-  fromMs: doc(unixMs, "Start of the observed period: sinceMs, or later if no node recorded that early."),
+  fromMs: doc(unixMs, "Start of the observed period: sinceMs, or the start of the record if that is later."),
   toMs: unixMs,
-  nodes: doc(count, "Nodes that answered."),
+  nodes: doc(count, "Nodes that uploaded in the period."),
   flows: doc(v.array(recordedFlow), "Latest first."),
   gaps: v.array(gap),
   coverage: doc(v.array(coverage), "For each namespace of the query, or else for each one that the caller may read."),
 });
-/** The answer to a {@link FlowQuery}, from one node or from all. */
+/** The answer to a {@link FlowQuery}. */
 export type FlowRecord = Infer<typeof flowRecord>;
 
 const uploadedEnd = v.object({
