@@ -1,4 +1,4 @@
-import { assert, Backoff, CodedError, messageOf } from "@bulrush/base";
+import { assert, Backoff, CodedError, hasCode, messageOf } from "@bulrush/base";
 import type { Logger } from "@bulrush/service";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
@@ -35,6 +35,8 @@ const STABLE_AFTER_MS = 10_000;
 const STALE_RETRY = { initialMs: 30_000, maxMs: 5 * 60_000 };
 /** The minimum interval between warnings about unrecognized keys. */
 const BAD_KEY_WARNING_MS = 5 * 60_000;
+/** An install starts clients and servers together, so a server may not listen yet during this time. */
+const SERVER_START_MS = 30_000;
 
 /**
  * Creates a client that streams updates from Typha and reconnects until stopped. It is idle until `start` is called.
@@ -93,12 +95,14 @@ class Client implements SyncClient {
   #race: DialRace | undefined;
   /** The monotonic time from which a ping of the stale server starts a search for another. */
   #leaveStaleAtMs: number | undefined;
+  readonly #patientUntilMs: number;
   #badKeyWarnedMs: number | undefined;
   #loop: Promise<void> | undefined;
 
   constructor(options: SyncClientOptions) {
     this.#options = options;
     this.#log = options.logger;
+    this.#patientUntilMs = options.clock.monotonicMs() + SERVER_START_MS;
     this.#stream.scope = options.scope;
     const { servers, clock, random } = options;
     this.#servers = new ServerList({
@@ -265,7 +269,11 @@ class Client implements SyncClient {
     if (this.#abort.signal.aborted) return [];
     for (const { address, error } of failures) {
       this.#state.recordFailure(error);
-      this.#log?.warn("Failed to connect to sync server", { server: formatServerAddress(address), error });
+      const isEarly = hasCode(error.cause, "ECONNREFUSED") && this.#options.clock.monotonicMs() < this.#patientUntilMs;
+      this.#log?.[isEarly ? "info" : "warn"]("Failed to connect to sync server", {
+        server: formatServerAddress(address),
+        error,
+      });
     }
     return failures;
   }
