@@ -1,4 +1,3 @@
-export { SelectorError } from "./errors.ts";
 export { evaluateNode, type LabelReader } from "./evaluate.ts";
 export { explainMismatch } from "./explain.ts";
 export {

@@ -45,7 +45,11 @@ labTests(import.meta.filename, () => {
       OTEL_RESOURCE_ATTRIBUTES: "k8s.cluster.name=lab",
     };
     const hosts = [host("oak", "192.0.2.1"), host("elm", "192.0.2.2")] as const;
-    const lab = new StandaloneAgentLab(hosts, { FELIX_FLOWLOGSFLUSHINTERVAL: "1" }, { bundle: await buildBundle(), dropTimeoutMs: 300 });
+    const lab = new StandaloneAgentLab(
+      hosts,
+      { FELIX_FLOWLOGSFLUSHINTERVAL: "1" },
+      { bundle: await buildBundle(), dropTimeoutMs: 300 },
+    );
     t.after(() => lab.stop());
     const { namespace } = must(lab.network.host("oak"), "oak");
     for (const port of [LOST, QUEUED, DENIED, ADDED]) lab.prober.serve(namespace, "TCP", port);

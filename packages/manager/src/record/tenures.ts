@@ -137,7 +137,8 @@ export async function peerExpander(db: Database, peers: readonly ThinPeer[]): Pr
   const claims = peers.flatMap(({ kind, namespace }) => (kind === "workload" ? `namespace ${namespace}` : []));
   const namespaces = (await loadTenures(db, "claim", claims)).sort((a, b) => a.until_ms - b.until_ms);
   const labelsOf = new Map(namespaces.map(({ holder }) => [holder.name, holder.labels]));
-  return ({ traits: id, identity: _, ...peer }) => {
+  return (thin) => {
+    const { traits: id, identity: _, ...peer } = thin;
     if (id === undefined) return peer;
     const { labels: own, ...bare } = peer;
     const [shared, namespaceLabels] = [traits.get(id), labelsOf.get(peer.namespace ?? "")];
