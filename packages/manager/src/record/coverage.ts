@@ -164,6 +164,11 @@ export async function readCoverage(
   };
   for (const run of runs) add(run.namespace ?? "", meter.measure(run, sinceMs, toMs));
   for (const { namespace, running, observed } of folded) add(namespace, [Number(running), Number(observed)]);
+  // While no replica can write, as on a full disk, pods start unseen. The pods that are known count by their nodes.
+  const unseenMs = toMs - Math.max(fromMs, meta.watches.at(-1)?.[1] ?? 0);
+  const running = new Set(runs.filter(({ until_ms }) => until_ms === OPEN).map(({ namespace }) => namespace));
+  for (const namespace of sums.keys())
+    if (unseenMs > OVERDUE_MS && !running.has(namespace)) add(namespace, [unseenMs, 0]);
   const coverage = Array.from(sums, ([namespace, [runningMs = 0, observedMs = 0]]) => {
     return { namespace, fromMs, runningMs: Math.round(runningMs), observedMs: Math.round(observedMs) };
   });

@@ -149,6 +149,12 @@ class Namer {
     return this.#now.watches.some(([fromMs, toMs]) => fromMs <= firstMs && lastMs <= toMs);
   }
 
+  /** Returns whether a flow fits between two watches. The node chooses the times, so any others prove nothing. */
+  #isInOutage({ firstMs, lastMs }: UploadedFlow): boolean {
+    const next = this.#now.watches.findIndex(([fromMs], i) => i > 0 && lastMs <= fromMs + DELETION_DELAY_MS);
+    return firstMs >= (this.#now.watches[next - 1]?.[1] ?? Infinity) - DELETION_DELAY_MS;
+  }
+
   /** Names the end at which a flow was recorded. */
   #ownPeer(end: End, flow: UploadedFlow, report: Report): { peer: ThinPeer; isVerified: boolean } | undefined {
     const { address, peer: claim } = end;
@@ -156,7 +162,7 @@ class Namer {
     if (peer === undefined && claim?.kind === "workload") {
       if (this.#now.nowMs - flow.lastMs < WAIT_MS.update) return undefined;
       const rivals = [...this.#of(end.primary ?? address), ...this.#of(`pod ${podOf(end)}`)];
-      const mayHaveRun = !this.#isWatched(flow) && !rivals.some((tenure) => isCertain(tenure, flow));
+      const mayHaveRun = !this.#isWatched(flow) && this.#isInOutage(flow) && !rivals.some((it) => isCertain(it, flow));
       const isKept = mayHaveRun || !report.isAuthenticated;
       return { peer: isKept ? { ...claim, address, node: report.node } : unknown(address), isVerified: false };
     }

@@ -183,9 +183,15 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     const forged = { ...own.own, peer: { ...own.own.peer, name: "db", labels: { app: "db" } } } as typeof own.own;
     const ends = [forged, mirror.own, WEB.own, WEB.far, pod("shop/db-9", "10.0.1.9").own];
     const flows = ends.map((end, port) => flow({ address: "203.0.113.1" }, end, 5, { port }));
-    await rig.at(20).upload("a1", [...flows, flow({ address: "203.0.113.1" }, WEB.own, -5, { port: 5 })]);
+    // Backdating a flow must not make it look like one of an outage.
+    const backdated = [
+      flow({ address: "203.0.113.1" }, WEB.own, -5, { port: 5 }),
+      flow({ address: "203.0.113.1" }, pod("shop/db-9", "10.0.1.9").own, 5, { port: 6, firstMs: 1 }),
+      flow({ address: "203.0.113.1" }, pod("shop/db-9", "10.0.1.9").own, -500, { port: 7 }),
+    ];
+    await rig.at(20).upload("a1", [...flows, ...backdated]);
     await rig.upload("a", [flow(mirror.far, WEB.own, 5)]);
-    const refused = [1, 2, 3, 4, 5].map((port) => `203.0.113.1 > ?:${port} 1/1 unverified`);
+    const refused = [1, 2, 3, 4, 5, 6, 7].map((port) => `203.0.113.1 > ?:${port} 1/1 unverified`);
     assert.deepEqual(await rig.settle(), [...refused, "203.0.113.1 > shop/cache:0 1/1", "? > shop/web:80 1/1"]);
     assert.deepEqual((await rig.query({ workload: "cache" })).flows[0]?.destination.labels, { app: "cache" });
 
@@ -274,6 +280,15 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     assert.equal(record.fromMs, ms(0));
     const causes = record.gaps.map(({ node, kind }) => `${node} ${kind}`);
     assert.deepEqual(causes, ["b not-recording", "a lost-events", "a partial"]);
+  });
+
+  it("while nothing can be written, a namespace without known pods is unobserved", async (start) => {
+    const rig = await start(0, WEB.update);
+    await rig.at(100).upload("a", []);
+    assert.deepEqual(await rig.at(150).coverage("blog"), [0, 0]);
+    rig.at(200, pod("blog/app-1", "10.0.1.3", { created: 200 }).update).at(1100);
+    assert.deepEqual(await rig.coverage("blog"), [0, 1000]);
+    assert.deepEqual(await rig.coverage("shop"), [100, 1100]);
   });
 
   it("a lost week outlasts its pods and node, and flows expire after 30 days", async (start) => {
