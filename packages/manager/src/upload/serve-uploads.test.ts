@@ -4,6 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { type TestContext, test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import type { RecordedFlow } from "@bulrush/proto/flows";
@@ -92,14 +93,15 @@ test("a wrong clock is corrected once a retry has confirmed it", async (t) => {
   assert.equal(stored[0]?.toMs, NOW_MS);
 });
 
-test("a manager reports an unusable StateDir, and records and exports once it is repaired", async (t) => {
+test("a manager reports an unusable StateDir, records and exports once it is repaired, and replaces a corrupt row's file", async (t) => {
   const [stateDir, logs] = [join(tempDirectory(), "state"), tempDirectory()];
   writeFileSync(stateDir, "");
   const env = { MANAGER_STATEDIR: stateDir, MANAGER_FLOWLOGSFILEENABLED: "true", MANAGER_FLOWLOGSFILEDIRECTORY: logs };
   const { record, uploadsListening } = startTestManager(t, { clock }, env);
   const url = `http://127.0.0.1:${(await uploadsListening).port}/v1/flows`;
-  const post = async () =>
-    (await fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body: uploadOf("a") })).status;
+  const post = async (headers: Record<string, string> = { "content-type": "application/json" }) =>
+    (await fetch(url, { method: "POST", headers, body: uploadOf("a") })).status;
+  assert.equal(await post({ "content-type": "text/plain", origin: "https://example.com" }), 403);
   const query = () => record.query({}, { signal: t.signal });
   await assert.rejects(query(), { statusCode: 503 });
   assert.deepEqual([await post(), record.problems().map(({ kind }) => kind)], [503, ["FlowStorageFailing"]]);
@@ -111,4 +113,12 @@ test("a manager reports an unusable StateDir, and records and exports once it is
     const exported = JSON.parse(readFileSync(join(logs, "flows.log"), "utf8")) as RecordedFlow;
     assert.deepEqual([exported.node, exported.source.address, exported.count], ["a", "10.0.1.2", 1]);
   });
+
+  // SQLite has no checksums, so only a query notices damage within a value.
+  const db = new DatabaseSync(join(stateDir, "flows.db"), { timeout: 10_000 });
+  db.exec("UPDATE flows SET json = '{damage'");
+  db.close();
+  await assert.rejects(query(), { statusCode: 503 });
+  await waitFor("the file is replaced", () => record.problems().some(({ kind }) => kind === "FlowRecordLost"));
+  assert.deepEqual((await query()).flows, []);
 });

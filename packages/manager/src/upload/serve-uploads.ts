@@ -72,6 +72,8 @@ export function serveUploads(
     scope.addContentTypeParser("application/json", { parseAs: "string" }, (_request, body, done) => done(null, body));
     scope.addHook("onRequest", async (request, reply) => {
       const [atMs, { socket }] = [clock.nowMs(), request];
+      // Without TLS, any web page could otherwise post to a manager on its reader's host.
+      if (request.headers.origin !== undefined) throw httpError(403, "A browser may not upload flows");
       if (socket instanceof TLSSocket) {
         const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined;
         const problem = certificate ? checkIdentity(identityOf(certificate), rule) : "A client certificate is required";
