@@ -5,6 +5,8 @@ import { toItem } from "./datastore.ts";
 
 /** The manifest that `kubectl apply` wrote last. */
 export const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
+/** The API server's limit for the keys and values of an object's annotations. */
+const MAX_ANNOTATION_BYTES = 262_144;
 
 /**
  * Returns the rollback of a policy whose deadline has passed at Unix time `nowMs`, even if it already has its previous
@@ -30,5 +32,7 @@ export function withPreviousSpec<T extends Resource>(object: T): T {
   const spec = parseObject(annotations[ROLLBACK_ANNOTATIONS.previous] ?? "");
   const applied = { apiVersion, kind, metadata: { name, namespace }, ...parseObject(annotations[LAST_APPLIED] ?? "") };
   const restored = { ...annotations, [LAST_APPLIED]: JSON.stringify({ ...applied, spec }) };
-  return { ...object, spec, metadata: { ...metadata, annotations: restored } };
+  // The previous spec is still there, so a large one may not fit a second time.
+  const fits = new TextEncoder().encode(Object.entries(restored).flat().join("")).length <= MAX_ANNOTATION_BYTES;
+  return { ...object, spec, metadata: { ...metadata, annotations: fits ? restored : annotations } };
 }

@@ -20,10 +20,14 @@ function isAdmitted(oldObject: object, object: object | null, nowMs: number, acc
 test("admits from the manager only the recorded previous spec or the deletion, and only from the deadline", () => {
   const restored = policy(OLD, { ...EDIT, ...applied(OLD) });
   const malformed = { ...CREATION, "bulrush.io/previous-spec": "{" };
+  // The API server's limit on annotations has no room for a second copy of this spec.
+  const large = { ingress: [{ action: "Deny", source: { nets: Array(10_000).fill("192.0.2.0/24") } }] };
+  const largeEdit = { ...CREATION, "bulrush.io/previous-spec": JSON.stringify(large) };
   const rows: readonly [stored: object, written: object | null, when: "always" | "expired" | "never"][] = [
     [policy(NEW, EDIT), restored, "expired"],
     [policy(NEW, { ...EDIT, ...applied(NEW) }), restored, "expired"],
     [restored, policy(OLD, applied(OLD)), "expired"],
+    [policy(NEW, largeEdit), policy(large, largeEdit), "expired"],
     [policy(NEW, CREATION), null, "expired"],
     [policy(NEW, EDIT), policy(NEW, { ...EDIT, "bulrush.io/status": "x" }), "always"],
     [policy(NEW, EDIT), policy({ ...OLD, order: 10 }, { ...EDIT, ...applied(OLD) }), "never"],
