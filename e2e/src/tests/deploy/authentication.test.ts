@@ -147,6 +147,7 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
       MANAGER_TYPHATOKENFILE,
       MANAGER_SERVERHOST: "0.0.0.0",
       MANAGER_CONSOLEDIR: site,
+      MANAGER_ADMINAUTHENTICATION: "auto",
       KUBECONFIG: kube.kubeconfigFor("manager", await kube.admin.createToken("kube-system", "bulrush-manager")),
     });
     await manager.waitUntilReady();
