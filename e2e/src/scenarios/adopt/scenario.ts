@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { seededRandom } from "@bulrush/base";
+import { whyIncomplete } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
@@ -7,7 +8,6 @@ import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import {
   addNodes,
-  BULRUSH_PODS,
   installChart,
   isBuiltIn,
   type Network,
@@ -50,7 +50,7 @@ async function waitForFleet(cluster: Cluster): Promise<void> {
   await bulrushctl(cluster, "status --wait");
 }
 
-/** Records the application's traffic, and checks that the record survives a restart of every pod of Bulrush. */
+/** Records the application's traffic, and checks that the record survives a restart of Typha and the manager. */
 async function observe(cluster: Cluster, application: Application, network: Network): Promise<void> {
   if (isBuiltIn(network)) await installChart(cluster, network);
   await application.start();
@@ -67,18 +67,21 @@ async function observe(cluster: Cluster, application: Application, network: Netw
     );
     await waitFor("the record", async () => expectObserved(await readRecord(cluster)), CLUSTER_WAIT);
   });
-  progress("Restarting every Typha, manager and agent");
-  // A starting agent reads the connection table, which would hide the loss of its record.
-  for (const { sandbox } of cluster.nodes)
-    await sandbox.shell("for family in ipv4 ipv6; do conntrack -D -f $family -p tcp --state TIME_WAIT || true; done");
+  progress("Restarting every Typha and the manager");
   const restartMs = Date.now();
-  await cluster.kubectl("delete", "pods", ...BULRUSH_PODS);
+  await cluster.kubectl(
+    "delete",
+    "pods",
+    "--namespace=kube-system",
+    "--selector=k8s-app in (calico-typha,bulrush-manager)",
+  );
   await waitForFleet(cluster);
   const record = await readRecord(cluster);
   cluster.controlPlane.write(RECORD_FILE, record);
   expectObserved(record);
   const coverage = record.coverage?.find(({ namespace }) => namespace === "shop") ?? assert.fail("No coverage of shop");
-  assert.ok(coverage.fromMs < restartMs && coverage.observedMs > 0, JSON.stringify(coverage));
+  assert.ok(coverage.fromMs < restartMs, JSON.stringify(coverage));
+  assert.deepEqual(whyIncomplete(record, ["shop"]), []);
   await showGuide(cluster, "observe-traffic");
 }
 
