@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { must } from "@bulrush/base";
 import type { FlowUpload } from "@bulrush/proto/flows";
@@ -15,6 +16,7 @@ import type { Fleet } from "./fleet.ts";
 export const AGENT_ACCOUNT = "bulrush-agent";
 /** A flow is at least this old when it is uploaded. */
 export const FLOW_AGE_MS = 5000;
+const RETRY_MS = 1000;
 
 /** Returns the token that the API server would give to the agent of a node. */
 function tokenOf(node: string, key: KeyObject): string {
@@ -51,7 +53,7 @@ export class Agents {
     }));
   }
 
-  /** Uploads all flows of a node, or none. Resolves after the commit, and rejects if the manager refuses. */
+  /** Uploads all flows of a node, or none. Resolves after the commit, and rejects if the manager refuses for good. */
   upload(number: number, hasFlows: boolean): Promise<void> {
     const node = must(this.#nodes[number], "a node");
     return (node.last = node.last.then(async () => {
@@ -81,6 +83,12 @@ export class Agents {
       throw error;
     }
     const answer = await text(response);
+    // A real agent sends it again, too. The wait counts in the upload's duration.
+    if (response.statusCode === 429 || response.statusCode === 503) {
+      process.stderr.write(`Sending an upload again after ${response.statusCode}: ${answer}\n`);
+      await sleep(RETRY_MS);
+      return this.#post(node, upload);
+    }
     if (response.statusCode !== 204) throw new Error(`An upload failed with ${response.statusCode}: ${answer}`);
   }
 }
