@@ -60,7 +60,7 @@ spec:
             - {name: no-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
         {{- include "bulrush.tlsVolume" (list . "node-certs") | nindent 8 }}
-        {{- include "bulrush.tokenVolume" "bulrush-typha" | nindent 8 }}
+        {{- include "bulrush.tokenVolume" (dict "token" "bulrush-typha") | nindent 8 }}
         # The configuration outlives the pod, so that the next pod routes even while Typha is down.
         - name: run
           hostPath: {path: /run/bulrush/bgp, type: DirectoryOrCreate}
