@@ -50,7 +50,10 @@ export async function prepareWebhook(port: number, managerPort = 5476, host = "1
   const objects = parseAllDocuments(
     (await execa(script, [`${host}:${port}`, directory, `${host}:${managerPort}`])).stdout,
   ).map((document) => document.toJS() as KubeObject);
-  const registration = must(objects[0], "the registration");
+  const registration = must(
+    objects.find(({ kind }) => kind === "ValidatingWebhookConfiguration"),
+    "the registration",
+  );
   const read = (name: string): string => readFileSync(join(directory, name), "utf8");
   const agent = new Agent({ keepAlive: true, maxSockets: 64, ca: read("tls.crt") });
   const token = read("token");
