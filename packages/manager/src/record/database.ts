@@ -64,6 +64,8 @@ export interface Meta {
   readonly createdMs: number;
   /** When the first upload's period began, or `createdMs` if that is later. */
   startMs?: number;
+  /** When a replica first saw the cluster. */
+  firstWatchMs?: number;
   /** When the record began that this one replaces, if that was corrupt. */
   readonly lostFromMs?: number;
   /** The number of rows in `flows`. */

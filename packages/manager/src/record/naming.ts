@@ -1,6 +1,6 @@
 /** Names the ends of uploaded flows as of their time, and checks what nodes say of their own. See docs/design/flows.md#names. */
 import { type CidrTrie, parseAddress } from "@bulrush/ip";
-import type { FlowPeer, RecordedFlow, UploadedFlow } from "@bulrush/proto/flows";
+import { endsOf, type FlowPeer, type RecordedFlow, type UploadedFlow } from "@bulrush/proto/flows";
 import type { WatchBatch } from "./cluster-watch.ts";
 import { type Database, load, type Meta } from "./database.ts";
 import { loadTenures, saveTenures, type Tenure, type ThinPeer } from "./tenures.ts";
@@ -27,7 +27,7 @@ export type NamedFlow = RecordedFlow & Record<"source" | "destination", ThinPeer
 
 export type PodRanges = Readonly<Record<"networks" | "sites", CidrTrie<true>>>;
 
-interface Circumstances extends Pick<WatchBatch, "starting">, Pick<Meta, "watches"> {
+interface Circumstances extends Pick<WatchBatch, "starting">, Pick<Meta, "watches" | "firstWatchMs"> {
   readonly ranges: PodRanges;
   readonly nowMs: number;
 }
@@ -46,7 +46,7 @@ export async function nameFlows(db: Database, reports: readonly Report[], circum
   const waiting = reports.map((report) => {
     const flows = report.flows.filter((flow) => {
       const result = namer.name(flow, report);
-      if (result !== undefined) named.push(result);
+      if (result !== undefined && !namer.isMoot(result)) named.push(result);
       return result === undefined;
     });
     return { ...report, flows };
@@ -123,7 +123,9 @@ class Namer {
     const isEgress = flow.direction === "egress";
     const [ownEnd, farEnd] = isEgress ? [source, destination] : [destination, source];
     const own = this.#ownPeer(ownEnd, uploaded, report);
-    const far = this.#claimedPeer(farEnd, uploaded, report) ?? this.#peerAt(farEnd, uploaded);
+    // A total spans no change of owner, so one that began before the record is named as of its end.
+    const period = flow.firstMs < (this.#now.firstWatchMs ?? 0) ? { ...uploaded, firstMs: flow.lastMs } : uploaded;
+    const far = this.#claimedPeer(farEnd, uploaded, report) ?? this.#peerAt(farEnd, period);
     if (own === undefined || far === undefined) return undefined;
     const ends = isEgress ? { source: own.peer, destination: far } : { source: far, destination: own.peer };
     const name = service && this.#serviceAt(service, flow.protocol, uploaded);
@@ -139,6 +141,12 @@ class Namer {
       node: report.node,
       ...(!own.isVerified && (report.isAuthenticated || own.peer.kind === "unknown") && { unverified: true }),
     };
+  }
+
+  /** Agents start before the manager. Their flows from before the record are kept only if the peer is known. */
+  isMoot(flow: NamedFlow): boolean {
+    const isEarly = flow.lastMs < (this.#now.firstWatchMs ?? 0);
+    return isEarly && !flow.unverified && endsOf(flow).some(({ kind }) => kind === "unknown");
   }
 
   #of(claim: string): readonly Tenure[] {

@@ -62,6 +62,7 @@ function lastWatchedMs({ watches }: Meta): number {
 
 /** Records that every change from `fromMs` until now is in the database. */
 export function addWatch(meta: Meta, fromMs: number, nowMs: number): void {
+  meta.firstWatchMs ??= fromMs;
   const startMs = Math.max(fromMs, meta.createdMs);
   const { earlier = [], joined = [] } = Object.groupBy(meta.watches, ([, toMs]) =>
     toMs < startMs ? "earlier" : "joined",

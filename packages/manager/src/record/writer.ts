@@ -126,7 +126,7 @@ export class Writer {
     }
     await saveLedgers(db, ledgers);
     const ranges = this.#ranges;
-    const { named, waiting } = await nameFlows(db, reports, { nowMs, starting, ranges, watches: meta.watches });
+    const { named, waiting } = await nameFlows(db, reports, { ...meta, nowMs, starting, ranges });
     const rows = waiting.map((report) => {
       const json = JSON.stringify(report);
       return { id: randomUUID(), due_ms: nowMs + RETRY.afterMs, size: json.length, json };

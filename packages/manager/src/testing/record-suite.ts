@@ -165,6 +165,15 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     ]);
   });
 
+  it("an install beside young pods records no unknown peer from before the manager started", async (start) => {
+    const young = pod("shop/young-1", "10.0.2.9", { node: "b", created: -30 });
+    const rig = await start(0, WEB.update, young.update);
+    await rig.commit();
+    const flows = [flow(WEB.own, young.far, -10, { port: 1 }), flow(WEB.own, young.far, 5, { firstMs: ms(-10) })];
+    await rig.at(10).upload("a", flows);
+    assert.deepEqual(await rig.settle(), ["shop/web > shop/young:80 1/1"]);
+  });
+
   it("a frozen manager does not claim to have watched", async (start) => {
     const rig = await start(0, WEB.update, DB.update);
     await rig.at(10).commit();

@@ -21,8 +21,11 @@ const DRAIN_MS = { handover: 20, stop: 500 } as const;
 /** A handover reads this many events whatever the time, which a busy host may have spent on other processes. */
 const HANDOVER_EVENTS = 256;
 const RETRY_MS = 10_000;
-/** The time between dumps of the conntrack table, and the least time if events were lost. */
-const DUMP_MS = { regular: 300_000, afterLoss: 30_000 } as const;
+/**
+ * The time between dumps of the conntrack table. It is the least after lost events, and doubles from there after a
+ * start, because a manager that is installed at the same time cannot name the peers of the first dump.
+ */
+const DUMP_MS = { least: 30_000, most: 300_000 } as const;
 /** A dump pauses while the window has this many flows, for the rest of the window. */
 const DUMP_FLOWS = 1000;
 /** How long the flows of an unknown local address wait for its endpoint, and how many may wait. */
@@ -80,6 +83,7 @@ export class FlowCapture {
   /** The monotonic times at which each periodic task last ran. */
   readonly #lastMs = { close: -Infinity, open: -Infinity, dump: -Infinity };
   #dumpedInWindow = 0;
+  #dumpIntervalMs = DUMP_MS.least / 2;
   #hasLostEvents = false;
   /** Whether the waiting events could be read during this batch of messages. Undefined until it is tried. */
   #hasDrained: boolean | undefined;
@@ -240,9 +244,10 @@ export class FlowCapture {
   /** Reads a slice of the conntrack table, if a dump is due. Returns false if there was nothing to do. */
   #continueDump(nowMs: number): boolean {
     if (this.#dump === undefined) {
-      if (nowMs - this.#lastMs.dump < (this.#hasLostEvents ? DUMP_MS.afterLoss : DUMP_MS.regular)) return false;
+      if (nowMs - this.#lastMs.dump < (this.#hasLostEvents ? DUMP_MS.least : this.#dumpIntervalMs)) return false;
       this.#dump = { flows: this.#options.kernel.dumpFlows(), includesClosed: this.#hasLostEvents };
       [this.#lastMs.dump, this.#hasLostEvents] = [nowMs, false];
+      this.#dumpIntervalMs = Math.min(2 * this.#dumpIntervalMs, DUMP_MS.most);
       this.judge.invalidate();
       return true;
     }

@@ -130,7 +130,7 @@ test("a node with a host endpoint records its own flows", async () => {
   ]);
 });
 
-test("an overflow is a gap, and the table is read soon after it and every five minutes", async () => {
+test("an overflow is a gap, and the table is read soon after it and at growing intervals", async () => {
   const { collect, events, host } = await start();
   await collect();
   host.flows.tracked = [
@@ -146,7 +146,7 @@ test("an overflow is a gap, and the table is read soon after it and every five m
     ],
   });
   assert.deepEqual(
-    (await collect(300_000)).flows.map(({ port }) => port),
+    (await collect(60_000)).flows.map(({ port }) => port),
     [81],
   );
 });
