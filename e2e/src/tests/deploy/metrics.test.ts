@@ -220,6 +220,6 @@ labTests(import.meta.filename, () => {
         code,
       );
     for (const [, result = ""] of text.matchAll(/result="([^"]+)"/g))
-      assert.ok(source("typha/src/server/server-metrics.ts").includes(`"${result}"`), result);
+      assert.ok(source("typha/src/server/tls-reloader.ts").includes(`"${result}"`), result);
   });
 });
