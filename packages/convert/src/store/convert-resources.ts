@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, setOrDelete } from "@bulrush/base";
 import { type ConversionOptions, toItem } from "../boundary/datastore.ts";
 import type { Budget } from "../budget/budget.ts";
 import { BudgetLedger } from "../budget/ledger.ts";
@@ -41,7 +41,9 @@ export function convertResources(
   const issues = new Map<string, readonly Issue[]>();
   const ledger = new BudgetLedger(options.budget);
   const onChange = (item: ItemKey, change: TrackedChange): void => {
-    for (const update of change.updates) updates.set(update.path, { ...update, type: "new" });
+    // A smaller object can take the place of an earlier one in the budget.
+    for (const update of change.updates)
+      setOrDelete(updates, update.path, update.value === undefined ? undefined : { ...update, type: "new" });
     issues.set(keyOf(item), change.issues);
   };
   for (const { item } of store.items) {
