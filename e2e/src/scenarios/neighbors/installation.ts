@@ -13,12 +13,14 @@ import type { Testbed } from "./testbed.ts";
 
 const ADMIN = "--admin http://127.0.0.1:9097";
 
-/** Returns the chart's settings for the agent, without those for its container and for finding Typha. */
+/** Returns the chart's settings for the agent, without those for its container and for finding Typha and the manager. */
 async function chartSettings(values: string | undefined): Promise<Env> {
   const objects = await render(values === undefined ? [] : [`--values=${join(CHART, "values", values)}.yaml`]);
   const settings = Object.entries(envOf(containerOf(objects, "bulrush-agent")));
   return Object.fromEntries(
-    settings.flatMap(([name, value]) => (name.startsWith("FELIX_TYPHA") ? [] : [[name, value.replace(/^\/host/, "")]])),
+    settings.flatMap(([name, value]) =>
+      /^FELIX_(?:TYPHA|MANAGER)/.test(name) ? [] : [[name, value.replace(/^\/host/, "")]],
+    ),
   );
 }
 
