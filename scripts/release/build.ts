@@ -1,4 +1,4 @@
-/** What the parts of a release share. */
+/** Helpers that the parts of a release share. */
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { execa } from "execa";

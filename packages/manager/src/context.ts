@@ -5,7 +5,7 @@ import type { HealthAggregator, Logger, Metrics } from "@bulrush/service";
 import type { ClusterState } from "./cluster-state.ts";
 import type { ManagerConfig } from "./config/manager-table.ts";
 
-/** What the host process provides to the manager. The caller owns all of it. */
+/** The dependencies that the host process provides. The caller owns them. */
 export interface ManagerDependencies extends AuthDependencies {
   /** The process's environment, for the standard `OTEL_*` variables and the Kubernetes client. */
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -19,7 +19,7 @@ export interface ManagerDependencies extends AuthDependencies {
   readonly health: HealthAggregator;
 }
 
-/** What every component of the manager is given. */
+/** The dependencies of every component of the manager. */
 export interface Context extends ManagerDependencies {
   /** `StateDir` is never "auto". In tests, a port is -1 for any free port. */
   readonly config: ManagerConfig;

@@ -25,7 +25,7 @@ type DaemonSettings = ValuesOf<ReturnType<typeof commonSettings>> &
     readonly ShutdownTimeoutSecs?: number;
   };
 
-/** What the process provides to a server. */
+/** The dependencies that the process provides to a server. */
 export interface Daemon<Config> {
   readonly loaded: LoadedConfig<Config>;
   readonly datastore: DatastoreConfig;

@@ -2,7 +2,7 @@ import type { FleetView } from "./fleet-schemas.ts";
 import type { ForecastInputs } from "./limit-forecast.ts";
 import type { StatusView } from "./schemas.ts";
 
-/** What a running fleet reports about its connection limit. */
+/** The connection limit and its inputs, as a running fleet reports them. */
 export interface FleetLimits {
   /** `connections` includes the rejected clients, and is absent if a replica does not respond. */
   readonly inputs: ForecastInputs;

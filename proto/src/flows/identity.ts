@@ -1,4 +1,4 @@
-/** What stays the same about a workload across replicas, rollouts and runs. The flow record and drafts share it. */
+/** A workload's identity, which is the same across replicas, rollouts and runs. The flow record and drafts share it. */
 import { compareStrings } from "@bulrush/base";
 import type { FlowPeer, RecordedFlow } from "./schemas.ts";
 

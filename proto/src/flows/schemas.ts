@@ -157,5 +157,5 @@ export const flowUpload = v.object({
   flows: v.array(uploadedFlow),
   gaps: doc(v.array(v.omit(gap, ["node"])), "What the agent knows to be missing from the period."),
 });
-/** What an agent sends to the manager. A retry differs only in `sentMs`. */
+/** The body of an agent's upload to the manager. A retry differs only in `sentMs`. */
 export type FlowUpload = Infer<typeof flowUpload>;

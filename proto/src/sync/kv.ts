@@ -17,7 +17,7 @@ export interface KV {
   readonly lifetime?: Lifetime;
 }
 
-/** What the manager needs to tell who had an address, and when. Agents do not need it. */
+/** Metadata from which the manager tells who had an address, and when. Agents do not need it. */
 export type Lifetime = Pick<Update, "createdAtMs" | "isTerminating" | "finalAddresses">;
 
 const lifetimeSchema = v.object({

@@ -65,7 +65,7 @@ export interface App {
   readonly hasService: boolean;
 }
 
-/** What runs in a cluster. */
+/** The workloads of a cluster. */
 export interface Mix {
   readonly apps: readonly App[];
   /** The Namespaces, ServiceAccounts and NetworkPolicies. */

@@ -22,7 +22,7 @@ import { networkSet, singleAttacks } from "./attacks.ts";
 import { Fixture } from "./fixture.ts";
 import { calicoPolicy, kubernetesPolicy, podOf, TENANT, times } from "./resources.ts";
 
-/** What one attack did to Typha and to another namespace. */
+/** The effect of one attack on Typha and on another namespace. */
 export interface RequestMeasurement {
   readonly attack: string;
   /** The longest time for which Typha's main thread did not answer a health check. */

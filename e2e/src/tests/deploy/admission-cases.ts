@@ -412,7 +412,7 @@ export const DEADLINE_CASES: readonly Case[] = POLICY_KINDS.flatMap(({ policy, e
   ];
 });
 
-/** What the admission policies decide alone. `restore.test.ts` adds the webhook, which checks the time and the spec. */
+/** Cases that the admission policies decide alone. `restore.test.ts` adds the webhook, which checks the time and the spec. */
 export const MANAGER_CASES: readonly Case[] = POLICY_KINDS.flatMap(({ policy, edit }): Case[] => {
   const tiers = ["tiers", "tier.networkpolicies", "tier.globalnetworkpolicies"];
   const unbound: User = {

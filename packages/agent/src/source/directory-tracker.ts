@@ -12,7 +12,7 @@ import {
 } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 
-/** What the agent has read from its directory of manifests. */
+/** The state of the agent's directory of manifests, as last read. */
 export interface DirectoryState {
   /** The absolute path of the directory. */
   readonly path: string;

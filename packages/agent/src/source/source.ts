@@ -73,7 +73,7 @@ export interface Source {
  */
 export type SourceFactory = (callbacks: SourceCallbacks, syncer?: SyncerType) => Source;
 
-/** What the agent needs to connect to Typha, the datastore or the manager. */
+/** The dependencies of a connection to Typha, the datastore or the manager. */
 export interface SourceOptions {
   readonly config: FelixConfig;
   readonly env: Readonly<Record<string, string | undefined>>;

@@ -1,4 +1,4 @@
-/** What the manager may write after a deadline. Typha's webhook holds it to these same functions. */
+/** Computes the only writes that the manager may make after a deadline. Typha's webhook holds it to these same functions. */
 import { isBlocking, type Resource, ROLLBACK_ANNOTATIONS } from "@bulrush/model";
 import { parseObject, readRollbackAnnotations, type SpecRollback } from "../rollback/annotations.ts";
 import { toItem } from "./datastore.ts";

@@ -67,7 +67,7 @@ export interface Owner {
   onMissing(): void;
 }
 
-/** What an object asks of its namespace's budget: a charge for each version, the previous one first. */
+/** An object's demand on its namespace's budget: a charge for each version, the previous one first. */
 export interface Demand extends ItemKey {
   readonly charges: readonly Charge[];
 }

@@ -115,7 +115,7 @@ const FLOWS: readonly Flow[] = TRAFFIC.flatMap((traffic) => [
   ...[...PEERS, { domain: "example.com" }].map((destination) => ({ source: POD, destination, ...traffic })),
 ]);
 
-/** What the fields that place a policy need in order to matter: a host endpoint, or a policy to precede. */
+/** Objects that make the fields which place a policy matter: a host endpoint, or a policy to precede. */
 const SURROUNDINGS: readonly (readonly [field: RegExp, updates: readonly Update[]])[] = [
   [/^spec\.applyOnForward$/, updatesOf(calico("HostEndpoint", "h", { node: "n", interfaceName: "eth0" }))],
   [

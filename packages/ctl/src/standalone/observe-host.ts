@@ -20,7 +20,7 @@ export interface HostView {
   readonly problems: readonly FleetProblem[];
 }
 
-/** What the agent must have read. */
+/** The state that the agent must have read. */
 export interface ExpectedKeys {
   readonly kvs: readonly ComparedKV[];
   /** Whether `kvs` are the contents of the directory, so that any other key is one that the agent has yet to delete. */

@@ -35,7 +35,7 @@ export interface StandaloneReport extends Omit<HostReport, "notices"> {
     readonly deadlineMs: number;
     readonly hasPrevious: boolean;
   }[];
-  /** What the agent has read, by v1 key path. Present on request. */
+  /** The values that the agent has read, by v1 key path. Present on request. */
   readonly keys?: Readonly<Record<string, KeyDigest>>;
 }
 

@@ -122,7 +122,7 @@ export class WatcherCache {
   #probed: { readonly atMs: number; readonly revision: Revision } | undefined;
   #nextProbeMs = -Infinity;
   /**
-   * What a client's position has caused. Positions are untrusted, so after a list that found nothing, they cause no other
+   * The state of a list that a client's position has caused. Positions are untrusted, so after a list that found nothing, they cause no other
    * until the connection is lost.
    */
   #doubt: "none" | "listing" | "unfounded" = "none";

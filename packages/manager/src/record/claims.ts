@@ -16,7 +16,7 @@ import {
 import type { FlowPeer } from "@bulrush/proto/flows";
 import { namespaceLabelsOf, workloadPeer } from "@bulrush/verdict/peer";
 
-/** What a claim says about its holder. */
+/** The object that holds an address or a name. */
 export interface Holder {
   readonly kind: "pod" | "node" | "service" | "namespace";
   /** `NAMESPACE/NAME` for a pod or Service. */

@@ -24,10 +24,10 @@ export async function cleanUp(db: Database, meta: Meta, nowMs: number): Promise<
     await fold(db, meta, runs, nowMs);
     deleted = tenures.length;
   }
-  // The manager can no longer tell who had an address before then.
+  // The manager can no longer tell who had an address before then. The end of the last watch dates an outage.
   meta.watches = meta.watches
-    .filter(([, toMs]) => toMs > forgottenMs)
-    .map(([fromMs, toMs]) => [Math.max(fromMs, forgottenMs), toMs]);
+    .filter(([, toMs], i, all) => toMs > forgottenMs || i === all.length - 1)
+    .map(([fromMs, toMs]) => [Math.min(Math.max(fromMs, forgottenMs), toMs), toMs]);
   const { numDeletedRows } = await db.deleteFrom("flows").where("last_ms", "<", expiredMs).executeTakeFirstOrThrow();
   meta.flows -= Number(numDeletedRows);
   await db.deleteFrom("coverage").where("hour_ms", "<", expiredMs).execute();

@@ -19,7 +19,7 @@ export interface Change extends Claim {
   readonly atMs: number;
 }
 
-/** What the database needs in order to follow the cluster. */
+/** The cluster's changes for one transaction. */
 export interface WatchBatch {
   readonly changes: readonly Change[];
   /** New pod networks as `networks CIDR`, and as `sites CIDR` the sites that enclose one or a pod's address. */

@@ -14,6 +14,7 @@ const MAX_LIKE_GAPS = 16;
 const MAX_GAPS = 100;
 const MAX_STREAMS = 16;
 const MAX_LISTED_PER_KIND = 20;
+const UNSEEN = "The manager was away for so long that pods may have come and gone with their nodes";
 /** Gaps that hide no answered connection. A scan must not fail its victim's checks. */
 const HARMLESS: ReadonlySet<FlowGap["kind"]> = new Set(["partial", "flood"]);
 
@@ -108,7 +109,11 @@ export async function createMeter(db: Database, meta: Meta, runs: readonly Run[]
   function measure({ namespace, node, run_ms, until_ms }: Run, sinceMs: number, untilMs: number): [number, number] {
     // A directory may describe hosts that report to other managers.
     if (namespace === "" && !ledgers.has(node)) return [0, 0];
-    const period = getOrInsert(periods, node, () => periodOf(node));
+    const unseen = () => [{ ...missing(run_ms, until_ms, UNSEEN), namespace: namespace ?? "" }];
+    const period =
+      node === ""
+        ? { fromMs: earliestMs, toMs: OPEN, gaps: unseen() }
+        : getOrInsert(periods, node, () => periodOf(node));
     const [fromMs, endMs] = [Math.max(run_ms, sinceMs, period.fromMs), Math.min(until_ms, untilMs)];
     const toMs = Math.min(endMs, period.toMs);
     const shared = [...(ledgers.get(`/${namespace}`)?.gaps ?? []), ...(earliestMs < startMs ? [corrupt] : [])];

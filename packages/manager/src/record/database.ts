@@ -36,7 +36,7 @@ export interface Tables {
   };
   /** The labels, service account and ports that pods share. */
   traits: { id: string; namespace: string; seen_ms: number; json: string };
-  /** What each node has uploaded and lost. */
+  /** The periods that each node has uploaded and lost. */
   ledgers: { id: string; to_ms: number; json: string };
   /** One row per connection. `last_ms` is 0 once late answers have canceled all unanswered attempts. */
   flows: {

@@ -3,7 +3,7 @@ import { type FlowPeer, lastingLabels, peerKey, workloadIdentity } from "@bulrus
 import type { Holder } from "./claims.ts";
 import type { Change } from "./cluster-watch.ts";
 import { chunks } from "./chunks.ts";
-import { type Database, digest, load, loadJson, type Meta, OPEN, save, type Tables } from "./database.ts";
+import { type Database, digest, HOUR_MS, load, loadJson, type Meta, OPEN, save, type Tables } from "./database.ts";
 
 /** The usual longest time from a change until its update arrives. */
 const UPDATE_DELAY_MS = 2000;
@@ -11,6 +11,8 @@ const UPDATE_DELAY_MS = 2000;
 const STATUS_DELAY_MS = 60_000;
 /** A pod that was found running is taken to have had its address from this long after its creation. */
 const POD_START_MS = 300_000;
+/** An outage of this length may hide every run of a daily Job. */
+const LONG_OUTAGE_MS = 24 * HOUR_MS;
 const MAX_VERSIONS = 4;
 const MAX_WATCHES = 200;
 
@@ -119,6 +121,26 @@ export async function endMissing(db: Database, meta: Meta, found: ReadonlySet<st
     const missing = (await loadTenures(db, "id", ids)).map((tenure) => ({ ...tenure, ...end }));
     await saveTenures(db, missing);
   }
+}
+
+/**
+ * Call it after a snapshot. During a long outage, pods may have come and gone with their nodes, which leaves no trace.
+ * A namespace in which no pod has lasted through the outage gets a run on no node, which counts as unobserved.
+ */
+export async function addUnseenRuns(db: Database, meta: Meta, nowMs: number): Promise<void> {
+  const watchedMs = lastWatchedMs(meta);
+  if (watchedMs === 0 || nowMs - watchedMs < LONG_OUTAGE_MS) return;
+  const open = db.selectFrom("tenures").where("until_ms", "=", OPEN);
+  const pods = await open.select("namespace").distinct().where("run_ms", "<", watchedMs).execute();
+  const lasting = new Set(pods.map(({ namespace }) => namespace));
+  const claims = (await open.select("claim").where("claim", "like", "namespace %").execute()).map(({ claim }) => claim);
+  const runs = (await loadTenures(db, "claim", claims))
+    .filter(({ holder, until_ms }) => until_ms === OPEN && !lasting.has(holder.name))
+    .map((tenure) => {
+      const [namespace, run_ms] = [tenure.holder.name, Math.max(watchedMs, tenure.fromMs)];
+      return { ...tenure, id: digest(`${tenure.id} ${watchedMs}`), claim: "", namespace, run_ms, until_ms: nowMs };
+    });
+  await saveTenures(db, runs);
 }
 
 /** Separates what a workload's replicas, revisions and runs share from the rest of a peer. */

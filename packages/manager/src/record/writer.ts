@@ -6,11 +6,11 @@ import { endsOf, type FlowGap, type FlowUpload, type RecordedFlow } from "@bulru
 import { cleanUp } from "./clean-up.ts";
 import type { WatchBatch } from "./cluster-watch.ts";
 import { enterUpload, type Ledger, ledgerOf, saveLedgers } from "./coverage.ts";
-import { isDamage } from "./damage.ts";
+import { isDamage, SQLITE_CORRUPT } from "./damage.ts";
 import { type Database, loadJson, type Location, type Meta, migrate, openDatabase, save, write } from "./database.ts";
 import { storeFlows } from "./flow-rows.ts";
 import { type NamedFlow, nameFlows, type PodRanges, type Report } from "./naming.ts";
-import { addWatch, applyChanges, endMissing, peerExpander } from "./tenures.ts";
+import { addUnseenRuns, addWatch, applyChanges, endMissing, peerExpander } from "./tenures.ts";
 
 /** The pause before waiting flows are tried again, and how much of them one batch tries. */
 const RETRY = { afterMs: 1500, bytes: 4 * 1024 * 1024, reports: 500 } as const;
@@ -75,7 +75,7 @@ export class Writer {
   async #write<T>(nowMs: number, isDamaged: boolean, change: (db: Database, meta: Meta) => Promise<T>): Promise<T> {
     const { url, file } = this.#location;
     try {
-      if (isDamaged) throw new SyntaxError("a query found the database corrupt");
+      if (isDamaged) throw Object.assign(new Error("a query found the database corrupt"), { errcode: SQLITE_CORRUPT });
       if (url === "" && this.#db !== undefined && !existsSync(file)) {
         await this.close();
         throw new Error(`${file} was deleted`);
@@ -108,6 +108,7 @@ export class Writer {
     for (const id of await applyChanges(db, meta, batch.changes)) this.#found?.add(id);
     if (!batch.endsSnapshot || this.#found === undefined) return;
     await endMissing(db, meta, this.#found, batch.nowMs);
+    await addUnseenRuns(db, meta, batch.nowMs);
     this.#found = undefined;
   }
 

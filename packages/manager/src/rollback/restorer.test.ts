@@ -72,7 +72,7 @@ test("restores an expired edit, deletes an expired creation, and touches no othe
     assert.deepEqual(await stored(metadata.name), [2, Object.keys(metadata.annotations ?? {})], metadata.name);
 });
 
-test("restores a change once, however often a controller stores it again, and a new deadline anew", async (t) => {
+test("restores a change once per deadline, however often a controller stores it again", async (t) => {
   const { stored, sweep } = setUp(t);
   const orders = [];
   for (const deadline of [PAST, PAST, LATER_PAST]) {

@@ -300,6 +300,25 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     assert.deepEqual(await rig.coverage("shop"), [100, 1100]);
   });
 
+  it("a week without the manager is unobserved in a namespace whose pods and nodes may have left no trace", async (start) => {
+    const namespace = (name: string, day: number) => ({
+      ...resource("Profile", `kns.${name}`, {}),
+      createdAtMs: ms(day * DAY_SECS),
+    });
+    const old = [WEB.update, namespace("shop", -1), namespace("jobs", -1)];
+    await (await start(0, ...old)).at(2).upload("a", []);
+    const week = 7 * DAY_SECS;
+    const rig = await start(week, ...old, namespace("young", 6));
+    await rig.upload("a", []);
+    assert.deepEqual(await rig.coverage("jobs"), [0, week]);
+    assert.deepEqual(await rig.coverage("young"), [0, DAY_SECS]);
+    assert.deepEqual(await rig.coverage("shop"), [week, week], "the pod's node has filled the outage");
+    assert.match((await rig.query({ namespaces: ["jobs"] })).gaps[0]?.message ?? "", /manager was away/);
+
+    const restarted = await start(week + 3600, ...old);
+    assert.deepEqual(await restarted.coverage("jobs", { sinceMs: ms(week) }), [0, 0], "a short outage is no loss");
+  });
+
   it("a lost week outlasts its pods and node, and flows expire after 30 days", async (start) => {
     const rig = await start(0, WEB.update, DB.update);
     await rig.at(3600).upload("b", [flow(WEB.far, DB.own, 5)]);

@@ -19,12 +19,12 @@ export interface ReviewInput {
   readonly budget: Budget | undefined;
 }
 
-/** What a request alone shows. Its size does not depend on that of the object. */
+/** The result of checking a request without the cluster's state. Its size does not depend on that of the object. */
 export interface Findings {
   readonly uid: string;
   readonly errors: readonly string[];
   readonly warnings: readonly string[];
-  /** What a valid object asks of its namespace's budget. */
+  /** A valid object's demand on its namespace's budget. */
   readonly demand: Demand | undefined;
 }
 

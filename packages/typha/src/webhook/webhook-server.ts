@@ -64,7 +64,7 @@ export function decisionOf({ uid, demand, ...found }: Findings, ledger: Pick<Bud
 
 /**
  * Refuses an object that was not checked, or else its author could pad it, or flood its namespace, to get it admitted.
- * Throws, which admits it, if others may be the cause, so that nobody can block another's writes.
+ * If another tenant may be the cause, it throws instead. The API server then admits the object, so no tenant can block another.
  */
 function refuseUnchecked(review: Review, error: unknown): Decision {
   const isLate = review.signal.aborted;

@@ -15,7 +15,7 @@ import { TableRemoval } from "./startup-block.ts";
 export const BOOT_TABLE: string = `${TABLE_NAME}-boot`;
 const DROP_CHAIN = dropChain("boot-guard");
 
-/** What the next run needs to know. It is the file's first line, as JSON in a comment. */
+/** The state that the next run needs. It is the file's first line, as JSON in a comment. */
 interface Header {
   readonly hostname: string;
   /** Pairs of an interface name and the ID of its host endpoint. */

@@ -10,7 +10,7 @@ import { StoredIndex } from "../stored-index.ts";
 export interface WarnOptions {
   /** The cluster's objects, besides the one that is replaced. */
   readonly stored?: readonly Resource[];
-  /** What the requester may read of the flow record. By default, that is nothing. */
+  /** The part of the flow record that the requester may read. Defaults to none. */
   readonly record?: FlowRecord;
   readonly isAnonymous?: boolean;
 }
