@@ -1,4 +1,4 @@
-import { tuneForSteadyState } from "@bulrush/base/heap";
+import { tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { readLocalSources } from "@bulrush/config/node";
 import { openTransport } from "@bulrush/kube";
 import { kubernetesConfig, runDaemon } from "@bulrush/server";
@@ -9,6 +9,7 @@ import { createManager } from "./create-manager.ts";
 export function runManager(env: NodeJS.ProcessEnv, configFile = "/etc/bulrush/manager.cfg"): Promise<number> {
   // SIGHUP would otherwise end the process.
   process.on("SIGHUP", () => {});
+  tuneForStartup();
   tuneForSteadyState("heavy");
   return runDaemon({
     program: "bulrush-manager",

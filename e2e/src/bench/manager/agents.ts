@@ -6,7 +6,7 @@ import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
-import { must } from "@bulrush/base";
+import { hasCode, must } from "@bulrush/base";
 import type { FlowUpload } from "@bulrush/proto/flows";
 import type { KubeFiles } from "../../harness/kube/kube-files.ts";
 import type { TlsFiles } from "../../harness/tls.ts";
@@ -78,8 +78,8 @@ export class Agents {
     try {
       [response] = (await once(sent.end(body), "response")) as [IncomingMessage];
     } catch (error) {
-      // The manager may close an idle connection just as it is used again.
-      if (sent.reusedSocket) return this.#post(node, upload);
+      // The manager may close an idle connection just as it is used again, or a handshake that takes too long.
+      if (sent.reusedSocket || hasCode(error, "ECONNRESET")) return this.#post(node, upload);
       throw error;
     }
     const answer = await text(response);

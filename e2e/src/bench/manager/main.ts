@@ -138,6 +138,9 @@ async function measure(database: (typeof DATABASES)[number]): Promise<void> {
   );
   report("new connections stored", "per s", (1000 * connections) / fillMs);
 
+  // Real agents never pause for as long as the fill takes, so their connections stay open.
+  await pMap(numbers, (node) => agents.upload(node, false), { concurrency: 20 * FILL_CONCURRENCY });
+
   let nextNode = 0;
   const runFleet = async (): Promise<number[]> => {
     const [durations] = await Promise.all([

@@ -35,8 +35,10 @@ function clusterAt(port: MessagePort): Cluster {
         pushAll(found, await ask({ refs: refs.splice(0, REFS_PER_QUESTION), limit: limit - found.length }));
       return found as Update[];
     },
-    async readFlows(user, namespace) {
-      const [record, ...pages] = (await ask({ user, namespace })).map((text): unknown => JSON.parse(String(text)));
+    async readFlows(user, namespace, selectors) {
+      const [record, ...pages] = (await ask({ user, namespace, selectors })).map((text): unknown =>
+        JSON.parse(String(text)),
+      );
       return record === undefined ? undefined : { ...(record as FlowRecord), flows: pages.flat() as RecordedFlow[] };
     },
   };

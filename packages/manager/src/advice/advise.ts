@@ -13,7 +13,7 @@ import {
   resourceOf,
   validateSubmitted,
 } from "@bulrush/server/admission";
-import { selectorTest, writeOf } from "./replay-state.ts";
+import { selectorsOf, selectorTest, writeOf } from "./replay-state.ts";
 import { replayWarnings } from "./replay-warnings.ts";
 import type { ReadStored } from "./stored-index.ts";
 
@@ -22,8 +22,14 @@ export interface Cluster {
   /**
    * Returns the allowed flows of a namespace, or of all for undefined, as the user may see them. Resolves with
    * undefined if the user may not read them.
+   *
+   * @param selectors If set, a flow may be left out if none of them matches either end.
    */
-  readFlows(user: UserInfo, namespace: string | undefined): Promise<FlowRecord | undefined>;
+  readFlows(
+    user: UserInfo,
+    namespace: string | undefined,
+    selectors?: readonly string[],
+  ): Promise<FlowRecord | undefined>;
 }
 
 export interface AdviceContext {
@@ -53,13 +59,12 @@ export async function advise(request: AdmissionRequest, context: AdviceContext):
   if (problems.some(isError)) return [];
   const old = resourceOf(oldObject);
   const namespace = (entry?.resource ?? old)?.metadata.namespace;
-  let record: Promise<FlowRecord | undefined | "failed"> | undefined;
-  const readRecord = async () =>
-    (record ??= user && cluster?.readFlows(user, namespace).catch(() => "failed" as const));
+  const readRecord = async (selectors?: readonly string[]) =>
+    user && cluster?.readFlows(user, namespace, selectors).catch(() => "failed" as const);
 
   const warnings: string[] = [];
   const write = cluster && (await writeOf(old, entry?.resource, updates, cluster.read, nowMs));
-  const replayed = write && (await readRecord());
+  const replayed = write && (await readRecord(selectorsOf(write)));
   if (replayed === "failed") warnings.push(NO_RECORD);
   else if (replayed) pushAll(warnings, await replayWarnings(write, replayed, cluster.read, nowMs));
   if (entry === undefined) return warnings;
@@ -69,7 +74,8 @@ export async function advise(request: AdmissionRequest, context: AdviceContext):
   const stored = cluster && (await surroundings(entry.resource, updates, old, cluster.read));
   let findings = lint([entry], updates, stored);
   // A CronJob between its runs has no pods, but a selector for it is no mistake.
-  const seen = cluster && findings.some(({ selector }) => selector !== undefined) && (await readRecord());
+  const hasUnmatched = findings.some(({ selector }) => selector !== undefined);
+  const seen = cluster && hasUnmatched && replayed !== "failed" && (await readRecord());
   if (seen && seen !== "failed") {
     const workloads = seen.flows.map(localEnd).filter(({ labels }) => labels !== undefined);
     const maySelect = await selectorTest(workloads, cluster.read);

@@ -67,6 +67,13 @@ export async function writeOf(
   return write(await read(keys.map(({ path }) => path)), stagedAction === "Delete" ? [] : keys);
 }
 
+/** Returns the selectors of a namespaced policy before and after a write. It can affect only the pods that they match. */
+export function selectorsOf({ namespace, before, after }: Write): string[] | undefined {
+  const written = [...before, ...after];
+  if (namespace === undefined || written.some(({ key }) => key.type !== "Policy")) return undefined;
+  return written.map(({ value }) => (value as Policy).selector);
+}
+
 /** Returns a test that is false if a selector certainly does not match one of these recorded peers. */
 export async function selectorTest(peers: readonly FlowPeer[], read: ReadStored): Promise<Replayer["maySelect"]> {
   const replayer = new Replayer({ updates: await read(profilesOf(peers)) });

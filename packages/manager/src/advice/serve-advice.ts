@@ -23,7 +23,7 @@ import {
 import type { HttpServerHandle } from "@bulrush/service";
 import { queryAs } from "../api/tenant-view.ts";
 import type { Context } from "../context.ts";
-import type { FlowRecorder } from "../record/create-record.ts";
+import type { FlowRecorder, QueryOptions } from "../record/create-record.ts";
 import { chunks } from "../record/chunks.ts";
 import { type Ref, StoredIndex } from "./stored-index.ts";
 
@@ -34,9 +34,8 @@ export interface AdviceInput {
   readonly hasCluster: boolean;
 }
 
-type Read =
-  | { readonly refs: readonly Ref[]; readonly limit: number }
-  | { readonly user: UserInfo; readonly namespace: string | undefined };
+type FlowRead = { readonly user: UserInfo; readonly namespace: string | undefined } & Pick<QueryOptions, "selectors">;
+type Read = { readonly refs: readonly Ref[]; readonly limit: number } | FlowRead;
 /** A worker asks for keys or flows, or states the warnings to give if it is terminated, which has no reply. */
 export type Question = Read | { readonly warnings: readonly string[] };
 /** Any number of items, and then the end. */
@@ -64,7 +63,7 @@ export function serveAdvice(
   const count = (result: "complete" | "incomplete" | "unauthorized"): void => results.with({ result }).inc();
 
   /** Returns the record without its flows, and then pages of flows. JSON crosses threads faster than objects do. */
-  async function readFlows(user: UserInfo, namespace: string | undefined, review: Review): Promise<Iterable<string>> {
+  async function readFlows({ user, namespace, selectors }: FlowRead, review: Review): Promise<Iterable<string>> {
     // Without this check, `queryAs` would narrow a ServiceAccount's cluster-wide query to its own namespace.
     if (!(await reviewer.canReadFlows(user, namespace))) return [];
     const query: FlowQuery = { verdict: "allow", ...(namespace !== undefined && { namespaces: [namespace] }) };
@@ -73,7 +72,7 @@ export function serveAdvice(
     const { flows, ...rest } = await queryAs(user, query, reviewer, (authorized, readable) =>
       // A database that hangs must leave time for lint.
       withTimeout(clock, review.timeoutMs / 2, (expiry) =>
-        record.query(authorized, { readable, caller, signal: AbortSignal.any([expiry, review.signal]) }),
+        record.query(authorized, { readable, selectors, caller, signal: AbortSignal.any([expiry, review.signal]) }),
       ),
     );
     return [rest, ...chunks(flows)].values().map((part) => JSON.stringify(part));
@@ -81,10 +80,7 @@ export function serveAdvice(
 
   async function reply(port: MessagePort, question: Read, review: Review): Promise<void> {
     try {
-      const items =
-        "user" in question
-          ? await readFlows(question.user, question.namespace, review)
-          : index.read(question.refs, question.limit);
+      const items = "user" in question ? await readFlows(question, review) : index.read(question.refs, question.limit);
       let untilMs = clock.monotonicMs() + SLICE_MS;
       for (const item of items) {
         if (item !== undefined) port.postMessage({ item } satisfies Reply);

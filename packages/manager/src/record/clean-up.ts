@@ -3,8 +3,9 @@ import { sql } from "kysely";
 import { createMeter } from "./coverage.ts";
 import { type Database, HOUR_MS, load, type Meta, OPEN, RETENTION_MS, save, type Tables } from "./database.ts";
 
+const DAY_MS = 24 * HOUR_MS;
 /** How long and how many ended tenures are kept. Flows that arrive later have unknown peers. */
-const TENURE_RETENTION_MS = 24 * HOUR_MS;
+const TENURE_RETENTION_MS = DAY_MS;
 const MAX_ENDED_TENURES = 1_000_000;
 const TENURES_PER_STEP = 2000;
 /** The label sets of a namespace that are kept although they are neither a pod's nor the latest of a flow. */
@@ -12,7 +13,8 @@ const MAX_SPARE_TRAITS = 1000;
 
 /** Deletes what has expired. The running time of deleted tenures moves to the table `coverage`. */
 export async function cleanUp(db: Database, meta: Meta, nowMs: number): Promise<void> {
-  meta.steadyMs = Math.min(nowMs, meta.steadyMs + 24 * HOUR_MS);
+  const previousDay = Math.floor(meta.steadyMs / DAY_MS);
+  meta.steadyMs = Math.min(nowMs, meta.steadyMs + DAY_MS);
   const expiredMs = meta.steadyMs - RETENTION_MS;
   const ended = db.selectFrom("tenures").select("until_ms").where("until_ms", "<", OPEN);
   const excess = await ended.orderBy("until_ms", "desc").limit(1).offset(MAX_ENDED_TENURES).executeTakeFirst();
@@ -28,6 +30,10 @@ export async function cleanUp(db: Database, meta: Meta, nowMs: number): Promise<
   meta.watches = meta.watches
     .filter(([, toMs], i, all) => toMs > forgottenMs || i === all.length - 1)
     .map(([fromMs, toMs]) => [Math.min(Math.max(fromMs, forgottenMs), toMs), toMs]);
+  // The rest reads all flows while uploads wait, so it runs once a day, unless a namespace floods the traits.
+  const namespaces = db.selectFrom("traits").select("namespace").groupBy("namespace");
+  const flooded = await namespaces.having(sql`count(*)`, ">", 2 * MAX_SPARE_TRAITS).executeTakeFirst();
+  if (flooded === undefined && Math.floor(meta.steadyMs / DAY_MS) === previousDay) return;
   const { numDeletedRows } = await db.deleteFrom("flows").where("last_ms", "<", expiredMs).executeTakeFirstOrThrow();
   meta.flows -= Number(numDeletedRows);
   await db.deleteFrom("coverage").where("hour_ms", "<", expiredMs).execute();

@@ -8,6 +8,8 @@ import { type Claim, claimsIn } from "./claims.ts";
 /** Beyond this number of unsaved changes, the watch counts as interrupted. */
 const MAX_CHANGES = 100_000;
 const CHANGES_PER_BATCH = 2000;
+/** Nothing waits for a refresh, so it takes only a small part of each batch. */
+const REFRESHED_PER_BATCH = 100;
 /** A pod that has been starting for longer is stuck, and no flow waits for its address. */
 const POD_START_MS = 300_000;
 /** A longer pause between ticks means that the process was frozen or the clock stepped. The stream needs time to notice. */
@@ -48,6 +50,8 @@ export class ClusterWatch implements ClusterListener {
   #fromMs: number | undefined;
   #tickMs: number;
   #snapshot: Iterator<Update> | "due" | undefined;
+  /** Set from an interruption until the end of the next snapshot. */
+  #isRepairing = false;
 
   constructor(state: ClusterState, clock: Clock) {
     this.#state = state;
@@ -58,12 +62,12 @@ export class ClusterWatch implements ClusterListener {
 
   /** Whether the next batch has more than the latest few changes. */
   get isBehind(): boolean {
-    return this.#changes.length >= CHANGES_PER_BATCH || (this.#snapshot !== undefined && this.#isWatching());
+    return this.#changes.length >= CHANGES_PER_BATCH || (this.#isRepairing && this.#isWatching());
   }
 
   onStatusUpdated(status: SyncStatus): void {
     this.#fromMs = status === "in-sync" ? this.#clock.nowMs() : undefined;
-    this.#snapshot = "due";
+    this.repeat();
   }
 
   onUpdates(updates: readonly Update[]): void {
@@ -87,15 +91,22 @@ export class ClusterWatch implements ClusterListener {
   /** Call it every second. */
   tick(): void {
     const nowMs = this.#clock.nowMs();
-    if (this.#fromMs !== undefined && Math.abs(nowMs - this.#tickMs) > FROZEN.afterMs)
-      [this.#fromMs, this.#snapshot] = [nowMs + FROZEN.settleMs, "due"];
+    if (this.#fromMs !== undefined && Math.abs(nowMs - this.#tickMs) > FROZEN.afterMs) {
+      this.#fromMs = nowMs + FROZEN.settleMs;
+      this.repeat();
+    }
     this.#tickMs = nowMs;
   }
 
-  /** Starts another snapshot, after the changes of a batch that failed. */
+  /** Starts another snapshot after an interruption. `unsaved` are the changes of a batch that failed. */
   repeat(unsaved: readonly Change[] = []): void {
     this.#changes = [...unsaved.filter(({ event }) => event !== "found"), ...this.#changes];
-    this.#snapshot = "due";
+    [this.#snapshot, this.#isRepairing] = ["due", true];
+  }
+
+  /** Starts a slow snapshot, during which flows can still be named. */
+  refresh(): void {
+    this.#snapshot ??= "due";
   }
 
   take(): WatchBatch {
@@ -104,18 +115,19 @@ export class ClusterWatch implements ClusterListener {
     const startsSnapshot = isWatching && this.#snapshot === "due";
     if (startsSnapshot) {
       [this.#snapshot, this.#sentRanges] = [this.#state.values()[Symbol.iterator](), 0];
-      this.#starting.clear();
+      if (this.#isRepairing) this.#starting.clear();
     }
     let endsSnapshot = false;
+    const limit = Math.min(CHANGES_PER_BATCH, this.#isRepairing ? Infinity : changes.length + REFRESHED_PER_BATCH);
     // The iterator gives the current values, so it runs only when no older change is queued.
-    while (isWatching && typeof this.#snapshot === "object" && changes.length < CHANGES_PER_BATCH) {
+    while (isWatching && typeof this.#snapshot === "object" && changes.length < limit) {
       const next = this.#snapshot.next();
-      if (next.done) [this.#snapshot, endsSnapshot] = [undefined, true];
+      if (next.done) [this.#snapshot, this.#isRepairing, endsSnapshot] = [undefined, false, true];
       else for (const claim of this.#observe(next.value)) changes.push({ ...claim, event: "found", atMs });
     }
     const ranges = this.#sentRanges < this.#ranges.size ? [...this.#ranges].slice(this.#sentRanges) : [];
     this.#sentRanges = this.#ranges.size;
-    const isCurrent = isWatching && this.#snapshot === undefined && this.#changes.length === 0;
+    const isCurrent = isWatching && !this.#isRepairing && this.#changes.length === 0;
     for (const [path, pod] of this.#starting) if (pod.createdMs < atMs - POD_START_MS) this.#starting.delete(path);
     const [watchedFromMs, starting] = [isCurrent ? this.#fromMs : undefined, [...this.#starting.values()]];
     return { changes, ranges, startsSnapshot, endsSnapshot, watchedFromMs, starting };

@@ -19,6 +19,7 @@ import type { Context } from "../context.ts";
 import { startFlowExport } from "../export/flow-export.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { isDamage } from "./damage.ts";
+import type { ReadRequest } from "./read-record.ts";
 import type { Committed, Upload } from "./writer.ts";
 
 const HOUR_MS = 3_600_000;
@@ -30,9 +31,7 @@ const TIMEOUT_MS = { commit: 60_000, cleanUp: 600_000, query: 30_000, close: 200
 const STALLED_MS = 15_000;
 const QUERY_HEAP_MIB = 384;
 
-export interface QueryOptions {
-  /** If set, only the flows that were recorded at the pods of these namespaces are read. */
-  readonly readable?: ReadonlySet<string> | undefined;
+export interface QueryOptions extends Pick<ReadRequest, "readable" | "selectors"> {
   /** Callers take turns. */
   readonly caller?: string;
   readonly signal: AbortSignal;
@@ -132,8 +131,8 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
         await call("cleanUp", clock.nowMs()).catch((error: unknown) =>
           logger.warn("Failed to delete expired flows", { cause: causeOf(error) }),
         );
-        // This also ends any tenure that a replica reopened with a late update, just before it died.
-        watch.repeat();
+        // This ends any tenure that another replica reopened with a late update, just before it died.
+        if (location.url !== "") watch.refresh();
       }
       if (failure === undefined && watch.isBehind) continue;
       await sleep(clock, failure === undefined ? PAUSE_MS.busy : PAUSE_MS.failed);
@@ -159,9 +158,9 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
     },
 
     /** Rejects with HTTP status 429 if the caller has too many queries, and 503 if the database cannot answer in time. */
-    async query(query: FlowQuery, { readable, caller = "", signal }: QueryOptions): Promise<FlowRecord> {
+    async query(query: FlowQuery, { caller = "", signal, ...filters }: QueryOptions): Promise<FlowRecord> {
       await abortable(opened.promise, signal);
-      const input = () => [location, { query, readable, nowMs: clock.nowMs() }];
+      const input = () => [location, { query, ...filters, nowMs: clock.nowMs() }];
       const { pages, ...record } = await readers
         .run<Omit<FlowRecord, "flows"> & { pages: string[] }>({
           owner: caller,

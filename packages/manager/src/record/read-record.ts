@@ -1,4 +1,5 @@
 import { addCount } from "@bulrush/base";
+import { NAMESPACE_LABEL } from "@bulrush/model";
 import {
   DEFAULT_FLOW_LIMIT,
   endsOf,
@@ -10,9 +11,11 @@ import {
   type RecordedFlow,
   stableLabels,
 } from "@bulrush/proto/flows";
+import { parseSelector } from "@bulrush/selector";
+import { sql } from "kysely";
 import { OVERDUE_MS, readCoverage } from "./coverage.ts";
 import { chunks } from "./chunks.ts";
-import { type Database, loadJson, type Meta, OPEN, RETENTION_MS } from "./database.ts";
+import { type Database, load, loadJson, type Meta, OPEN, RETENTION_MS } from "./database.ts";
 import type { StoredFlow, StoredPeer } from "./flow-rows.ts";
 import { peerExpander } from "./tenures.ts";
 
@@ -23,11 +26,14 @@ export interface ReadRequest {
   readonly query: FlowQuery;
   /** If set, only the flows that were recorded at the pods of these namespaces are read. */
   readonly readable?: ReadonlySet<string> | undefined;
+  /** If set, a flow may be left out if none of these selectors matches either end. */
+  readonly selectors?: readonly string[] | undefined;
   readonly nowMs: number;
 }
 
 /** Answers a query. Beyond its limit, the accounts get equal shares, so a flood hides no other namespace's flows. */
-export async function readRecord(db: Database, { query, readable, nowMs }: ReadRequest): Promise<FlowRecord> {
+export async function readRecord(db: Database, request: ReadRequest): Promise<FlowRecord> {
+  const { query, readable, selectors, nowMs } = request;
   const meta = JSON.parse((await db.selectFrom("meta").select("json").executeTakeFirstOrThrow()).json) as Meta;
   const { limit = DEFAULT_FLOW_LIMIT } = query;
   const sinceMs = Math.max(query.sinceMs ?? 0, nowMs - RETENTION_MS, 1);
@@ -35,7 +41,7 @@ export async function readRecord(db: Database, { query, readable, nowMs }: ReadR
   const fromMs = Math.min(Math.max(sinceMs, meta.startMs ?? meta.createdMs), toMs);
   const candidates = await selectCandidates(db, { ...query, sinceMs }, readable);
   const turns = new Map<string, number>();
-  const inTurns = candidates
+  const inTurns = (selectors ? await onlySelected(db, candidates, selectors) : candidates)
     .map((row) => ({ row, turn: addCount(turns, row.account, 1) }))
     .sort((a, b) => a.turn - b.turn);
   const flows: RecordedFlow[] = [];
@@ -69,10 +75,14 @@ export async function readRecord(db: Database, { query, readable, nowMs }: ReadR
 }
 
 /** Returns the latest rows that may match. `matchesQuery` has the last word. */
-function selectCandidates(db: Database, query: FlowQuery, readable: ReadRequest["readable"]) {
+async function selectCandidates(db: Database, query: FlowQuery, readable: ReadRequest["readable"]) {
   const { namespaces, verdict, sinceMs = 0 } = query;
   if (namespaces?.length === 0 || readable?.size === 0) return [];
-  let select = db.selectFrom("flows").select(["id", "namespace", "account"]).where("last_ms", ">=", sinceMs);
+  let select = db
+    .selectFrom("flows")
+    .select(["id", "namespace", "account", "source", "destination"])
+    .select(sql<boolean>`json LIKE '%"earlier"%'`.as("hasOtherTraits"))
+    .where("last_ms", ">=", sinceMs);
   if (readable) select = select.where("namespace", "in", [...readable]);
   if (namespaces)
     select = select.where((where) => where("namespace", "in", namespaces).or("peer_namespace", "in", namespaces));
@@ -83,6 +93,22 @@ function selectCandidates(db: Database, query: FlowQuery, readable: ReadRequest[
     if (word !== undefined) select = select.where("json", "like", `%${word}%`);
   }
   return select.orderBy("last_ms", "desc").limit(MAX_CANDIDATES).execute();
+}
+
+type Candidate = Awaited<ReturnType<typeof selectCandidates>>[number];
+
+/** Drops the rows in which both ends have a label with a value that the selectors exclude. It parses no flow. */
+async function onlySelected(db: Database, rows: readonly Candidate[], selectors: readonly string[]) {
+  const restrictions = selectors.map((selector) => parseSelector(selector).restrictions);
+  const ids = rows.flatMap(({ source, destination }) => [source ?? "", destination ?? ""]);
+  const excluded = new Set<string | null>();
+  for (const { id, namespace, json } of await load(db, "traits", ids)) {
+    const labels = Object.entries({ ...(JSON.parse(json) as FlowPeer).labels, [NAMESPACE_LABEL]: namespace });
+    const conflicts = (each: (typeof restrictions)[number]): boolean =>
+      labels.some(([name, value]) => each.get(name)?.mustHaveOneOfValues?.includes(value) === false);
+    if (restrictions.every(conflicts)) excluded.add(id);
+  }
+  return rows.filter((row) => row.hasOtherTraits || !excluded.has(row.source) || !excluded.has(row.destination));
 }
 
 async function loadFlows(db: Database, ids: readonly string[], sinceMs: number): Promise<Map<string, RecordedFlow>> {

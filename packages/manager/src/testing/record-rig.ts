@@ -108,6 +108,11 @@ export class RecordRig {
     return this;
   }
 
+  refresh(): this {
+    this.#watch.refresh();
+    return this;
+  }
+
   /** Jumps to a time, as if the process had been frozen. */
   thaw(second: number): this {
     this.#second = second;
@@ -131,9 +136,9 @@ export class RecordRig {
     });
   }
 
-  async query(query: FlowQuery = {}, readable?: ReadonlySet<string>): Promise<FlowRecord> {
+  async query(query: FlowQuery = {}, readable?: ReadonlySet<string>, selectors?: string[]): Promise<FlowRecord> {
     const db = await openDatabase(this.#location, "reader");
-    return readRecord(db, { query, readable, nowMs: ms(this.#second) }).finally(() => db.destroy());
+    return readRecord(db, { query, readable, selectors, nowMs: ms(this.#second) }).finally(() => db.destroy());
   }
 
   /** Waits until no flow can wait for a name any longer, and returns the {@link lines} of the record. */

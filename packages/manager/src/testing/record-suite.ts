@@ -66,6 +66,40 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     assert.deepEqual((await rig.query()).flows[0]?.source.namespaceLabels, { team: "a" });
   });
 
+  it("a query for selectors leaves out only flows that they cannot match, in any role", async (start) => {
+    const [primary, replica] = ["primary", "replica"].map((role, i) =>
+      pod(`shop/store-${i}`, `10.0.1.1${i}`, { labels: { role, "controller-revision-hash": "h" } }),
+    ) as [typeof WEB, typeof WEB];
+    const blog = pod("blog/web-1", "10.0.1.3");
+    const rig = await start(0, ...[WEB, DB, primary, replica, blog].map(({ update }) => update));
+    await rig.at(10).upload(
+      "a",
+      [WEB, blog, primary, replica].map(({ own }, i) => flow(own, DB.far, i + 1)),
+    );
+    const [fromBlog, fromStore, fromWeb] = await rig.settle();
+    const rows = [
+      ["app == 'web' && projectcalico.org/namespace == 'shop'", [fromStore, fromWeb]],
+      ["app == 'store' && role == 'primary'", [fromStore]],
+      ["app == 'db'", [fromBlog, fromStore, fromWeb]],
+      ["app == 'none' || !has(role)", [fromBlog, fromStore, fromWeb]],
+    ] as const;
+    for (const [selector, kept] of rows) assert.deepEqual(lines(await rig.query({}, undefined, [selector])), kept);
+  });
+
+  it("flows are stored during a refresh, which ends a tenure that another replica has left open", async (start) => {
+    const pods = range(60).map((i) => pod(`blog/app-${i}`, `10.0.1.${i + 10}`).update);
+    const rig = await start(0, WEB.update, ...pods);
+    await start(0, WEB.update, DB.update, ...pods);
+    await rig
+      .at(10)
+      .refresh()
+      .upload("a", [flow(WEB.own, { address: "203.0.113.1" }, 5)]);
+    assert.deepEqual(lines(await rig.query()), ["shop/web > 203.0.113.1:80 1/1"]);
+    await rig.at(20).commit();
+    await rig.at(100).upload("a", []);
+    assert.deepEqual(await rig.coverage("shop"), [100, 120]);
+  });
+
   it("allowed, denied and unanswered flows stay apart, and a late answer or a dump adds nothing", async (start) => {
     const rig = await start(0, WEB.update, DB.update);
     const call = (port: number, fields: object) => flow(WEB.own, DB.far, 5, { port, ...fields });

@@ -10,6 +10,7 @@ import { type Auth, createHttpApp, type HttpApp, httpError, requestListener } fr
 import { type HttpServerHandle, serveHttp } from "@bulrush/service";
 import * as v from "valibot";
 import type { Context } from "../context.ts";
+import { OVERDUE_MS } from "../record/coverage.ts";
 import type { FlowRecorder } from "../record/create-record.ts";
 
 const MAX_BODY_BYTES = 1024 * 1024;
@@ -112,6 +113,8 @@ export function serveUploads(
     port: Math.max(0, config.ServerPort),
     tls: keyFile === "" ? undefined : { keyFile, certFile, caFile, clientAuth: "VerifyClientCertIfGiven" },
     maxConnections: MAX_CONNECTIONS,
+    // A TLS handshake for each of the agents' heartbeats would cost more than all their flows.
+    keepAliveMs: OVERDUE_MS,
     handler: requestListener(app),
     clock,
     logger,

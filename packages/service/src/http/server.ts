@@ -17,6 +17,8 @@ interface ServerOptions {
   readonly tls?: HttpTlsOptions | undefined;
   /** Limit on concurrent connections. Defaults to 64. */
   readonly maxConnections?: number;
+  /** How long an idle connection stays open. Defaults to 5 s. */
+  readonly keepAliveMs?: number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -73,6 +75,7 @@ export function serveUnixSocket(path: string, options: ServerOptions): HttpServe
 
 function serve<Address>(options: ServerOptions, bind: (server: Server) => Promise<Address>): HttpServerHandle<Address> {
   const { tls, clock } = options;
+  const timeouts = { ...TIMEOUTS, keepAliveTimeout: options.keepAliveMs ?? 5000 };
   const handler = limitPipelining(options.handler);
   const logger = options.logger.child({ server: options.name });
   const listening = Promise.withResolvers<Address>();
@@ -84,7 +87,7 @@ function serve<Address>(options: ServerOptions, bind: (server: Server) => Promis
       let server: Server | undefined;
       try {
         server =
-          tls === undefined ? createServer(TIMEOUTS, handler) : createHttpsServer(TIMEOUTS, tls, handler, logger);
+          tls === undefined ? createServer(timeouts, handler) : createHttpsServer(timeouts, tls, handler, logger);
         listening.resolve(await bind(server));
         return server.on("error", (error) => logger.warn("Failed to accept a connection", { error }));
       } catch (error) {
