@@ -37,7 +37,7 @@ const EMPTY_UPLOAD_SECONDS = 55;
 /** Each of the two windows has one empty upload of every node. */
 const WINDOW_SECONDS = quick ? 5 : EMPTY_UPLOAD_SECONDS;
 const QUERIES_PER_SECOND = 2;
-const FILL_CONCURRENCY = 8;
+const FILL_CONCURRENCY = 24;
 const MONTH_MS = 30 * 86_400_000;
 const START_TIMEOUT_MS = 600_000;
 
@@ -139,7 +139,7 @@ async function measure(database: (typeof DATABASES)[number]): Promise<void> {
   report("new connections stored", "per s", (1000 * connections) / fillMs);
 
   // Real agents never pause for as long as the fill takes, so their connections stay open.
-  await pMap(numbers, (node) => agents.upload(node, false), { concurrency: 20 * FILL_CONCURRENCY });
+  await pMap(numbers, (node) => agents.upload(node, false), { concurrency: 4 * FILL_CONCURRENCY });
 
   let nextNode = 0;
   const runFleet = async (): Promise<number[]> => {

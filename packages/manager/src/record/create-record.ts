@@ -66,7 +66,7 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
   const opened = Promise.withResolvers<void>();
   const terminated = new AbortController();
   let wake = new AbortController();
-  let [isStopping, isDamaged, committingMs] = [false, false, Infinity];
+  let [isStopping, isDamaged, isBatchFull, committingMs] = [false, false, false, Infinity];
   let failure: string | undefined;
   let replacedMs: number | undefined;
   let cancelTick = clock.after(0, function tick() {
@@ -89,6 +89,7 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
       bytes += queue[0].json.length;
       taken.push(queue.shift() as Queued);
     }
+    isBatchFull = mayTake && queue.length > 0;
     const batch = { ...watched, nowMs: clock.nowMs(), isDamaged, isExported: flowExport !== undefined };
     const uploads = taken.map(({ json }) => json);
     [isDamaged, committingMs] = [false, clock.monotonicMs()];
@@ -134,7 +135,7 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
         // This ends any tenure that another replica reopened with a late update, just before it died.
         if (location.url !== "") watch.refresh();
       }
-      if (failure === undefined && watch.isBehind) continue;
+      if (failure === undefined && (watch.isBehind || isBatchFull)) continue;
       await sleep(clock, failure === undefined ? PAUSE_MS.busy : PAUSE_MS.failed);
       wake = new AbortController();
       if (queue.length === 0 && !watch.isBehind && !isStopping)
