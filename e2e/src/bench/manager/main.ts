@@ -36,7 +36,9 @@ const REPORT_SECONDS = quick ? 10 : 600;
 const EMPTY_UPLOAD_SECONDS = 55;
 /** Each of the two windows has one empty upload of every node. */
 const WINDOW_SECONDS = quick ? 5 : EMPTY_UPLOAD_SECONDS;
-const QUERIES_PER_SECOND = 2;
+/** One user alternates queries and replays, and pauses after each. */
+const SAMPLES = 100;
+const PAUSE_MS = 250;
 const FILL_CONCURRENCY = 24;
 const MONTH_MS = 30 * 86_400_000;
 const START_TIMEOUT_MS = 600_000;
@@ -133,11 +135,7 @@ async function measure(database: (typeof DATABASES)[number]): Promise<void> {
 
   progress(`filling the record with ${connections} connections`);
   const numbers = Array.from({ length: nodes }, (_, number) => number);
-  const fillMs = await timed(() =>
-    pMap(numbers, (node) => agents.upload(node, true), { concurrency: FILL_CONCURRENCY }),
-  );
-  report("new connections stored", "per s", (1000 * connections) / fillMs);
-
+  await pMap(numbers, (node) => agents.upload(node, true), { concurrency: FILL_CONCURRENCY });
   // Real agents never pause for as long as the fill takes, so their connections stay open.
   await pMap(numbers, (node) => agents.upload(node, false), { concurrency: 4 * FILL_CONCURRENCY });
 
@@ -162,11 +160,20 @@ async function measure(database: (typeof DATABASES)[number]): Promise<void> {
   const query = async (namespace: string): Promise<void> =>
     expectComplete(namespace, await manager.flows({ namespaces: [namespace], sinceMs: Date.now() - MONTH_MS }));
   report("first webhook replay", "ms", await timed(() => replay(anyNamespace())));
-  const [queries, replays] = await Promise.all([
-    repeat(QUERIES_PER_SECOND, () => query(anyNamespace())),
-    sleep(500 / QUERIES_PER_SECOND).then(() => repeat(QUERIES_PER_SECOND, () => replay(anyNamespace()))),
-    runFleet(),
-  ]);
+  const [queries, replays]: [number[], number[]] = [[], []];
+  const samples = quick ? 10 : SAMPLES;
+  const ask = async (): Promise<void> => {
+    while (replays.length < samples) {
+      queries.push(await timed(() => query(anyNamespace())));
+      await sleep(PAUSE_MS);
+      replays.push(await timed(() => replay(anyNamespace())));
+      await sleep(PAUSE_MS);
+    }
+  };
+  const keepFleetRunning = async (): Promise<void> => {
+    while (replays.length < samples) await runFleet();
+  };
+  await Promise.all([ask(), keepFleetRunning()]);
   report("30-day query of a namespace, median", "ms", median(queries));
   report("30-day query of a namespace, p99", "ms", quantile(queries, 0.99), 1000);
   report("webhook replay, median", "ms", median(replays));
