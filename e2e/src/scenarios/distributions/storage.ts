@@ -4,7 +4,6 @@ import { waitFor } from "@bulrush/testkit";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT, DEADLINE_SECONDS } from "../../harness/real-cluster/deadline.ts";
 import { followGuide, USE_CTL } from "../../harness/real-cluster/guide.ts";
-import { waitForRollout } from "../../harness/real-cluster/install.ts";
 import type { ClusterNode } from "../../harness/real-cluster/node.ts";
 import { expectEnforcement, expectNoLeftovers, expectWebhook, NAMESPACE } from "./checks.ts";
 
@@ -20,12 +19,15 @@ export async function installWithoutVolume(cluster: Cluster, node: ClusterNode):
     metadata,
     provisioner: "example.com/x",
   });
+  const rollOut = (name: string) =>
+    cluster.kubectl("rollout", "status", NAMESPACE, `--timeout=${DEADLINE_SECONDS}s`, name);
   // The command must also exit with 0.
   const status = (): Promise<string> => cluster.controlPlane.shell(`${USE_CTL}; bulrushctl status 2>&1`);
 
   // The timeout also applies to the initialize hook, which must finish.
   await assert.rejects(followGuide(cluster, "install", { flags: "--timeout 90s" }), /deadline exceeded|timed out/);
-  await waitForRollout(cluster);
+  await rollOut("deployment/calico-typha");
+  await rollOut("daemonset/bulrush-agent");
   await expectWebhook(cluster);
   await expectEnforcement(cluster, node);
   const remedy = /manager\.storage\.type=ephemeral/;
@@ -36,7 +38,7 @@ export async function installWithoutVolume(cluster: Cluster, node: ClusterNode):
 
   await followGuide(cluster, "install", { flags: "--wait=hookOnly" });
   await followGuide(cluster, "storage-ephemeral");
-  await cluster.kubectl("rollout", "status", NAMESPACE, `--timeout=${DEADLINE_SECONDS}s`, "deployment/bulrush-manager");
+  await rollOut("deployment/bulrush-manager");
   await waitFor("status to drop the remedy", async () => assert.doesNotMatch(await status(), remedy), CLUSTER_WAIT);
   await followGuide(cluster, "uninstall");
   await cluster.kubectl("delete", "storageclass/broken");
