@@ -1,8 +1,8 @@
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { comparisonSummary, comparisonTable, highlightsTable } from "./comparison.ts";
-import { fillBlocks, NOT_MEASURED, table } from "./markdown.ts";
+import { fillBlocks, table } from "./markdown.ts";
 import { ratioPlot, scalePlot } from "./plots.ts";
 import { formatNumber, formatQuantity, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
 import { sizingGuide, withRequests } from "./sizing.ts";
@@ -35,7 +35,6 @@ function flowsTable({ sizes }: Results): string {
 
 /** Compares the databases at the largest measured size. */
 function managerTable(): string {
-  if (!existsSync(join(REPOSITORY, RESULTS_DIRECTORY, "manager.jsonl"))) return NOT_MEASURED;
   const results = readResults("manager");
   const { parameters, rows } = results.sizes.reduce((_, larger) => larger);
   const lines = [...Map.groupBy(rows, ({ metric }) => metric)].map(([metric, group]) => {
