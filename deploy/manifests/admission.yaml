@@ -2253,12 +2253,12 @@ spec:
     - name: isRestore
       expression: >-
         (object == null || dyn(object).?spec != dyn(oldObject).?spec ||
-        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration'].exists(key,
+        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'bulrush.io/previous-metadata', 'kubectl.kubernetes.io/last-applied-configuration'].exists(key,
         object.metadata.?annotations[?key] != oldObject.metadata.?annotations[?key]))
     - name: mutableKeys
       expression: >-
         variables.isRestore ?
-        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration'] :
+        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'bulrush.io/previous-metadata', 'kubectl.kubernetes.io/last-applied-configuration'] :
         request.resource.group == 'networking.k8s.io' ? [variables.key] : []
     - name: appliedBefore
       expression: dyn(oldObject.metadata).?managedFields.orValue([]).filter(entry, entry.operation == 'Apply')

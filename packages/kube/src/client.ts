@@ -90,6 +90,14 @@ export class KubeClient {
     return this.#callObject("Update", object, signal, (api, target) => api[method]({ ...target, body }));
   }
 
+  /** Creates or updates an object with server-side apply. It takes conflicting fields from their managers. */
+  apply(object: ObjectReference, body: object, fieldManager: string, signal: AbortSignal): Promise<unknown> {
+    const method = object.namespace ? "patchNamespacedCustomObject" : "patchClusterCustomObject";
+    const options = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
+    const patch = { body, fieldManager, force: true };
+    return this.#callObject("Apply", object, signal, (api, target) => api[method]({ ...target, ...patch }, options));
+  }
+
   replaceStatus(object: ObjectReference, body: object, signal: AbortSignal): Promise<unknown> {
     const method = object.namespace ? "replaceNamespacedCustomObjectStatus" : "replaceClusterCustomObjectStatus";
     return this.#callObject("Update status of", object, signal, (api, target) => api[method]({ ...target, body }));

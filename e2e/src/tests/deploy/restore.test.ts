@@ -85,9 +85,25 @@ describe("restoring expired policies", { skip: skipWithoutKube() }, () => {
     runCli(line.split(" "), list(items), { DATASTORE_TYPE: "kubernetes", KUBECONFIG: kube.kubeconfig });
 
   async function tryOut(items: readonly KubeObject[]): Promise<void> {
-    const { code, out, err } = await bulrushctl("apply -f - --confirm-within 1h", items);
+    const { code, out, err } = await bulrushctl("apply -f - --confirm-within 1h --force-conflicts", items);
     assert.equal(code, 0, out + err);
   }
+
+  async function succeed(line: string, items: readonly KubeObject[]): Promise<string> {
+    const { code, out, err } = await bulrushctl(line, items);
+    assert.equal(code, 0, out + err);
+    return out;
+  }
+  const labeled = (items: readonly KubeObject[], labels: Record<string, string>): KubeObject[] =>
+    items.map((item) => ({ ...item, metadata: { ...item.metadata, labels } }));
+  const metadataOf = (items: readonly KubeObject[]) =>
+    Promise.all(
+      items.map(async (item) => {
+        const stored = await kube.admin.get(item);
+        const { "bulrush.io/status": _, ...annotations } = annotationsOf(stored);
+        return [stored.metadata["labels"], annotations];
+      }),
+    );
 
   /** Brings the deadlines forward and waits for them, so that no earlier step races with one. */
   async function expire(items: readonly KubeObject[]): Promise<void> {
@@ -151,6 +167,40 @@ describe("restoring expired policies", { skip: skipWithoutKube() }, () => {
     await expectStored(created);
   });
 
+  for (const author of ["bulrushctl", "kubectl"])
+    test(`apply removes what a file that ${author} applied no longer has, and keeps the metadata of others`, async () => {
+      const version = (port?: number) => KINDS.map((make) => make(`own-${author}`, port));
+      const first = labeled(version(80), { mine: "yes" });
+      await (author === "kubectl" ? kubectl(first) : succeed("apply -f -", first));
+      const theirs = { labels: { theirs: "yes" }, finalizers: ["example.com/keep"] };
+      for (const item of first) await kube.admin.patch(item, { metadata: theirs });
+      await tryOut(labeled(version(443), { mine: "no" }));
+      await succeed("rollback -f -", first);
+      await expectStored(first);
+      assert.doesNotMatch(await succeed("apply -f -", first), /configured/);
+      await succeed("apply -f -", version());
+      await expectStored(version());
+      for (const item of first) {
+        const { metadata } = await kube.admin.get(item);
+        assert.partialDeepStrictEqual(metadata, theirs);
+        assert.doesNotMatch(
+          JSON.stringify([metadata["labels"], annotationsOf({ ...item, metadata })["projectcalico.org/metadata"]]),
+          /mine/,
+        );
+      }
+      assert.doesNotMatch(await succeed("apply -f -", version()), /configured/);
+      await succeed("apply -f - --confirm-within 1h", first);
+      await succeed("confirm -f -", first);
+      await expectStored(first);
+    });
+
+  test("apply removes a policy type that only the earlier file implied", async () => {
+    const policy = native("types");
+    await kubectl([{ ...policy, spec: { podSelector: { matchLabels: { a: "b" } }, egress: [{}] } }]);
+    await succeed("apply -f -", [policy]);
+    assert.deepEqual((await kube.admin.get(policy))["spec"], { podSelector: {}, policyTypes: ["Ingress"] });
+  });
+
   // The reverted file omits a field of the restored spec, so applying it again must remove that field.
   for (const [name, flags] of Object.entries({ client: [], server: ["--server-side", "--field-manager=owner"] }))
     for (const author of ["bulrushctl", "kubectl"])
@@ -193,6 +243,18 @@ describe("restoring expired policies", { skip: skipWithoutKube() }, () => {
         await expectRestored(versionWith(restored));
         await upgrade(versionWith(next));
       }
+      await upgrade(labeled(versionWith(80), { chart: "1" }));
+      const before = await metadataOf(versionWith());
+      const trial = labeled(versionWith(), { chart: "2", trial: "yes" });
+      const refused = await bulrushctl("apply -f -", versionWith());
+      assert.equal(refused.err.match(/\.spec\.ingress \(managed by "helm"\)/g)?.length, 2, refused.err);
+      await tryOut(trial);
+      for (const [, annotations] of await metadataOf(trial))
+        assert.partialDeepStrictEqual(annotations, { "meta.helm.sh/release-name": name });
+      await succeed("rollback -f -", trial);
+      await expectStored(versionWith(80));
+      assert.deepEqual(await metadataOf(trial), before);
+      await upgrade(labeled(versionWith(), { chart: "3" }));
     });
 
   test("refuses a controller that applies the expired deadline again, and says why", async () => {

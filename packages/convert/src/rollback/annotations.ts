@@ -73,9 +73,9 @@ export function parseObject(text: string): JsonObject | undefined {
 /** Returns a resource with the annotations of `rollback`, or without any if it is undefined. */
 export function withRollback(resource: Resource, rollback: SpecRollback | undefined): Resource {
   const { annotations: old, ...metadata } = resource.metadata;
-  const { [ROLLBACK_ANNOTATIONS.deadline]: _deadline, [ROLLBACK_ANNOTATIONS.previous]: _previous, ...rest } = old ?? {};
+  const keys: readonly string[] = Object.values(ROLLBACK_ANNOTATIONS);
   const annotations = {
-    ...rest,
+    ...Object.fromEntries(Object.entries(old ?? {}).filter(([key]) => !keys.includes(key))),
     ...(rollback && { [ROLLBACK_ANNOTATIONS.deadline]: formatTimestamp(rollback.deadlineMs) }),
     ...(rollback?.previous && { [ROLLBACK_ANNOTATIONS.previous]: JSON.stringify(rollback.previous) }),
   };

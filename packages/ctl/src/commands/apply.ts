@@ -1,11 +1,5 @@
 import { messageOf } from "@bulrush/base";
-import {
-  applyResource,
-  budgetFromEnvironment,
-  type DatastoreWriter,
-  needsUpdate,
-  type StoredResource,
-} from "@bulrush/datastore";
+import { applyResource, budgetFromEnvironment, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
 import { type ManifestResource, type Problem, problemOf, readRollback, resourceIdOf } from "@bulrush/convert";
 import { errorAt, formatTimestamp, type Resource } from "@bulrush/model";
 import pMap from "p-map";
@@ -31,10 +25,11 @@ import { printWriteResults, writeGroups, type WriteResult } from "../store/write
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
 
 export const apply: Command = withOutputFormat({
-  usage: ["apply -f PATH [--confirm-within DURATION] [--dry-run] [-o FORMAT]"],
+  usage: ["apply -f PATH [--confirm-within DURATION] [--force-conflicts] [--dry-run] [-o FORMAT]"],
   description: [
-    "Validate the manifests, then create or replace each resource in the datastore. Nothing is written if any resource is invalid, if a namespace would exceed its budget, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
-    "If metadata.resourceVersion is set, a change fails with a conflict unless the stored resource has that version. Otherwise the latest version is replaced.",
+    "Validate the manifests, then create or update each resource in the datastore. Nothing is written if any resource is invalid, if a namespace would exceed its budget, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
+    "If metadata.resourceVersion is set, a change fails with a conflict unless the stored resource has that version. Otherwise the spec is replaced, and the labels and annotations of other writers are kept.",
+    "On Kubernetes, the write is a server-side apply. It fails if it would change or remove a field that another tool, such as Helm, manages. Fields that you set with kubectl apply are yours.",
     "If a write fails, the remaining resources are still written and the exit code is 1. With the file datastore, a new resource gets its own file, and a resource that shares a file with others must be changed by editing that file.",
     "With --confirm-within, every agent returns the changed policies to their last confirmed version at the deadline, unless you run `bulrushctl confirm` first. Nothing is written if the manifests would change anything but policies and new tiers.",
     DATASTORE_HELP,
@@ -47,6 +42,7 @@ export const apply: Command = withOutputFormat({
       value: "DURATION",
       doc: "Revert the changes unless they are confirmed within this time, such as 5m.",
     },
+    { name: "force-conflicts", doc: "Take over the fields that another tool manages." },
     { name: "dry-run", doc: "Print the planned changes without writing them." },
   ],
   formats: ["text", "json", "ndjson", "yaml"],
@@ -62,7 +58,7 @@ export const apply: Command = withOutputFormat({
   async run(args, io, format) {
     const confirmWithinMs = confirmWithinMsOf(args);
     const input = await readManifests(args, io, "apply", (loaded) => requireValid(loaded, io));
-    const isDryRun = args.has("dry-run");
+    const [isDryRun, force] = [args.has("dry-run"), args.has("force-conflicts")];
     // Annotations have a resolution of one second.
     const deadlineMs = confirmWithinMs && Math.ceil((Date.now() + confirmWithinMs) / 1000) * 1000;
     let unconfirmed = 0;
@@ -76,7 +72,7 @@ export const apply: Command = withOutputFormat({
       const write = async (resource: Resource): Promise<WriteResult["action"]> => {
         let written = resource;
         const prepare = (stored?: StoredResource): Resource => (written = withDeadline(resource, stored, deadlineMs));
-        const { action } = await (isDryRun ? planApply : applyResource)(writer, resource, signal, prepare);
+        const { action } = await applyResource(writer, resource, signal, { prepare, force, isDryRun });
         if (readRollback(written)) unconfirmed++;
         return action;
       };
@@ -84,12 +80,12 @@ export const apply: Command = withOutputFormat({
       return writeGroups(groupByDependencyOrder(named), resourceIdOf, write);
     });
     const exitCode = await printWriteResults(results, format, isDryRun ? " (dry run)" : "", io);
-    if (deadlineMs && !isDryRun) {
+    if (deadlineMs && !isDryRun && (unconfirmed > 0 || exitCode === 0)) {
       await io.out.flush();
       await io.err.write(
         unconfirmed === 0
           ? "No policy changed, so nothing will be reverted.\n"
-          : `Run "bulrushctl confirm" before ${formatTimestamp(deadlineMs)}, or the change will be reverted.\n`,
+          : `Run "bulrushctl confirm" before ${formatTimestamp(deadlineMs)}, or the change will be reverted.\nTo revert it now, run "bulrushctl rollback".\n`,
       );
     }
     return exitCode;
@@ -133,16 +129,4 @@ async function requireValid(input: ManifestInput, io: CommandIo): Promise<void> 
   const invalidCount = validations.filter(({ valid }) => !valid).length;
   if (invalidCount > 0)
     throw inputError(`${invalidCount} of ${validations.length} resources are invalid: nothing was written`);
-}
-
-/** Returns the action that `applyResource` would take. */
-async function planApply(
-  writer: DatastoreWriter,
-  resource: Resource,
-  signal: AbortSignal,
-  prepare: (stored: StoredResource | undefined) => Resource,
-): Promise<Pick<WriteResult, "action">> {
-  const stored = await writer.get(resourceIdOf(resource), signal);
-  const desired = prepare(stored);
-  return { action: stored === undefined ? "created" : needsUpdate(stored, desired) ? "configured" : "unchanged" };
 }

@@ -156,3 +156,29 @@ test("a manifest cannot hide a policy in its previous spec from apply or diff", 
     assert.match((await diff(removal)).out, /^- allow -> deny/);
   }
 });
+
+test("rollback undoes only unconfirmed changes, with their metadata", async (t) => {
+  const { run, tryOut, verdict } = setUp(t);
+  await tryOut(policy("kept", "Allow", 20));
+  await run("confirm");
+  const stored = async () => (await run("get gnp --export -o yaml")).out.replaceAll(/ +annotations: \{\}\n/g, "");
+  const before = await stored();
+  const file = [policy("kept", "Allow", 20), policy("new", "Deny", 1), policy("web", "Deny", 10, { a: "1" })].join(
+    "\n---\n",
+  );
+  await tryOut(policy("web", "Deny", 11, { b: "1" }));
+  await tryOut(file);
+  const actions = async () => (await run("rollback -f -", file)).out.match(/\w+$/gm);
+  assert.deepEqual(await actions(), ["unchanged", "deleted", "restored"]);
+  assert.deepEqual([await verdict(), await stored()], ["allow", before]);
+  assert.deepEqual(await actions(), ["unchanged", "absent", "unchanged"]);
+  assert.match((await run("rollback")).err, /No change is waiting/);
+});
+
+test("apply keeps another writer's annotation, and removes one that it applied", async (t) => {
+  const { directory, run } = setUp(t);
+  writeFileSync(join(directory, "db.json"), policy("db", "Allow", 10, { theirs: "1" }));
+  await run("apply -f -", policy("db", "Deny", 10, { mine: "1" }));
+  await run("apply -f -", policy("db", "Deny"));
+  assert.deepEqual((await run("get gnp db -o yaml")).out.match(/theirs|mine|bulrush/g), ["theirs"]);
+});

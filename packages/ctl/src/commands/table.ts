@@ -85,13 +85,18 @@ const MAIN: Groups = {
     },
     {
       name: "apply",
-      summary: "Create or replace resources in the datastore",
+      summary: "Create or update resources in the datastore",
       load: async () => (await import("./apply.ts")).apply,
     },
     {
       name: "confirm",
       summary: "Make the changes of apply --confirm-within permanent",
       load: async () => (await import("./confirm.ts")).confirm,
+    },
+    {
+      name: "rollback",
+      summary: "Undo the changes of apply --confirm-within now",
+      load: async () => (await import("./confirm.ts")).rollback,
     },
     {
       name: "delete",

@@ -77,7 +77,7 @@ export function convertManifests(
 }
 
 /** The verb for a command's use of its input, as in "Nothing to apply". */
-type Purpose = "apply" | "confirm" | "delete" | "wait for" | "check";
+type Purpose = "apply" | "confirm" | "roll back" | "delete" | "wait for" | "check";
 
 /**
  * Loads a path, or the output of Kustomize if the path is a kustomization file. With a default `namespace`, the

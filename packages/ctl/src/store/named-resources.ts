@@ -15,7 +15,7 @@ import { groupByDependencyOrder } from "./write-order.ts";
 export async function readNamedResources(
   args: Arguments,
   io: CommandIo,
-  verb: "delete" | "confirm",
+  verb: "delete" | "confirm" | "roll back",
 ): Promise<readonly (readonly ResourceId[])[]> {
   if (args.has("all-namespaces")) throw usageError(`${verb} does not accept -A: name the namespace with -n`);
   const [text, ...names] = kindAndNames(args.positionals);
@@ -25,7 +25,7 @@ export async function readNamedResources(
     return groupByDependencyOrder(resources.map(({ resource }) => resource)).map((group) => group.map(resourceIdOf));
   }
   if (text === undefined || names.length === 0)
-    throw usageError(`Specify a kind and names, or -f: bulrushctl ${verb} networkpolicy web -n shop`);
+    throw usageError(`Specify a kind and names, or -f: bulrushctl ${verb.replace(" ", "")} networkpolicy web -n shop`);
   const types = parseTypes(text);
   const [type] = types;
   if (type === undefined || types.length > 1) throw usageError("Resource names can be used with only one kind");

@@ -1,5 +1,5 @@
 import { canRollBack, checkRollback, confirmedVersion, toItem, withRollback } from "@bulrush/convert";
-import { isEquivalent, needsUpdate, type StoredResource } from "@bulrush/datastore";
+import { isEquivalent, needsUpdate, type StoredResource, withOthersMetadata } from "@bulrush/datastore";
 import { formatIssue, isBlocking, isObject, policyKeyOf, type Resource } from "@bulrush/model";
 import { inputError } from "../errors.ts";
 
@@ -22,7 +22,11 @@ export function withDeadline(
   }
   if (!canRollBack(resource)) {
     // Staged policies are not enforced, and a new tier has no effect of its own.
-    if (policyKeyOf(resource) || (stored ? !needsUpdate(stored, resource) : resource.kind === "Tier")) return resource;
+    if (
+      policyKeyOf(resource) ||
+      (stored ? !needsUpdate(stored, withOthersMetadata(resource, stored)) : resource.kind === "Tier")
+    )
+      return resource;
     throw inputError("Only changes to policies can revert themselves; apply this one without --confirm-within");
   }
   const confirmed = stored && confirmedVersion(stored.resource);

@@ -12,7 +12,7 @@ const CONFLICT_HINT = " (get the latest version and retry, or omit metadata.reso
 /** The outcome of applying or deleting one resource. */
 export interface WriteResult {
   readonly id: ResourceId;
-  readonly action: "created" | "configured" | "confirmed" | "unchanged" | "deleted" | "absent" | "failed";
+  readonly action: "created" | "configured" | "confirmed" | "restored" | "unchanged" | "deleted" | "absent" | "failed";
   /** Datastore error code. Set only if the write failed. */
   readonly code?: string;
   readonly message?: string;

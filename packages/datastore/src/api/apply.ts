@@ -1,6 +1,13 @@
-import { resourceIdOf } from "@bulrush/convert";
-import { type Resource, sameValue, STATUS_ANNOTATION } from "@bulrush/model";
+import { resourceIdOf, withRollback } from "@bulrush/convert";
+import { type JsonObject, type Resource, sameValue, STATUS_ANNOTATION } from "@bulrush/model";
 import { datastoreCodeOf } from "./errors.ts";
+import {
+  APPLIED_ANNOTATION,
+  patchMetadata,
+  previousMetadata,
+  withOthersMetadata,
+  withRecords,
+} from "./merge-metadata.ts";
 import type { DatastoreWriter, StoredResource } from "./writer.ts";
 import { withWriteDefaults } from "./write-defaults.ts";
 
@@ -8,6 +15,16 @@ import { withWriteDefaults } from "./write-defaults.ts";
 export interface ApplyResult {
   readonly action: "created" | "configured" | "unchanged";
   readonly stored: StoredResource;
+}
+
+/** How to apply a user's manifest. */
+export interface ApplyOptions {
+  /** Returns the resource to write in place of the stored one. It runs again after each conflict. */
+  readonly prepare: (existing: StoredResource | undefined) => Resource;
+  /** Changes fields that another tool manages. */
+  readonly force: boolean;
+  /** Writes nothing. The result has the resource that is stored, or else the manifest. */
+  readonly isDryRun: boolean;
 }
 
 /** Maximum attempts per apply when concurrent writes cause conflicts. */
@@ -18,7 +35,7 @@ const MAX_ATTEMPTS = 10;
  * against the latest revision unless `metadata.resourceVersion` is set. As in kubectl, a missing resource is created
  * even if it has a resourceVersion.
  *
- * @param prepare Returns the resource to write in place of the stored one. It runs again after each conflict.
+ * @param options If set, the metadata of other writers is kept, on Kubernetes by server-side apply.
  * @throws DatastoreError with a code listed in {@link DatastoreWriter}. DATASTORE_CONFLICT means that
  * `metadata.resourceVersion` is stale or that ten attempts conflicted.
  */
@@ -26,22 +43,45 @@ export async function applyResource(
   writer: DatastoreWriter,
   resource: Resource,
   signal: AbortSignal,
-  prepare: (existing: StoredResource | undefined) => Resource = () => resource,
+  options?: ApplyOptions,
 ): Promise<ApplyResult> {
   const { resourceVersion = "" } = resource.metadata;
   const id = resourceIdOf(resource);
   for (let attempt = 1; ; attempt++) {
     try {
       const existing = await writer.get(id, signal);
-      const desired = prepare(existing);
-      if (existing === undefined) return { action: "created", stored: await writer.create(desired, signal) };
-      if (!needsUpdate(existing, desired)) return { action: "unchanged", stored: existing };
-      const revision = resourceVersion || existing.revision;
-      return { action: "configured", stored: await writer.update(desired, revision, signal) };
+      const desired = options ? withRecords(options.prepare(existing), existing, "apply" in writer) : resource;
+      const merged = options && existing ? withOthersMetadata(desired, existing) : desired;
+      if (existing && !needsUpdate(existing, merged)) return { action: "unchanged", stored: existing };
+      const [action, revision] = [existing ? "configured" : "created", resourceVersion || existing?.revision] as const;
+      if (options && writer.apply)
+        return { action, stored: await writer.apply(desired, existing && revision, options, signal) };
+      if (options?.isDryRun) return { action, stored: existing ?? { resource, revision: "" } };
+      const write = existing && revision ? writer.update(merged, revision, signal) : writer.create(merged, signal);
+      return { action, stored: await write };
     } catch (error) {
       if (resourceVersion !== "" || attempt >= MAX_ATTEMPTS || !isWriteConflict(error)) throw error;
     }
   }
+}
+
+/**
+ * Ends a policy's unconfirmed change if its revision is current: restores the `previous` spec, or else deletes it.
+ *
+ * @param withMetadata Also restores the labels and annotations that the change replaced. The manager may not.
+ */
+export async function revertChange(
+  writer: DatastoreWriter,
+  { resource, revision }: StoredResource,
+  previous: JsonObject | undefined,
+  signal: AbortSignal,
+  withMetadata = false,
+): Promise<void> {
+  const [id, changes] = [resourceIdOf(resource), withMetadata ? previousMetadata(resource) : undefined];
+  if (previous === undefined) return writer.delete(id, revision, signal);
+  if (writer.restore) return writer.restore(id, revision, signal, changes);
+  const metadata = patchMetadata(resource.metadata, changes ?? {});
+  await writer.update(withRollback({ ...resource, metadata, spec: previous }, undefined), revision, signal);
 }
 
 /** Returns whether {@link applyResource} would replace the stored resource. */
@@ -68,7 +108,7 @@ export function isEquivalent(stored: Resource, desired: Resource): boolean {
 function comparable(resource: Resource): unknown {
   const { metadata, ...rest } = withWriteDefaults(resource);
   const { name, namespace = "", labels = {} } = metadata;
-  const { [STATUS_ANNOTATION]: _, ...annotations } = metadata.annotations ?? {};
+  const { [STATUS_ANNOTATION]: _, [APPLIED_ANNOTATION]: __, ...annotations } = metadata.annotations ?? {};
   const { apiVersion, kind } = resourceIdOf(resource);
   // IPAMConfiguration is the name of the IPAMConfig kind in the v3 API group.
   const canonicalKind = kind === "IPAMConfiguration" ? "IPAMConfig" : kind;

@@ -13,6 +13,8 @@ export interface StoredResource {
   readonly revision: string;
   /** The resource's position in its manifest (file datastore only). */
   readonly source?: SourcePosition;
+  /** The labels and annotations that the user's manifests set, such as `labels/team` (`get` on Kubernetes only). */
+  readonly appliedKeys?: readonly string[];
 }
 
 /** The kind and namespace of the resources to list. */
@@ -60,14 +62,27 @@ export interface DatastoreWriter {
    * Replaces a resource if `revision` is current, preserving `uid` and `creationTimestamp`. Returns the stored result.
    */
   update(resource: Resource, revision: string, signal: AbortSignal): Promise<StoredResource>;
+  /**
+   * Writes a manifest with server-side apply if `revision` is current, or if it is undefined and the resource does not
+   * exist. The stored spec becomes the manifest's. Only a datastore that tracks the owners of fields implements it.
+   *
+   * @throws DatastoreError DATASTORE_INVALID if a field that another tool manages would change, unless `force` is set.
+   */
+  apply?(
+    resource: Resource,
+    revision: string | undefined,
+    options: { readonly force: boolean; readonly isDryRun: boolean },
+    signal: AbortSignal,
+  ): Promise<StoredResource>;
   /** Deletes a resource. If `revision` is set, it must be the current revision. */
   delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void>;
   /**
    * Replaces a policy's spec with its recorded previous spec and removes its deadline, if `revision` is current. Only
    * a datastore that tracks the owners of fields implements it; in the others, `update` does the same. It is not
    * atomic: after a failure, the policy can have the previous spec and still its deadline, and the call can be repeated.
+   * `metadata` has labels and annotations to restore as well, in the format of `patchMetadata`.
    */
-  restore?(id: ResourceId, revision: string, signal: AbortSignal): Promise<void>;
+  restore?(id: ResourceId, revision: string, signal: AbortSignal, metadata?: object): Promise<void>;
 
   /**
    * Returns the `CalicoVersion` GlobalConfig value written by Calico before 3.0, or undefined if it is absent. Only

@@ -1,10 +1,11 @@
 /** Makes the datastore show what agents enforce after a deadline. See docs/how-to/confirm-changes.md#after-the-deadline. */
 import { Backoff, messageOf, putRecent, sleep } from "@bulrush/base";
-import { expiredRollback, resourceIdOf, withRollback } from "@bulrush/convert";
+import { expiredRollback, resourceIdOf } from "@bulrush/convert";
 import {
   type DatastoreWriter,
   isWriteConflict,
   listStoredPolicies,
+  revertChange,
   type StoredResource,
   withDatastoreWriter,
 } from "@bulrush/datastore";
@@ -44,7 +45,7 @@ export function createRestorer(
 
   /** Returns false if the policy needs another attempt. */
   async function restore(writer: DatastoreWriter, stored: StoredResource, signal: AbortSignal): Promise<boolean> {
-    const { resource, revision } = stored;
+    const { resource } = stored;
     const rollback = expiredRollback(resource, clock.nowMs());
     if (rollback === undefined) return true;
     const id = resourceIdOf(resource);
@@ -52,9 +53,7 @@ export function createRestorer(
     const count = attempts.get(change) ?? 0;
     if (count >= MAX_ATTEMPTS) return true;
     try {
-      if (rollback.previous === undefined) await writer.delete(id, revision, signal);
-      else if (writer.restore) await writer.restore(id, revision, signal);
-      else await writer.update(withRollback({ ...resource, spec: rollback.previous }, undefined), revision, signal);
+      await revertChange(writer, stored, rollback.previous, signal);
       putRecent(attempts, change, MAX_ATTEMPTS, MAX_REMEMBERED);
       logger.info(`${rollback.previous ? "Restored" : "Deleted"} a policy that was not confirmed in time`, { policy });
       return true;

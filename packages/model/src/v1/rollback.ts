@@ -8,6 +8,8 @@ export const ROLLBACK_ANNOTATIONS = {
   deadline: "bulrush.io/confirm-by",
   /** The spec that returns at the deadline, as JSON. Absent if the change created the policy. */
   previous: "bulrush.io/previous-spec",
+  /** The labels and annotations that `bulrushctl rollback` restores. Agents do not read it. */
+  metadata: "bulrush.io/previous-metadata",
 } as const;
 
 /** Returns the rollback of a valid update, or undefined unless it is a policy with an unconfirmed change. */

@@ -84,7 +84,7 @@ export function writerCompliance(
       });
       assert.deepEqual(stored.metadata["labels"], { "projectcalico.org/tier": "default" });
       const got = await mustGet(idOf("NetworkPolicy", "web"));
-      assert.deepEqual(got, created);
+      assert.deepEqual([got.resource, got.revision], [created.resource, created.revision]);
       assert.equal(got.resource.apiVersion, V3);
       assert.equal(got.revision, got.resource.metadata.resourceVersion);
       assert.deepEqual(got.resource.metadata.labels, { team: "a", "projectcalico.org/tier": "default" });

@@ -1,7 +1,8 @@
-import { type Clock, hasCode, pushAll } from "@bulrush/base";
+import { type Clock, formatList, hasCode, pushAll } from "@bulrush/base";
 import {
   convertKubernetesNode,
   nodeAnnotations,
+  readRollback,
   type ResourceId,
   resourceIdOf,
   type ResourceType,
@@ -22,7 +23,8 @@ import {
   sameValue,
 } from "@bulrush/model";
 import type { DatastoreContext } from "../../../api/context.ts";
-import { hasOriginalName } from "../../../api/original-name.ts";
+import { withOthersMetadata } from "../../../api/merge-metadata.ts";
+import { hasOriginalName, METADATA_ANNOTATION } from "../../../api/original-name.ts";
 import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../../api/writer.ts";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
@@ -30,6 +32,7 @@ import { Discovery } from "../discovery.ts";
 import { notServed, throwAsDatastoreError, toDatastoreError } from "../errors.ts";
 import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
 import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
+import { appliedKeysOf, changedFields, FIELD_MANAGER, findConflicts, type Managed, takeOver } from "./field-owners.ts";
 import { restoreObject } from "./restore-object.ts";
 import { isCalicoNode, notSupported, type WriteTarget, writeTargetOf } from "./write-target.ts";
 import { withoutNulls } from "../../../api/without-nulls.ts";
@@ -69,7 +72,7 @@ export class KubernetesWriter implements DatastoreWriter {
   async get(id: ResourceId, signal: AbortSignal): Promise<StoredResource | undefined> {
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
-    return found === undefined ? undefined : this.#toStored(id, found.object);
+    return found && this.#withAppliedKeys(id, found.object);
   }
 
   async *list(request: StoredListRequest, signal: AbortSignal): AsyncGenerator<readonly StoredResource[], void, void> {
@@ -148,6 +151,55 @@ export class KubernetesWriter implements DatastoreWriter {
     return this.#writeStatus(id, target, found.name, resource, written, signal);
   }
 
+  async apply(
+    resource: Resource,
+    revision: string | undefined,
+    { force, isDryRun }: { readonly force: boolean; readonly isDryRun: boolean },
+    signal: AbortSignal,
+  ): Promise<StoredResource> {
+    const id = resourceIdOf(resource);
+    const target = await this.#targetOf(id, signal);
+    const found = await this.#find(target, id, signal);
+    let object = found?.object as Managed | undefined;
+    if (object?.metadata.resourceVersion !== revision)
+      throw errorFor(id, "DATASTORE_CONFLICT", "was modified since it was read");
+    const stored = found && this.#withAppliedKeys(id, found.object);
+    const paths =
+      stored && !isCalicoNode(id) ? changedFields(stored.resource, withOthersMetadata(resource, stored)) : [];
+    const conflicts = object && !force ? formatList(findConflicts(object, paths)) : "";
+    if (conflicts)
+      throw errorFor(id, "DATASTORE_INVALID", `conflicts on ${conflicts}. Change it there, or use --force-conflicts`);
+    if (isDryRun) return stored ?? { resource, revision: "" };
+    if (isCalicoNode(id) && !revision) throw notSupported(id, "created");
+    // An edited copy of the stored object can also remove a finalizer, which server-side apply cannot.
+    if (revision && (isCalicoNode(id) || (resource.metadata.resourceVersion && !readRollback(resource))))
+      return this.update(resource, revision, signal);
+
+    const name = found?.name ?? id.name;
+    const reference = referenceTo(target, id, name);
+    const managedFields = object && takeOver(object, paths);
+    if (object && managedFields) {
+      const body = { ...object, metadata: { ...object.metadata, managedFields } };
+      object = (await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError)) as Managed;
+    }
+    const body = bodyOf(target, resource, name);
+    // kubectl and Helm keep the metadata on the object itself, and look for it there.
+    const isPlain = target.isCrd && object && !object.metadata.annotations?.[METADATA_ANNOTATION];
+    const { labels } = resource.metadata;
+    const metadata = {
+      ...body.metadata,
+      ...(isPlain && { labels, annotations: withWriteDefaults(resource).metadata.annotations }),
+      ...(!object && { uid: undefined }),
+      managedFields: undefined,
+      // A creation ignores the version. No stored object has version 1, so a concurrent creation is a conflict.
+      resourceVersion: object?.metadata.resourceVersion ?? "1",
+    };
+    const written = await this.#client
+      .apply(reference, { ...body, metadata }, FIELD_MANAGER, signal)
+      .catch(throwAsDatastoreError);
+    return this.#writeStatus(id, target, name, resource, written, signal);
+  }
+
   async delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void> {
     if (isCalicoNode(id)) throw notSupported(id, "deleted");
     const target = await this.#targetOf(id, signal);
@@ -163,7 +215,7 @@ export class KubernetesWriter implements DatastoreWriter {
       .catch(throwAsDatastoreError);
   }
 
-  async restore(id: ResourceId, revision: string, signal: AbortSignal): Promise<void> {
+  async restore(id: ResourceId, revision: string, signal: AbortSignal, metadata?: object): Promise<void> {
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
     if (found === undefined || metadataOf(found.object)["resourceVersion"] !== revision)
@@ -171,7 +223,7 @@ export class KubernetesWriter implements DatastoreWriter {
     const path = `${collectionPath(referenceTo(target, id, found.name))}/${found.name}`;
     const request = { op: `Restore ${objectName(id)}`, path, signal };
     const object = found.object as unknown as Resource;
-    await restoreObject(this.#client.transport, request, object).catch(throwAsDatastoreError);
+    await restoreObject(this.#client.transport, request, object, metadata).catch(throwAsDatastoreError);
   }
 
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {
@@ -263,6 +315,10 @@ export class KubernetesWriter implements DatastoreWriter {
       id,
       await this.#client.replaceStatus(reference, body, signal).catch(throwAsDatastoreError),
     );
+  }
+
+  #withAppliedKeys(id: ResourceId, object: JsonObject): StoredResource {
+    return { ...this.#toStoredOrThrow(id, object), appliedKeys: appliedKeysOf(object as unknown as Managed) };
   }
 
   #toStoredOrThrow(id: ResourceId, object: unknown): StoredResource {

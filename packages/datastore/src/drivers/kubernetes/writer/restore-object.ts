@@ -1,24 +1,13 @@
 /** Restores a policy's previous spec without taking its fields away from the tool that manages it. */
-import { withPreviousSpec, withRollback } from "@bulrush/convert";
+import { LAST_APPLIED, withPreviousSpec, withRollback } from "@bulrush/convert";
 import type { KubeRequest, KubeTransport } from "@bulrush/kube";
-import type { Resource } from "@bulrush/model";
+import { type Resource, ROLLBACK_ANNOTATIONS } from "@bulrush/model";
+import { patchMetadata } from "../../../api/merge-metadata.ts";
+import { METADATA_ANNOTATION } from "../../../api/original-name.ts";
+import { parseMetadataAnnotation } from "../../../manifest/crd-codec.ts";
+import { FIELD_MANAGER, type Managed, type Owner, union } from "./field-owners.ts";
 
-/** A set of fields in the FieldsV1 format. */
-interface Fields {
-  readonly [name: string]: Fields | undefined;
-}
-
-/** An entry of `metadata.managedFields`. */
-interface Owner {
-  readonly manager: string;
-  readonly operation: "Apply" | "Update";
-  readonly subresource?: string;
-  readonly fieldsV1?: Fields;
-}
-
-type Written = Resource & { readonly metadata: { readonly managedFields?: readonly Owner[] } };
-
-const FIELD_MANAGER = "bulrush-restore";
+const RESTORER = "bulrush-restore";
 
 /**
  * Replaces the spec of `object`, which is as the API server returned it, and then removes its deadline. Each write has
@@ -27,12 +16,28 @@ const FIELD_MANAGER = "bulrush-restore";
  * The API server gives the fields that a write changes to the writer, so only a second write can pass them on. The
  * deadline stays until then, so that an interrupted restore is found and repeated.
  */
-export async function restoreObject(transport: KubeTransport, request: KubeRequest, object: Resource): Promise<void> {
+export async function restoreObject(
+  transport: KubeTransport,
+  request: KubeRequest,
+  object: Resource,
+  changes?: object,
+): Promise<void> {
   const put = (body: object): Promise<unknown> =>
-    transport.fetch({ ...request, method: "PUT", query: { fieldManager: FIELD_MANAGER }, body: JSON.stringify(body) });
-  const written = (await put(withPreviousSpec(object))) as Written;
+    transport.fetch({ ...request, method: "PUT", query: { fieldManager: RESTORER }, body: JSON.stringify(body) });
+  const restored = withPreviousSpec(object);
+  // kubectl's record is still right, unless kubectl made the change.
+  const { metadata } = object.metadata.annotations?.[LAST_APPLIED]?.includes(ROLLBACK_ANNOTATIONS.deadline)
+    ? restored
+    : object;
+  const written = (await put(changes ? { ...restored, metadata: undo(metadata, changes) } : restored)) as Managed;
   const managedFields = handOver(written.metadata.managedFields ?? []);
   await put({ ...written, metadata: { ...withRollback(written, undefined).metadata, managedFields } });
+}
+
+function undo(metadata: Resource["metadata"], changes: object): Resource["metadata"] {
+  const text = metadata.annotations?.[METADATA_ANNOTATION];
+  const nested = text && JSON.stringify(patchMetadata(parseMetadataAnnotation(text), changes));
+  return patchMetadata(metadata, { ...changes, [`annotations/${METADATA_ANNOTATION}`]: nested });
 }
 
 /**
@@ -42,17 +47,17 @@ export async function restoreObject(transport: KubeTransport, request: KubeReque
  */
 function handOver(entries: readonly Owner[]): Owner[] {
   const hasSpec = ({ fieldsV1 }: Owner): boolean => fieldsV1?.["f:spec"] !== undefined;
-  const isTrial = ({ manager, fieldsV1 = {} }: Owner): boolean =>
-    manager === FIELD_MANAGER || /"f:bulrush\.io\/(?:confirm-by|previous-spec)"/.test(JSON.stringify(fieldsV1));
-  const owners = entries.filter((it) => !it.subresource && (it.operation === "Apply" || (hasSpec(it) && !isTrial(it))));
+  const isOwn = ({ manager }: Owner): boolean => manager === RESTORER || manager === FIELD_MANAGER;
+  const isTrial = (entry: Owner): boolean =>
+    isOwn(entry) || /"f:bulrush\.io\/(?:confirm-by|previous-spec)"/.test(JSON.stringify(entry.fieldsV1 ?? {}));
+  const tools = entries.filter((it) => !it.subresource && !isOwn(it) && !/^kubectl-(?:edit|patch)$/.test(it.manager));
+  const owners = tools.filter((it) => it.operation === "Apply" || (hasSpec(it) && !isTrial(it)));
   const heir = owners.length === 1 ? owners.find((it) => hasSpec(it) || isTrial(it)) : undefined;
-  const restored = entries.find(({ manager }) => manager === FIELD_MANAGER)?.fieldsV1;
-  return entries.map((entry) => {
-    if (entry === heir) return { ...entry, fieldsV1: union(entry.fieldsV1, restored) };
+  // Labels go to the heir too: it could not change one that it shares with Bulrush.
+  const inherited = entries.filter(isOwn).reduce((all, it) => union(all, it.fieldsV1), {});
+  return entries.flatMap((entry) => {
+    if (entry === heir) return { ...entry, fieldsV1: union(entry.fieldsV1, inherited) };
+    if (heir && isOwn(entry)) return [];
     return isTrial(entry) ? { ...entry, fieldsV1: { ...entry.fieldsV1, "f:spec": undefined } } : entry;
   });
-}
-
-function union(a: Fields = {}, b: Fields = {}): Fields {
-  return Object.fromEntries(Object.keys({ ...a, ...b }).map((name) => [name, union(a[name], b[name])]));
 }
