@@ -128,7 +128,7 @@ test("the tutorial's command prints the documented steps, follows an edit of the
     await waitFor(() => output.includes("Ctrl-C exits") || shell.exitCode !== null, { diagnostics: () => output });
     expectOutput(block, output);
     const draft = join(/Edit (\S+) and save/.exec(output)?.[1] ?? "", "30-shop-policy.yaml");
-    writeFileSync(draft, readFileSync(draft, "utf8").replace(/ +# From shop\/web[^}]*}}[^}]*}\n/, ""));
+    writeFileSync(draft, readFileSync(draft, "utf8").replace(/.*# From shop\/web\n.*\n/, ""));
     await waitFor(() => /shop\/web -> shop\/api .* no longer connects/.test(output), { diagnostics: () => output });
   } finally {
     if (shell.exitCode === null) process.kill(-(shell.pid ?? assert.fail()), "SIGINT");

@@ -28,5 +28,5 @@ export { poolOf, sourceToRemotePod } from "./flow/node-source.ts";
 export { type Packet, endAddresses, parseProtocol, protocolNumber, protocolText, resolveFlow } from "./flow/packet.ts";
 export { isAssumedSlice, type SelectablePod, selectedSlices, StoredServices } from "./service/selected-slices.ts";
 export { podOwner } from "./flow/pod-owner.ts";
-export { allowingRule, labelChoices } from "./flow/missing-rule.ts";
+export { allowingRule } from "./flow/missing-rule.ts";
 export { NAMESPACE_NAME_LABEL, podsText } from "./flow/selector-text.ts";

@@ -9,18 +9,29 @@ const byName = ([a]: Label, [b]: Label): number => compareStrings(a, b);
 /** Labels that conventionally identify an application. */
 const IDENTITY = /^(?:app|k8s-app|component|app\.kubernetes\.io\/(?:name|instance|component))$/;
 /** Labels that differ between the replicas or versions of an application. */
-const VOLATILE = /(?:hash|uid|pod-name|-index|generation|revision|version|chart|job-name|run[-_]id)$/;
-/** A part of a name that is a number, a suffix from `generateName`, or a hash. */
-export const SERIAL: RegExp = /-(?:\d+|[b-df-hj-np-tv-xz24-9]{5,}|(?=[a-f]*\d)[\da-f]{4,})(?=-|$)/g;
+const VOLATILE =
+  /(?:hash|uid|pod-name|-index|generation|revision|version|chart|job-name|run[-_]id|\b(?:track|canary|colou?r|slot|commit))$/;
+/** Values that mark a release under any label, such as `role: canary` of Argo Rollouts or `job: migrate-1.2.3`. */
+const RELEASE = /^(?:canary|stable|blue|green|active|preview|v\d+|(?:.*-)?v?\d+(?:\.\d+){2})$/;
+/** Labels that every endpoint inherits from its namespace, service account and orchestrator. */
+const INHERITED = /^(?:pcns\.|pcsa\.|projectcalico\.org\/(?:namespace|serviceaccount|orchestrator)$)/;
+/** A part of a name that is a number, a version, a suffix from `generateName`, or a hash. */
+export const SERIAL: RegExp = /-(?:v?\d+(?:\.\d+)*|[b-df-hj-np-tv-xz24-9]{5,}|(?=[a-f]*\d)[\da-f]{4,})(?=-|$)/g;
 /** The pods that have such a label are named after their controller, whose name a person chose. */
 export const REVISION: RegExp = /(?:pod-template|controller-revision)-hash$/;
+
+/** Returns whether a label is the same in every replica, version and run of an application. */
+export function isStableLabel([name, value]: Label): boolean {
+  const isName = IDENTITY.test(name) || /\b(?:name|run)$/.test(name);
+  return !VOLATILE.test(name) && !INHERITED.test(name) && (isName || !RELEASE.test(value));
+}
 
 /**
  * Returns the subsets of a pod's labels that can select its application in every replica and version, shortest first.
  * Returns none if the pod has no such label.
  */
 export function identifyingLabels(labels: readonly Label[]): Label[][] {
-  const stable = labels.filter(([name]) => !VOLATILE.test(name));
+  const stable = labels.filter(isStableLabel);
   return [stable.filter(([name]) => IDENTITY.test(name)), stable].filter(({ length }) => length > 0);
 }
 

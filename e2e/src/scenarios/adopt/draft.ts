@@ -9,14 +9,29 @@ import { parseAllDocuments } from "yaml";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { bulrushctl, kubectl } from "../mistakes/clients.ts";
-import { type Call, CONNECTIONS, describeCall, DNS, EXTERNAL, HOST_NETWORK, isInShop, WORKLOADS } from "./shop.ts";
+import {
+  type Call,
+  CONNECTIONS,
+  describeCall,
+  DNS,
+  EXTERNAL,
+  HOST_NETWORK,
+  isInShop,
+  workloadOf,
+  WORKLOADS,
+} from "./shop.ts";
 
 /** The files in the control plane's directory. The guide names the first. */
 export const DRAFT_FILE = "shop.yaml";
 export const RECORD_FILE = "flows.json";
 
+/** The webhook names this many connections. */
+const MAX_WARNINGS = 5;
+const NODE_SUBNETS = ["192.168.77.0/24", "fd00:77::/64"];
+
 interface Selector {
-  readonly matchLabels: Readonly<Record<string, string>>;
+  readonly matchLabels?: Readonly<Record<string, string>>;
+  readonly matchExpressions?: readonly { readonly key: string; readonly values: readonly string[] }[];
 }
 
 interface Peer {
@@ -48,7 +63,11 @@ export function readDraft({ controlPlane }: Cluster): Policy[] {
   const text = readFileSync(join(controlPlane.directory, DRAFT_FILE), "utf8");
   const policies = parseAllDocuments(text).map((document) => document.toJS() as Policy);
   assert.deepEqual(
-    new Set(policies.map(({ metadata, spec }) => [`shop/${metadata.name}`, spec.podSelector])),
+    new Set(
+      policies
+        .filter(({ metadata }) => !metadata.name.startsWith("shared"))
+        .map(({ metadata, spec }) => [`shop/${metadata.name}`, spec.podSelector]),
+    ),
     new Set(WORKLOADS.filter(({ id }) => isInShop(id)).map(({ id, labels }) => [id, { matchLabels: labels }])),
   );
   return policies;
@@ -57,18 +76,35 @@ export function readDraft({ controlPlane }: Cluster): Policy[] {
 /** Returns the name that a rule's peer has in the tables. */
 function idOf({ podSelector, namespaceSelector, ipBlock }: Peer): string | undefined {
   if (ipBlock !== undefined) {
+    if (NODE_SUBNETS.includes(ipBlock.cidr)) return HOST_NETWORK;
     const address = /^(.*)\/(?:32|128)$/.exec(ipBlock.cidr)?.[1] ?? assert.fail(`${ipBlock.cidr} is not one host`);
     return Object.keys(EXTERNAL).find((host) => EXTERNAL[host]?.includes(address)) ?? HOST_NETWORK;
   }
-  const namespace = namespaceSelector?.matchLabels["kubernetes.io/metadata.name"] ?? "shop";
+  const namespace = namespaceSelector?.matchLabels?.["kubernetes.io/metadata.name"] ?? "shop";
   return [...WORKLOADS, DNS].find(
     ({ id, labels }) => id.startsWith(`${namespace}/`) && isDeepStrictEqual(podSelector, { matchLabels: labels }),
   )?.id;
 }
 
+function selectedBy({ matchLabels = {}, matchExpressions = [] }: Selector): string[] {
+  const terms = [...Object.entries(matchLabels).map(([key, value]) => ({ key, values: [value] })), ...matchExpressions];
+  return WORKLOADS.filter(
+    ({ id, labels }) => isInShop(id) && terms.every(({ key, values }) => values.includes(labels[key] ?? "")),
+  ).map(({ id }) => id);
+}
+
 /** Returns the calls that a rule allows, and asserts that it allows nothing else but DNS over TCP. */
 function callsOf(workload: string, { from, to, ports }: Rule): Call[] {
-  const peers = new Set((from ?? to ?? assert.fail(`A rule of ${workload} has no peers`)).map(idOf));
+  if (from === undefined && to === undefined) {
+    const {
+      nodePort,
+      ports: [port],
+    } = workloadOf(workload);
+    assert.ok(nodePort, `A rule of ${workload} has no peers`);
+    assert.deepEqual(ports, [{ protocol: "TCP", port }]);
+    return CONNECTIONS.filter((call) => call.to === workload && call.port === port);
+  }
+  const peers = new Set((from ?? to)?.map(idOf));
   return [...peers].flatMap((peer) =>
     ports.flatMap(({ protocol, port }) => {
       if (peer === DNS.id && protocol === "TCP" && port === 53) return [];
@@ -85,14 +121,14 @@ export function removalsOf(policies: readonly Policy[]): Removal[] {
       (policy.spec[direction] ?? []).map((rule, index, rules) => ({
         name: `${policy.metadata.name} spec.${direction}[${index}]`,
         policy: { ...policy, spec: { ...policy.spec, [direction]: rules.toSpliced(index, 1) } },
-        calls: callsOf(`shop/${policy.metadata.name}`, rule),
+        calls: selectedBy(policy.spec.podSelector).flatMap((id) => callsOf(id, rule)),
       })),
     ),
   );
 }
 
-/** Asserts that `output` reports exactly the calls of the removal as recorded connections that break. */
-function expectNamed({ name, calls }: Removal, reporter: string, output: string): void {
+/** Asserts that `output` reports exactly the calls of the removal as recorded connections that break, or `limit` of them. */
+function expectNamed({ name, calls }: Removal, reporter: string, output: string, limit = Infinity): void {
   const idOfName = (text = ""): string =>
     text.startsWith("node:")
       ? HOST_NETWORK
@@ -101,11 +137,9 @@ function expectNamed({ name, calls }: Removal, reporter: string, output: string)
     ([, from, to, protocol, port]) => `${idOfName(from)} -> ${idOfName(to)} ${protocol?.toLowerCase()}/${port}`,
   );
   const expected = new Set(calls.map(describeCall));
-  assert.deepEqual(
-    new Set(named),
-    expected,
-    `Without ${name}, ${reporter} must name ${[...expected].join()}:\n${output}`,
-  );
+  const message = `Without ${name}, ${reporter} must name ${[...expected].join()}:\n${output}`;
+  if (expected.size <= limit) assert.deepEqual(new Set(named), expected, message);
+  else assert.ok(named.length === limit && new Set(named).isSubsetOf(expected), message);
 }
 
 /**
@@ -138,7 +172,7 @@ export async function expectBreakage(cluster: Cluster, removals: readonly Remova
     expectNamed(removal, "diff --flows", out + err);
     await checkWebhook(quick, async () => {
       const { stderr } = await kubectl(cluster, "replace --dry-run=server -f -", removal.policy);
-      expectNamed(removal, "the webhook", stderr);
+      expectNamed(removal, "the webhook", stderr, MAX_WARNINGS);
       if (index === 0) progress(`kubectl, without ${removal.name}:\n${stderr}`);
     });
     if (quick && index > 0) continue;

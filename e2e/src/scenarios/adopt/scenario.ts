@@ -115,8 +115,7 @@ export async function adoptOn(
   await enforce(cluster, application, unobserved);
   await expectBreakage(cluster, removals, quick);
   // Neither the new pods nor the denied calls may change the draft.
-  await followGuide(cluster, "suggest-policies", { directory: cluster.controlPlane.directory });
-  assert.deepEqual(readDraft(cluster), policies);
+  assert.equal((await bulrushctl(cluster, "suggest -n shop")).stdout, "");
   await expectUnusedRule(cluster);
 
   // The control comes last, because its calls enter the record.

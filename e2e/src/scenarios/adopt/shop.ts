@@ -132,7 +132,6 @@ export function unobservedCalls(count: number, random: Random): Call[] {
   const betweenPods = CALLS.filter(({ from, to }) => [from, to].every((end) => pods.some(({ id }) => id === end)));
   const nearMisses = [
     UNANSWERED,
-    call("stranger", "shop/gateway", 8443, "node-port"),
     call("shop/payments", "stranger", EXTERNAL_PORT, "ipv4"),
     call("shop/payments", "customer", EXTERNAL_PORT, "ipv6"),
     call("shop/payments", "bank", SPARE_PORT, "ipv4"),
@@ -155,7 +154,10 @@ export function unobservedCalls(count: number, random: Random): Call[] {
   const taken = new Set(CALLS.map(describeCall));
   const chosen: Call[] = [];
   for (const each of [...nearMisses, ...shuffled.map((entry) => entry.each)]) {
-    if (!taken.has(describeCall(each)) && [each.from, each.to].some(isInShop)) chosen.push(each);
+    // The target of a node port admits any source.
+    const isPublic = CALLS.some(({ to, port, via }) => via === "node-port" && to === each.to && port === each.port);
+    const isDenied = isInShop(each.from) || (isInShop(each.to) && !isPublic);
+    if (isDenied && !taken.has(describeCall(each))) chosen.push(each);
     taken.add(describeCall(each));
   }
   assert.ok(chosen.length >= count);

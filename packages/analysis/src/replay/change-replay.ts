@@ -30,7 +30,7 @@ export interface BrokenConnection {
   readonly flow: RecordedFlow;
 }
 
-/** The lists start with answered connections, and then with the most frequent, so that scans come last. */
+/** The lists start with answered connections, and then with the most frequent. */
 export interface ReplayResult {
   readonly broken: readonly BrokenConnection[];
   readonly unknown: readonly BrokenConnection[];
@@ -38,7 +38,7 @@ export interface ReplayResult {
   readonly replayed: number;
   /** How many of them are denied both before and after the change. */
   readonly alreadyDenied: number;
-  /** How many of them are TCP attempts that never succeeded, and that the change may deny. They are in neither list. */
+  /** How many of them are not {@link realTraffic}, and that the change may deny. They are in neither list. */
   readonly neverConnected: number;
 }
 
@@ -47,6 +47,35 @@ const OUTCOMES = ["broken", "unknown", "kept", "already-denied"] as const;
 interface Finding {
   readonly outcome: (typeof OUTCOMES)[number];
   readonly cause: string;
+}
+
+/** One-way datagrams from one peer to more ports of another than this are a scan. */
+const MAX_ONE_WAY_PORTS = 5;
+/** A sender that keeps its socket is one connection. It outlives the kernel's timeout only if it goes on sending. */
+const MIN_STREAM_MS = 120_000;
+
+/**
+ * Returns the allowed flows that an application needs: answered ones, and one-way datagrams that were repeated. A
+ * refused connection, a single datagram and a scan have nothing to lose. Drafts and checks share this definition.
+ */
+export function realTraffic(all: readonly RecordedFlow[]): ReadonlySet<RecordedFlow> {
+  const allowed = all.filter(({ decision }) => decision.verdict === "allow");
+  const datagrams = allowed.filter(({ protocol }) => protocol !== "tcp" && protocol !== "sctp");
+  const pairs = Map.groupBy(
+    datagrams,
+    (flow) => `${peerName(flow.source)} ${flow.domain ?? peerName(flow.destination)}`,
+  );
+  const needed = [...pairs.values()].flatMap((pair) => {
+    const ports = [...Map.groupBy(pair, trafficOf).values()].map((flows) => ({ flows, ...totalsOf(flows) }));
+    const oneWay = ports.filter(({ answered }) => answered === 0).sort((a, b) => a.count - b.count);
+    // Beside a scan, a port counts only if it got far more than the typical one.
+    const noise = oneWay.length > MAX_ONE_WAY_PORTS ? 4 * (oneWay[oneWay.length >> 1]?.count ?? 0) : 1;
+    const isStream = ({ firstMs, lastMs }: RecordedFlow): boolean => lastMs - firstMs >= MIN_STREAM_MS;
+    return ports.flatMap(({ flows, count, answered }) =>
+      answered > 0 || count > noise || (count <= 1 && flows.some(isStream)) ? flows : [],
+    );
+  });
+  return new Set([...allowed.filter(({ answered }) => answered > 0), ...needed]);
 }
 
 /**
@@ -91,15 +120,16 @@ class ChangeReplay {
       const key = connectionKey(peerName(flow.source), flow);
       getOrInsert(this.#connections, key, () => []).push(flow);
     }
-    for (const flows of this.#connections.values()) {
+    const traffic = realTraffic(all);
+    for (const recorded of this.#connections.values()) {
+      const isFutile = !recorded.some((flow) => traffic.has(flow));
+      const flows = recorded.filter((flow) => isFutile || traffic.has(flow));
       const findings = flows.map((flow) => {
         const variants = labelVariants(flow).map((variant) => this.#compare(variant, flows));
         const [worst] = variants.sort((a, b) => OUTCOMES.indexOf(a.outcome) - OUTCOMES.indexOf(b.outcome));
         return { flow, ...(worst as Finding) };
       });
       const byOutcome = Object.groupBy(findings, ({ outcome }) => outcome);
-      // Unlike UDP, TCP cannot work one way, so a scan or a refused client has nothing to lose.
-      const isFutile = flows.every(({ protocol, answered }) => protocol === "tcp" && answered === 0);
       if (isFutile && (byOutcome.broken || byOutcome.unknown)) this.#neverConnected++;
       else if (byOutcome.broken) this.#found.broken.push(summarize(byOutcome.broken));
       else if (byOutcome.unknown) this.#found.unknown.push(summarize(byOutcome.unknown));
@@ -174,20 +204,22 @@ function trafficOf({ protocol, port, icmp }: RecordedFlow): string {
   return port === undefined ? name : `${name} ${port}`;
 }
 
+/** A connection that both ends recorded counts once. */
+function totalsOf(flows: readonly RecordedFlow[]): { count: number; answered: number } {
+  const ends = [...Map.groupBy(flows, ({ direction }) => direction).values()];
+  const total = (field: "count" | "answered"): number =>
+    Math.max(...ends.map((end) => end.reduce((sum, each) => sum + each[field], 0)));
+  return { count: total("count"), answered: total("answered") };
+}
+
 function summarize(findings: readonly (Finding & { readonly flow: RecordedFlow })[]): BrokenConnection {
   const flows = findings.map(({ flow }) => flow);
   const flow = flows.reduce((latest, each) => (each.lastMs > latest.lastMs ? each : latest));
-  const { egress = [], ingress = [] } = Object.groupBy(flows, ({ direction }) => direction);
-  const total = (field: "count" | "answered"): number => {
-    const sumOf = (end: readonly RecordedFlow[]): number => end.reduce((sum, each) => sum + each[field], 0);
-    return Math.max(sumOf(egress), sumOf(ingress));
-  };
   return {
     from: peerName(flow.source),
     to: flow.domain ?? peerName(flow.destination),
     traffic: trafficOf(flow),
-    count: total("count"),
-    answered: total("answered"),
+    ...totalsOf(flows),
     lastMs: flow.lastMs,
     causes: [...new Set(findings.map(({ cause }) => cause))].sort(),
     flow,

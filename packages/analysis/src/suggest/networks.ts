@@ -3,6 +3,7 @@ import {
   type Cidr,
   containsCidr,
   formatCidr,
+  isHostCidr,
   maskCidr,
   NOT_PUBLIC,
   outermostCidrs,
@@ -27,8 +28,22 @@ export function blockContains({ cidr, except = [] }: Block, address: Cidr): bool
   return containsCidr(cidr, address) && !except.some((hole) => containsCidr(hole, address));
 }
 
-export function blockText({ cidr, except }: Block): string {
-  return except === undefined ? formatCidr(cidr) : `all public IPv${cidr.family} addresses`;
+/**
+ * Returns the subnets that a new node is likely to join. A family has none if one of its subnets may hold pods, as on EKS.
+ *
+ * @param nodes The nodes' addresses, or their subnets if the Nodes state them. Otherwise, a /24 or /64 is assumed.
+ * @param pods Addresses and networks of pods.
+ */
+export function nodeSubnets(nodes: readonly Cidr[], pods: readonly Cidr[]): Cidr[] {
+  const unsafe = nodes.filter((node) => {
+    if (isHostCidr(node) && node.family === 4 && !isWithin(NOT_PUBLIC, node)) return true;
+    // The real subnet may be larger than an assumed one, and a pod may get any of its addresses.
+    const reach = isHostCidr(node) ? siteOf(node) : node;
+    return pods.some((pod) => containsCidr(reach, pod) || containsCidr(pod, reach));
+  });
+  const families = new Set(unsafe.map(({ family }) => family));
+  const safe = nodes.filter(({ family }) => !families.has(family));
+  return outermostCidrs(safe.map((node) => (isHostCidr(node) ? subnetOf(node) : node)));
 }
 
 /**
@@ -64,6 +79,6 @@ function subnetOf(cidr: Cidr): Cidr {
   return maskCidr({ ...cidr, prefixLength: Math.min(cidr.prefixLength, cidr.family === 4 ? 24 : 64) });
 }
 
-function isWithin(networks: readonly Cidr[], cidr: Cidr): boolean {
+export function isWithin(networks: readonly Cidr[], cidr: Cidr): boolean {
   return networks.some((network) => containsCidr(network, cidr));
 }

@@ -1,15 +1,33 @@
 /** Derives the rules of one workload and direction from the flows that were recorded there. */
 import { compareStrings, formatList } from "@bulrush/base";
-import { isHostCidr } from "@bulrush/ip";
+import { formatCidr, isHostCidr } from "@bulrush/ip";
 import { type FlowPeer, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { isDomainName } from "@bulrush/verdict";
-import { type Block, blockContains, blockText, MAX_LISTED, parseNetworks } from "./networks.ts";
+import { type Block, blockContains, isWithin, MAX_LISTED, parseNetworks } from "./networks.ts";
 import { isLinkLocal, isLookupAtNode, type Surroundings } from "./surroundings.ts";
-import { selects, type Term } from "./workloads.ts";
+import { isStableTerm, selects, type Term, termsOf } from "./workloads.ts";
 
 export const API_SERVER = "default/kubernetes";
-const FIRST_EPHEMERAL_PORT = 32_768;
-export const DNS: readonly Traffic[] = [
+/** Servers usually choose their data ports above this one, and few have a fixed port there. */
+const FIRST_DYNAMIC_PORT = 30_000;
+/** This many dynamic ports of one peer, each hardly used, become a range. */
+const MIN_RANDOM_PORTS = 4;
+
+/** Why a rule needs a review, and what to do. The most important come first. */
+export const REVIEWS = {
+  nodes:
+    "a new node will be denied, because no subnet is known that has only nodes and their tunnels. Draft again when you add a node",
+  names: "the addresses of a domain name may change. Omit --kind kubernetes to allow the name",
+  ports: "the server seems to choose its ports, and the next one will be denied. Replace them with its port range",
+  range: "ports that the server seems to choose became a range. Replace it with the server's configured range",
+  wide: "many addresses became networks. Narrow them to those that you need",
+  namespace: "you may not read the peer's labels, so its whole namespace is allowed. Ask its owner for a selector",
+  endpoints: "the endpoints of a Service could not be read. Add those that were not observed",
+  subnet: "the Nodes do not state the size of their subnet. Correct it if it is not a /24 or /64",
+  addresses: "no domain name was recorded. If the addresses can change, restart the client and draft again",
+} as const;
+
+const DNS: readonly Traffic[] = [
   { protocol: "udp", port: 53 },
   { protocol: "tcp", port: 53 },
 ];
@@ -21,8 +39,9 @@ export interface Traffic {
   readonly icmpType?: number | undefined;
 }
 
-/** Pods that match any of some selectors, networks, or a domain name. */
+/** Pods that match any of some selectors, networks, a domain name, or anyone. */
 export type Peers =
+  | { readonly anyone: true }
   | { readonly namespace: string; readonly selectors: readonly (readonly Term[])[] }
   | { readonly blocks: readonly Block[] }
   | { readonly domain: string };
@@ -32,12 +51,21 @@ export interface Rule {
   readonly traffic: readonly Traffic[];
   /** Names the peers. */
   readonly comment: string;
-  /** How the rule allows more, or less, than its reader would expect. */
-  readonly warnings: readonly string[];
+  readonly reviews: readonly (keyof typeof REVIEWS)[];
+  /** The flows for which the rule was drafted. */
+  readonly flows: readonly RecordedFlow[];
 }
+
+type RulePeers = Pick<Rule, "peers" | "comment" | "reviews">;
 
 export function remoteEnd(flow: RecordedFlow): FlowPeer {
   return flow.direction === "egress" ? flow.destination : flow.source;
+}
+
+/** Returns the name by which a Calico rule can allow a flow. */
+export function domainOf({ direction, domain = "", destination, service }: RecordedFlow): string | undefined {
+  const isExternal = direction === "egress" && destination.kind === "external" && !isLinkLocal(destination.address);
+  return isExternal && service === undefined && isDomainName(domain) ? domain : undefined;
 }
 
 /**
@@ -46,33 +74,34 @@ export function remoteEnd(flow: RecordedFlow): FlowPeer {
  * @param hasDomains Whether the policy's kind can have domain names.
  */
 export function rulesFor(flows: readonly RecordedFlow[], around: Surroundings, hasDomains: boolean): Rule[] {
-  const domainOf = ({ direction, domain = "", destination, service }: RecordedFlow): string | undefined => {
-    const isExternal = direction === "egress" && destination.kind === "external" && !isLinkLocal(destination.address);
-    return hasDomains && isExternal && service === undefined && isDomainName(domain) ? domain : undefined;
-  };
+  const nameOf = (flow: RecordedFlow): string | undefined => (hasDomains ? domainOf(flow) : undefined);
   const alike = Map.groupBy(flows, (flow) => {
     const peer = remoteEnd(flow);
     const who = peer.namespace === undefined ? peer.kind : [peerName(peer), around.workloads.of(peer)?.identity];
-    const via = [flow.domain, flow.service && (flow.service.name ?? "")];
+    const via = [flow.domain, flow.service && (flow.service.name ?? ""), isPublic(flow, around)];
     return JSON.stringify([who, via, flow.ipVersion, isLinkLocal(peer.address), trafficOf(flow)]);
   });
+  const peersOf = (group: readonly RecordedFlow[], flow: RecordedFlow): RulePeers => {
+    const domain = nameOf(flow);
+    if (domain !== undefined) return { peers: { domain }, comment: domain, reviews: [] };
+    if (isPublic(flow, around))
+      return { peers: { anyone: true }, comment: "anywhere, because outside clients use this port", reviews: [] };
+    return podPeers(group, around) ?? addressPeers(group, around);
+  };
   const parts = [...alike.values()].map((group) => {
     const flow = group[0] as RecordedFlow;
-    const domain = domainOf(flow);
-    const traffic = trafficOf(flow);
-    if (domain !== undefined) return { peers: { domain }, comment: domain, warnings: [], traffic, group };
-    return { ...(podPeers(flow, around) ?? addressPeers(group, around)), traffic, group };
+    return { ...peersOf(group, flow), traffic: trafficOf(flow), flows: group };
   });
   const rules = [...Map.groupBy(parts, ({ peers }) => JSON.stringify(peers))]
     // Shorter lists of peers come first, so that they are dropped in favor of longer ones.
     .sort(([a], [b]) => a.length - b.length || compareStrings(a, b))
-    .map(([, same]) => ({ ...merge(same), flows: same.flatMap(({ group }) => group) }));
+    .map(([, same]) => merge(same));
   const kept = new Set(rules);
   for (const rule of rules) {
     const heirs = rule.flows.map((flow) =>
-      kept.values().find((other) => other !== rule && allows(other, flow, domainOf(flow))),
+      kept.values().find((other) => other !== rule && allows(other, flow, nameOf(flow))),
     );
-    if (heirs.includes(undefined)) continue;
+    if (heirs.includes(undefined) || "anyone" in rule.peers) continue;
     kept.delete(rule);
     for (const [i, flow] of rule.flows.entries()) heirs[i]?.flows.push(flow);
   }
@@ -89,90 +118,116 @@ function trafficOf({ protocol, port, icmp }: RecordedFlow): readonly Traffic[] {
   return isDns ? DNS : [{ protocol, port, icmpType: icmp?.type }];
 }
 
-function podPeers(flow: RecordedFlow, { workloads, services }: Surroundings): Omit<Rule, "traffic"> | undefined {
-  const { namespace } = remoteEnd(flow);
+/** Returns whether a flow came from outside through a node port or load balancer, directly or through another node. */
+function isPublic(flow: RecordedFlow, { services, workloads }: Surroundings): boolean {
+  const { direction, source, destination, service } = flow;
+  const mayBeForwarded = source.kind === "node" && source.name !== flow.node && service === undefined;
+  if (direction === "egress" || (source.kind !== "external" && !mayBeForwarded)) return false;
+  if (service !== undefined) return services.get(service.name ?? "")?.isExposed ?? true;
+  const names = destination.ports?.flatMap(({ name, port }) => (port === flow.port ? name : [])) ?? [];
+  const ports: unknown[] = [flow.port, ...names];
+  return services
+    .values()
+    .some(
+      ({ isExposed, isLocal, backends, targets }) =>
+        isExposed &&
+        !(isLocal && mayBeForwarded) &&
+        backends.some((backend) => backend === workloads.of(destination)) &&
+        targets.some(({ protocol, port }) => protocol === flow.protocol && ports.includes(port)),
+    );
+}
+
+/** @param flows Flows with the same workload and Service. */
+function podPeers(flows: readonly RecordedFlow[], { workloads, services }: Surroundings): RulePeers | undefined {
+  const flow = flows[0] as RecordedFlow;
+  const { namespace, labels } = remoteEnd(flow);
   if (namespace === undefined) return undefined;
   const workload = workloads.of(remoteEnd(flow));
   if (workload === undefined) {
-    const warnings = [
-      `you may not read the pods of namespace ${namespace}, so a rule allows its ports for all of them`,
-    ];
-    return { peers: { namespace, selectors: [[]] }, comment: `any pod in ${namespace}`, warnings };
+    const peers = { namespace, selectors: [termsOf(Object.entries(labels ?? {}))] };
+    return { peers, comment: labels ? namespace : `any pod in ${namespace}`, reviews: labels ? [] : ["namespace"] };
   }
   // The next connection to the Service may reach another backend.
-  const backends = flow.direction === "egress" ? services.get(flow.service?.name ?? "")?.backends : undefined;
-  const all = workloads.in(namespace).filter((each) => each === workload || backends?.includes(each));
-  const selectors = distinct(all.map((each) => workloads.selector(each)));
-  const warnings = all
-    .filter(({ identity }) => identity.length === 0)
-    .map(({ name }) => `the peer ${namespace}/${name} has no lasting label, so its rule also allows pods like it`);
-  return {
-    peers: { namespace, selectors },
-    comment: formatList(all.map(({ name }) => `${namespace}/${name}`)),
-    warnings,
-  };
+  const service = flow.direction === "egress" ? services.get(flow.service?.name ?? "") : undefined;
+  const { backends = [], terms = [] } = service ?? {};
+  const all = workloads.in(namespace).filter((each) => each === workload || backends.includes(each));
+  const isLasting =
+    terms.length > 0 &&
+    terms.every(isStableTerm) &&
+    flows.every((each) => selects(terms, each.destination.labels ?? {}));
+  const selectors = isLasting ? [terms] : distinct(all.map((each) => workloads.selector(each)));
+  const comment = formatList(all.map(({ name }) => `${namespace}/${name}`));
+  return { peers: { namespace, selectors }, comment, reviews: [] };
 }
 
 /** @param flows Flows that differ only in the address of the peer. */
-function addressPeers(flows: readonly RecordedFlow[], around: Surroundings): Omit<Rule, "traffic"> {
+function addressPeers(flows: readonly RecordedFlow[], around: Surroundings): RulePeers {
   const flow = flows[0] as RecordedFlow;
   const observed = flows.map((each) => networkOf(remoteEnd(each)));
-  const { comment, others = [], warning } = relatedAddresses(flow, observed, around);
+  const { comment, others = [], review } = relatedAddresses(flow, observed, around);
   const addresses = parseNetworks([...observed, ...others]).filter(({ family }) => family === flow.ipVersion);
   const blocks = around.cover(addresses);
-  const wide = blocks.filter(({ cidr }) => !isHostCidr(cidr)).map(blockText);
-  const widening = wide.length > 0 && `widened ${addresses.length} addresses to ${formatList(wide)}`;
-  return { peers: { blocks }, comment, warnings: [warning, widening].flatMap((text) => text || []) };
+  const isWide = blocks.some(({ cidr }) => !isHostCidr(cidr) && !isWithin(around.nodes.subnets, cidr));
+  return { peers: { blocks }, comment, reviews: [...(review ? [review] : []), ...(isWide ? ["wide" as const] : [])] };
 }
 
-/** Returns the addresses that the same peer has after a failover, or after either end has moved to another node. */
+/** Returns the addresses that the same peer has after a failover, on another node, or on a new one. */
 function relatedAddresses(
   flow: RecordedFlow,
   observed: readonly string[],
-  { services, nodes, hasNodes }: Surroundings,
-): { readonly comment: string; readonly others?: Iterable<string>; readonly warning?: string } {
+  { services, nodes }: Surroundings,
+): { readonly comment: string; readonly others?: Iterable<string>; readonly review?: keyof typeof REVIEWS } {
   const { kind, address } = remoteEnd(flow);
-  const name = flow.service?.name;
-  const service = services.get(name ?? "");
-  const warning = hasNodes
-    ? "a rule lists the addresses of the current nodes; update it when you add a node"
-    : "the Nodes could not be read, so a rule lists only the node addresses in the record; add those of the other nodes and their tunnels";
+  const name = flow.direction === "egress" ? flow.service?.name : undefined;
+  const subnets = nodes.subnets.map(formatCidr);
   if (isLinkLocal(address)) return { comment: "a link-local address" };
-  if (flow.direction === "ingress") {
-    if (kind === "node") return { comment: "nodes and host-network pods", others: nodes.all, warning };
-    if (flow.service === undefined || service?.isLocal === true) return { comment: "external clients" };
-    return { comment: "external clients, and the nodes that forward them", others: nodes.all, warning };
-  }
   // A cache at an address that no Node lists, such as a cluster IP, has that address on every node.
-  if (isLookupAtNode(flow) && hasNodes && !observed.some((each) => nodes.all.has(each)))
+  if (isLookupAtNode(flow) && nodes.own.size > 0 && !observed.some((each) => nodes.all.has(each)))
     return { comment: "the node's resolver" };
   if (kind === "node" && name !== API_SERVER) {
-    const others = observed.every((each) => nodes.own.has(each)) ? nodes.own : nodes.all;
-    return { comment: "nodes and host-network pods", others, warning };
+    const isOwn = flow.direction === "egress" && observed.every((each) => nodes.own.has(each));
+    const related = {
+      comment: "nodes and host-network pods",
+      others: [...(isOwn ? nodes.own : nodes.all), ...subnets],
+    };
+    if (!parseNetworks(observed).every((cidr) => isWithin(nodes.subnets, cidr))) return { ...related, review: "nodes" };
+    return nodes.hasPrefixes ? related : { ...related, review: "subnet" };
   }
   if (name !== undefined) {
     const comment = name === API_SERVER ? "the API server" : `Service ${name}`;
-    if (service?.endpoints.length) return { comment, others: service.endpoints };
-    return { comment, warning: `the endpoints of Service ${name} could not be read; add those that were not observed` };
+    const endpoints = services.get(name)?.endpoints ?? [];
+    if (kind !== "node") return { comment, others: endpoints, ...(endpoints.length === 0 && { review: "endpoints" }) };
+    // An assumed subnet is no reason to open the API server's port on every node.
+    if (nodes.hasPrefixes && subnets.length > 0) return { comment, others: [...endpoints, ...subnets] };
+    return { comment, others: endpoints, review: endpoints.length > 0 ? "nodes" : "endpoints" };
   }
-  if (flow.domain === undefined) return { comment: "external addresses" };
-  return { comment: flow.domain, warning: `the addresses of ${flow.domain} may change; --kind calico allows the name` };
+  if (flow.direction === "ingress") return { comment: "external clients" };
+  return { comment: flow.domain ?? "external addresses", review: flow.domain === undefined ? "addresses" : "names" };
 }
 
 /** Merges rules that have the same peers. */
-function merge(rules: readonly Rule[]): Rule {
-  const warnings = rules.flatMap((rule) => rule.warnings);
+function merge(rules: readonly Rule[]): Rule & { flows: RecordedFlow[] } {
+  const reviews = rules.flatMap((rule) => rule.reviews);
+  const flows = rules.flatMap((rule) => rule.flows);
+  const frequent = new Set(flows.filter(({ count }) => count > 2).map(({ port }) => port));
   const sorted = distinct(rules.flatMap((rule) => rule.traffic)).sort((a, b) => (a.port ?? 0) - (b.port ?? 0));
   const traffic = [...Map.groupBy(sorted, ({ protocol }) => protocol)].flatMap(([protocol, all]) => {
-    const ephemeral = all.filter(({ port = 0 }) => port >= FIRST_EPHEMERAL_PORT);
-    if (ephemeral.length <= MAX_LISTED) return all;
-    const [port, endPort] = [ephemeral[0]?.port, ephemeral.at(-1)?.port];
-    warnings.push(`widened ${ephemeral.length} ports to the range ${port}-${endPort}`);
-    return [...all.slice(0, -ephemeral.length), { protocol, port, endPort }];
+    const ports = all.flatMap(({ port = 0 }) => (port > 1023 ? port : []));
+    const rare = ports.filter((port) => ports.length > MAX_LISTED || !frequent.has(port));
+    const random = rare.filter((port) => port >= FIRST_DYNAMIC_PORT);
+    if (random.length < MIN_RANDOM_PORTS) {
+      if (random.length > 1 || rare.length > MIN_RANDOM_PORTS) reviews.push("ports");
+      return all;
+    }
+    reviews.push("range");
+    // The next port may be beyond those seen so far, and configured ranges have round limits.
+    const first = Math.floor((random[0] ?? 0) / 1000) * 1000;
+    const endPort = Math.min(65_535, Math.ceil((random.at(-1) ?? 0) / 1000) * 1000);
+    return [...all.filter(({ port = 0 }) => port < first || port > endPort), { protocol, port: first, endPort }];
   });
   const names = formatList(distinct(rules.map(({ comment }) => comment)));
-  const comment = traffic.every((each) => DNS.includes(each)) ? `${names} (DNS)` : names;
-  return { peers: (rules[0] as Rule).peers, traffic, comment, warnings: distinct(warnings) };
+  const comment = flows.every(isLookup) ? `${names} (DNS)` : names;
+  return { peers: (rules[0] as Rule).peers, traffic, comment, reviews: distinct(reviews), flows };
 }
 
 /** Returns whether a rule allows a flow for good. An address does not stand for a pod or a domain name. */
@@ -184,6 +239,7 @@ function allows({ peers, traffic }: Rule, flow: RecordedFlow, domain: string | u
       protocol === flow.protocol && port <= used && used <= endPort && icmpType === flow.icmp?.type,
   );
   if (!hasTraffic) return false;
+  if ("anyone" in peers) return true;
   if ("domain" in peers) return peers.domain === domain;
   if ("namespace" in peers)
     return peers.namespace === namespace && peers.selectors.some((terms) => selects(terms, labels));

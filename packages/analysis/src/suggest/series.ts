@@ -1,7 +1,13 @@
 /** Recognizes the pods and Jobs that an operator creates one by one, such as db-1 and db-2, or backup-x7k2p. */
 import type { StringMap } from "@bulrush/model";
-import { REVISION, SERIAL } from "@bulrush/proto/flows";
-import { labelChoices } from "@bulrush/verdict";
+import { identifyingLabels, REVISION, SERIAL } from "@bulrush/proto/flows";
+
+/** Every pod of a Job has these labels, with a value that changes with each run. */
+export const JOB_LABELS: readonly string[] = ["job-name", "batch.kubernetes.io/job-name"];
+
+export function isJob(labels: StringMap): boolean {
+  return JOB_LABELS.some((name) => name in labels);
+}
 
 export interface NamedPod {
   readonly namespace: string;
@@ -20,8 +26,8 @@ export function findSeries(pods: readonly NamedPod[]): ReadonlyMap<NamedPod, Nam
   for (const group of groups.values()) {
     const { namespace, name, labels } = group[0] as NamedPod;
     const common = Object.entries(labels).filter(([key, value]) => group.every((pod) => pod.labels[key] === value));
-    if (labelChoices(common).length === 0) continue;
-    const isRenamed = group.some((pod) => pod.name !== name);
+    if (identifyingLabels(common).length === 0) continue;
+    const isRenamed = isJob(labels) || group.some((pod) => pod.name !== name);
     const shared = { namespace, name: isRenamed ? name.replace(SERIAL, "") : name, labels: Object.fromEntries(common) };
     for (const pod of group) series.set(pod, shared);
   }
@@ -30,6 +36,6 @@ export function findSeries(pods: readonly NamedPod[]): ReadonlyMap<NamedPod, Nam
 
 /** Returns the labels that identify an application by convention, such as "app=web". */
 export function conventionalLabels(labels: StringMap): string[] {
-  const conventional = labelChoices(Object.entries(labels)).at(-2) ?? [];
+  const conventional = identifyingLabels(Object.entries(labels)).at(-2) ?? [];
   return conventional.map((label) => label.join("=")).sort();
 }

@@ -10,7 +10,7 @@ import { suggestPolicies } from "./suggest.ts";
 
 interface Selector {
   matchLabels?: Record<string, string>;
-  matchExpressions?: { key: string; operator: "NotIn" | "Exists" | "DoesNotExist"; values?: string[] }[];
+  matchExpressions?: { key: string; operator: "In" | "NotIn" | "Exists" | "DoesNotExist"; values?: string[] }[];
 }
 interface Peer {
   podSelector?: Selector;
@@ -33,7 +33,9 @@ function matches({ matchLabels = {}, matchExpressions = [] }: Selector = {}, lab
   return (
     Object.entries(matchLabels).every(([key, value]) => labels[key] === value) &&
     matchExpressions.every(({ key, operator, values = [] }) =>
-      operator === "NotIn" ? !values.some((value) => value === labels[key]) : key in labels === (operator === "Exists"),
+      operator.endsWith("In")
+        ? values.some((value) => value === labels[key]) === (operator === "In")
+        : key in labels === (operator === "Exists"),
     )
   );
 }
@@ -93,7 +95,8 @@ function* randomFlows(choose: Choices): Generator<RecordedFlow> {
   for (const source of peers)
     for (const destination of peers.filter((peer) => peer !== source))
       for (const [protocol, port] of [["tcp", 80] as const, ["tcp", 81] as const, ["udp", 80] as const]) {
-        const answered = choose.chance(0.15) ? 1 : 0;
+        // Most pods use one port of one address, which calls for shared policies.
+        const answered = choose.chance(destination.name === "192.0.2.1" && port === 81 ? 0.9 : 0.15) ? 1 : 0;
         const decision = {
           verdict: choose.chance(0.2) ? "deny" : "allow",
           tier: "",
@@ -101,17 +104,18 @@ function* randomFlows(choose: Choices): Generator<RecordedFlow> {
           rule: null,
           by: "",
         } as const;
-        const totals = { count: 1, answered, firstMs: 0, lastMs: 0, node: "a" };
+        const totals = { count: choose.chance(0.1) ? 9 : 1, answered, firstMs: 0, lastMs: 0, node: "a" };
         for (const direction of ["egress", "ingress"] as const)
           yield { direction, source, destination, ipVersion: 4, protocol, port, decision, ...totals };
       }
 }
 
-test("after a rollout, a draft allows exactly the answered flows, and needs each of its rules", () => {
+test("after a rollout, a draft allows exactly the real traffic, and needs each of its rules", () => {
   const choose = new Choices(testRandom);
   const state = { resources: [], updates: convertResources([]).updates };
   const input = { namespace: "shop", kind: "kubernetes", fromMs: 0, state } as const;
-  const works = ({ answered, decision }: RecordedFlow): boolean => answered > 0 && decision.verdict === "allow";
+  const works = ({ answered, count, protocol, decision }: RecordedFlow): boolean =>
+    (answered > 0 || (protocol === "udp" && count > 1)) && decision.verdict === "allow";
   for (let round = 0; round < (IS_LONG ? 500 : 20); round++) {
     const flows = [...randomFlows(choose)].filter((flow) => endsOf(flow)[0].namespace === "shop");
     const { yaml, broken, problems } = suggestPolicies({ ...input, flows });
@@ -120,12 +124,15 @@ test("after a rollout, a draft allows exactly the answered flows, and needs each
     const specs = parseManifest(yaml, "draft").resources.map(({ resource }) => resource.spec as Spec);
     const working = flows.filter(works);
     const active = new Set(working.map((flow) => endsOf(flow)[0]));
-    assert.equal(specs.length, active.size, yaml);
+    assert.equal(yaml.match(/^ {2}name: w/gm)?.length ?? 0, active.size, yaml);
     for (const flow of flows) {
       const expected = works(flow) || !active.has(endsOf(flow)[0]);
       assert.equal(isAllowed(specs, afterRollout(flow)), expected, `${JSON.stringify(flow)}\n${yaml}`);
     }
     for (const rule of specs.flatMap(({ ingress = [], egress = [] }) => [...ingress, ...egress]))
       assert.ok(!working.every((flow) => isAllowed(specs, flow, rule)), `${JSON.stringify(rule)}\n${yaml}`);
+    const { resources } = parseManifest(yaml, "draft");
+    const applied = { resources, updates: convertResources(resources).updates };
+    assert.equal(suggestPolicies({ ...input, flows, state: applied }).yaml, "", yaml);
   }
 });

@@ -2,22 +2,25 @@ import { compareStrings, formatList } from "@bulrush/base";
 import { isStaged } from "@bulrush/calc";
 import { convertResources, formatProblem } from "@bulrush/convert";
 import { parseManifest } from "@bulrush/datastore/manifests";
-import { parseAddress } from "@bulrush/ip";
+import { formatAddress, isHostCidr, parseAddress } from "@bulrush/ip";
 import { hasPorts, objectName, type Policy, type Update } from "@bulrush/model";
-import { type FlowPeer, labelVariants, localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type FlowPeer, labelVariants, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import { protocolText } from "@bulrush/verdict";
-import { type BrokenConnection, replayChange } from "../replay/change-replay.ts";
-import { Replayer } from "../replay/replayer.ts";
+import { realTraffic, replayChange } from "../replay/change-replay.ts";
+import type { Replayer } from "../replay/replayer.ts";
 import { blindSpots, flowText, listed, type Subject } from "./blind-spots.ts";
-import { flowsToOtherBackends, unrecordedDnsRule } from "./expected.ts";
+import { EarlierDraft } from "./earlier-draft.ts";
+import { flowsToOtherBackends, lookupsAtNextStart } from "./expected.ts";
+import { type OwnPolicy, withFreeNames, withSharedRules } from "./policies.ts";
 import { type DraftPolicy, policyYaml } from "./policy-yaml.ts";
-import { remoteEnd, rulesFor } from "./rules.ts";
+import { domainOf, isLookup, remoteEnd, type Rule, rulesFor } from "./rules.ts";
 import { type KnownState, type Surroundings, surroundingsOf } from "./surroundings.ts";
 import { selectsAnyPod } from "./workloads.ts";
 
 export interface SuggestInput {
   readonly namespace: string;
-  readonly kind: DraftPolicy["kind"];
+  /** The only kind to draft. By default, Calico policies have what Kubernetes ones cannot say. */
+  readonly kind?: DraftPolicy["kind"] | undefined;
   /** The flows with either end in the namespace, in any order. */
   readonly flows: readonly RecordedFlow[];
   /** The start of the observed period, in Unix milliseconds. */
@@ -27,14 +30,16 @@ export interface SuggestInput {
 
 /** The messages contain text from nodes, which the caller must escape. */
 export interface Draft {
-  /** One document per policy. */
+  /** One document for each policy that is new or changed. */
   readonly yaml: string;
   readonly policies: number;
+  /** The number of workloads that have traffic. */
+  readonly workloads: number;
   /** Why the draft would be refused, such as an exceeded budget. */
   readonly problems: readonly string[];
-  /** The answered connections that the state allows, and would deny with the draft. */
+  /** The connections that the state allows, and would deny with the draft. */
   readonly broken: readonly string[];
-  /** Warnings about traffic that the record cannot show, and rules that allow more than was observed. */
+  /** What the reader should do about the limits of the record and of the rules, the most important first. */
   readonly warnings: readonly string[];
   /** The flows that have no rule on purpose. */
   readonly notes: readonly string[];
@@ -42,79 +47,80 @@ export interface Draft {
 
 const PROTOCOLS: ReadonlySet<string> = new Set(Array.from({ length: 255 }, (_, i) => protocolText(i + 1)));
 
-/** Why a flow has no rule. */
+/** Why a flow has no rule. A reason without a text needs no attention. */
 const OMISSIONS = {
+  ignored: "",
   denied: "No rule for connections that were denied, or that the current policies deny",
-  dropped: "No rule for packets that a built-in rule dropped, which no policy can allow",
-  unanswered: "No rule for connections that got no reply. Add one if this is one-way UDP, such as metrics or logs",
-  unknown: "No rule for addresses that may have been a pod's",
-  untrusted: "No rule for flows that are incomplete, or whose node is not known to have run the workload",
-  local:
-    "No rule for connections from a pod itself or from its own node, which need none. Add one if the client can be another replica or run on another node",
+  uncertain: "No rule for flows with an unknown or unverified end. Add rules, or exclude them with --since",
+  stray: "No rule for datagrams that got no reply and were not repeated, or look like a scan. Add one if you need",
+  local: "No rule for clients on a pod's own node, which need none. Add one if they can run on another node",
 };
 
 /** Drafts the policies of a namespace, and replays the flows against them. See docs/design/flows.md. */
 export function suggestPolicies(input: SuggestInput): Draft {
   const { namespace, state } = input;
-  const flows = input.flows.flatMap(labelVariants);
-  const current = new Replayer(state);
+  const traffic = realTraffic(input.flows);
+  const variants = new Map(input.flows.flatMap((flow) => labelVariants(flow).map((each) => [each, traffic.has(flow)])));
+  const flows = [...variants.keys()];
   const around = surroundingsOf(state, flows.filter(isTrusted));
+  const earlier = new EarlierDraft(namespace, state);
+  const isAllowed = (flow: RecordedFlow): boolean => !earlier.isDeniedByOthers(flow);
   // The far end of a flow is only the word of another node.
   const own = flows.filter((flow) => localEnd(flow).kind === "workload" && localEnd(flow).namespace === namespace);
-  const byOmission = Map.groupBy(own, (flow) => omissionOf(flow, current));
+  const byOmission = Map.groupBy(
+    own,
+    (flow) => omissionOf(flow, variants.get(flow) === true, around) ?? (isAllowed(flow) ? undefined : "denied"),
+  );
   const usable = byOmission.get(undefined) ?? [];
-  const expected = flowsToOtherBackends(usable, flows, around, current);
+  const expected = flowsToOtherBackends(usable, flows, around).filter(isAllowed);
+  const egress = usable.filter((flow) => flow.direction === "egress" && isLookup(flow));
+  const lookups = [
+    ...new Map(egress.map((flow) => [`${flow.destination.address} ${flow.service?.name}`, flow])).values(),
+  ];
   const subjects = subjectsOf(namespace, [...usable, ...expected], around).map((subject) => ({
     ...subject,
-    dns: unrecordedDnsRule(subject, input.fromMs, around, current),
+    flows: [...subject.flows, ...lookupsAtNextStart(subject, input.fromMs, lookups, around).filter(isAllowed)],
   }));
-  const policies = withUniqueNames(subjects.flatMap((subject) => policiesOf(subject, input, around)));
-  const yaml = policies.map(policyYaml).join("---\n");
+  const unshared = subjects.flatMap((subject) => policiesOf(subject, input, around, earlier));
+  const policies = withFreeNames(withSharedRules(unshared, around.workloads.in(namespace)), earlier.taken, state);
+  const yaml = policies.map((policy) => policyYaml(policy, namespace)).join("---\n");
 
   const parsed = parseManifest(yaml, "draft");
   const converted = convertResources(parsed.resources);
   const added = converted.updates.filter(({ key }) => key.type === "Policy");
   const paths = new Set(added.map(({ path }) => path));
-  const { replaced = [], kept = [] } = Object.groupBy(state.updates, ({ path }) =>
-    paths.has(path) ? "replaced" : "kept",
-  );
-  const answered = flows.filter((flow) => flow.answered > 0);
-  const { broken, unknown } = replayChange(state, { updates: [...kept, ...added] }, answered);
-  // A rule for one node lists all of them.
+  const after = [...state.updates.filter(({ path }) => !paths.has(path)), ...added];
+  const { broken, unknown } = replayChange(state, { updates: after }, input.flows);
+  // A rule for one node is for all of them.
   const textOf = (flow: RecordedFlow): string => flowText(flow).replace(/^node:\S+/, "a node");
-  const isProbe = ({ source, destination, node, protocol, port = 0 }: RecordedFlow): boolean =>
-    peerName(source) === `node:${node}` &&
-    protocol === "tcp" &&
-    around.workloads.of(destination)?.probePorts?.includes(port) === true;
   const drafted = new Set(usable.map(textOf));
-  const omitted = (reason: keyof typeof OMISSIONS): string[] => {
-    const texts = (byOmission.get(reason) ?? []).filter((flow) => !isProbe(flow)).map(textOf);
-    return listed(OMISSIONS[reason], new Set(texts).difference(drafted));
-  };
+  const omitted = (reason: keyof typeof OMISSIONS, more: readonly RecordedFlow[] = []): string[] =>
+    listed(OMISSIONS[reason], new Set([...(byOmission.get(reason) ?? []), ...more].map(textOf)).difference(drafted));
   return {
     yaml,
     policies: policies.length,
+    workloads: subjects.length,
     problems: [...parsed.problems, ...converted.problems]
       .filter(({ severity }) => severity === "error")
       .map(formatProblem),
-    broken: broken.map(brokenText),
+    broken: broken.map(({ flow }) => flowText(flow)),
     notes: omitted("denied"),
     warnings: [
-      ...(["unanswered", "unknown", "untrusted", "local"] as const).flatMap(omitted),
-      ...listed(
-        "The replay cannot tell whether the draft allows",
-        unknown.map(({ flow }) => flowText(flow)),
+      ...omitted(
+        "uncertain",
+        unknown.map(({ flow }) => flow),
       ),
       ...listed(
-        "Rules also allow clients that have so far reached only other backends of a Service",
-        expected.map(textOf),
+        "New rules allow what the applied draft denies. If you denied it on purpose, delete them or use --since",
+        usable.filter((flow) => earlier.isDenied(flow)).map(textOf),
       ),
       ...blindSpots(input, subjects, policies, around),
+      ...omitted("local"),
+      ...omitted("stray"),
       ...listed(
-        "Applying the draft replaces",
-        replaced.flatMap(({ key }) => (key.type === "Policy" ? objectName(key) : [])),
+        "Other policies stay in effect and may allow more. Review",
+        allowingPolicies(earlier.others, subjects, earlier.current),
       ),
-      ...listed("Existing policies stay in effect and may allow more", allowingPolicies(kept, subjects, current)),
     ],
   };
 }
@@ -132,16 +138,19 @@ function isTrusted({ unverified, source, destination, protocol, port = 0 }: Reco
   return !unverified && PROTOCOLS.has(protocol) && isValidPort && [source, destination].every(isWellFormed);
 }
 
-function omissionOf(flow: RecordedFlow, current: Replayer): keyof typeof OMISSIONS | undefined {
-  const { source, destination, decision } = flow;
-  if (decision.verdict === "deny") return decision.builtIn === undefined ? "denied" : "dropped";
-  if (flow.answered === 0) return "unanswered";
-  if (!isTrusted(flow)) return "untrusted";
-  if (remoteEnd(flow).kind === "unknown") return "unknown";
+function omissionOf(
+  flow: RecordedFlow,
+  isTraffic: boolean,
+  { workloads }: Surroundings,
+): keyof typeof OMISSIONS | undefined {
+  const { source, destination, decision, protocol, port = 0 } = flow;
+  if (decision.verdict === "deny") return decision.builtIn === undefined ? "denied" : "ignored";
+  if (!isTraffic) return protocol === "udp" ? "stray" : "ignored";
+  if (!isTrusted(flow) || remoteEnd(flow).kind === "unknown") return "uncertain";
   // The kubelet does not probe through a Service, so such a client may also run elsewhere.
-  if (source.kind === "node" && source.name === flow.node && flow.service === undefined) return "local";
-  if (source.address === destination.address && decision.policy === "") return "local";
-  return current.replay(flow).verdict === "deny" ? "denied" : undefined;
+  if (source.kind === "node" && source.name === flow.node && flow.service === undefined)
+    return protocol === "tcp" && workloads.of(destination)?.probePorts?.includes(port) ? "ignored" : "local";
+  return source.address === destination.address && decision.policy === "" ? "local" : undefined;
 }
 
 /** Returns one subject for each distinct selector of the workloads that have flows and still exist. */
@@ -149,7 +158,8 @@ function subjectsOf(namespace: string, flows: readonly RecordedFlow[], { workloa
   const byWorkload = Map.groupBy(flows, (flow) => workloads.of(localEnd(flow)));
   const all = workloads.in(namespace);
   const subjects = new Map<string, Subject>();
-  for (const workload of all) {
+  // Versions share a policy, which gets the shortest of their names.
+  for (const workload of all.toSorted((a, b) => Number(b.exists) - Number(a.exists) || a.name.length - b.name.length)) {
     if (workloads.isGone(workload)) continue;
     const selector = workloads.selector(workload);
     const key = JSON.stringify(selector.toSorted((a, b) => compareStrings(a.key, b.key)));
@@ -157,49 +167,57 @@ function subjectsOf(namespace: string, flows: readonly RecordedFlow[], { workloa
     const members = all.filter((other) => selectsAnyPod(selector, other));
     subjects.set(key, { workload, selector, members, flows: members.flatMap((each) => byWorkload.get(each) ?? []) });
   }
-  return [...subjects.values()].filter((subject) => subject.flows.length > 0);
+  const active = [...subjects.values()].filter((subject) => subject.flows.length > 0);
+  return active.sort((a, b) => compareStrings(a.workload.name, b.workload.name));
 }
 
-function policiesOf(subject: Subject, { kind, namespace }: SuggestInput, around: Surroundings): DraftPolicy[] {
-  const { workload, members, selector, flows, dns } = subject;
-  const directionsOf = (some: readonly RecordedFlow[]) =>
-    (["ingress", "egress"] as const).map((direction) => {
-      const own = some.filter((flow) => flow.direction === direction);
-      return { direction, rules: rulesFor(own, around, kind === "calico") };
-    });
-  const { main = [], portless } = Object.groupBy(flows, ({ protocol }) =>
-    kind === "calico" || ["tcp", "udp", "sctp"].includes(protocol) ? "main" : "portless",
-  );
-  const directions = directionsOf(main).map(({ direction, rules }) => ({
-    direction,
-    rules: direction === "egress" && dns ? [...rules, dns] : rules,
-  }));
-  const comments = [formatList(members.map((each) => `${each.kind} ${each.name}`))];
+/** Returns a subject's policy and its Calico companion, with the rules that the applied drafts lack. */
+function policiesOf(
+  subject: Subject,
+  { kind }: SuggestInput,
+  around: Surroundings,
+  earlier: EarlierDraft,
+): OwnPolicy[] {
+  const { workload, members, selector, flows } = subject;
   // A dot in the name of a Calico policy would name a tier.
-  const policy = { kind, namespace, name: workload.name.replaceAll(".", "-"), comments, selector, directions };
-  if (portless === undefined) return [policy];
-  const companion: DraftPolicy = {
+  const name = workload.name.replaceAll(".", "-");
+  const names = formatList(members.map((each) => `${each.kind} ${each.name}`));
+  const withExisting = (policy: OwnPolicy): OwnPolicy => ({
     ...policy,
-    kind: "calico",
-    name: `${policy.name}-portless`,
-    comments: [...comments, "A Kubernetes NetworkPolicy could allow these protocols only by opening every port."],
-    directions: directionsOf(portless).filter(({ rules }) => rules.length > 0),
-  };
-  return [policy, companion];
-}
-
-function withUniqueNames(policies: readonly DraftPolicy[]): DraftPolicy[] {
-  const used = new Set<string>();
-  return policies.map((policy) => {
-    let { name } = policy;
-    for (let i = 2; used.has(name); i++) name = `${policy.name}-${i}`;
-    used.add(name);
-    return { ...policy, name };
+    existing: earlier.find(policy, flows.map(localEnd)),
   });
+  const common = { subject, selector, rules: [] };
+  const main = withExisting({ ...common, kind: kind ?? "kubernetes", name, comment: names, isolates: true });
+  const comment = `${names}: a Kubernetes NetworkPolicy cannot allow a domain name, or a protocol without ports`;
+  const companion = withExisting({ ...common, kind: "calico", name: `${name}-calico`, comment, isolates: false });
+
+  const isMissing = (flow: RecordedFlow): boolean => !earlier.allows(flow, main.existing !== undefined);
+  const rulesOf = (policy: OwnPolicy, some: readonly RecordedFlow[] = []): OwnPolicy => ({
+    ...policy,
+    rules: (["ingress", "egress"] as const).flatMap((direction) => {
+      const draft = (from: readonly RecordedFlow[]): Rule[] => rulesFor(from, around, policy.kind === "calico");
+      const missing = draft(some.filter((flow) => flow.direction === direction)).flatMap((rule) =>
+        flowsOfListedNodes(rule).some(isMissing) ? rule.flows : rule.flows.filter(isMissing),
+      );
+      return draft(missing).map((rule) => ({ ...rule, direction }));
+    }),
+  });
+  const { plain, other } = Object.groupBy(flows, (flow) => {
+    const isPortable = ["tcp", "udp", "sctp"].includes(flow.protocol) && (kind !== undefined || !domainOf(flow));
+    return isPortable || kind === "calico" ? "plain" : "other";
+  });
+  // A Kubernetes rule could allow a protocol without ports only by opening every port, so a portable draft breaks it.
+  const policies = [rulesOf(main, plain), ...(kind === undefined ? [rulesOf(companion, other)] : [])];
+  return flows.some(isMissing) || policies.some(({ rules }) => rules.length > 0) ? policies : [];
 }
 
-function brokenText({ flow, causes }: BrokenConnection): string {
-  return `${flowText(flow)}: ${causes.join("; ")}, because that end has no usable record of it`;
+/** Returns a flow for each address in a rule for nodes, so that an applied draft gets the nodes that it lacks. */
+function flowsOfListedNodes({ peers, flows }: Rule): RecordedFlow[] {
+  const flow = flows.find((each) => remoteEnd(each).kind === "node");
+  if (flow === undefined || !("blocks" in peers)) return [];
+  const role = flow.direction === "egress" ? "destination" : "source";
+  const addresses = peers.blocks.flatMap(({ cidr }) => (isHostCidr(cidr) ? formatAddress(cidr) : []));
+  return addresses.map((address) => ({ ...flow, [role]: { kind: "external", name: address, address } }));
 }
 
 /** Names the enforced policies that select a subject and have an Allow rule. */

@@ -1,5 +1,5 @@
 /** The cluster state that a draft needs. Every part may be missing, because a tenant may not read it. */
-import type { Cidr } from "@bulrush/ip";
+import { type Cidr, isHostCidr } from "@bulrush/ip";
 import {
   allNodeAddresses,
   isObject,
@@ -8,28 +8,32 @@ import {
   serviceOfSlice,
   type StringMap,
   type Update,
+  type WorkloadEndpoint,
 } from "@bulrush/model";
 import type { RecordedFlow } from "@bulrush/proto/flows";
 import { listOf } from "../lint/policy-view.ts";
 import { objectAt } from "../repository/object-at.ts";
 import type { RepositoryResource } from "../repository/repository.ts";
-import { addressCover, type Block, parseNetworks } from "./networks.ts";
-import { selectsAnyPod, termsOf, type Workload, Workloads } from "./workloads.ts";
+import { addressCover, type Block, nodeSubnets, parseNetworks } from "./networks.ts";
+import { selectsAnyPod, type Term, termsOf, type Workload, Workloads } from "./workloads.ts";
 
 export interface KnownState {
   /** The resources that could be read, with a stand-in Pod for each controller. */
   readonly resources: readonly RepositoryResource[];
   /** The key-value pairs of those resources, without the stand-ins. */
   readonly updates: readonly Update[];
+  /** The kinds of NetworkPolicy that could not be read, so that any of their names may be taken. */
+  readonly unread?: readonly ("kubernetes" | "calico")[];
 }
 
 interface Service {
+  readonly terms: readonly Term[];
   readonly backends: readonly Workload[];
   /** The protocols in lowercase, and the target ports as numbers or names. */
   readonly targets: readonly { readonly protocol: string; readonly port: unknown }[];
   /** The addresses in its EndpointSlices. */
   readonly endpoints: readonly string[];
-  /** Whether it has a node port or a load balancer. */
+  /** Whether it has a node port, a load balancer or an external address. */
   readonly isExposed: boolean;
   /** Whether external clients keep their addresses, because no node forwards them to another. */
   readonly isLocal: boolean;
@@ -39,12 +43,16 @@ export interface Surroundings {
   readonly workloads: Workloads;
   /** By `namespace/name`. */
   readonly services: ReadonlyMap<string, Service>;
-  /** False if the nodes' addresses are only those in the record. */
-  readonly hasNodes: boolean;
-  /** The nodes' own addresses, and all their addresses, including those of tunnels and gateways. */
-  readonly nodes: { readonly own: ReadonlySet<string>; readonly all: ReadonlySet<string> };
-  /** The addresses at which recorded lookups went to a node, as with NodeLocal DNSCache. */
-  readonly nodeResolvers: readonly string[];
+  readonly nodes: {
+    /** The nodes' own addresses. */
+    readonly own: ReadonlySet<string>;
+    /** Also those of tunnels and gateways. Only those in the record if the Nodes could not be read. */
+    readonly all: ReadonlySet<string>;
+    /** See {@link nodeSubnets}. */
+    readonly subnets: readonly Cidr[];
+    /** Whether every Node states the size of its subnet. */
+    readonly hasPrefixes: boolean;
+  };
   readonly cover: (addresses: readonly Cidr[]) => Block[];
 }
 
@@ -52,17 +60,22 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
   const peers = flows.flatMap(({ source, destination }) => [source, destination]);
   const addressesOf = (kind: string): string[] => peers.flatMap((peer) => (peer.kind === kind ? peer.address : []));
   const ofKind = (kind: string) => resources.flatMap(({ resource }) => (resource.kind === kind ? resource : []));
-  const workloads = new Workloads(resources, peers);
+  const called = new Set(flows.map(({ service }) => service?.name));
+  const selectors = ofKind("Service").map(({ metadata: { namespace = "default", name }, spec }) => {
+    const terms = termsOf(Object.entries(objectAt(spec, "selector") as StringMap));
+    return { namespace, name, spec, terms, isCalled: terms.length > 0 && called.has(`${namespace}/${name}`) };
+  });
+  const workloads = new Workloads(resources, peers, selectors);
   const nodes = updates.flatMap(({ key, value }) =>
     key.type === "Resource" && key.kind === "Node" ? (value as NodeResource) : [],
   );
   const recorded = nodes.length > 0 ? [] : addressesOf("node").filter((address) => !isLinkLocal(address));
   const slices = Map.groupBy(ofKind("EndpointSlice"), serviceOfSlice);
-  const services = ofKind("Service").map(({ metadata: { namespace = "default", name }, spec }): [string, Service] => {
-    const terms = termsOf(Object.entries(objectAt(spec, "selector") as StringMap));
+  const services = selectors.map(({ namespace, name, spec, terms }): [string, Service] => {
     const endpoints = slices.get(`${namespace}/${name}`)?.flatMap((slice) => listOf(slice, "endpoints")) ?? [];
     const { type, externalTrafficPolicy } = objectAt(spec);
     const service = {
+      terms,
       backends: workloads.in(namespace).filter((each) => terms.length > 0 && each.exists && selectsAnyPod(terms, each)),
       targets: listOf(objectAt(spec), "ports")
         .filter(isObject)
@@ -71,26 +84,35 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
           port: targetPort || port,
         })),
       endpoints: endpoints.filter(isObject).flatMap((endpoint) => listOf(endpoint, "addresses").map(String)),
-      isExposed: type === "NodePort" || type === "LoadBalancer",
+      isExposed: type === "NodePort" || type === "LoadBalancer" || listOf(spec, "externalIPs").length > 0,
       isLocal: externalTrafficPolicy === "Local",
     };
     return [`${namespace}/${name}`, service];
   });
-  const podNetworks = [
-    ...addressesOf("workload"),
+  const endpoints = updates.flatMap(({ key, value }) =>
+    key.type === "WorkloadEndpoint" ? (value as WorkloadEndpoint) : [],
+  );
+  const pods = parseNetworks([
+    ...["workload", "unknown"].flatMap(addressesOf),
+    ...endpoints.flatMap(({ ipv4_nets, ipv6_nets }) => [...ipv4_nets, ...ipv6_nets]),
     ...nodes.flatMap(({ status }) => listOf(status, "podCIDRs").map(String)),
     ...ofKind("IPPool").map(({ spec }) => String(objectAt(spec)["cidr"])),
-  ];
+  ]);
+  const addresses = nodes.map(nodeAddresses);
+  const networks = addresses.flatMap(({ ipv4, ipv6, subnet4, subnet6 }) => [
+    ...(subnet4 ? [subnet4] : parseNetworks([ipv4])),
+    ...(subnet6 ? [subnet6] : parseNetworks([ipv6])),
+  ]);
   return {
     workloads,
     services: new Map(services),
-    hasNodes: nodes.length > 0,
     nodes: {
-      own: new Set(nodes.map(nodeAddresses).flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
+      own: new Set(addresses.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
       all: new Set([...recorded, ...nodes.flatMap(allNodeAddresses)]),
+      subnets: nodeSubnets(networks, pods),
+      hasPrefixes: !networks.some(isHostCidr),
     },
-    nodeResolvers: [...new Set(flows.filter(isLookupAtNode).map(({ destination }) => destination.address))],
-    cover: addressCover(parseNetworks(podNetworks)),
+    cover: addressCover(pods),
   };
 }
 

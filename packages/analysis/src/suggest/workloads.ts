@@ -2,12 +2,12 @@
 import { compareStrings } from "@bulrush/base";
 import { isFinishedPod } from "@bulrush/convert";
 import type { PodResource, StringMap } from "@bulrush/model";
-import type { FlowPeer } from "@bulrush/proto/flows";
-import { labelChoices, podOwner } from "@bulrush/verdict";
+import { type FlowPeer, identifyingLabels, isStableLabel } from "@bulrush/proto/flows";
+import { podOwner } from "@bulrush/verdict";
 import { listOf } from "../lint/policy-view.ts";
 import { objectAt } from "../repository/object-at.ts";
 import type { RepositoryResource } from "../repository/repository.ts";
-import { conventionalLabels, findSeries, type NamedPod } from "./series.ts";
+import { conventionalLabels, findSeries, isJob, JOB_LABELS, type NamedPod } from "./series.ts";
 
 /** A term of a label selector. Without values, it tests whether the label exists. */
 export interface Term {
@@ -21,7 +21,7 @@ export interface Workload {
   readonly name: string;
   /** The controller's kind, or "Workload" if it is not known. */
   readonly kind: string;
-  /** Its own selector, or else its identifying labels. May be empty, or select other workloads too. */
+  /** The lasting part of its own selector, or else its identifying labels. May be empty, or select other workloads too. */
   readonly identity: readonly Term[];
   /** The label sets of its template and of its current and recorded pods, by their JSON. */
   readonly pods: Map<string, StringMap>;
@@ -42,8 +42,12 @@ interface Sighting extends NamedPod {
   readonly createdMs?: number;
 }
 
-/** Every pod of a Job has these labels, with a value that changes with each run. */
-const JOB_LABELS = ["job-name", "batch.kubernetes.io/job-name"];
+/** The selector of a Service, and whether a recorded client called it. */
+export interface ServiceSelector {
+  readonly namespace: string;
+  readonly terms: readonly Term[];
+  readonly isCalled: boolean;
+}
 
 export function selects(terms: readonly Term[], labels: StringMap): boolean {
   return terms.every(({ key, values, isNegated = false }) => {
@@ -69,8 +73,11 @@ export class Workloads {
   readonly #ofPeer = new Map<FlowPeer, Workload>();
   readonly #selectors = new Map<Workload, readonly Term[]>();
 
+  readonly #services: ReadonlyMap<string, readonly ServiceSelector[]>;
+
   /** @param resources Its Pods and the stand-ins of its controllers are the workloads that exist. */
-  constructor(resources: readonly RepositoryResource[], peers: readonly FlowPeer[]) {
+  constructor(resources: readonly RepositoryResource[], peers: readonly FlowPeer[], services: ServiceSelector[]) {
+    this.#services = Map.groupBy(services, ({ namespace }) => namespace);
     const pods = resources.filter(
       ({ resource }) => resource.kind === "Pod" && (resource as PodResource).spec?.hostNetwork !== true,
     );
@@ -85,7 +92,9 @@ export class Workloads {
       }
       const { kind, name, selector, expressions = [], probePorts = [] } = workload;
       const own = [...termsOf(Object.entries(selector)), ...expressions.map(expressionTerm)];
-      const identity = own.length > 0 ? own : identityOf(labels);
+      const [identity = []] = [this.#lasting(own, namespace, labels), identityOf(labels), own].filter(
+        ({ length }) => length > 0,
+      );
       // A Job's selector is the UID of one run.
       if (kind === "Job") sightings.unshift({ namespace, name, labels, kind });
       else this.#create({ namespace, name, kind, identity, exists: true, probePorts }, labels);
@@ -111,9 +120,13 @@ export class Workloads {
     return this.#byNamespace.get(namespace) ?? [];
   }
 
-  /** Returns whether only the record has a workload, although the pods of its namespace could be read. */
-  isGone({ exists, namespace }: Workload): boolean {
-    return !exists && this.in(namespace)[0]?.exists === true;
+  /**
+   * Returns whether only the record has a workload, although the pods of its namespace could be read. A Job, such as a
+   * Helm hook, is deleted after each run, so it is not gone if its next run can be selected.
+   */
+  isGone(workload: Workload): boolean {
+    const { exists, namespace, identity } = workload;
+    return !exists && this.in(namespace)[0]?.exists === true && !(runsJobs(workload) && identity.length > 0);
   }
 
   /** Returns the workload's identity, and terms that exclude the other workloads as far as their labels allow. */
@@ -123,7 +136,7 @@ export class Workloads {
     const traits = traitsOf(workload);
     const terms = [...(workload.identity.length > 0 ? workload.identity : traits)];
     for (const other of this.in(workload.namespace)) {
-      if (other === workload || !selectsAnyPod(terms, other)) continue;
+      if (other === workload || !selectsAnyPod(terms, other) || this.#areVersions(workload, other)) continue;
       const exclusions = traitsOf(other)
         .filter(({ isNegated }) => !isNegated)
         .flatMap((trait): Term[] => [{ key: trait.key }, trait]);
@@ -134,6 +147,26 @@ export class Workloads {
     }
     this.#selectors.set(workload, terms);
     return terms;
+  }
+
+  /** Returns the terms of a controller's selector that its next version will also match. */
+  #lasting(own: readonly Term[], namespace: string, labels: StringMap): Term[] {
+    const stable = own.filter(isStableTerm);
+    // A Service that names the application states which labels its next version must have.
+    const services = this.#services.get(namespace)?.filter(({ terms }) => selects(terms, labels)) ?? [];
+    const used = new Set(services.flatMap(({ terms }) => terms.map(({ key }) => key)));
+    const isNamed = stable.some(({ key }) => used.has(key) && /^(?:app|k8s-app|app\.kubernetes\.io\/name)$/.test(key));
+    return isNamed
+      ? stable.filter(({ key }) => used.has(key) || /^(?:app\.kubernetes\.io\/)?component$/.test(key))
+      : stable;
+  }
+
+  /** Returns whether two workloads have one identity and serve the same clients, as a canary and its original do. */
+  #areVersions(a: Workload, b: Workload): boolean {
+    const isShared = ({ terms, isCalled }: ServiceSelector): boolean =>
+      isCalled && [a, b].every((each) => selectsAnyPod(terms, each) && !runsJobs(each));
+    const isAlike = JSON.stringify(a.identity) === JSON.stringify(b.identity) && a.kind === b.kind;
+    return isAlike && a.kind !== "Workload" && this.#services.get(a.namespace)?.some(isShared) === true;
   }
 
   /** @param shared The name and the labels of the pod's series, or else the pod itself. */
@@ -151,12 +184,11 @@ export class Workloads {
   }
 
   #find({ namespace, labels }: NamedPod, shared: NamedPod): Workload | undefined {
-    const isJob = JOB_LABELS.some((name) => name in labels);
     const namesake = this.#byName.get(`${namespace}/${shared.name}`)?.find(({ exists, identity, kind }) => {
       if (!exists) return JSON.stringify(identity) === JSON.stringify(identityOf(shared.labels));
-      return selects(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob);
+      return selects(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob(labels));
     });
-    if (namesake !== undefined || !isJob) return namesake;
+    if (namesake !== undefined || !isJob(labels)) return namesake;
     // A Job from "kubectl create job --from=cronjob/NAME" has a name of its own.
     const own = JSON.stringify(identityOf(labels));
     return this.#cronJobs.find((each) => each.namespace === namespace && JSON.stringify(each.identity) === own);
@@ -171,8 +203,16 @@ export class Workloads {
   }
 }
 
+export function isStableTerm({ key, values = [""], isNegated }: Term): boolean {
+  return isNegated === true || values.some((value) => isStableLabel([key, value]));
+}
+
+function runsJobs({ pods }: Workload): boolean {
+  return pods.values().every(isJob);
+}
+
 function identityOf(labels: StringMap): Term[] {
-  return termsOf(labelChoices(Object.entries(labels))[0]);
+  return termsOf(identifyingLabels(Object.entries(labels))[0]);
 }
 
 function expressionTerm(expression: unknown): Term {
@@ -189,7 +229,7 @@ function expressionTerm(expression: unknown): Term {
 function traitsOf({ identity, pods }: Workload): Term[] {
   const all = [...pods.values()];
   const holds = (term: Term): boolean => all.every((labels) => selects([term], labels));
-  const labels = labelChoices(Object.entries(all[0] ?? {})).flatMap((choice) => termsOf(choice));
+  const labels = identifyingLabels(Object.entries(all[0] ?? {})).flatMap((choice) => termsOf(choice));
   const job = JOB_LABELS.map((key) => ({ key })).find(holds);
   return [...identity, ...labels.filter(holds), ...(job ? [job] : [])];
 }

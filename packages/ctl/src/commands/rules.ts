@@ -5,6 +5,7 @@ import { policyName } from "@bulrush/verdict";
 import { listStoredPolicies } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
 import { type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
@@ -58,7 +59,8 @@ export const rules: Command = withOutputFormat({
 async function printUnused(args: Arguments, io: CommandIo, format: "text" | StructuredFormat): Promise<number> {
   const namespace = args.has("all-namespaces") ? undefined : args.get("namespace");
   const record = await readRecord(args, io, namespace === undefined ? {} : { namespaces: [namespace] });
-  const { resources, updates } = await readVisibleState(args, io, namespace);
+  const { resources, updates, warnings } = await readVisibleState(args, io, namespace);
+  await reportWarnings(warnings, io);
   const policies = resources.filter(
     ({ resource }) => policyKeyOf(resource) && (namespace === undefined || resource.metadata.namespace === namespace),
   );

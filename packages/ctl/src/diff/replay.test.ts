@@ -28,7 +28,7 @@ const toOutside = (fields: Partial<RecordedFlow>): RecordedFlow => ({
   ...fields,
 });
 
-test("diff --flows lists answered connections, then one-way traffic, and summarizes a scan", async () => {
+test("diff --flows lists answered connections, then one-way traffic, and ignores a scan", async () => {
   const scan = Array.from({ length: 100 }, (_, i) =>
     toOutside({ protocol: "udp", port: i + 1, count: 1, answered: 0 }),
   );
@@ -36,14 +36,14 @@ test("diff --flows lists answered connections, then one-way traffic, and summari
   const { code, out } = await diff(flows, "--enforce-staged", "--recorded-only");
   assert.equal(code, 1);
   assert.deepEqual(out.split("\n").slice(0, 4), [
-    "This change breaks 102 of 102 recorded connections",
+    "This change breaks 2 of 102 recorded connections",
     "breaks  shop/web -> shop/db  TCP 5432  1200 times, last seen 2026-01-08T00:00:00Z",
     "    egress denied by NetworkPolicy/shop/a, rule 0 (tier default)",
     "breaks  shop/web -> 203.0.113.1  UDP 514  1200 times, never answered, last seen 2026-01-08T00:00:00Z",
   ]);
-  assert.match(out, /^Not shown: 96 unanswered.*\nObserved 2026-01-01/m);
+  assert.match(out, /^Not counted as broken: 100 .*\nObserved 2026-01-01/m);
   const json = JSON.parse((await diff(flows, "--enforce-staged", "-o", "json")).out) as { replay: { broken: [] } };
-  assert.equal(json.replay.broken.length, 102);
+  assert.equal(json.replay.broken.length, 2);
 });
 
 test("a TCP attempt that never succeeded does not fail the check", async () => {

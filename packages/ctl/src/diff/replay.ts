@@ -1,6 +1,6 @@
 /** Replays the flow record against the change that `diff` compares. */
 import { type BrokenConnection, replayChange, type ReplayResult } from "@bulrush/analysis/replay";
-import { addCount, formatList, hasCode, messageOf, pluralize, printable } from "@bulrush/base";
+import { formatList, hasCode, messageOf, pluralize, printable } from "@bulrush/base";
 import { formatTimestamp, type Key, sameValue, SERVICE_ACCOUNT_PROFILE_PREFIX, type Update } from "@bulrush/model";
 import { whyIncomplete } from "@bulrush/proto/flows";
 import type { Arguments } from "../cli/command.ts";
@@ -10,8 +10,6 @@ import type { SavedRecord } from "../flows/flow-file.ts";
 import { gapTexts, minCoverage, periodText, readRecord } from "../flows/read-record.ts";
 import { analysisInput, type ClusterState } from "../input/cluster-state.ts";
 
-/** Unanswered connections that are listed from one source, and to one port of a destination. More are likely a scan. */
-const MAX_UNANSWERED = 5;
 /** The most that a query may name. */
 const MAX_NAMESPACES = 1000;
 
@@ -101,26 +99,21 @@ export function replayReport(replay: Replay): ReplayReport {
   if ("unavailable" in replay)
     return { title: "Recorded connections were not checked", rows: [], notes: replay.unavailable.split("\n") };
   const { broken, unknown, replayed, alreadyDenied, neverConnected, gaps } = replay;
-  const listed = new Map<string, number>();
-  const isListed = ({ answered, from, to, traffic }: BrokenConnection): boolean => {
-    const keys = answered > 0 ? [] : [from, `${to} ${traffic}`];
-    return keys.map((key) => addCount(listed, key, 1)).every((count) => count <= MAX_UNANSWERED);
-  };
   const rows = [
-    ...broken.filter(isListed).map((each) => ({ ...each, effect: "breaks" as const })),
-    ...unknown.filter(isListed).map((each) => ({ ...each, effect: "unknown" as const })),
+    ...broken.map((each) => ({ ...each, effect: "breaks" as const })),
+    ...unknown.map((each) => ({ ...each, effect: "unknown" as const })),
   ].map((row) => ({ ...row, seen: pluralize(row.count, "time") + (row.answered > 0 ? "" : ", never answered") }));
-  const omitted = broken.length + unknown.length - rows.length;
   const doubt = unknown.length > 0 ? `, and may break ${unknown.length}` : "";
   const title = `This change breaks ${broken.length} of ${pluralize(replayed, "recorded connection")}${doubt}`;
   return {
     title: replayed > 0 ? title : "The record has no allowed connections to check",
     rows: rows.sort((a, b) => Math.sign(b.answered) - Math.sign(a.answered)),
     notes: [
-      ...(omitted > 0 ? [`Not shown: ${pluralize(omitted, "unanswered connection")}, which -o json lists`] : []),
       ...(alreadyDenied > 0 ? [`The baseline already denies ${pluralize(alreadyDenied, "recorded connection")}`] : []),
       ...(neverConnected > 0
-        ? [`Not counted as broken: ${pluralize(neverConnected, "TCP connection")} that never got a reply`]
+        ? [
+            `Not counted as broken: ${pluralize(neverConnected, "TCP connection")} or stray datagram${neverConnected === 1 ? "" : "s"} that never got a reply`,
+          ]
         : []),
       `Observed ${periodText(replay)}`,
       ...gapTexts(gaps),

@@ -44,9 +44,9 @@ function suggest(flows: readonly RecordedFlow[], ...options: string[]) {
   );
 }
 
-for (const kind of ["kubernetes", "calico"])
-  test(`a ${kind} draft has no lint warning, and allows the same traffic after a failover`, async () => {
-    const { code, out, err } = await suggest(FLOWS, "--kind", kind);
+for (const options of [[], ["--kind", "calico"]])
+  test(`a ${options[1] ?? "default"} draft has no lint warning, and allows the same traffic after a failover`, async () => {
+    const { code, out, err } = await suggest(FLOWS, ...options);
     assert.equal(code, 0, err);
     assert.match(out, /"2001:db8::7\/128"/);
     writeFileSync(DRAFT, out);
@@ -57,19 +57,20 @@ for (const kind of ["kubernetes", "calico"])
     const cases = {
       "shop/web shop/db 5432": "allow",
       "shop/web shop/db 5433": "deny",
-      "shop/canary shop/db 5432": "deny",
+      "shop/canary shop/db 5432": "allow",
       "shop/report shop/canary 8080": "allow",
       "shop/report kube-system/coredns 53": "allow",
       "shop/db kube-system/coredns 53": "deny",
-      "shop/backup shop/web 8080": "deny",
+      "shop/backup shop/db 5432": "deny",
       "shop/web kube-system/coredns 53": "allow",
       "shop/web 192.168.0.3 6443": "allow",
       "shop/web 192.168.0.2 6443": "deny",
       "shop/web 192.168.0.2 8126": "allow",
-      "shop/web api.example.com 443": kind === "calico" ? "allow" : "deny",
+      "shop/web api.example.com 443": "allow",
       "8.8.8.8 shop/web 8080": "allow",
       "10.244.2.0 shop/web 8080": "allow",
-      "10.244.2.9 shop/web 8080": "deny",
+      "8.8.8.8 shop/web 8081": "deny",
+      "shop/web 192.168.0.77 8126": "allow",
       "10.244.1.0 shop/db 9187": "allow",
       "10.244.1.1 shop/db 8081": "deny",
       "10.244.2.77 shop/db 5432": "deny",
@@ -81,21 +82,29 @@ for (const kind of ["kubernetes", "calico"])
     }
   });
 
-test("suggest says what the record could not show", async () => {
+test("suggest prints five warnings, the most important first", async () => {
   const { err } = await suggest(FLOWS);
-  for (const expected of [
-    /^Observed /,
-    /without answered traffic.*CronJob backup \(it may not have run\), Deployment canary/,
-    /no reply.*shop\/web -> 198.51.100.9 UDP 8125/,
-    /may have been a pod's: 10.244.2.77/,
-    /^warning: .*run on another node: a node -> shop\/db TCP 8082$/m,
-    /no lasting label.*: report/,
-    /In report: no lookup was recorded/,
-    /widened \d+ addresses to all public IPv4 addresses/,
-    /may allow more: .*shop\/debug/,
-    /apply -f policies.yaml --confirm-within/,
-  ])
-    assert.match(err, expected);
+  const warnings = err.match(/^warning: .*/gm) ?? [];
+  const expected = [
+    /unknown.*10.244.2.77/,
+    /In db, web, a new node/,
+    /CronJob backup/,
+    /Add the label.*shop\/report/,
+    /subnet/,
+  ];
+  assert.equal(warnings.length, expected.length, err);
+  for (const [i, pattern] of expected.entries()) assert.match(warnings[i] ?? "", pattern);
+});
+
+test("a portable draft lists a name's addresses, and is refused if it would break ICMP", async () => {
+  assert.match((await suggest(FLOWS, "--kind", "kubernetes")).err, /Breaks shop\/web -> shop\/db ICMP/);
+  const { out, err } = await suggest(
+    FLOWS.filter(({ icmp }) => !icmp),
+    "--kind",
+    "kubernetes",
+  );
+  assert.match(out, /198.51.100.7\/32/, err);
+  assert.doesNotMatch(out, /projectcalico/);
 });
 
 test("another node's claim opens no ingress, and suggest fails on the connection that would break", async () => {
@@ -143,6 +152,7 @@ test("suggest drafts from a saved record without a cluster, and says what it lac
   const { out, err } = await run("shop");
   assert.match(out, /podSelector: \{matchLabels: \{app: web\}\}/, err);
   assert.match(err, /No cluster is configured/);
+  assert.match(out, /name: web-bulrush$/m);
   assert.match((await run("lab")).err, /not saved for namespace lab/);
 });
 
@@ -182,16 +192,90 @@ const isolating = (type: string, matchLabels: object) => ({
   spec: { podSelector: { matchLabels }, policyTypes: [type], [type.toLowerCase()]: [{ ports: [{ port: 5432 }] }] },
 });
 
-test("a canary accepts the clients of its Service, on its port, unless a policy denies them now", async () => {
-  const canary = peer("canary", { app: "web", track: "canary" });
-  const gateway = { ...testPeer("edge/gateway"), address: "10.244.1.20" };
-  const clients = (to: FlowPeer) => [
-    ...both(REPORT, to, { port: 8080, ...via("shop/web") }),
-    ...[8080, 9999].flatMap((port) => both(gateway, to, { port })),
+const deployment = ({ name, namespace, labels }: FlowPeer) => ({
+  apiVersion: "apps/v1",
+  kind: "Deployment",
+  metadata: { name, namespace },
+  spec: { selector: { matchLabels: labels }, template: { metadata: { labels } } },
+});
+const service = (name: string, selector: object, spec = {}) => ({
+  apiVersion: "v1",
+  kind: "Service",
+  metadata: { name, namespace: "shop" },
+  spec: { selector, ports: [{ port: 80 }], ...spec },
+});
+
+test("another backend accepts only the clients that called its Service", async () => {
+  const [a, b] = [peer("a", { app: "a", pool: "x" }), peer("b", { app: "b", pool: "x" })];
+  const clients = (to: FlowPeer) => [...both(REPORT, to, via("shop/pool")), ...both(WEB, to)];
+  const objects = [deployment(a), deployment(b), service("pool", { pool: "x" })];
+  const { broken } = await tryDraft(objects, [...clients(a), ...both(b, DB)], clients(b));
+  assert.deepEqual(broken, ["shop/web -> shop/b TCP 80"]);
+});
+
+for (const [key, first, next] of [
+  ["version", "1", "2"],
+  ["track", "a", "b"],
+  ["deployment", "blue", "green"],
+  ["variant", "a", "b"],
+] as const)
+  test(`a draft covers and isolates a next version with another ${key}`, async () => {
+    const version = (value: string) => peer(`api-${value}`, { app: "api", [key]: value });
+    const calls = (api: FlowPeer) => [...both(WEB, api, via("shop/api")), ...both(api, DB)];
+    const objects = [deployment(version(first)), service("api", { app: "api" })];
+    const later = [...calls(version(next)), ingress(DNS, version(next))];
+    const { broken } = await tryDraft(objects, calls(version(first)), later);
+    assert.deepEqual(broken, [`kube-system/coredns -> shop/api-${next} TCP 80`]);
+  });
+
+test("a draft covers and isolates the next run of a deleted hook", async () => {
+  const hook = (version: string) => peer(`migrate-${version}`, { app: "migrate", "job-name": `migrate-${version}` });
+  const { out, broken } = await tryDraft([], both(hook("1.2.3"), DB), [
+    ...both(hook("1.3.0"), DB),
+    testFlow(hook("1.3.0"), DNS),
+  ]);
+  assert.deepEqual(broken, ["shop/migrate-1.3.0 -> kube-system/coredns TCP 80"]);
+  assert.match(out, /^ {2}name: migrate$/m);
+});
+
+test("a rule for nodes has no subnet that holds a pod", async () => {
+  const { out, err } = await tryDraft(
+    [],
+    [ingress(node("b", "192.168.0.2"), { ...DB, address: "192.168.17.9" })],
+    both(DNS, DB),
+  );
+  assert.doesNotMatch(out, /\/24/);
+  assert.match(err, /a new node will be denied/);
+});
+
+test("repeated one-way UDP and random ports are allowed, and probes neither get a rule nor fail diff", async () => {
+  const host = external("203.0.113.9");
+  const oneWay = (port: number, count: number) => testFlow(WEB, host, { protocol: "udp", port, count, answered: 0 });
+  const flows = [
+    ...[1, 2, 3, 4, 5, 6].map((port) => oneWay(port, 2)),
+    oneWay(8125, 50),
+    testFlow(WEB, host, { port: 22, count: 50, answered: 0 }),
+    ...[50_003, 50_017, 50_042, 50_058].map((port) => testFlow(WEB, host, { port })),
   ];
-  const flows = [...clients(WEB), ...both(canary, DB)];
-  assert.deepEqual((await tryDraft([], flows, clients(canary))).broken, ["edge/gateway -> shop/canary TCP 9999"]);
-  assert.equal((await tryDraft([isolating("Ingress", { track: "canary" })], flows, clients(canary))).broken.length, 3);
+  const { out, broken } = await tryDraft([], flows, flows);
+  assert.deepEqual(broken, []);
+  assert.deepEqual(out.match(/port: \d+[^}]*/g), ["port: 8125", "port: 50000, endPort: 51000"]);
+});
+
+test("a second draft has only the changed policy, with its existing rules, and leaves a chart's policy alone", async () => {
+  const chart = { ...isolating("Ingress", { app: "other" }), metadata: { name: "web", namespace: "shop" } };
+  const first = await tryDraft([chart], both(WEB, DB), both(WEB, DB));
+  assert.match(first.out, /^ {2}name: web-bulrush$/m);
+  writeFileSync(DRAFT, first.out.replace("  egress:\n", "  egress:\n    - ports: [{port: 1234}]\n"));
+  const again = (flows: readonly RecordedFlow[]) => suggest(flows, "-f", DRAFT, "-f", `${DRAFT}.json`);
+  assert.partialDeepStrictEqual(await again(both(WEB, DB)), { code: 0, out: "" });
+  const { out } = await again([testFlow(WEB, DNS, { port: 9153 })]);
+  assert.deepEqual(out.match(/name: web\S*$|port: \d+/gm), [
+    "name: web-bulrush",
+    "port: 1234",
+    "port: 80",
+    "port: 9153",
+  ]);
 });
 
 test("a pod that is older than the record may use DNS, unless a policy denies that now", async () => {
@@ -202,13 +286,12 @@ test("a pod that is older than the record may use DNS, unless a policy denies th
     ]);
   const old = await run("1969-01-01T00:00:00Z");
   assert.deepEqual(old.broken, []);
-  assert.match(old.err, /older than the record.*: worker/);
-  for (const { broken, err } of [
+  assert.match(old.err, /older than the record.*: shop\/worker/);
+  for (const { broken } of [
     await run("1971-01-01T00:00:00Z"),
     await run("1969-01-01T00:00:00Z", isolating("Egress", {})),
   ]) {
     assert.equal(broken.length, 1);
-    assert.match(err, /DNS is denied.*: worker/);
   }
 });
 

@@ -1,6 +1,7 @@
 import { suggestPolicies } from "@bulrush/analysis/suggest";
-import { pluralize, printable } from "@bulrush/base";
+import { formatList, pluralize, printable } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
+import { whyIncomplete } from "@bulrush/proto/flows";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings, reportNotes } from "../cli/report.ts";
@@ -9,16 +10,17 @@ import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
-import { readRecord, RECORD_OPTIONS, reportCoverage } from "./read-record.ts";
+import { minCoverage, periodText, readRecord, RECORD_OPTIONS } from "./read-record.ts";
 import { readVisibleState, type VisibleState } from "./visible-state.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
-const MAX_LISTED = 20;
+const MAX_WARNINGS = 5;
 
 export const suggest: Command = {
   usage: ["suggest [-n NAMESPACE] [--since TIME] [--kind KIND] [--flows FILE] [-f PATH]"],
   description: [
-    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Denied and unanswered flows get no rule. The draft goes to standard output, and what the record could not show to standard error.",
+    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Rules that most workloads have go into shared policies. Denied flows, refused connections and scans get no rule. The draft goes to standard output, and at most five warnings to standard error.",
+    "After a draft has been applied, the command prints only the policies that need more rules, each with its existing ones. A draft never takes the name of another policy.",
     "The command replays the record against the draft and the existing policies. If a connection that works now would break, it prints no draft and exits with 1.",
     "Read the draft before you apply it: it also allows the unwanted connections that succeeded during the period.",
   ],
@@ -27,7 +29,7 @@ export const suggest: Command = {
     {
       name: "kind",
       value: "KIND",
-      doc: "Kind of NetworkPolicy: kubernetes, or calico, which can allow domain names. Default: kubernetes.",
+      doc: "Draft only one kind of NetworkPolicy: kubernetes, which is portable, or calico. Default: Kubernetes policies, and Calico ones for domain names and ICMP.",
       choices: KINDS,
     },
     { name: "force", doc: "Print the draft even if it breaks recorded connections, or the record is truncated." },
@@ -37,15 +39,16 @@ export const suggest: Command = {
   ],
   examples: [
     { description: "Draft the policies of a namespace", command: "bulrushctl suggest -n shop > policies.yaml" },
-    { description: "Allow external services by name", command: "bulrushctl suggest -n shop --kind calico --since 7d" },
+    { description: "Draft only portable policies", command: "bulrushctl suggest -n shop --kind kubernetes --since 7d" },
   ],
   async run(args, io) {
     if (args.has("all-namespaces")) throw usageError("suggest drafts the policies of one namespace. Use -n NAMESPACE");
-    const kind = KINDS.find((name) => name === (args.get("kind") ?? "kubernetes").toLowerCase());
-    if (kind === undefined) throw usageError(`--kind ${args.get("kind")} is neither kubernetes nor calico`);
+    const kind = KINDS.find((name) => name === args.get("kind")?.toLowerCase());
+    if (args.has("kind") && kind === undefined)
+      throw usageError(`--kind ${args.get("kind")} is neither kubernetes nor calico`);
     const namespace = await selectedNamespace(args, io);
     const record = await readRecord(args, io, { namespaces: [namespace] });
-    await reportCoverage(record, args, io);
+    await io.err.write(`Observed ${periodText(record)}.\n`);
     if (record.namespaces?.includes(namespace) === false)
       throw inputError(
         `The record was not saved for namespace ${namespace}. Use -n ${printable(record.namespaces.join(" or -n "))}`,
@@ -53,15 +56,29 @@ export const suggest: Command = {
     const state = await readState(args, io, namespace);
     const draft = suggestPolicies({ namespace, kind, flows: record.flows, fromMs: record.fromMs, state });
     await reportNotes(draft.notes, io);
-    await reportWarnings([...draft.warnings, ...draft.broken.slice(0, MAX_LISTED).map((text) => `Breaks ${text}`)], io);
+    const gaps = whyIncomplete(record, [namespace], minCoverage(args));
+    const warnings = [
+      ...(draft.broken.length > 0 ? [`Breaks ${formatList(draft.broken, 20)}. Add rules for these connections`] : []),
+      ...gaps
+        .slice(0, 1)
+        .map((reason) => `Incomplete: ${reason}. Observe for longer; "bulrushctl flows" lists the gaps`),
+      ...state.warnings.slice(0, 1),
+      ...draft.warnings,
+    ];
+    await reportWarnings(warnings.slice(0, MAX_WARNINGS), io);
     if (draft.problems.length > 0) throw inputError(`The draft is not valid: ${printable(draft.problems.join("; "))}`);
-    if (draft.policies === 0)
-      throw inputError(`Nothing to draft: no workload in namespace ${namespace} has an answered connection`);
-    const result = `breaks ${pluralize(draft.broken.length, "answered connection")}`;
+    if (draft.workloads === 0)
+      throw inputError(`Nothing to draft: no workload in namespace ${namespace} has recorded traffic`);
+    const result = `breaks ${pluralize(draft.broken.length, "recorded connection")}`;
     if (!args.has("force")) {
       const advice = "Select another period with --since, or print the draft with --force and add the missing rules";
-      if (draft.broken.length > 0) throw inputError(`The draft ${result}. ${advice}`);
+      const portable = kind === "kubernetes" ? ". Only a Calico policy can allow ICMP; omit --kind to get one" : "";
+      if (draft.broken.length > 0) throw inputError(`The draft ${result}. ${advice}${portable}`);
       if (record.gaps.some((gap) => gap.kind === "truncated")) throw inputError(`The record is truncated. ${advice}`);
+    }
+    if (draft.policies === 0) {
+      await io.err.write(`No changes: the applied policies already allow the recorded traffic of ${namespace}.\n`);
+      return 0;
     }
     await io.out.write(draft.yaml);
     await io.out.flush();
@@ -86,9 +103,8 @@ export const suggest: Command = {
 async function readState(args: Arguments, io: CommandIo, namespace: string): Promise<VisibleState> {
   const hasState = args.has("file") || !needsDirectory(io.env) || (await findDatastore(io)).type === "file";
   if (hasState) return readVisibleState(args, io, namespace);
-  await reportWarnings(
-    ["No cluster is configured, so the draft ignores controllers, Services and existing policies. Pass them with -f"],
-    io,
-  );
-  return { resources: [], updates: convertResources([]).updates, isPartial: false };
+  const warnings = [
+    "No cluster is configured, so the draft ignores controllers, Services and existing policies. Pass them with -f",
+  ];
+  return { resources: [], updates: convertResources([]).updates, unread: KINDS, isPartial: false, warnings };
 }

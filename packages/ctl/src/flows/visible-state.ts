@@ -5,7 +5,7 @@ import { formatList, hasCode, pushAll } from "@bulrush/base";
 import { applyDefaults, KINDS } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { reportWarnings, reportNotes } from "../cli/report.ts";
+import { reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { affectsEnforcement, failUnlessUsable, reportProblems, NO_FILE } from "../input/manifests.ts";
 import { convertRepository, readRepositoryPaths, requireContent } from "../input/repository.ts";
@@ -25,10 +25,12 @@ const EMPTY = { alternatives: [], problems: [], notes: [], skippedPolicies: [], 
 export interface VisibleState extends KnownState {
   /** Whether the user may not list some kinds. */
   readonly isPartial: boolean;
+  /** What could not be read, for the caller to print. */
+  readonly warnings: readonly string[];
 }
 
 /**
- * Reads -f, or else the datastore. Warns about the kinds that the user may not list.
+ * Reads -f, or else the datastore.
  *
  * @param namespace A kind that cannot be listed in all namespaces is listed in this one.
  * @throws A coded error if the input is unusable, or the user may not list Kubernetes NetworkPolicies.
@@ -37,8 +39,9 @@ export async function readVisibleState(args: Arguments, io: CommandIo, namespace
   const isLive = !args.has("file");
   if (!isLive && args.has("live")) throw usageError("-f and --live are mutually exclusive");
   const forbidden = new Set<string>();
+  const malformed = new Set<string>();
   const repository = isLive
-    ? { ...EMPTY, resources: await listVisible(io, namespace, forbidden) }
+    ? { ...EMPTY, resources: await listVisible(io, namespace, forbidden, malformed) }
     : await readRepositoryPaths(args.all("file"), args, io);
   if (!isLive) requireContent(repository, "the input");
   const { standIns = [], others = [] } = Object.groupBy(repository.resources, ({ workload }) =>
@@ -49,14 +52,22 @@ export async function readVisibleState(args: Arguments, io: CommandIo, namespace
   // A Namespace that the user may not list is not missing.
   const real = problems.filter(({ path }) => !forbidden.has("Namespace") || path?.join(".") !== "metadata.namespace");
   await (isLive ? reportProblems(real.filter(affectsEnforcement), io) : failUnlessUsable(problems, io));
-  return { resources: [...resources, ...standIns], updates, isPartial: forbidden.size > 0 };
+  const ignored = `The result ignores the kinds that you may not list: ${formatList([...forbidden].sort(), Infinity)}. Ask an administrator to check it`;
+  return {
+    resources: [...resources, ...standIns],
+    updates,
+    unread: forbidden.has("Calico NetworkPolicy") ? ["calico"] : [],
+    isPartial: forbidden.size > 0,
+    warnings: [...(forbidden.size > 0 ? [ignored] : []), ...malformed],
+  };
 }
 
-/** Adds the kinds that the user may not list to `forbidden`. */
+/** Adds the kinds that the user may not list to `forbidden`, and messages about unreadable objects to `malformed`. */
 async function listVisible(
   io: CommandIo,
   namespace: string | undefined,
   forbidden: Set<string>,
+  malformed: Set<string>,
 ): Promise<RepositoryResource[]> {
   const config = await findDatastore(io);
   const found: RepositoryResource[] = [];
@@ -72,7 +83,6 @@ async function listVisible(
     forbidden.add(kind);
     return [];
   };
-  const malformed = new Set<string>();
   await withWriter(io, async (writer, signal) => {
     for (const type of KINDS) {
       const isDerived = DERIVED.includes(type.kind) || (type.kind === "Node" && type.apiVersion !== "v1");
@@ -94,7 +104,5 @@ async function listVisible(
         );
     }
   });
-  const ignored = `The result ignores the kinds that you may not list: ${formatList([...forbidden].sort(), Infinity)}`;
-  await reportWarnings([...malformed, ...(forbidden.size > 0 ? [ignored] : [])], io);
   return found;
 }

@@ -120,7 +120,10 @@ test("mentions low coverage, but only of a namespace that the write concerns", a
 
 test("lists five connections, answered ones first, and says if a cluster-wide write is replayed in part", async () => {
   const flows = Array.from({ length: 201 }, (_, i) =>
-    testFlow(testPeer(`ns${i}/web`), DB, { direction: "ingress", ...(i !== 1 && { protocol: "udp", answered: 0 }) }),
+    testFlow(testPeer(`ns${i}/web`), DB, {
+      direction: "ingress",
+      ...(i !== 1 && { protocol: "udp", count: 2, answered: 0 }),
+    }),
   );
   const warnings = await warn(null, DENY, { record: testRecord(flows) });
   assert.deepEqual([warnings.length, warnings[0]], [6, breaks("ns1/web")]);

@@ -9,11 +9,6 @@ import { itemName, NAMESPACE_NAME_LABEL, scopeOf } from "./selector-text.ts";
 
 type Label = readonly [name: string, value: string];
 
-/** Returns the {@link identifyingLabels} among those that a pod does not inherit. */
-export function labelChoices(labels: readonly Label[]): Label[][] {
-  return identifyingLabels(labels.filter(([name]) => scopeOf(name) === "own"));
-}
-
 /**
  * Returns a NetworkPolicy rule that allows a packet, as one line of YAML. A trailing comment says why the rule has to
  * allow more than the peer's application and the packet's port.
@@ -69,7 +64,7 @@ interface RulePeer {
 }
 
 function podPeer(name: string, namespace: string, own: readonly Label[]): RulePeer {
-  const labels = labelChoices(own)[0] ?? own;
+  const labels = identifyingLabels(own)[0] ?? own;
   return {
     yaml: `namespaceSelector: ${selectorYaml([[NAMESPACE_NAME_LABEL, namespace]])}, podSelector: ${selectorYaml(labels)}`,
     comment: labels.length === 0 ? `${printable(name)} has no labels, so this selects its whole namespace` : "",
