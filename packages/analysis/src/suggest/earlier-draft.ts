@@ -50,7 +50,8 @@ export class EarlierDraft {
     );
     const namesake = ofKind.find(
       ([{ metadata }, { value }]) =>
-        metadata.name === policy.name && pods.every((pod) => this.current.maySelect((value as Policy).selector, pod)),
+        metadata.name.replace(/-bulrush$/, "") === policy.name &&
+        pods.every((pod) => this.current.maySelect((value as Policy).selector, pod)),
     );
     // JSON drops the undefined fields.
     const plain: unknown = JSON.parse(JSON.stringify(selector));

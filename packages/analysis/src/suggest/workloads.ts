@@ -165,8 +165,10 @@ export class Workloads {
   #areVersions(a: Workload, b: Workload): boolean {
     const isShared = ({ terms, isCalled }: ServiceSelector): boolean =>
       isCalled && [a, b].every((each) => selectsAnyPod(terms, each) && !runsJobs(each));
-    const isAlike = JSON.stringify(a.identity) === JSON.stringify(b.identity) && a.kind === b.kind;
-    return isAlike && a.kind !== "Workload" && this.#services.get(a.namespace)?.some(isShared) === true;
+    // An operator's pods may differ in their roles instead.
+    const isKin = !a.exists || !b.exists || (a.kind === b.kind && a.kind !== "Workload");
+    const isAlike = isKin && JSON.stringify(a.identity) === JSON.stringify(b.identity);
+    return isAlike && this.#services.get(a.namespace)?.some(isShared) === true;
   }
 
   /** @param shared The name and the labels of the pod's series, or else the pod itself. */

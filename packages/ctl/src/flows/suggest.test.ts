@@ -90,7 +90,7 @@ test("suggest prints five warnings, the most important first", async () => {
     /In db, web, a new node/,
     /CronJob backup/,
     /Add the label.*shop\/report/,
-    /subnet/,
+    /whole namespace/,
   ];
   assert.equal(warnings.length, expected.length, err);
   for (const [i, pattern] of expected.entries()) assert.match(warnings[i] ?? "", pattern);
