@@ -66,6 +66,7 @@ export {
   type WorkloadEndpoint,
 } from "./v1/value.ts";
 export {
+  describeChanges,
   describeRollback,
   formatTimestamp,
   ROLLBACK_ANNOTATIONS,

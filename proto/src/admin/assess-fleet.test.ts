@@ -324,6 +324,22 @@ test("assessFleet() warns about a pending change, and is unhealthy once the chan
   assert.deepEqual(at(5000, waitingFor("GlobalNetworkPolicy other")), ["warning ChangeExpired"]);
 });
 
+test("assessFleet() reports the policies of one pending change as one warning", () => {
+  const unconfirmed = [5000, 9000, 5000].map((deadlineMs, i) => ({
+    policy: `Policy p${i}`,
+    deadlineMs,
+    hasPrevious: i > 0,
+  }));
+  const { problems } = assess([replica({ clients: [agent("a")], unconfirmed })], { nowMs: 0 });
+  assert.deepEqual(
+    problems.flatMap(({ kind, message }) => (kind === "ChangePending" ? message : [])),
+    [
+      "The change to 2 policies (Policy p0, Policy p2) stops applying at 1970-01-01T00:00:05Z unless it is confirmed",
+      "Policy p1 returns to its previous version at 1970-01-01T00:00:09Z unless it is confirmed",
+    ],
+  );
+});
+
 test("a missing BGP process or mesh session fails the installation test, but not a policy's rollout", () => {
   const sessions = ["Established", "Active"].map((state) => ({ address: "::1", source: "mesh", state, error: "" }));
   const bgp = agent("a", { syncer: "bgp", info: BGP_INFO, bgp: bgpReport({ sessions, problems: [] }) });

@@ -1,6 +1,6 @@
 /** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
 import { compareStrings, formatList, pluralize, printable } from "@bulrush/base";
-import { describeRollback } from "@bulrush/model";
+import { describeChanges } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO } from "../sync/message.ts";
 import { NODE_REPORT_LIMITS, type NodeReport } from "../sync/reports.ts";
 import { assessBgp } from "./assess-bgp.ts";
@@ -432,16 +432,22 @@ function uploadProblems(agents: readonly ClientView[]): FleetProblem[] {
   });
 }
 
-/** Returns a warning for each change that is pending at `nowMs` (Unix time), and an error for each that has expired. */
+/** Returns a warning for each change that is pending at `nowMs` (Unix time), and an error for each policy whose change has expired. */
 export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs: number): FleetProblem[] {
-  const changes = new Map(unconfirmed.map((each) => [each.policy, each]));
-  return [...changes.values()].map(({ policy, deadlineMs, hasPrevious }) => {
-    const message = `${policy} ${describeRollback(deadlineMs, hasPrevious, nowMs)}`;
-    if (nowMs < deadlineMs)
-      return warning("ChangePending", policy, message, "Check that the change works, then run bulrushctl confirm");
-    const remedy = "The datastore still has the change. Read the manager's log, or run bulrushctl apply or delete";
-    return error("ChangeExpired", policy, message, remedy);
-  });
+  const policies = new Map(unconfirmed.map((each) => [each.policy, each])).values();
+  const { pending = [], expired = [] } = Object.groupBy(policies, (it) =>
+    nowMs < it.deadlineMs ? "pending" : "expired",
+  );
+  const remedy = "The datastore still has the change. Read the manager's log, or run bulrushctl apply or delete";
+  return [
+    ...describeChanges(pending, nowMs).map(({ subject, message }) =>
+      warning("ChangePending", subject, message, "Check that the change works, then run bulrushctl confirm"),
+    ),
+    // An error's subject decides whose rollout it fails.
+    ...expired
+      .flatMap((each) => describeChanges([each], nowMs))
+      .map(({ subject, message }) => error("ChangeExpired", subject, message, remedy)),
+  ];
 }
 
 function objectProblems(states: readonly PeerState[], agents: readonly ClientView[]): FleetProblem[] {

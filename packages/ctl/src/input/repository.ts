@@ -8,7 +8,7 @@ import {
 } from "@bulrush/analysis/repository";
 import { type BudgetLedger, resourceInEffect } from "@bulrush/convert";
 import {
-  describeRollback,
+  describeChanges,
   isPendingEndpoint,
   objectName,
   type PolicyKey,
@@ -88,12 +88,13 @@ export function convertRepository(
 
 /** Describes each unconfirmed change in a state, as of Unix time `nowMs`. */
 export function rollbackNotes(updates: readonly Update[], nowMs: number): string[] {
-  return updates.flatMap((update) => {
+  const policies = updates.flatMap((update) => {
     const rollback = rollbackOf(update);
     if (rollback === undefined) return [];
-    const change = describeRollback(rollback.deadlineMs, rollback.previous !== undefined, nowMs);
-    return `${objectName(update.key as PolicyKey)} ${change}`;
+    const { deadlineMs, previous } = rollback;
+    return { policy: objectName(update.key as PolicyKey), deadlineMs, hasPrevious: previous !== undefined };
   });
+  return describeChanges(policies, nowMs).map(({ message }) => message);
 }
 
 /**

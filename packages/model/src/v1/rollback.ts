@@ -1,4 +1,5 @@
 /** Changes that revert themselves unless they are confirmed. See docs/how-to/confirm-changes.md. */
+import { formatList } from "@bulrush/base";
 import type { Update } from "./update.ts";
 import type { Policy, Rollback } from "./value.ts";
 
@@ -44,4 +45,21 @@ export function describeRollback(deadlineMs: number, hasPrevious: boolean, nowMs
   if (nowMs < deadlineMs)
     return `${hasPrevious ? "returns to its previous version" : "stops applying"} at ${deadline} unless it is confirmed`;
   return `was not confirmed by ${deadline}, so ${hasPrevious ? "its previous version is" : "it is not"} in effect`;
+}
+
+/**
+ * Describes unconfirmed policies at Unix time `nowMs`, with one sentence for each change. The policies of one change
+ * share its deadline. `subject` is the policy's name, or the number of policies.
+ */
+export function describeChanges(
+  policies: readonly { readonly policy: string; readonly deadlineMs: number; readonly hasPrevious: boolean }[],
+  nowMs: number,
+): { readonly subject: string; readonly message: string }[] {
+  return [...Map.groupBy(policies, ({ deadlineMs }) => deadlineMs)].map(([deadlineMs, change]) => {
+    const names = formatList(change.map(({ policy }) => policy).sort(), 3);
+    const isOne = change.length === 1;
+    const subject = isOne ? names : `${change.length} policies`;
+    const outcome = describeRollback(deadlineMs, isOne && change.every(({ hasPrevious }) => hasPrevious), nowMs);
+    return { subject, message: `${isOne ? names : `The change to ${subject} (${names})`} ${outcome}` };
+  });
 }
