@@ -1,76 +1,76 @@
-import type { ManagerStatus } from "@bulrush/proto/admin";
+import type { FleetView, ManagerStatus } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { usePolled } from "./data/use-polled.ts";
 import { type Page, PAGES, routeHash, useRoute } from "./data/use-route.ts";
-import { ClientsPage } from "./pages/clients-page.tsx";
 import { ExplainPage } from "./pages/explain-page.tsx";
+import { FleetPage } from "./pages/fleet-page.tsx";
 import { FlowsPage } from "./pages/flows-page.tsx";
-import { LimitPage } from "./pages/limit-page.tsx";
 import { MapPage } from "./pages/map-page.tsx";
 import { NodePage } from "./pages/node-page.tsx";
-import { OverviewPage } from "./pages/overview-page.tsx";
 import { PoliciesPage } from "./pages/policies-page.tsx";
-import { SignInPage } from "./pages/sign-in-page.tsx";
-import { StreamsPage } from "./pages/streams-page.tsx";
+import { SignInForm } from "./components/sign-in-form.tsx";
 import { ServerHeader } from "./components/server-header.tsx";
 
 const TITLES: Readonly<Record<Page, string>> = {
-  overview: "Overview",
   map: "Map",
   flows: "Flows",
   node: "Node",
-  clients: "Clients",
-  limit: "Limit",
-  streams: "Streams",
   policies: "Policies",
   explain: "Explain",
+  fleet: "Fleet",
 };
-
-/** The pages about Typha and its clients. */
-const FLEET_PAGES: readonly Page[] = ["overview", "clients", "limit", "streams"];
 
 /** Renders the web console that the manager serves. The package's README has the data flow. */
 export function App(): JSX.Element {
   const { page: requested, query } = useRoute();
   const status = usePolled<ManagerStatus>("/api/v1/manager");
-  const hasTypha = status.value?.hasTypha !== false;
-  const pages = PAGES.filter((name) => hasTypha || !FLEET_PAGES.includes(name));
-  const page = hasTypha || !FLEET_PAGES.includes(requested) ? requested : "map";
+  const hasTypha = status.value?.hasTypha === true;
+  // A tenant may query only flows.
+  const isTenant = status.cause === 403;
+  const isHidden = (name: Page): boolean =>
+    isTenant ? name !== "map" && name !== "flows" : name === "fleet" && status.value?.hasTypha === false;
+  const pages = PAGES.filter((name) => !isHidden(name));
+  const page = isHidden(requested) ? "map" : requested;
+  const fleet = usePolled<FleetView>(hasTypha ? "/api/v1/fleet" : undefined);
   const title = page === "node" ? `${TITLES.node} ${query.get("name") ?? ""}` : TITLES[page];
   const main = useRef<HTMLElement>(null);
   useKeyboardShortcuts(pages);
   useEffect(() => {
     document.title = `${title} · Bulrush`;
   }, [title]);
-  if (status.needsToken === true) return <SignInPage reason={status.error} />;
+  if (status.cause === 401)
+    return (
+      <main>
+        <h1>Sign in</h1>
+        <SignInForm reason={status.error} />
+      </main>
+    );
   return (
     <>
       <a class="skip" href="#main" onClick={(event) => (event.preventDefault(), main.current?.focus())}>
         Skip to main content
       </a>
-      <ServerHeader status={status} />
-      <nav aria-label="Pages">
-        {pages.map((name, i) => (
-          <a
-            key={name}
-            href={routeHash(name)}
-            aria-current={name === page ? "page" : undefined}
-            title={`Shortcut: ${i + 1}`}
-          >
-            {TITLES[name]}
-          </a>
-        ))}
-      </nav>
-      <main id="main" ref={main} tabIndex={-1}>
+      <ServerHeader status={status} fleet={fleet}>
+        <nav aria-label="Pages">
+          {pages.map((name, i) => (
+            <a
+              key={name}
+              href={routeHash(name)}
+              aria-current={name === page ? "page" : undefined}
+              title={`Shortcut: ${i + 1}`}
+            >
+              {TITLES[name]}
+            </a>
+          ))}
+        </nav>
+      </ServerHeader>
+      <main class={`${page}-page`} id="main" ref={main} tabIndex={-1}>
         <h1>{title}</h1>
-        {page === "overview" && <OverviewPage />}
         {page === "map" && <MapPage query={query} />}
         {page === "flows" && <FlowsPage query={query} />}
         {page === "node" && <NodePage query={query} hasTypha={hasTypha} />}
-        {page === "clients" && <ClientsPage />}
-        {page === "limit" && <LimitPage />}
-        {page === "streams" && <StreamsPage />}
+        {page === "fleet" && <FleetPage polled={fleet} />}
         {page === "policies" && <PoliciesPage query={query} />}
         {page === "explain" && <ExplainPage query={query} />}
       </main>

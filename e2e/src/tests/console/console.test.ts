@@ -51,9 +51,9 @@ async function waitForColor(index: number, variable: string): Promise<void> {
   );
 }
 
-test("the overview of either Typha shows both, with their limits, latency and limit changes", { skip }, async () => {
+test("the fleet page of either Typha shows both, with their limits, latency and limit changes", { skip }, async () => {
   for (const typha of [0, 1]) {
-    await openPage("", typha);
+    await openPage("#/fleet", typha);
     await waitForText(page, /Healthy[\s\S]*Ready Typhas\s+2 of 2\s+Connected agents\s+2 of 2/);
     await waitForText(page, /typha-1[^a-z]+ready\s+1\s+400[\s\S]*typha-2[^a-z]+ready\s+1\s+400/);
     assert.match(await text(), /Limit changes and shed connections\s+limit .*400/);
@@ -63,10 +63,10 @@ test("the overview of either Typha shows both, with their limits, latency and li
   await waitForText(page, /From Typha reading a change/);
 });
 
-test("the overview names a missing agent with a remedy until it connects", { skip }, async () => {
-  await openPage("");
+test("the fleet page names a missing agent with a remedy until it connects", { skip }, async () => {
+  await openPage("#/fleet");
   fixture.write("node", [{ apiVersion: "v1", kind: "Node", metadata: { name: "ash" } }]);
-  await waitForText(page, /Unhealthy[\s\S]*2 of 3[\s\S]*AgentMissing ash/);
+  await waitForText(page, /Fleet\s+1 problem[\s\S]*2 of 3[\s\S]*AgentMissing ash/);
   assert.notEqual(await page.evaluate("document.querySelector('[aria-label=Problems] li .dim').innerText"), "");
   const client = fixture.connect("ash", "bulrush-agent");
   await waitForText(page, /3 of 3[\s\S]*No problems found/);
@@ -75,37 +75,48 @@ test("the overview names a missing agent with a remedy until it connects", { ski
   await waitForText(page, /Connected agents\s+2 of 2/);
 });
 
-test("the client list covers both Typhas, and can be filtered and sorted with the keyboard", { skip }, async () => {
-  await openPage("#/clients");
-  await page.waitForFunction(`document.querySelectorAll('main tbody tr').length === ${CLIENTS}`);
+test("the client list covers both Typhas, and can be filtered with the keyboard", { skip }, async () => {
+  await openPage("#/fleet");
+  await page.waitForFunction(`document.querySelectorAll('[aria-label=Clients] tbody tr').length === ${CLIENTS}`);
   assert.deepEqual((await rowsOf(page, "Clients")).map((row) => row.slice(0, 4).join(" ")).sort(), [
     "elm typha-2 felix 0.1.0",
     "oak typha-1 felix 0.1.0",
   ]);
-  await page.keyboard.press("/");
+  await page.focus("[type=search]");
   await page.keyboard.sendCharacter("typha-2");
   await waitForText(page, /1 of 2[\s\S]*elm/);
-  await page.evaluate("document.querySelector('main input').select()");
-  await page.keyboard.sendCharacter("typha");
-  await waitForText(page, /2 of 2/);
-  await page.focus("th button");
-  await page.keyboard.press("Enter");
-  await page.waitForFunction("document.querySelector('th').getAttribute('aria-sort') === 'ascending'");
-  await page.keyboard.press("Enter");
-  await page.waitForFunction("document.querySelector('tbody td').innerText.startsWith('oak')");
+  assert.equal((await rowsOf(page, "Clients")).length, 1);
+  await waitForText(page, /felix\s+in-sync/);
+});
+
+test("a pending change of several policies is one item, and the fleet is then not called healthy", {
+  skip,
+}, async (t) => {
+  await openPage("#/fleet");
+  const annotations = { "bulrush.io/confirm-by": new Date(Date.now() + 3_600_000).toISOString() };
+  const policy = (name: string) => ({
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name, namespace: "shop", annotations },
+    spec: { podSelector: { matchLabels: { app: name } } },
+  });
+  fixture.write("pending", ["a", "b", "c"].map(policy));
+  t.after(() => fixture.write("pending", []));
+  await waitForText(page, /Fleet\s+1 pending change[\s\S]*ChangePending 3 policies/);
+  assert.equal((await page.$$("[aria-label=Problems] li")).length, 1);
+  assert.doesNotMatch(String(await page.evaluate("document.body.innerText")), /Healthy/);
 });
 
 test("number keys switch pages unless an input has focus", { skip }, async () => {
-  await openPage("");
+  await openPage("#/policies");
   await page.keyboard.press("5");
-  await page.waitForFunction("location.hash === '#/limit' && document.querySelector('h1').innerText === 'Limit'");
   await page.waitForSelector("[name=typhas]");
   await page.keyboard.press("/");
-  await page.keyboard.press("6");
-  assert.equal(await page.evaluate("location.hash"), "#/limit");
+  await page.keyboard.press("3");
+  assert.equal(await page.evaluate("location.hash"), "#/fleet");
   await page.evaluate("document.activeElement.blur()");
-  await page.keyboard.press("6");
-  await waitForText(page, /felix in-sync[\s\S]*GlobalNetworkPolicy/);
+  await page.keyboard.press("3");
+  await page.waitForSelector(".policies");
 });
 
 test("the Explain form follows links and the browser's history", { skip }, async () => {
@@ -133,8 +144,7 @@ test("markup in names and URLs is shown as text", { skip }, async (t) => {
   t.after(() => fixture.write("hostile", []));
   const name = encodeURIComponent(HOSTILE);
   for (const route of [
-    "overview",
-    "clients",
+    "fleet",
     `map?workload=${name}`,
     `node?name=${name}`,
     `explain?from=${name}&to=${name}&port=1`,
@@ -168,7 +178,7 @@ test("the node page does not report the lag of a shadow agent, which acknowledge
 test("the limit calculator shows and plots the server's projected limit, and rejects invalid input", {
   skip,
 }, async () => {
-  await openPage("#/limit");
+  await openPage("#/fleet");
   await page.waitForSelector("[name=typhas]");
   for (const [name, value] of [
     ["syncerTypes", "1"],
@@ -181,7 +191,7 @@ test("the limit calculator shows and plots the server's projected limit, and rej
   }
   // The connection limit for 3000 nodes with one stream each and 7 replicas is 1 + floor(1.2 * 3000 / 6) = 601.
   await waitForText(page, /Projected limit\s+601[\s\S]*Limit with one Typha lost\s+Current cluster/);
-  for (const color of ["--series-0", "--series-2", "--series-3", "--text"]) await waitForColor(0, color);
+  for (const color of ["--series-0", "--series-2", "--series-3", "--text"]) await waitForColor(2, color);
   await page.evaluate("document.querySelector('[name=nodes]').select()");
   await page.keyboard.sendCharacter("1000x");
   await page.waitForFunction("document.body.innerText.includes('nodes: must be an integer')");
@@ -231,7 +241,7 @@ test("shows an error when asked to explain an unknown pod", { skip }, async () =
 });
 
 test("follows the system color scheme until the theme button overrides it", { skip }, async () => {
-  await openPage("#/streams");
+  await openPage("#/flows");
   const backgroundColor = (): Promise<string> =>
     page.evaluate("getComputedStyle(document.documentElement).backgroundColor").then(String);
   await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: "light" }]);
@@ -247,13 +257,10 @@ test("follows the system color scheme until the theme button overrides it", { sk
 test("no page overflows a narrow viewport", { skip }, async () => {
   await page.setViewport({ width: 360, height: 740 });
   for (const [hash, selector] of [
-    ["#/overview", "canvas[width]"],
+    ["#/fleet", "main:has(canvas[width]) [aria-label=Clients] td"],
     ["#/map?namespace=shop", ".edge"],
     ["#/flows", "tbody"],
     ["#/node?name=elm", "main:has([aria-label=Pods]) [aria-label=Flows]"],
-    ["#/clients", "tbody"],
-    ["#/limit", "canvas[width]"],
-    ["#/streams", "tbody"],
     ["#/policies", ".policies"],
     ["#/explain?from=lab/intern&to=shop/db&port=80", ".steps"],
   ] as const) {
@@ -280,14 +287,14 @@ test("Explain follows a change that expires without a datastore update", { skip 
 test("a stopped manager gives no verdict, and a stopped Typha keeps its name and chart on the others", {
   skip,
 }, async () => {
-  await openPage("");
+  await openPage("#/fleet");
   await waitForText(page, /Ready Typhas\s+2 of 2/);
   await openPage("#/explain?from=shop/web&to=shop/api&port=9000", 1);
   await page.waitForSelector(".steps");
   await fixture.removeLastTypha();
   await page.waitForSelector(".steps", { hidden: true });
   await waitForText(page, /Cannot reach the manager/);
-  await openPage("");
+  await openPage("#/fleet");
   await waitForText(page, /typha-2[^a-z]+stopped last seen at/);
   await waitForColor(0, "--series-1");
 });

@@ -12,15 +12,13 @@ test("the console stays bounded with many agents and namespaces", { skip: skipWi
   const faults = watchFaults(page);
   const open = (route: string) => page.goto(`${fixture.urls[0]}#/${route}`);
 
-  await open("clients");
-  await waitForText(page, /250 of 250[\s\S]*Show more \(150 remaining\)/);
-  await page.type("main input", simulatedNode(247));
+  await open("fleet");
+  await waitForText(page, /250 of 250[\s\S]*Show more \(200 remaining\)/);
+  await page.type("[type=search]", simulatedNode(247));
   await waitForText(page, /\b1 of 250/);
 
-  // Namespaces with denied flows are never grouped.
-  await open("map?unused=1");
+  await open("map?namespace=*&unused=1");
   await page.waitForSelector(".drawing:has(.edge.unused) [data-id='namespace:lab namespace:shop denied']");
-  assert.ok((await page.$$(".box:not(.bundle)")).length < 20);
 
   // The five pods of each Deployment are one workload.
   await open("map?unused=1&namespace=team-297&search=team-298");

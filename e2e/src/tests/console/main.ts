@@ -4,22 +4,26 @@ import { parseArgs } from "node:util";
 import type { RecordedFlow } from "@bulrush/proto/flows";
 import { launchPage } from "./browser.ts";
 import { startConsoleFixture } from "./fixture.ts";
-import { appTraffic, registryTraffic, scanTraffic, shopTraffic } from "./traffic.ts";
+import { appTraffic, meshTraffic, registryTraffic, scanTraffic, shopTraffic, storeTraffic } from "./traffic.ts";
 
 const HELP = `Usage: node --conditions=bulrush-source e2e/src/tests/console/main.ts [--nodes N] [--typhas N] DIRECTORY [PAGE...]
 
 Save screenshots of the named console pages, or of all, to DIRECTORY: light and dark, wide and narrow.
 The console shows the demo cluster with N nodes (default 2) and N Typhas (default 2). With more than two nodes, the
-cluster also has 300 namespaces. The README's screenshot is map-8-light-wide.png.
+cluster also has 300 namespaces. The README's screenshot is map-light-wide.png.
 `;
 
 const inTeams = (app: number, part: string): string => `team-${app}/${part}`;
 /** The route of each screenshot, a selector that matches once the page has loaded, and the flows unless the shop's. */
 const PAGES: Readonly<Record<string, readonly [string, string, RecordedFlow[]?]>> = {
-  "map-8": ["map?namespace=harbor&selected=harbor/portal+harbor/postgresql", ".edge", registryTraffic()],
-  "map-50": ["map", ".edge", appTraffic(10, inTeams)],
-  "map-500": ["map", ".edge", appTraffic(100, inTeams)],
-  "map-500-one-namespace": ["map?namespace=prod", ".edge", appTraffic(100, (app, part) => `prod/${part}-${app}`)],
+  map: ["map", ".edge", storeTraffic()],
+  "map-selected": [
+    "map?namespace=store&selected=store/store-checkout+store/store-shipping",
+    ".rule",
+    storeTraffic("store-"),
+  ],
+  "map-200": ["map", ".edge", meshTraffic()],
+  "map-cluster": ["map?namespace=*", ".edge", appTraffic(20, inTeams)],
   "map-scan": ["map?namespace=harbor", ".edge", [...registryTraffic(), ...scanTraffic()]],
   "map-unused": ["map?namespace=shop&unused=1", ".edge.unused"],
   flows: ["flows", "tbody", registryTraffic()],
@@ -27,13 +31,10 @@ const PAGES: Readonly<Record<string, readonly [string, string, RecordedFlow[]?]>
   node: ["node?name=elm", "tbody"],
   policies: ["policies", ".policies"],
   explain: ["explain?from=shop%2Fweb&to=shop%2Fdb&protocol=tcp&port=80", ".steps"],
-  clients: ["clients", "tbody tr"],
-  limit: ["limit", "canvas[width]"],
-  streams: ["streams", "tbody tr"],
-  overview: ["overview", "canvas[width]"],
+  fleet: ["fleet", "canvas[width]"],
 };
-const WIDTHS = { wide: 1280, narrow: 390 } as const;
-const MAX_HEIGHT = 1600;
+const WIDTHS = { wide: 1440, narrow: 390 } as const;
+const MAX_HEIGHT = 2400;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -70,9 +71,10 @@ if (values.help || directory === undefined) {
         if (names.length > 0 && !names.includes(name)) continue;
         fixture.record(flows);
         const hasDialog = name === "flow-details";
-        await page.setViewport({ width, height: hasDialog ? 700 : MAX_HEIGHT });
+        const isWindow = hasDialog || name.startsWith("map");
+        await page.setViewport({ width, height: isWindow ? 900 : MAX_HEIGHT });
         // Change only the fragment, so that the snapshot is loaded once.
-        await page.goto(`${fixture.urls[0]}#/${name === "streams" ? "limit" : "streams"}`);
+        await page.goto(`${fixture.urls[0]}#/${name === "explain" ? "flows" : "explain"}`);
         await page.goto(`${fixture.urls[0]}#/${route}`);
         await page.waitForSelector(selector);
         await page.waitForFunction("!document.body.innerText.includes('Loading')");
@@ -81,7 +83,7 @@ if (values.help || directory === undefined) {
           await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: scheme }]);
           // Canvases are redrawn a few frames after the theme changes.
           for (let frame = 0; frame < 5; frame++) await page.evaluate("new Promise(requestAnimationFrame)");
-          const height = hasDialog ? 700 : Number(await page.evaluate("document.body.scrollHeight"));
+          const height = isWindow ? 900 : Number(await page.evaluate("document.body.scrollHeight"));
           await save(`${name}-${scheme}-${size}.png`, width, Math.min(MAX_HEIGHT, height));
         }
       }

@@ -5,7 +5,17 @@ import { parse } from "yaml";
 import type { Page } from "puppeteer-core";
 import { launchPage, rowsOf, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
 import { type ConsoleFixture, startConsoleFixture } from "./fixture.ts";
-import { appTraffic, connection, isolation, registryTraffic, scanTraffic, shopTraffic } from "./traffic.ts";
+import {
+  appTraffic,
+  connection,
+  isolation,
+  meshTraffic,
+  registryTraffic,
+  scanTraffic,
+  shopTraffic,
+  STORE,
+  storeTraffic,
+} from "./traffic.ts";
 
 const skip = skipWithoutBrowser();
 
@@ -16,7 +26,7 @@ if (skip === false) {
   before(async () => {
     fixture = await startConsoleFixture({ typhas: 2, nodes: 2 });
     page = await launchPage();
-    await page.setViewport({ width: 1280, height: 1000 });
+    await page.setViewport({ width: 1440, height: 900 });
     faults = watchFaults(page);
   });
   afterEach(() => assert.deepEqual(faults.splice(0), []));
@@ -43,16 +53,17 @@ async function textOf(selector: string): Promise<string> {
 
 /** Measures the rendered map in screen pixels, independently of the layout's own coordinates. */
 async function assertReadable(): Promise<void> {
+  await page.waitForSelector(".drawing g[transform]");
   const faults = await page.evaluate(`(() => {
     const all = (selector) => [...document.querySelectorAll('.drawing ' + selector)].map((element) => (
       { element, id: element.parentNode.dataset.id, rect: element.getBoundingClientRect() }));
     const overlap = (a, b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 1 && b.top < a.bottom - 1;
-    const fits = (a, b) => a.left >= b.left && a.right <= b.right;
-    const [texts, boxes, [frame]] = [all('text'), all('.box rect'), all('')];
+    const fits = (a, b) => a.left >= b.left && a.right <= b.right && a.top >= b.top - 1 && a.bottom <= b.bottom + 1;
+    const [texts, boxes, [frame]] = [all('text'), all('.box rect'), all('svg')];
     const faults = new Set();
     for (const { element, id, rect } of texts) {
-      if (parseFloat(getComputedStyle(element).fontSize) * element.getScreenCTM().a < 11) faults.add(id + ' is too small');
-      if (!fits(rect, frame.rect)) faults.add(id + ' is out of view');
+      if (element.matches('.box text:not(.dim)') && parseFloat(getComputedStyle(element).fontSize) * element.getScreenCTM().a < 11) faults.add(id + ' is too small');
+      if (!fits(rect, frame.rect) || !fits(rect, new DOMRect(0, 0, innerWidth, innerHeight))) faults.add(id + ' is out of view');
       if (!fits(rect, element.parentNode.querySelector('rect').getBoundingClientRect())) faults.add(id + ' overflows');
       for (const other of [...texts, ...boxes.filter((box) => box.id !== id)])
         if (other.element !== element && overlap(rect, other.rect)) faults.add(id + ' overlaps ' + other.id);
@@ -68,27 +79,124 @@ async function assertReadable(): Promise<void> {
   assert.deepEqual(faults, []);
 }
 
+const scale = async () => Number(await page.evaluate("document.querySelector('.drawing g').getCTM().a"));
+
+for (const prefix of ["", "my-release-"])
+  test(`the console opens on the denial and all 16 workloads of a release, named "${prefix}NAME"`, {
+    skip,
+  }, async () => {
+    // The other namespace has more traffic, but no denial.
+    const busier = appTraffic(20, (app, part) => `busy/${part}-${app}`).filter(
+      ({ decision }) => decision.verdict === "allow",
+    );
+    await open("", [...busier, ...storeTraffic(prefix)]);
+    assert.equal(await textOf(shape(`store/${prefix}checkout store/${prefix}shipping denied`)), "✕ 50051");
+    for (const name of Object.keys(STORE)) assert.equal(await textOf(shape(`store/${prefix}${name}`)), prefix + name);
+    await assertReadable();
+    await waitForText(page, /Denied\s+\S*checkout → \S*shipping ✕ 50051\s+NetworkPolicy store/);
+    const routine = ".box:is([data-id='monitoring/prometheus'], [data-id='kube-system/coredns'], [data-id=node])";
+    assert.deepEqual([await count(routine), await count(".box[data-id='ingress-nginx/controller']")], [0, 1]);
+    await click("[name=routine]");
+    await page.waitForSelector(routine);
+    assert.equal(await count(routine), 3);
+  });
+
+test("the release stays readable with a scan of every workload, host traffic and more denials", { skip }, async () => {
+  const decision = isolation("store/default-deny");
+  await open("", [
+    ...storeTraffic(),
+    ...Object.keys(STORE).flatMap((name) => connection("lab/scanner", `store/${name}`, 22, { answered: 0 })),
+    ...connection("lab/scanner", "store/redis-cart", 6379),
+    ...connection("203.0.113.9", "store/order-webhook", 9443),
+    ...connection("store/frontend", "node:elm", 8126),
+    ...connection("node:oak", "store/frontend", 8080, { decision }),
+    ...connection("store/frontend", "monitoring/statsd", 8125, { decision, protocol: "udp" }),
+  ]);
+  await page.waitForSelector(".edge.denied");
+  await assertReadable();
+});
+
+test("denied scrapes, probes and DNS queries are shown, and so is a workload without flows", { skip }, async () => {
+  const decision = isolation("shop/web");
+  await open("", [
+    ...connection("monitoring/prometheus", "shop/web", 9090, { decision }),
+    ...connection("node:elm", "shop/web", 8081, { decision }),
+    ...connection("shop/web", "kube-system/coredns", 53, { decision, protocol: "udp", direction: "egress" }),
+    ...connection("shop/web", "lab/intern", 22, { decision }),
+  ]);
+  await page.waitForSelector(shape("shop/db"));
+  assert.equal(await count(".edge.denied"), 4);
+  await waitForText(page, /Denied elsewhere\s+lab/);
+});
+
+test("the map of a host without pods shows its denials", { skip }, async () => {
+  await open("", connection("node:oak", "198.51.100.7", 25, { decision: isolation("host") }));
+  assert.equal(await textOf(shape("node server:198.51.100.7 denied")), "✕ 25");
+});
+
+test("a user who may query only flows gets the map", { skip }, async (t) => {
+  const tenant = await page.browser().newPage();
+  t.after(() => tenant.close());
+  await tenant.setRequestInterception(true);
+  tenant.on("request", (request) => {
+    void (/\/api\/v1\/(?!flows)/.test(request.url()) ? request.respond({ status: 403 }) : request.continue());
+  });
+  fixture.record(shopTraffic());
+  await tenant.goto(fixture.urls[0] ?? "");
+  await tenant.waitForSelector(".edge.denied");
+  assert.equal(await tenant.evaluate("document.querySelector('nav').textContent"), "MapFlows");
+});
+
+test("a namespace of 200 workloads is drawn whole, and can be zoomed, panned and searched", { skip }, async (t) => {
+  const startMs = performance.now();
+  await open("", meshTraffic());
+  await page.waitForSelector(".drawing g[transform] .edge.denied");
+  t.diagnostic(`Drawn after ${Math.round(performance.now() - startMs)} ms`);
+  assert.equal(await count(".box"), 200);
+  assert.ok((await count(".edge")) > 570);
+  const whole = await scale();
+  await click("[aria-label='Zoom in']");
+  assert.ok((await scale()) > whole);
+  const left = async () => Number(await page.evaluate("document.querySelector('.drawing g').getCTM().e"));
+  const before = await left();
+  await page.mouse.move(800, 500);
+  await page.mouse.down();
+  await page.mouse.move(900, 500);
+  await page.mouse.up();
+  assert.equal(Math.round((await left()) - before), 100);
+  // The keyboard's focus brings a box into view at a readable size.
+  await page.keyboard.press("Tab");
+  await page.evaluate(`document.querySelector("[data-id='mesh/service-199']").focus()`);
+  assert.equal(await scale(), 1);
+  assert.ok(await (await page.$(shape("mesh/service-199")))?.isIntersectingViewport());
+  await page.focus("[type=search]");
+  await page.keyboard.sendCharacter("service-150");
+  await page.waitForFunction("document.querySelectorAll('.box').length < 20");
+  await page.waitForSelector(shape("mesh/service-7 mesh/service-150 denied"));
+  await assertReadable();
+});
+
 test("the map of eight workloads has readable labels, and no edge crosses a box", { skip }, async () => {
   await open("map", registryTraffic());
   for (const [id, label] of [
-    ["harbor/jobservice harbor/registry allowed", "5000, 8080"],
     ["harbor/portal harbor/postgresql denied", "✕ 5432"],
     ["harbor/trivy server:ghcr.io staged", "▲ 443"],
     ["monitoring/prometheus harbor/core unanswered", "? 8001"],
   ] as const)
     assert.equal(await textOf(shape(id)), label);
+  assert.equal(await textOf(`${shape("harbor/registry")}.dim`), "5000, 8080");
   assert.deepEqual([await count(".box[data-id^='harbor/']"), await count(".edge")], [8, 19]);
   await assertReadable();
-  await waitForText(page, /DNS and probes \(16\)[\s\S]*Observed by 2 nodes.*coverage 99%/);
+  await waitForText(page, /probes and DNS \(16\)[\s\S]*Observed by 2 nodes.*coverage 99%/);
   await click("[name=routine]");
-  assert.equal(await textOf(shape("harbor/core kube-system/coredns allowed")), "UDP 53");
+  assert.match(await textOf('[data-id="harbor/core kube-system/coredns allowed"] title'), /UDP 53/);
 });
 
 test("the map follows new traffic, and keeps its layout and selection", { skip }, async () => {
   await open("map", shopTraffic());
   await click(shape("shop/web shop/db denied"));
   await waitForText(page, /add this rule/);
-  const drawing = () => page.evaluate("document.querySelector('.drawing').innerHTML");
+  const drawing = () => page.evaluate("document.querySelector('.drawing g').innerHTML");
   const first = await drawing();
   const busier = shopTraffic().map((flow, i) => ({ ...flow, count: 7777, lastMs: flow.lastMs - 1000 - i }));
   fixture.record(busier);
@@ -109,42 +217,21 @@ test("permitted traffic is shown on request, unless it was used", { skip }, asyn
   await waitForText(page, /allow\s+shop\/api → shop\/db\s+tcp 5432/);
 });
 
-test("50 and 500 workloads are grouped, and a denial among them is one click away", { skip }, async () => {
+test("the map of all namespaces shows a denial within one, whose workloads are one click away", { skip }, async () => {
   await open(
-    "map",
+    "map?namespace=*",
     appTraffic(10, (app, part) => `team-${app}/${part}`),
   );
-  await page.waitForSelector(shape("namespace:team-9"));
+  await page.waitForSelector(shape("namespace:team-9 namespace:team-9 denied"));
   await assertReadable();
-  for (const [route, group, nameOf] of [
-    ["map", "namespace:team-99", (app: number, part: string) => `team-${app}/${part}`],
-    ["map?namespace=prod", "app:release-99", (app: number, part: string) => `prod/release-${app}-${part}`],
-    ["map?namespace=prod", "prod/db-99", (app: number, part: string) => `prod/${part}-${app}`],
-  ] as const) {
-    await open(route, appTraffic(100, nameOf));
-    await page.waitForSelector(".edge.denied");
-    await assertReadable();
-    await click(shape(group));
-    await page.waitForSelector(shape("others"), { hidden: true });
-    await page.waitForSelector(shape(`${nameOf(99, "web")} ${nameOf(99, "db")} denied`));
-  }
+  await click(shape("namespace:team-9"));
+  await page.waitForSelector(shape("team-9/web team-9/db denied"));
 });
 
 test("a port scan and an address scan each add one edge", { skip }, async () => {
   await open("map?namespace=harbor", [...registryTraffic(), ...scanTraffic()]);
-  assert.equal(await textOf(shape("namespace:lab harbor/redis denied")), "✕ 1,000+ ports");
+  assert.equal(await textOf(shape("lab/intern harbor/redis denied")), "✕ 1,000+ ports");
   assert.equal(await count(".edge"), 19 + 2);
-  await assertReadable();
-});
-
-test("denials between all pairs of workloads give one edge per destination", { skip }, async () => {
-  const names = ["a", "b", "c", "d", "e", "f"].map((name) => `mesh/${name}`);
-  const denialsTo = (to: string) =>
-    names.filter((from) => from !== to).flatMap((from) => connection(from, to, 80, { decision: isolation(to) }));
-  await open("map", names.flatMap(denialsTo));
-  await click(shape("denied:mesh/a"));
-  await waitForText(page, /mesh\/b → mesh\/a[\s\S]*mesh\/f → mesh\/a/);
-  assert.equal(await count(".edge"), names.length);
   await assertReadable();
 });
 
@@ -190,7 +277,7 @@ test("a rule is offered only where a NetworkPolicy can allow the flow", { skip }
 });
 
 test("a node's page shows its agent, pods, flows and gaps, and its own problems only", { skip }, async () => {
-  await open("clients", []);
+  await open("fleet", []);
   const gap = { kind: "lost-events", node: "elm", message: "<b>9 events</b> were lost" } as const;
   fixture.record(shopTraffic(), [{ ...gap, fromMs: Date.now(), toMs: Date.now() }]);
   fixture.write("node", [{ apiVersion: "v1", kind: "Node", metadata: { name: "ash" } }]);
@@ -201,7 +288,7 @@ test("a node's page shows its agent, pods, flows and gaps, and its own problems 
     (await rowsOf(page, "Flows")).map((row) => row[6]),
     ["elm", "elm", "elm", "elm"],
   );
-  await page.keyboard.press("1");
+  await page.keyboard.press("5");
   await click("a[href$='name=ash']");
   await waitForText(page, /Node ash[\s\S]*AgentMissing/);
 });

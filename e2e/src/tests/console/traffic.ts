@@ -29,8 +29,7 @@ function peerOf(text: string): FlowPeer {
   const [namespace = "", name] = text.split("/");
   if (name === undefined) return { kind: "external", name: text, address: text };
   const hash = crc32(text);
-  const release = /^(release-\d+)-/.exec(name)?.[1];
-  const labels = { app: name, ...(release && { "app.kubernetes.io/instance": release }) };
+  const labels = { app: name, ...(namespace === "store" && { "app.kubernetes.io/instance": "store" }) };
   return { kind: "workload", namespace, name, labels, address: `10.90.${hash & 255}.${(hash >> 8) & 255}` };
 }
 
@@ -109,6 +108,70 @@ export function registryTraffic(): RecordedFlow[] {
     connection(id("trivy"), "198.51.100.7", 443, { domain: "ghcr.io", staged: isolation("harbor/trivy") }),
     connection("monitoring/prometheus", id("core"), 8001, { answered: 0 }),
   ].flat();
+}
+
+/** The port and the callees of each workload of a shop that is one Helm release. */
+export const STORE: Readonly<Record<string, readonly [port: number, ...calls: string[]]>> = {
+  frontend: [8080, "ads", "cart", "checkout", "currency", "productcatalog", "recommendation", "reviews", "shipping"],
+  checkout: [5050, "cart", "currency", "email", "payment", "postgresql", "productcatalog", "shipping"],
+  recommendation: [8080, "productcatalog"],
+  reviews: [9080, "productcatalog"],
+  cart: [7070, "redis-cart"],
+  loadgenerator: [8089, "frontend"],
+  backup: [8000, "postgresql"],
+  ads: [9555],
+  currency: [7000],
+  email: [5000],
+  payment: [50051],
+  postgresql: [5432],
+  productcatalog: [3550],
+  "redis-cart": [6379],
+  shipping: [50051],
+  "order-webhook": [9443],
+};
+
+/** The flows of `STORE`, with a scraper, an ingress controller, DNS, probes, outside hosts and one denial. */
+export function storeTraffic(prefix = ""): RecordedFlow[] {
+  const id = (name: string): string => `store/${prefix}${name}`;
+  const denial = { decision: isolation(id("shipping")) };
+  return [
+    ...Object.entries(STORE).flatMap(([name, [, ...calls]]) => [
+      dnsAndProbes(id(name)),
+      connection("monitoring/prometheus", id(name), 9090),
+      ...calls.map((callee) =>
+        connection(
+          id(name),
+          id(callee),
+          STORE[callee]?.[0] ?? 0,
+          `${name} ${callee}` === "checkout shipping" ? denial : {},
+        ),
+      ),
+    ]),
+    connection("203.0.113.9", "ingress-nginx/controller", 443),
+    connection("ingress-nginx/controller", id("frontend"), 8080),
+    connection(id("payment"), "198.51.100.7", 443, { domain: "api.payments.example" }),
+    connection(id("email"), "198.51.100.8", 587, { domain: "smtp.mail.example" }),
+    connection(id("backup"), "198.51.100.9", 443, { domain: "s3.storage.example" }),
+  ].flat();
+}
+
+/** A namespace of 200 workloads, each of which calls three others. One more call is denied. */
+export function meshTraffic(): RecordedFlow[] {
+  const id = (index: number): string => `mesh/service-${index}`;
+  const callsOf = (from: number) =>
+    [0, 1, 2].map((call) => {
+      // Most calls go to the next of five tiers. The last tier calls itself, and back.
+      const [tier, random] = [Math.floor(from / 40), crc32(`${from} ${call}`)];
+      return connection(
+        id(from),
+        id(tier === 4 && call === 0 ? random % 200 : Math.min(4, tier + 1) * 40 + (random % 40)),
+        8080,
+      );
+    });
+  return [
+    ...Array.from({ length: 200 }, (_, from) => callsOf(from).flat()).flat(),
+    ...connection(id(7), id(150), 5432, { decision: isolation(id(150)) }),
+  ];
 }
 
 /** Applications of five workloads that each call another application. `nameOf` returns `namespace/workload`. */

@@ -28,8 +28,11 @@ test("bulrushctl console signs a browser in without putting the key in its argum
   const page = await launchPage();
   t.after(() => page.browser().close());
   await page.goto(url);
-  await waitFor("the map, which is the first page without Typha", async () =>
-    assert.match(String(await page.evaluate("document.body.innerText")), /Map\s+Flows\s+Policies\s+Explain\s+Map/),
+  await waitFor("the map, without a page about Typha", async () =>
+    assert.match(
+      String(await page.evaluate("document.body.innerText")),
+      /Map\s+Flows\s+Policies\s+Explain\s(?!\s*Fleet)[\s\S]*All namespaces/,
+    ),
   );
   command.kill("SIGINT");
   const { exitCode, stdout } = await command;

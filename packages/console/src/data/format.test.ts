@@ -1,19 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatBytes, formatCount, formatDuration } from "./format.ts";
-
-test("formatBytes() uses at most three digits", () => {
-  const cases: readonly (readonly [number, string])[] = [
-    [0, "0 B"],
-    [999, "999 B"],
-    [1000, "1.0 kB"],
-    [99_900, "99.9 kB"],
-    [123_456, "123 kB"],
-    [999_600, "1.0 MB"],
-    [5_400_000_000, "5.4 GB"],
-  ];
-  for (const [bytes, text] of cases) assert.equal(formatBytes(bytes), text);
-});
+import { formatCount, formatDuration } from "./format.ts";
 
 test("formatDuration() uses the largest suitable unit", () => {
   const cases: readonly (readonly [number, string])[] = [

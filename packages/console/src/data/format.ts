@@ -1,16 +1,3 @@
-const UNITS = ["B", "kB", "MB", "GB", "TB"] as const;
-
-/** Formats a byte count in decimal units with at most three digits, such as `1.2 MB`. */
-export function formatBytes(bytes: number): string {
-  let value = bytes;
-  let unit = 0;
-  while (value >= 999.5 && unit < UNITS.length - 1) {
-    value /= 1000;
-    unit++;
-  }
-  return `${unit === 0 || value >= 99.95 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`;
-}
-
 /** Formats milliseconds in the largest suitable unit, such as `950 ms`, `1.2 s`, `5 min`, `3 h` or `2 d`. Null is a dash. */
 export function formatDuration(ms: number | null): string {
   if (ms === null) return "–";

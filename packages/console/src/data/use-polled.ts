@@ -6,8 +6,8 @@ import { authHeaders } from "./token.ts";
 export interface Polled<T> {
   readonly value: T | undefined;
   readonly error: string | undefined;
-  /** Whether the latest request failed for lack of an authorized token. */
-  readonly needsToken?: boolean;
+  /** The HTTP status with which the latest request failed, if it got a response. */
+  readonly cause?: unknown;
 }
 
 const LOADING = { value: undefined, error: undefined };
@@ -47,7 +47,7 @@ export function useRepeated<T>(
         failure = error as Error;
       }
       if (signal.aborted) return;
-      setPolled({ key, value, error: failure?.message, needsToken: failure?.cause === 401 || failure?.cause === 403 });
+      setPolled({ key, value, error: failure?.message, cause: failure?.cause });
       const pauseMs = Math.min(maxPauseMs, Math.max(minPauseMs, 10 * (performance.now() - startMs)));
       timer = window.setTimeout(() => void poll(), pauseMs);
     };

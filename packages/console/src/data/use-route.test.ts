@@ -10,7 +10,7 @@ test("a page and its query survive a round trip through the URL fragment", () =>
   assert.deepEqual([route.page, Object.fromEntries(route.query)], ["explain", query]);
 });
 
-test("a missing or unknown page defaults to the overview", () => {
-  for (const hash of ["", "#", "#/", "#/nowhere", "#//clients"]) assert.equal(parseRoute(hash).page, "overview");
-  assert.equal(routeHash("limit"), "#/limit");
+test("a missing or unknown page defaults to the map", () => {
+  for (const hash of ["", "#", "#/", "#/nowhere", "#//fleet"]) assert.equal(parseRoute(hash).page, "map");
+  assert.equal(routeHash("fleet"), "#/fleet");
 });

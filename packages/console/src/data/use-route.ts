@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 
 /** The pages in the navigation bar, in the order of their keyboard shortcuts, starting at 1. */
-export const PAGES = ["overview", "map", "flows", "clients", "limit", "streams", "policies", "explain"] as const;
+export const PAGES = ["map", "flows", "policies", "explain", "fleet"] as const;
 export type Page = (typeof PAGES)[number] | "node";
 
 export interface Route {
@@ -12,7 +12,7 @@ export interface Route {
 
 export function parseRoute(hash: string): Route {
   const [name = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
-  const page = [...PAGES, "node" as const].find((known) => known === name) ?? "overview";
+  const page = [...PAGES, "node" as const].find((known) => known === name) ?? "map";
   return { page, query: new URLSearchParams(query) };
 }
 

@@ -8,7 +8,7 @@ import { Pending } from "../components/pending.tsx";
 import { formatCount, formatQuantity, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
 import { STATUSES } from "./status.ts";
-import { type Flows, PERIODS } from "./use-flows.ts";
+import { ALL_NAMESPACES, type Flows, PERIODS } from "./use-flows.ts";
 
 interface Props {
   readonly query: URLSearchParams;
@@ -23,13 +23,13 @@ function set(changes: Readonly<Record<string, string>>): void {
 
 /** Renders the controls for the URL parameters of `useFlows`, and the period and gaps of the result. */
 export function FlowFilters({ query, flows, children }: Props): JSX.Element {
-  const { namespace = "", since = "", verdict = "", search = "" } = Object.fromEntries(query);
+  const { namespace = ALL_NAMESPACES, since = "", verdict = "", search = "" } = Object.fromEntries(query);
   // Selecting a namespace must not remove the other choices.
   const seen = useRef(new Set<string>()).current;
   const namespaces = useMemo(() => {
     for (const { source, destination } of flows.value?.flows ?? [])
-      seen.add(source.namespace ?? "").add(destination.namespace ?? "");
-    return [...seen.add("").add(namespace)].sort();
+      seen.add(source.namespace ?? namespace).add(destination.namespace ?? namespace);
+    return [...seen.add(ALL_NAMESPACES).add(namespace)].sort();
   }, [flows.value, namespace]);
   const verdicts = Object.entries(STATUSES).filter(([status]) => status !== "unused");
   return (
@@ -38,11 +38,11 @@ export function FlowFilters({ query, flows, children }: Props): JSX.Element {
         <select
           aria-label="Namespace"
           value={namespace}
-          onChange={({ currentTarget }) => set({ namespace: currentTarget.value, app: "", workload: "" })}
+          onChange={({ currentTarget }) => set({ namespace: currentTarget.value, workload: "", selected: "" })}
         >
           {namespaces.map((name) => (
             <option key={name} value={name}>
-              {name || "All namespaces"}
+              {name === ALL_NAMESPACES ? "All namespaces" : name}
             </option>
           ))}
         </select>
@@ -73,12 +73,12 @@ export function FlowFilters({ query, flows, children }: Props): JSX.Element {
           onInput={({ currentTarget }) => set({ search: currentTarget.value })}
         />
         <Toggle query={query} name="routine">
-          DNS and probes{flows.hidden > 0 && <span class="dim"> ({formatCount(flows.hidden)})</span>}
+          Scrapers, probes and DNS{flows.hidden > 0 && <span class="dim"> ({formatCount(flows.hidden)})</span>}
         </Toggle>
         {children}
       </div>
       <div class="row bar">
-        {["app", "workload", "policy"]
+        {["workload", "policy"]
           .filter((name) => query.has(name))
           .map((name) => (
             <a key={name} class="tag filter" href={changedHash({ [name]: "" })} title="Remove this filter">

@@ -22,12 +22,29 @@ export function statusOf(connection: Connection): Status {
   return connection.answered === 0 ? "unanswered" : "allowed";
 }
 
-/** Returns true for what nearly every pod has: successful DNS queries, connections from its own node, and late packets. */
+const SCRAPER_NAME = /prometheus|scrape|vmagent|alloy|grafana-agent|otel-|opentelemetry|datadog|telegraf|metricbeat/;
+const SCRAPER_NAMESPACE = /monitor|metrics|observability|prometheus/;
+
+/** The record does not have a connection's purpose, so this goes by the names of the port and of the source. */
+function isScrape({ source, destination, port }: RecordedFlow): boolean {
+  if (destination.kind !== "workload") return false;
+  if (destination.ports?.some((named) => named.port === port && named.name.includes("metrics"))) return true;
+  const { name, namespace = "" } = source;
+  return (
+    source.kind !== "node" &&
+    (SCRAPER_NAME.test(name) || (namespace !== destination.namespace && SCRAPER_NAMESPACE.test(namespace)))
+  );
+}
+
+/**
+ * Returns true for what nearly every pod has: successful scrapes, DNS queries and connections from its own node, and late
+ * packets. What a policy denies is never routine.
+ */
 export function isRoutine(connection: Connection): boolean {
   const isDnsOrProbe = ({ port, service, source, direction, node }: RecordedFlow): boolean =>
     (service?.port ?? port) === 53 || (direction === "ingress" && source.kind === "node" && source.name === node);
   if (isRoutineDrop(connection.latest)) return true;
-  return statusOf(connection) === "allowed" && connection.flows.some(isDnsOrProbe);
+  return statusOf(connection) === "allowed" && connection.flows.some((flow) => isDnsOrProbe(flow) || isScrape(flow));
 }
 
 /** Returns `TCP 443` or `ICMP`. */

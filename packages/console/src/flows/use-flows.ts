@@ -14,25 +14,28 @@ export const PERIODS = [
   { id: "30d", text: "30 days", hours: 720 },
 ] as const;
 
+/** The value of the URL parameter `namespace` that selects the whole cluster. */
+export const ALL_NAMESPACES = "*";
+
 /** A query can be large, so flows are polled less often than other data. */
 const PAUSE_MS = [3000, 30_000] as const;
 
 export interface Flows extends Polled<FlowRecord> {
   /** The connections that pass the filters. */
   readonly connections: readonly Connection[];
-  /** How many more pass them if DNS and probes are included. */
+  /** How many more pass them if scrapes, probes and DNS are included. */
   readonly hidden: number;
 }
 
 /**
  * Follows the flows of the cluster or of one node. The filters are the URL parameters `since`, `namespace`, `workload`,
- * `policy`, `verdict` (a `Status`), `search` and `routine`, which includes DNS and probes.
+ * `policy`, `verdict` (a `Status`), `search` and `routine`, which includes scrapes, probes and DNS.
  */
 export function useFlows(parameters: URLSearchParams, node?: string): Flows {
   const { since, namespace, workload, policy, verdict, search = "", routine } = Object.fromEntries(parameters);
   const hours = PERIODS.find(({ id }) => id === since)?.hours ?? 1;
   const query: FlowQuery = {
-    ...(namespace && { namespaces: [namespace] }),
+    ...(namespace && namespace !== ALL_NAMESPACES && { namespaces: [namespace] }),
     ...(workload && { workload }),
     ...(policy && { policy }),
     ...(node && { node }),

@@ -64,6 +64,13 @@ export class LoadedGraph implements Queries {
       });
   }
 
+  workloads(namespace: string): readonly string[] {
+    const owners = new Set(
+      this.#explainer.state.workloadEndpoints.values().map(({ id }) => this.#explainer.ownerOf(id)),
+    );
+    return [...owners].flatMap((owner) => (owner.startsWith(`${namespace}/`) ? owner.slice(namespace.length + 1) : []));
+  }
+
   permitted(namespace: string): PermittedTraffic {
     return listPermitted(this.#explainer, namespace);
   }

@@ -20,6 +20,8 @@ export interface Queries {
   policies(): readonly ListedTier[];
   /** Lists the pods of a node, or the first 1,000 of the cluster for "". Sorted by name. */
   pods(node: string): readonly ListedPod[];
+  /** Lists the names of a namespace's workloads that have a pod. */
+  workloads(namespace: string): readonly string[];
 }
 
 export interface ListedPod {

@@ -13,15 +13,16 @@ let worker: Worker | undefined;
 
 /**
  * Runs a query in the graph worker, and again whenever the cluster changes. The first result is never older than the
- * query. Runs nothing if `input` is undefined.
+ * query. Runs nothing if `input` is undefined. `pauseMs` is as in `useRepeated`.
  */
 export function useGraph<Name extends keyof Queries, Result = ReturnType<Queries[Name]>>(
   type: Name,
   input: (Parameters<Queries[Name]> extends [infer Input] ? Input : null) | undefined,
+  pauseMs: readonly [min: number, max: number] = [2000, 2000],
 ): GraphQuery<Result> {
   const [progress, setProgress] = useState<string>();
   const key = input === undefined ? undefined : JSON.stringify([type, input]);
-  const polled = useRepeated<Answer<Result>>(key, [2000, 2000], async (_, last) => {
+  const polled = useRepeated<Answer<Result>>(key, pauseMs, async (_, last) => {
     const request = { type, input, headers: authHeaders(), knownAtMs: last?.snapshot.atMs };
     const answer = await ask(request, setProgress).finally(() => setProgress(undefined));
     return { ...answer, result: (answer.result ?? last?.result) as Result };

@@ -2,7 +2,7 @@
 import { isAllTraffic, type Peer, trafficText } from "@bulrush/analysis";
 import { parseAddress } from "@bulrush/ip";
 import { matchesDomain } from "@bulrush/model";
-import { type Connection, connectionsOf, type FlowPeer, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type Connection, connectionsOf, type FlowPeer, type RecordedFlow } from "@bulrush/proto/flows";
 import { inNets } from "@bulrush/verdict";
 import { connectionId, portText, type Status, statusOf } from "../flows/status.ts";
 import type { Permitted } from "../graph/permitted.ts";
@@ -12,8 +12,6 @@ export interface End {
   readonly kind: "workload" | "namespace" | "node" | "client" | "server" | "unknown";
   readonly name: string;
   readonly namespace?: string | undefined;
-  /** The application of a workload, from the recommended Kubernetes labels. */
-  readonly app?: string | undefined;
 }
 
 /** The traffic between two ends on one port or range. It has either `connection` or `permitted`. */
@@ -32,7 +30,7 @@ export function observedLink(connection: Connection): Link {
   const endOf = (peer: FlowPeer, external: End): End => {
     const { kind, name, namespace } = peer;
     if (kind === "external") return external;
-    return { kind: kind === "hidden" ? "namespace" : kind, name, namespace, app: appOf(peer) };
+    return { kind: kind === "hidden" ? "namespace" : kind, name, namespace };
   };
   return {
     id: connectionId(connection),
@@ -46,11 +44,8 @@ export function observedLink(connection: Connection): Link {
 
 /** Returns the permitted traffic that no allowed flow used. A partly used range remains, as "rest of" that range. */
 export function unusedLinks(all: readonly Permitted[], flows: readonly RecordedFlow[]): Link[] {
-  const peers = flows.flatMap(({ source, destination }) => [source, destination]);
-  const apps = new Map(peers.map((peer) => [peerName(peer), appOf(peer)]));
   const endOf = ({ id, kind, namespace, workload = id, cidr = id }: Peer, external: End["kind"]): End => {
-    if (kind === "workload" || kind === "namespace")
-      return { kind, name: workload, namespace, app: apps.get(`${namespace}/${workload}`) };
+    if (kind === "workload" || kind === "namespace") return { kind, name: workload, namespace };
     return { kind: kind === "host" ? "node" : external, name: cidr.endsWith("/0") ? "Other addresses" : cidr };
   };
   const used = connectionsOf(flows).flatMap(({ allowed, latest }) => (allowed > 0 ? latest : []));
@@ -66,10 +61,6 @@ export function unusedLinks(all: readonly Permitted[], flows: readonly RecordedF
     const id = `unused ${source.id} ${target.id} ${port} ${permitted.example?.ipVersion}`;
     return { id, status: "unused", source: endOf(source, "client"), target: endOf(target, "server"), port, permitted };
   });
-}
-
-function appOf({ labels }: FlowPeer): string | undefined {
-  return labels?.["app.kubernetes.io/instance"] ?? labels?.["app.kubernetes.io/part-of"];
 }
 
 /** The namespaces of both ends must already be known to match. */

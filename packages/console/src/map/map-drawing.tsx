@@ -1,58 +1,87 @@
 import type { ElkExtendedEdge, ElkNode, ElkPoint } from "elkjs/lib/elk-api.js";
 import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import { changedHash } from "../data/use-route.ts";
 import { STATUSES } from "../flows/status.ts";
-import { type Box, type Edge, edgeId, pairId, type TrafficMap } from "./build-map.ts";
-import { FONTS, useLayout } from "./use-layout.ts";
+import { type Box, type Edge, edgeId, edgeLabel, pairId, type TrafficMap } from "./build-map.ts";
+import { FONTS, LINE_HEIGHT, linesOf, useLayout } from "./use-layout.ts";
+import { useZoom } from "./use-zoom.ts";
 
-/** A wider map scrolls, so that its text stays readable. */
-const MIN_SCALE = 0.85;
 const CORNER_RADIUS = 6;
+const ZOOM_STEP = 1.5;
 
-/** Returns the link that opens a box, or that lists its traffic if it has no map of its own. */
-export function boxHash({ id, scope }: Box): string {
-  return changedHash(scope ? { ...scope, selected: "" } : { selected: id });
+interface Props {
+  readonly map: TrafficMap;
+  /** The `pairId` of the selected edges. */
+  readonly selected: string;
+  /** Identifies the filters. When it changes, the whole map is brought into view. */
+  readonly view: string;
 }
 
-/** Draws a map in SVG. Each box and edge is a link. */
-export function MapDrawing({ map, selected }: { readonly map: TrafficMap; readonly selected: string }): JSX.Element {
+/** Draws a map in SVG. Each box and edge is a link, which the keyboard's focus brings into view. Import this module lazily. */
+export function MapDrawing({ map, selected, view }: Props): JSX.Element {
   const { drawing, error } = useLayout(map);
-  if (drawing === undefined) return <p class="drawing dim">{error ?? "Loading the map …"}</p>;
-  const { width = 0, height = 0, children = [], edges = [] } = drawing.graph;
+  const { width = 1, height = 1, children = [], edges = [] } = drawing?.graph ?? {};
+  const [svg, setSvg] = useState<SVGSVGElement | null>(null);
+  const { fit, zoomBy, reveal } = useZoom(svg, width, height, view);
+  useEffect(() => reveal(svg?.querySelector("[aria-current=true]")), [svg, selected]);
+  if (drawing === undefined) return <p class="dim">{error ?? "Loading the map …"}</p>;
   return (
-    <div class="drawing">
-      <svg
-        viewBox={`0 0 ${width} ${height}`}
-        style={{ maxWidth: `${width}px`, minWidth: `${MIN_SCALE * width}px`, font: FONTS.small }}
-        aria-label="Map"
-      >
+    <div class="drawing" onFocusIn={() => reveal(svg?.querySelector("a:focus-visible"))}>
+      <div class="zoom">
+        <button type="button" aria-label="Zoom in" onClick={() => zoomBy(ZOOM_STEP)}>
+          +
+        </button>
+        <button type="button" aria-label="Zoom out" onClick={() => zoomBy(1 / ZOOM_STEP)}>
+          −
+        </button>
+        <button type="button" onClick={fit}>
+          Fit
+        </button>
+      </div>
+      <svg ref={setSvg} style={{ font: FONTS.small }} aria-label="Map">
         {Object.keys(STATUSES).map((status) => (
           <marker key={status} id={`arrow-${status}`} class={status} markerUnits="userSpaceOnUse" orient="auto">
-            <path d="M1,0 l-9,-4.5 v9 z" />
+            <path d="M1,0 l-8,-4 v8 z" />
           </marker>
         ))}
-        {drawing.map.edges.map((edge, i) => (
-          <EdgeShape key={edgeId(edge)} edge={edge} shape={edges[i] ?? {}} isSelected={pairId(edge) === selected} />
-        ))}
-        {drawing.map.boxes.map((box, i) => (
-          <BoxShape key={box.id} box={box} shape={children[i] ?? {}} />
-        ))}
+        <g>
+          {/* The most urgent edges are drawn last, on top of the others. */}
+          {drawing.map.edges
+            .map((edge, i) => (
+              <EdgeShape key={edgeId(edge)} edge={edge} shape={edges[i] ?? {}} isSelected={pairId(edge) === selected} />
+            ))
+            .reverse()}
+          {drawing.map.boxes.map((box, i) => (
+            <BoxShape key={box.id} box={box} shape={children[i] ?? {}} />
+          ))}
+        </g>
       </svg>
     </div>
   );
 }
 
+/** A box opens its own map, or lists its traffic if it has none. */
 function BoxShape({ box, shape }: { readonly box: Box; readonly shape: Partial<ElkNode> }): JSX.Element {
   const { x = 0, y = 0, width = 0, height = 0 } = shape;
+  const { id, kind, name, note, scope } = box;
   return (
-    <a class={`box ${box.kind}`} href={boxHash(box)} data-id={box.id}>
+    <a
+      class={`box ${kind}`}
+      href={changedHash(scope ? { ...scope, search: "", selected: "" } : { selected: id })}
+      data-id={id}
+    >
       <rect {...{ x, y, width, height }} rx={CORNER_RADIUS} />
-      <text x={x + width / 2} y={y + height / 2} dy={box.note ? -9 : 0} style={{ font: FONTS.name }}>
-        {box.name}
+      <text style={{ font: FONTS.name }}>
+        {linesOf(name).map((line, i) => (
+          <tspan key={i} x={x + width / 2} y={y + 5 + LINE_HEIGHT * (i + 0.5)}>
+            {line}
+          </tspan>
+        ))}
       </text>
-      {box.note && (
-        <text class="dim" x={x + width / 2} y={y + height / 2} dy={10}>
-          {box.note}
+      {note && (
+        <text class="dim" x={x + width / 2} y={y + height - 4 - LINE_HEIGHT / 2}>
+          {note}
         </text>
       )}
     </a>
@@ -78,13 +107,15 @@ function EdgeShape({ edge, shape: { sections = [], labels = [] }, isSelected }: 
       aria-current={isSelected}
       data-id={edgeId(edge)}
     >
-      <title>{`${source.name} → ${target.name}: ${text}, ${STATUSES[status].text}`}</title>
+      <title>{`${source.name} → ${target.name}: ${edgeLabel(edge)}, ${STATUSES[status].text}`}</title>
       <path class="target" d={path} />
       <path class="route" d={path} marker-end={`url(#arrow-${status})`} />
-      <rect {...{ x, y, width, height }} rx={4} />
-      <text x={x + width / 2} y={y + height / 2}>
-        {text}
-      </text>
+      {text && <rect {...{ x, y, width, height }} rx={4} />}
+      {text && (
+        <text x={x + width / 2} y={y + height / 2}>
+          {text}
+        </text>
+      )}
     </a>
   );
 }

@@ -4,29 +4,36 @@ import { useEffect, useState } from "preact/hooks";
 import { edgeId, edgeLabel, type TrafficMap } from "./build-map.ts";
 
 /** The map's fonts, which determine the sizes of its boxes and labels. */
-export const FONTS = { name: "600 14px system-ui, sans-serif", small: "13px system-ui, sans-serif" } as const;
+export const FONTS = { name: "500 15px system-ui, sans-serif", small: "13px system-ui, sans-serif" } as const;
+export const LINE_HEIGHT = 18;
 
 const OPTIONS = {
   "elk.algorithm": "layered",
-  "elk.edgeRouting": "ORTHOGONAL",
   "elk.edgeLabels.inline": "true",
-  "elk.layered.nodePlacement.strategy": "NETWORK_SIMPLEX",
-  "elk.layered.thoroughness": "30",
-  "elk.layered.spacing.nodeNodeBetweenLayers": "14",
-  "elk.layered.spacing.edgeNodeBetweenLayers": "12",
-  "elk.layered.spacing.edgeEdgeBetweenLayers": "8",
-  "elk.spacing.edgeEdge": "14",
-  "elk.spacing.edgeNode": "16",
-  "elk.spacing.nodeSelfLoop": "20",
-  "elk.spacing.componentComponent": "40",
+  "elk.layered.spacing.nodeNodeBetweenLayers": "24",
+  "elk.layered.spacing.edgeNodeBetweenLayers": "14",
+  "elk.layered.spacing.edgeEdgeBetweenLayers": "7",
+  "elk.spacing.nodeNode": "14",
+  "elk.spacing.nodeSelfLoop": "16",
 };
-/** The widest map that fits beside the details, in pixels. */
-const PREFERRED_WIDTH = 880;
-const BOX_HEIGHT = 44;
-const ARROW_WIDTH = 14;
+const CAREFUL = { "elk.layered.nodePlacement.strategy": "NETWORK_SIMPLEX", "elk.layered.thoroughness": "30" };
+/** The careful layout of hundreds of edges would take minutes. */
+const FAST = {
+  "elk.edgeRouting": "POLYLINE",
+  "elk.layered.nodePlacement.strategy": "SIMPLE",
+  "elk.layered.thoroughness": "1",
+  "elk.layered.crossingMinimization.greedySwitch.type": "OFF",
+  "elk.spacing.edgeEdge": "3",
+};
+const MAX_CAREFUL_EDGES = 100;
+/** The width of the map's frame on a laptop, divided by its height. */
+const ASPECT_RATIO = 1.6;
+const MAX_LINE_LENGTH = 16;
 
 const ruler = new OffscreenCanvas(0, 0).getContext("2d");
 let engine: { readonly elk: ELK; readonly failure: Promise<never> } | undefined;
+/** The worker cannot be interrupted, so layouts wait here, where an outdated one can be skipped. */
+let queue = Promise.resolve();
 
 interface Layout {
   /** A map and its positions. The children and edges of `graph` are in the map's order. */
@@ -40,10 +47,12 @@ export function useLayout(map: TrafficMap): Layout {
   useEffect(() => {
     let isCurrent = true;
     const { elk, failure } = (engine ??= startEngine());
-    Promise.race([layOut(elk, map), failure]).then(
-      (graph) => isCurrent && setLayout({ drawing: { map, graph } }),
-      (error: unknown) => isCurrent && setLayout({ error: `Failed to lay out the map: ${messageOf(error)}` }),
-    );
+    // A result is shown even if it is outdated, because a busy map may change faster than it is laid out.
+    queue = queue
+      .then(async () => {
+        if (isCurrent) setLayout({ drawing: { map, graph: await Promise.race([layOut(elk, map), failure]) } });
+      })
+      .catch((error: unknown) => setLayout({ error: `Failed to lay out the map: ${messageOf(error)}` }));
     return () => {
       isCurrent = false;
     };
@@ -51,13 +60,13 @@ export function useLayout(map: TrafficMap): Layout {
   return layout;
 }
 
-/** Draws from top to bottom, unless that is too wide and left to right is narrower, as it is for a star. */
+/** Draws from left to right, unless top to bottom fits the frame at a larger scale. */
 async function layOut(elk: ELK, map: TrafficMap): Promise<ElkNode> {
-  const down = await elk.layout(toGraph(map, "DOWN"));
-  const { width = 0 } = down;
-  if (width <= PREFERRED_WIDTH) return down;
   const right = await elk.layout(toGraph(map, "RIGHT"));
-  return (right.width ?? 0) < width ? right : down;
+  if (map.edges.length > MAX_CAREFUL_EDGES) return right;
+  const down = await elk.layout(toGraph(map, "DOWN"));
+  const sizeOf = ({ width = 0, height = 0 }: ElkNode): number => Math.max(width, height * ASPECT_RATIO);
+  return sizeOf(down) < sizeOf(right) ? down : right;
 }
 
 function startEngine(): NonNullable<typeof engine> {
@@ -71,20 +80,30 @@ function startEngine(): NonNullable<typeof engine> {
 function toGraph({ boxes, edges }: TrafficMap, direction: "DOWN" | "RIGHT"): ElkNode {
   return {
     id: "root",
-    layoutOptions: { "elk.direction": direction },
+    layoutOptions: { "elk.direction": direction, ...(edges.length > MAX_CAREFUL_EDGES ? FAST : CAREFUL) },
     children: boxes.map(({ id, name, note }) => {
-      const width = 24 + Math.max(widthOf(name, FONTS.name), widthOf(note, FONTS.small));
-      const side = ARROW_WIDTH * edges.filter(({ source, target }) => source.id === id || target.id === id).length;
-      return direction === "DOWN"
-        ? { id, name, width: Math.max(width, side), height: BOX_HEIGHT }
-        : { id, name, width, height: Math.max(BOX_HEIGHT, side) };
+      const lines = linesOf(name);
+      const width =
+        18 + lines.reduce((max, line) => Math.max(max, widthOf(line, FONTS.name)), widthOf(note, FONTS.small));
+      // ELK ignores `note` and `lines`, but a change in them must cause a new drawing.
+      return { id, note, width, height: 10 + LINE_HEIGHT * (lines.length + (note ? 1 : 0)), lines };
     }),
     edges: edges.map((edge) => {
+      // The ports of allowed traffic are in the destination's box.
       const text = edgeLabel(edge);
-      const labels = [{ text, width: widthOf(text, FONTS.small) + 8, height: 18 }];
+      const labels =
+        edge.status === "allowed" ? [] : [{ text, width: widthOf(text, FONTS.small) + 8, height: LINE_HEIGHT }];
       return { id: edgeId(edge), sources: [edge.source.id], targets: [edge.target.id], labels };
     }),
   };
+}
+
+/** Breaks a long name at the separator nearest to its middle. Helm prefixes each name with its release's. */
+export function linesOf(name: string): string[] {
+  const [at] = [...name.matchAll(/[-.](?=.)/g)]
+    .map(({ index }) => index + 1)
+    .sort((a, b) => Math.abs(2 * a - name.length) - Math.abs(2 * b - name.length));
+  return at === undefined || name.length <= MAX_LINE_LENGTH ? [name] : [name.slice(0, at), name.slice(at)];
 }
 
 function widthOf(text: string, font: string): number {

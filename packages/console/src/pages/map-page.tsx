@@ -1,39 +1,72 @@
 import { compareStrings } from "@bulrush/base";
+import { endsOf } from "@bulrush/proto/flows";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { PagedList } from "../components/paged.tsx";
+import { useModule } from "../components/use-module.ts";
 import { formatCount } from "../data/format.ts";
 import { changedHash, routeHash } from "../data/use-route.ts";
 import { ConnectionDetails, StatusTag } from "../flows/connection-details.tsx";
 import { FlowFilters, Toggle } from "../flows/flow-filters.tsx";
 import { byUrgency, STATUSES } from "../flows/status.ts";
-import { hasWords, useFlows } from "../flows/use-flows.ts";
+import { ALL_NAMESPACES, hasWords, useFlows } from "../flows/use-flows.ts";
 import { useGraph } from "../graph/use-graph.ts";
-import { type Box, buildMap, pairId } from "../map/build-map.ts";
+import { buildMap, pairId } from "../map/build-map.ts";
+import { Denials, rankNamespaces } from "../map/denials.tsx";
 import { type Link, observedLink, unusedLinks } from "../map/links.ts";
-import { boxHash, MapDrawing } from "../map/map-drawing.tsx";
+
+/** Bounds the time that a layout takes. The least urgent edges are left out. */
+const MAX_EDGES = 1000;
+/** The list of workloads needs the cluster's whole state, so it is refreshed rarely. */
+const WORKLOADS_PAUSE_MS = [60_000, 600_000] as const;
 
 interface Props {
-  /** The URL parameters of `useFlows`, and `app`, `unused` and `selected`, which is a box or a pair of boxes. */
+  /** The URL parameters of `useFlows`, and `unused` and `selected`, which is a box or a pair of boxes. */
   readonly query: URLSearchParams;
 }
 
-/** Renders the observed traffic and, on request, the traffic that policy permits but that was not observed. */
+/**
+ * Renders the denials and the observed traffic of a namespace and, on request, the traffic that policy permits but that
+ * was not observed. If the URL names no namespace, opens the one with the most denials, or else with the most traffic.
+ */
 export function MapPage({ query }: Props): JSX.Element {
-  const { app = "", workload = "", search = "", selected = "" } = Object.fromEntries(query);
-  const namespace = query.get("namespace") ?? /^(.*)\//.exec(workload)?.[1] ?? "";
+  const { since = "", workload = "", search = "", selected = "" } = Object.fromEntries(query);
+  const chosen = query.get("namespace") ?? /^(.*)\//.exec(workload)?.[1] ?? ALL_NAMESPACES;
+  const namespace = chosen === ALL_NAMESPACES ? "" : chosen;
   const flows = useFlows(query);
+  // A separate query, because the answer for a large cluster has only its latest flows.
+  const denials = useFlows(new URLSearchParams({ since, verdict: "denied" }));
+  const isOpen = !query.has("namespace") && workload === "";
+  const isLoaded = flows.value !== undefined && (denials.value ?? denials.error) !== undefined;
+  const [first] = isOpen && isLoaded ? rankNamespaces([...flows.connections, ...denials.connections]) : [];
+  useEffect(() => {
+    if (first !== undefined) location.replace(changedHash({ namespace: first }));
+  }, [first]);
+  const { module, error } = useModule(() => import("../map/map-drawing.tsx"));
   // With these filters, the record lacks the flows that show what is in use.
   const canShowUnused = !query.has("verdict") && !query.has("policy");
   const showsUnused = canShowUnused && query.has("unused");
   const graph = useGraph("permitted", showsUnused ? namespace : undefined);
   const { permitted, incomplete = [] } = graph.value?.result ?? {};
+  const isWhole = canShowUnused && namespace !== "" && workload === "";
+  // A tenant may not read the cluster's state, and sees the workloads that have flows.
+  const running = useGraph("workloads", isWhole ? namespace : undefined, WORKLOADS_PAUSE_MS).value?.result;
   const map = useMemo(() => {
-    const unused = permitted && flows.value ? unusedLinks(permitted, flows.value.flows) : [];
-    const links = [...flows.connections.map(observedLink), ...unused.filter(({ id }) => hasWords(id, search))];
-    return buildMap(links, { namespace, app, workload });
-  }, [flows.connections, permitted, namespace, app, workload]);
+    const recorded = flows.value?.flows ?? [];
+    const unused = unusedLinks(permitted ?? [], recorded).filter(
+      ({ id, source, target }) =>
+        hasWords(id, search) &&
+        (!workload || [source, target].some((end) => `${end.namespace}/${end.name}` === workload)),
+    );
+    const seen = recorded.flatMap(endsOf).filter((end) => end.kind === "workload" && end.namespace === namespace);
+    const workloads = [...(running ?? []), ...seen.map(({ name }) => name)].filter(
+      (name) => isWhole && hasWords(name, search),
+    );
+    return buildMap([...flows.connections.map(observedLink), ...unused], workloads, namespace);
+  }, [flows.connections, permitted, running, namespace, workload]);
+  const isReady = flows.value !== undefined && (!isOpen || (isLoaded && first === undefined));
+  const elsewhere = rankNamespaces(denials.connections).filter((name) => namespace !== "" && name !== namespace);
   const links = map.edges
     .filter((edge) => [pairId(edge), edge.source.id, edge.target.id].includes(selected))
     .flatMap((edge) => edge.links);
@@ -50,21 +83,37 @@ export function MapPage({ query }: Props): JSX.Element {
       {incomplete.length > 0 && (
         <p class="notice warn small">Some permitted traffic is missing: {incomplete.join("; ")}.</p>
       )}
-      <div class="map">
-        <figure>
-          <Legend showsUnused={showsUnused} />
-          {map.boxes.length > 0 ? (
-            <MapDrawing map={map} selected={selected} />
-          ) : (
-            <p class="drawing dim">
-              {flows.value && "No flows match. Try a longer period, or show the permitted traffic."}
-            </p>
-          )}
-        </figure>
-        <aside class="details" aria-label="Details">
-          {links.length > 0 ? <Selection key={selected} links={links} /> : <Guide others={map.others} />}
-        </aside>
-      </div>
+      {map.edges.length > MAX_EDGES && (
+        <p class="notice warn small">
+          The map draws {formatCount(MAX_EDGES)} of {formatCount(map.edges.length)} edges, denials first. Search, or
+          select a box.
+        </p>
+      )}
+      {isReady && (
+        <div class="map">
+          <aside class="details" aria-label="Details">
+            {links.length > 0 ? (
+              <Selection key={selected} links={links} />
+            ) : (
+              <Denials edges={map.edges} elsewhere={elsewhere} />
+            )}
+          </aside>
+          <figure>
+            <Legend showsUnused={showsUnused} />
+            {module && map.boxes.length > 0 ? (
+              <module.MapDrawing
+                map={{ ...map, edges: map.edges.slice(0, MAX_EDGES) }}
+                selected={selected}
+                view={changedHash({ selected: "" })}
+              />
+            ) : (
+              <p class="dim">
+                {module ? "No flows match. Try a longer period, or show the permitted traffic." : error}
+              </p>
+            )}
+          </figure>
+        </div>
+      )}
     </>
   );
 }
@@ -83,32 +132,6 @@ function Legend({ showsUnused }: { readonly showsUnused: boolean }): JSX.Element
         </li>
       ))}
     </ul>
-  );
-}
-
-function Guide({ others }: { readonly others: readonly Box[] }): JSX.Element {
-  return (
-    <>
-      <p class="dim">
-        Select an edge to see its connections and the rules that decide them. Select a box to see only its traffic. A
-        port without a protocol is TCP.
-      </p>
-      {others.length > 0 && (
-        <>
-          <h2>{formatCount(others.length)} others</h2>
-          <p class="dim">
-            The map keeps the boxes with denied traffic or the most peers. Search, or open one of these:
-          </p>
-          <PagedList items={others} size={15}>
-            {(box) => (
-              <li key={box.id}>
-                {box.scope ? <a href={boxHash(box)}>{box.name}</a> : box.name} <span class="dim">{box.note}</span>
-              </li>
-            )}
-          </PagedList>
-        </>
-      )}
-    </>
   );
 }
 

@@ -31,7 +31,7 @@ export function NodePage({
 }): JSX.Element {
   const node = query.get("name");
   const state = usePolled<FleetState>(hasTypha ? "/api/v1/fleet/state" : undefined);
-  if (!node) return <p>Select a node on the Clients page.</p>;
+  if (!node) return <p>Select a node on the Fleet page.</p>;
   return (
     <>
       {hasTypha && <Pending polled={state} what="the agent's state" />}

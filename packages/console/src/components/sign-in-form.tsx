@@ -6,7 +6,7 @@ import { saveToken } from "../data/token.ts";
  * Renders the form that asks for a bearer token. `reason` is the server's error message, which explains how to get a
  * token.
  */
-export function SignInPage({ reason }: { readonly reason: string | undefined }): JSX.Element {
+export function SignInForm({ reason }: { readonly reason: string | undefined }): JSX.Element {
   const field = useRef<HTMLInputElement>(null);
   const signIn = (event: Event): void => {
     event.preventDefault();
@@ -15,15 +15,12 @@ export function SignInPage({ reason }: { readonly reason: string | undefined }):
     location.reload();
   };
   return (
-    <main id="main">
-      <h1>Sign in</h1>
+    <form onSubmit={signIn}>
       <p role="alert">{reason}</p>
-      <form onSubmit={signIn}>
-        <label>
-          Token <input ref={field} type="password" autoComplete="off" required />
-        </label>{" "}
-        <button type="submit">Sign in</button>
-      </form>
-    </main>
+      <label>
+        Token <input ref={field} type="password" autoComplete="off" required />
+      </label>{" "}
+      <button type="submit">Sign in</button>
+    </form>
   );
 }

@@ -1,13 +1,9 @@
 import {
   DEFAULT_LIMITS,
   type FleetLimits,
-  type FleetView,
-  fleetLimits,
   type ForecastInputs,
   forecastLimit,
   type LimitForecast,
-  limitOf,
-  type StatusView,
 } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
@@ -16,11 +12,8 @@ import { formatCount } from "../data/format.ts";
 import { clippedMaximum, type Series } from "../data/series.ts";
 import { fetchJson } from "../data/fetch-api.ts";
 import { authHeaders } from "../data/token.ts";
-import { usePolled } from "../data/use-polled.ts";
 import { LineChart } from "../components/line-chart.tsx";
-import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
-import { TableFrame } from "../components/table.tsx";
 
 type Inputs = Readonly<Record<"typhas" | "nodes" | "lower" | "upper" | "syncerTypes" | "connections", string>>;
 
@@ -32,70 +25,6 @@ const FIELDS: readonly (readonly [name: keyof Inputs, label: string])[] = [
   ["syncerTypes", "Streams per node"],
   ["connections", "Connections (optional)"],
 ];
-
-/** Renders one Typha's connection limit, the inputs to the limit, and a calculator for other cluster sizes. */
-export function LimitPage(): JSX.Element {
-  const fleet = usePolled<FleetView>("/api/v1/fleet");
-  const status = fleet.value?.typhas.find(({ report }) => report?.status.state === "running")?.report?.status;
-  if (status === undefined) return <Pending polled={{ ...fleet, value: undefined }} what="the connection limit" />;
-  const { connections, balance } = status;
-  const live = fleet.value && fleetLimits(fleet.value);
-  const rejected = fleet.value?.rejectedClients;
-  const problems = [balance?.problem ?? [], status.limits.problems].flat();
-  return (
-    <>
-      <Stats
-        items={[
-          { name: "Active streams", value: formatCount(connections.streaming), note: `on ${status.name}` },
-          {
-            name: "Limit",
-            value: formatCount(limitOf(status)),
-            note: balance?.reason ?? "rebalancing is disabled",
-            tone: connections.streaming > limitOf(status) ? "warn" : "good",
-          },
-          { name: "Upper limit", value: formatCount(connections.limit), note: "further connections are rejected" },
-          ...(balance === null
-            ? []
-            : [
-                { name: "Ready Typhas", value: balance.typhas === null ? "unknown" : formatCount(balance.typhas) },
-                { name: "Nodes", value: balance.nodes === null ? "unknown" : formatCount(balance.nodes) },
-              ]),
-        ]}
-      />
-      {rejected !== undefined && <p class="notice bad">Clients rejected at the upper limit: {formatCount(rejected)}</p>}
-      {problems.map((problem) => (
-        <p key={problem} class="notice warn">
-          {problem}
-        </p>
-      ))}
-      {balance !== null && balance.peers.length > 0 && <Peers balance={balance} />}
-      <Pending polled={fleet} what="the fleet" />
-      {live !== undefined && <LimitCalculator live={typeof live === "string" ? undefined : live} />}
-    </>
-  );
-}
-
-function Peers({ balance }: { readonly balance: NonNullable<StatusView["balance"]> }): JSX.Element {
-  return (
-    <section>
-      <h2>Peer Typhas</h2>
-      <TableFrame
-        label="Peer Typhas"
-        columns={["Address", "Streams", "Limit", "Accepts clients"]}
-        numeric={["Streams", "Limit"]}
-      >
-        {balance.peers.map(({ address, streams, limit, acceptsClients }) => (
-          <tr key={address}>
-            <td>{address}</td>
-            <td class="number">{streams === null ? "unreachable" : formatCount(streams)}</td>
-            <td class="number">{limit === null ? "–" : formatCount(limit)}</td>
-            <td>{acceptsClients ? "yes" : "no"}</td>
-          </tr>
-        ))}
-      </TableFrame>
-    </section>
-  );
-}
 
 function inputsOf(live: FleetLimits | undefined): Inputs {
   const { typhas, nodes, lower, upper, syncerTypes } = live?.inputs ?? {
@@ -117,7 +46,7 @@ function inputsOf(live: FleetLimits | undefined): Inputs {
 /**
  * Renders the connection limit calculator. The manager computes the results with Typha's formula.
  */
-function LimitCalculator({ live }: { readonly live: FleetLimits | undefined }): JSX.Element {
+export function LimitCalculator({ live }: { readonly live: FleetLimits | undefined }): JSX.Element {
   const [inputs, setInputs] = useState<Inputs>(() => inputsOf(live));
   const [result, setResult] = useState<{ readonly inputs: Inputs; readonly forecast: LimitForecast }>();
   const [problem, setProblem] = useState<string>();
@@ -139,7 +68,7 @@ function LimitCalculator({ live }: { readonly live: FleetLimits | undefined }): 
   const { mean = null, ratio = null } = forecast ?? {};
   return (
     <section>
-      <h2>What if{live?.inputs.rebalancing === false && ", with rebalancing"}</h2>
+      <h2>Connection limit forecast{live?.inputs.rebalancing === false && ", with rebalancing"}</h2>
       <form class="fields short" onSubmit={(event) => event.preventDefault()}>
         {FIELDS.map(([name, label]) => (
           <label key={name}>

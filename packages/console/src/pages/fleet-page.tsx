@@ -1,34 +1,40 @@
-import type { FleetView, ReplicaReport } from "@bulrush/proto/admin";
+import { fleetLimits, type FleetView, type ReplicaReport } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { LineChart } from "../components/line-chart.tsx";
 import { PagedList } from "../components/paged.tsx";
 import { Pending } from "../components/pending.tsx";
 import { Problems } from "../components/problems.tsx";
-import { State } from "../components/server-header.tsx";
+import { healthOf } from "../components/server-header.tsx";
 import { Stats } from "../components/stats.tsx";
 import { TableFrame } from "../components/table.tsx";
 import { seriesColor } from "../components/use-colors.ts";
-import { formatCount, formatDuration, formatQuantity, formatTime } from "../data/format.ts";
+import { formatCount, formatDuration, formatTime } from "../data/format.ts";
 import { clippedMaximum, type Series } from "../data/series.ts";
-import { usePolled } from "../data/use-polled.ts";
+import type { Polled } from "../data/use-polled.ts";
+import { Clients } from "../fleet/clients.tsx";
+import { LimitCalculator } from "../fleet/limit-calculator.tsx";
+import { Streams } from "../fleet/streams.tsx";
 
 const MIN_TIME_RANGE_MS = 120_000;
 
-/** Renders the health, load and latency of all Typhas. */
-export function OverviewPage(): JSX.Element {
-  const polled = usePolled<FleetView>("/api/v1/fleet");
+/** Renders the health, load, connection limit and clients of all Typhas. */
+export function FleetPage({ polled }: { readonly polled: Polled<FleetView> }): JSX.Element {
   const { value: fleet } = polled;
+  const limits = fleet && fleetLimits(fleet);
   return (
     <>
       <Pending polled={polled} what="the fleet" />
       {fleet !== undefined && (
         <>
           <Summary fleet={fleet} />
-          <Charts fleet={fleet} />
           <Problems {...fleet} />
           <Typhas fleet={fleet} />
+          <Charts fleet={fleet} />
           <Events fleet={fleet} />
+          <LimitCalculator live={typeof limits === "string" ? undefined : limits} />
+          <Streams />
+          <Clients />
         </>
       )}
     </>
@@ -40,20 +46,14 @@ interface Props {
 }
 
 function Summary({ fleet }: Props): JSX.Element {
-  const { healthy, typhas, agents, pods, rejectedObjects } = fleet;
+  const { typhas, agents, pods, rejectedObjects } = fleet;
   const { expected, connected, unknown, unexpected = 0 } = agents;
   const ready = typhas.filter(({ report }) => report?.status.ready === true).length;
-  const problems = fleet.problems.length + fleet.omittedProblems;
   const toneOf = (count: number, tone: "warn" | "bad") => (count > 0 ? tone : "good");
   return (
     <Stats
       items={[
-        {
-          name: "Fleet",
-          value: healthy ? "Healthy" : "Unhealthy",
-          note: formatQuantity(problems, "problem"),
-          tone: healthy ? "good" : "bad",
-        },
+        { name: "Fleet", ...healthOf(fleet) },
         { name: "Ready Typhas", value: `${ready} of ${typhas.length}`, tone: toneOf(typhas.length - ready, "warn") },
         {
           name: "Connected agents",
@@ -83,7 +83,7 @@ function Charts({ fleet }: Props): JSX.Element {
   const limits = [...new Set(fleet.typhas.flatMap(({ report }) => report?.limit ?? []))];
   const hidden = limits.filter((limit) => limit > (yMax ?? Infinity)).map(formatCount);
   return (
-    <div class="columns">
+    <div class="columns bar">
       <LineChart
         label="Connections per Typha"
         series={connections}
@@ -147,7 +147,7 @@ function chartsOf(fleet: FleetView) {
 }
 
 function Typhas({ fleet }: Props): JSX.Element {
-  const numeric = ["Connections", "Limit", "Latency p50", "Latency p99"];
+  const numeric = ["Connections", "Limit", "Upper limit", "Latency p50", "Latency p99"];
   const stopped = new Map(fleet.stopped?.map((each) => [each.name, each]));
   const listed = new Set(fleet.typhas.map(({ name }) => name));
   const gone = [...stopped.values()].filter(({ name }) => !listed.has(name));
@@ -163,7 +163,7 @@ function Typhas({ fleet }: Props): JSX.Element {
               {address !== name && <div class="dim small">{address}</div>}
             </td>
             {report === null ? (
-              <td colSpan={6}>
+              <td colSpan={7}>
                 {listed.has(name) ? <span class="tag bad">unreachable</span> : <span class="tag">stopped</span>}{" "}
                 {stopped.has(name) && (
                   <span class="dim">last seen at {formatTime(stopped.get(name)?.seenMs ?? 0)}</span>
@@ -172,12 +172,19 @@ function Typhas({ fleet }: Props): JSX.Element {
             ) : (
               <>
                 <td>
-                  <State status={report.status} />
+                  <span class={`tag ${report.status.ready ? "good" : "warn"}`}>
+                    {report.status.ready ? "ready" : report.status.state.replace("running", "not ready")}
+                  </span>
+                  <div class="text-warn small">{report.status.balance?.problem}</div>
                 </td>
                 <td class={`number ${report.streams > report.limit ? "text-warn" : ""}`}>
                   {formatCount(report.streams)}
                 </td>
-                <td class="number">{formatCount(report.limit)}</td>
+                <td class="number">
+                  {formatCount(report.limit)}
+                  <div class="dim small">{report.status.balance?.reason ?? "rebalancing is disabled"}</div>
+                </td>
+                <td class="number">{formatCount(report.status.connections.limit)}</td>
                 <td class="number">{formatDuration(report.propagation.p50Ms)}</td>
                 <td class="number">{formatDuration(report.propagation.p99Ms)}</td>
                 <td>{report.status.version}</td>
