@@ -206,9 +206,11 @@ function trafficOf({ protocol, port, icmp }: RecordedFlow): string {
 
 /** A connection that both ends recorded counts once. */
 function totalsOf(flows: readonly RecordedFlow[]): { count: number; answered: number } {
-  const ends = [...Map.groupBy(flows, ({ direction }) => direction).values()];
-  const total = (field: "count" | "answered"): number =>
-    Math.max(...ends.map((end) => end.reduce((sum, each) => sum + each[field], 0)));
+  const { egress = [], ingress = [] } = Object.groupBy(flows, ({ direction }) => direction);
+  const total = (field: "count" | "answered"): number => {
+    const sumOf = (end: readonly RecordedFlow[]): number => end.reduce((sum, each) => sum + each[field], 0);
+    return Math.max(sumOf(egress), sumOf(ingress));
+  };
   return { count: total("count"), answered: total("answered") };
 }
 
