@@ -72,7 +72,7 @@ export function realTraffic(all: readonly RecordedFlow[]): ReadonlySet<RecordedF
     const noise = oneWay.length > MAX_ONE_WAY_PORTS ? 4 * (oneWay[oneWay.length >> 1]?.count ?? 0) : 1;
     const isStream = ({ firstMs, lastMs }: RecordedFlow): boolean => lastMs - firstMs >= MIN_STREAM_MS;
     return ports.flatMap(({ flows, count, answered }) =>
-      answered > 0 || count > noise || (count <= 1 && flows.some(isStream)) ? flows : [],
+      answered > 0 || count > noise || (noise <= 1 && flows.some(isStream)) ? flows : [],
     );
   });
   return new Set([...allowed.filter(({ answered }) => answered > 0), ...needed]);
