@@ -52,7 +52,10 @@ export async function applyResource(
       const existing = await writer.get(id, signal);
       const desired = options ? withRecords(options.prepare(existing), existing, "apply" in writer) : resource;
       const merged = options && existing ? withOthersMetadata(desired, existing) : desired;
-      if (existing && !needsUpdate(existing, merged)) return { action: "unchanged", stored: existing };
+      // A key that the manifest now shares with another writer is recorded, so that a later manifest can remove it.
+      const [before, after] = [existing?.resource, merged].map((it) => it?.metadata.annotations?.[APPLIED_ANNOTATION]);
+      const isRecorded = !options || resourceVersion !== "" || before === undefined || before === after;
+      if (existing && isRecorded && !needsUpdate(existing, merged)) return { action: "unchanged", stored: existing };
       const [action, revision] = [existing ? "configured" : "created", resourceVersion || existing?.revision] as const;
       if (options && writer.apply)
         return { action, stored: await writer.apply(desired, existing && revision, options, signal) };
