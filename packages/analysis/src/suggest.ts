@@ -1,3 +1,4 @@
 /** The entry point `@bulrush/analysis/suggest`, which drafts policies from recorded flows. */
+export { isDraft } from "./suggest/earlier-draft.ts";
 export { suggestPolicies } from "./suggest/suggest.ts";
 export type { KnownState } from "./suggest/surroundings.ts";

@@ -79,6 +79,7 @@ export class EarlierDraft {
   }
 }
 
-function isDraft({ kind, metadata }: Resource): boolean {
+/** Returns whether a resource is a policy that `suggest` drafted. */
+export function isDraft({ kind, metadata }: Resource): boolean {
   return kind === "NetworkPolicy" && metadata.labels?.[DRAFT_LABEL.key] === DRAFT_LABEL.value;
 }

@@ -1,3 +1,4 @@
+import { isDraft } from "@bulrush/analysis/suggest";
 import { messageOf } from "@bulrush/base";
 import { applyResource, budgetFromEnvironment, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
 import { type ManifestResource, type Problem, problemOf, readRollback, resourceIdOf } from "@bulrush/convert";
@@ -66,6 +67,9 @@ export const apply: Command = withOutputFormat({
       const conflicts = await findConflicts(writer, input.resources, budgetFromEnvironment(io.env), signal);
       await reportProblems(conflicts, io);
       if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
+      const taken = force ? [] : await findTakenNames(writer, input.resources, signal);
+      await reportProblems(taken, io);
+      if (taken.length > 0) throw inputError("A draft would replace another policy: nothing was written");
       const irreversible = deadlineMs ? await findIrreversible(writer, input.resources, deadlineMs, signal) : [];
       await reportProblems(irreversible, io);
       if (irreversible.length > 0) throw inputError("Some changes could not be reverted: nothing was written");
@@ -97,6 +101,21 @@ function confirmWithinMsOf(args: Arguments): number | undefined {
   const ms = text === undefined ? undefined : parseDurationOption("confirm-within", text);
   if (ms === 0) throw usageError("--confirm-within must be longer than 0");
   return ms;
+}
+
+/** Returns an error for each draft whose name belongs to a policy that `suggest` did not see, such as a newer one. */
+async function findTakenNames(
+  writer: DatastoreWriter,
+  manifests: readonly ManifestResource[],
+  signal: AbortSignal,
+): Promise<Problem[]> {
+  const message = "A stored policy that is not a draft has this name. Rename the draft, or use --force-conflicts";
+  const check = async ({ resource, source }: ManifestResource): Promise<Problem[]> => {
+    const id = resourceIdOf(resource);
+    const stored = isDraft(resource) && (await writer.get(id, signal));
+    return stored && !isDraft(stored.resource) ? [problemOf(id, errorAt(["metadata", "name"], message), source)] : [];
+  };
+  return (await pMap(manifests, check, { concurrency: WRITE_CONCURRENCY })).flat();
 }
 
 /** Returns an error for each manifest whose change could not be reverted. */

@@ -182,3 +182,26 @@ test("apply keeps another writer's annotation, and removes one that it applied",
   await run("apply -f -", policy("db", "Deny"));
   assert.deepEqual((await run("get gnp db -o yaml")).out.match(/theirs|mine|bulrush/g), ["theirs"]);
 });
+
+test("apply removes an annotation that another writer set before the manifest had it", async (t) => {
+  const { directory, run } = setUp(t);
+  const stored = { a: "1", b: "1", "bulrush.io/applied-keys": "annotations/a" };
+  writeFileSync(join(directory, "db.json"), policy("db", "Allow", 10, stored));
+  await run("apply -f -", policy("db", "Allow", 10, { a: "1", b: "1" }));
+  await run("apply -f -", policy("db", "Allow", 10, { a: "1" }));
+  assert.deepEqual((await run("get gnp db -o yaml")).out.match(/\b[ab]: /g), ["a: "]);
+});
+
+test("a draft replaces a policy that is not a draft only by force", async (t) => {
+  const { run } = setUp(t);
+  const apply = (labels: object, flags = "") => {
+    const metadata = { name: "db", namespace: "shop", labels };
+    const manifest = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec: { podSelector: {} } };
+    return run(`apply -f -${flags}`, JSON.stringify(manifest));
+  };
+  const draft = { "app.kubernetes.io/created-by": "bulrush-suggest" };
+  await apply({});
+  assert.match((await apply(draft)).err, /Rename the draft.*nothing was written/s);
+  assert.match((await apply(draft, " --force-conflicts")).out, /configured/);
+  assert.match((await apply(draft)).out, /unchanged/);
+});
