@@ -211,10 +211,10 @@ function policiesOf(
   return flows.some(isMissing) || policies.some(({ rules }) => rules.length > 0) ? policies : [];
 }
 
-/** Returns a flow for each address in a rule for nodes, so that an applied draft gets the nodes that it lacks. */
-function flowsOfListedNodes({ peers, flows }: Rule): RecordedFlow[] {
+/** Returns a flow for each address in a rule that has to list the nodes, so that an applied draft gets the new ones. */
+function flowsOfListedNodes({ peers, flows, reviews }: Rule): RecordedFlow[] {
   const flow = flows.find((each) => remoteEnd(each).kind === "node");
-  if (flow === undefined || !("blocks" in peers)) return [];
+  if (flow === undefined || !("blocks" in peers) || !reviews.includes("nodes")) return [];
   const role = flow.direction === "egress" ? "destination" : "source";
   const addresses = peers.blocks.flatMap(({ cidr }) => (isHostCidr(cidr) ? formatAddress(cidr) : []));
   return addresses.map((address) => ({ ...flow, [role]: { kind: "external", name: address, address } }));
