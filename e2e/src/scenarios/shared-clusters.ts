@@ -8,6 +8,7 @@ import { followGuide } from "../harness/real-cluster/guide.ts";
 import { addNodes, skipWithoutRoot } from "../harness/real-cluster/install.ts";
 import { withCluster } from "../harness/real-cluster/with-cluster.ts";
 import { adoptOn } from "./adopt/scenario.ts";
+import { NAMESPACES } from "./adopt/shop.ts";
 import { installAndAttack } from "./hostile-node/scenario.ts";
 import { bulrushctl, GLOBAL_POLICY } from "./mistakes/clients.ts";
 import { makeMistakes } from "./mistakes/scenario.ts";
@@ -49,7 +50,7 @@ async function besideAnotherPlugin(cluster: Cluster, options: ScenarioOptions): 
 
   const adopt = await part("adopt", () => adoptOn(cluster, "flannel-like", options));
   // no-harm predicts the address of each new pod, so no other pods may come and go.
-  await cluster.kubectl("delete", "namespaces", "shop", "monitoring");
+  await cluster.kubectl("delete", "namespaces", ...NAMESPACES);
 
   const noHarm = await part("no-harm", async () =>
     Object.fromEntries((await runWith(testbed, QUICK, baseline)).map(({ name, value }) => [name, value])),

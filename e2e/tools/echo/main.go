@@ -1,7 +1,9 @@
 // The application of the adopt and neighbors scenarios. A TARGET is tcp/HOST:PORT or udp/HOST:PORT, with an optional
 // /SOURCE_ADDRESS. With group/HOST:PORT, any host may answer the datagram, as for multicast and broadcast.
+// With send/HOST:PORT, no answer is expected.
 //
 //	echo serve [HOST:]PORT...   Echo on each port, over TCP and UDP. If HOST is a multicast group, join it.
+//	                            On sink/PORT, print each datagram and never answer.
 //	echo call TIMEOUT TARGET... Call all targets at once. Print "open", "timeout" or the error of each, in order.
 //	echo hold TARGET            Connect and print the outcome. When standard input ends, use the connection again.
 package main
@@ -42,7 +44,20 @@ func serveUDP(socket net.PacketConn) {
 	}
 }
 
+func sink(socket net.PacketConn) {
+	buffer := make([]byte, 1500)
+	for {
+		if size, _, err := socket.ReadFrom(buffer); err == nil {
+			fmt.Println(string(buffer[:size]))
+		}
+	}
+}
+
 func serve(address string) {
+	if strings.HasPrefix(address, "sink/") {
+		go sink(must(net.ListenPacket("udp", ":"+strings.TrimPrefix(address, "sink/"))))
+		return
+	}
 	if !strings.Contains(address, ":") {
 		address = ":" + address
 	}
@@ -88,11 +103,15 @@ func exchange(connection net.Conn, timeout time.Duration) error {
 }
 
 func call(target string, timeout time.Duration) error {
-	connection, err := dial(target, timeout)
+	connection, err := dial(strings.Replace(target, "send/", "udp/", 1), timeout)
 	if err != nil {
 		return err
 	}
 	defer connection.Close()
+	if strings.HasPrefix(target, "send/") {
+		_, err = connection.Write([]byte("hello"))
+		return err
+	}
 	return exchange(connection, timeout)
 }
 

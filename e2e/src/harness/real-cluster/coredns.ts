@@ -1,5 +1,5 @@
 /** The cluster's DNS: CoreDNS behind the Service `kube-system/kube-dns`, as kubeadm deploys it. */
-import { CLUSTER_DNS } from "./addresses.ts";
+import { CLUSTER_DNS, CONTROL_PLANE } from "./addresses.ts";
 import { COREDNS_IMAGE } from "./images.ts";
 
 const namespace = "kube-system";
@@ -10,11 +10,17 @@ export const DNS_REPLICAS = 2;
 /** kubectl arguments that select the CoreDNS pods. */
 export const DNS_PODS: readonly string[] = [`--namespace=${namespace}`, "--selector=k8s-app=kube-dns"];
 
-/** There is no `forward`, because the cluster has no upstream resolver. */
+/** The only zone that CoreDNS forwards. A scenario that needs it runs a resolver on the control plane. */
+export const OUTSIDE_ZONE = "outside.test";
+
 const COREFILE = `.:53 {
   errors
   ready :8181
   kubernetes cluster.local in-addr.arpa ip6.arpa
+}
+${OUTSIDE_ZONE}:53 {
+  errors
+  forward . ${CONTROL_PLANE[0]}
 }
 `;
 

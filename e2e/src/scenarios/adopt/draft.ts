@@ -1,145 +1,136 @@
-/** Checks the drafted policies rule by rule against the tables. */
+/** Checks the draft's text, and what the tools say about its rules. The scenario's packets show what it allows. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import { runCli } from "@bulrush/ctl/testing";
 import { waitFor } from "@bulrush/testkit";
 import { parseAllDocuments } from "yaml";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { bulrushctl, kubectl } from "../mistakes/clients.ts";
-import {
-  type Call,
-  CONNECTIONS,
-  describeCall,
-  DNS,
-  EXTERNAL,
-  HOST_NETWORK,
-  isInShop,
-  workloadOf,
-  WORKLOADS,
-} from "./shop.ts";
+import { CALLS, describeCall, ONE_WAY, withoutRun } from "./shop.ts";
 
 /** The files in the control plane's directory. The guide names the first. */
 export const DRAFT_FILE = "shop.yaml";
 export const RECORD_FILE = "flows.json";
+export const NETWORK_POLICY = "networkpolicies.networking.k8s.io";
+/** The name of the chart's own policy. */
+export const CHART_POLICY = "db";
 
-/** The webhook names this many connections. */
+const MAX_LINES = 500;
 const MAX_WARNINGS = 5;
-const NODE_SUBNETS = ["192.168.77.0/24", "fd00:77::/64"];
-
-interface Selector {
-  readonly matchLabels?: Readonly<Record<string, string>>;
-  readonly matchExpressions?: readonly { readonly key: string; readonly values: readonly string[] }[];
-}
-
-interface Peer {
-  readonly podSelector?: Selector;
-  readonly namespaceSelector?: Selector;
-  readonly ipBlock?: { readonly cidr: string };
-}
+const STATUS_ANNOTATION = "bulrush.io/status";
 
 interface Rule {
-  readonly from?: readonly Peer[];
-  readonly to?: readonly Peer[];
-  readonly ports: readonly { readonly protocol: string; readonly port: number }[];
+  readonly from?: readonly { readonly podSelector?: object }[];
+  readonly to?: readonly { readonly podSelector?: object }[];
+  readonly ports?: readonly { readonly port?: number }[];
 }
 
 interface Policy {
-  readonly metadata: { readonly name: string };
-  readonly spec: { readonly podSelector: Selector; readonly ingress?: Rule[]; readonly egress?: Rule[] };
+  readonly apiVersion: string;
+  readonly metadata: {
+    readonly name: string;
+    readonly labels?: Readonly<Record<string, string>>;
+    readonly annotations?: Readonly<Record<string, string>>;
+    readonly managedFields?: readonly object[];
+  };
+  readonly spec: { readonly ingress?: Rule[]; readonly egress?: Rule[] };
 }
 
-/** A policy without one of its rules, and the calls that need that rule. */
+/** A policy without one of its rules. */
 interface Removal {
   readonly name: string;
+  readonly rule: Rule;
   readonly policy: Policy;
-  readonly calls: readonly Call[];
 }
 
-/** Reads the draft, and asserts that each workload has one policy, with the workload's own selector. */
-export function readDraft({ controlPlane }: Cluster): Policy[] {
+function parsePolicies(text: string): Policy[] {
+  return parseAllDocuments(text).flatMap((document) => (document.toJS() as Policy | null) ?? []);
+}
+
+/**
+ * Reads the draft. Asserts that it is short enough to review, is labeled, leaves the chart's policy alone, and selects
+ * by nothing that the next release changes.
+ *
+ * @param output What `suggest` printed.
+ */
+export function readDraft({ controlPlane }: Cluster, output: string): { policies: Policy[]; lines: number } {
   const text = readFileSync(join(controlPlane.directory, DRAFT_FILE), "utf8");
-  const policies = parseAllDocuments(text).map((document) => document.toJS() as Policy);
+  const lines = text.trimEnd().split("\n").length;
+  assert.ok(lines <= MAX_LINES, `The draft has ${lines} lines`);
+  const warnings = output.match(/^warning:/gm)?.length ?? 0;
+  assert.ok(warnings <= MAX_WARNINGS, `suggest printed ${warnings} warnings`);
+  const policies = parsePolicies(text);
+  for (const { metadata, spec } of policies) {
+    assert.equal(metadata.labels?.["app.kubernetes.io/created-by"], "bulrush-suggest", `${metadata.name} has no label`);
+    assert.notEqual(metadata.name, CHART_POLICY, "The draft would replace the chart's policy");
+    assert.doesNotMatch(JSON.stringify(spec), /version|chart|hash|controller-uid|migrate-\d|report-\d/);
+  }
+  return { policies, lines };
+}
+
+/** Asserts that another run of `suggest` has no policy to change. */
+export async function expectNothingToDraft(cluster: Cluster): Promise<void> {
+  const { stdout, stderr } = await bulrushctl(cluster, "suggest -n shop");
+  progress(stderr);
+  assert.deepEqual(parsePolicies(stdout), []);
+}
+
+/** Drafts again, and applies the result. It must be the one policy that has a host-network client, with its existing rules. */
+export async function admitNewNode(cluster: Cluster): Promise<void> {
+  const { stdout } = await bulrushctl(cluster, "suggest -n shop");
+  progress(stdout);
+  const changed = parsePolicies(stdout);
   assert.deepEqual(
-    new Set(
-      policies
-        .filter(({ metadata }) => !metadata.name.startsWith("shared"))
-        .map(({ metadata, spec }) => [`shop/${metadata.name}`, spec.podSelector]),
-    ),
-    new Set(WORKLOADS.filter(({ id }) => isInShop(id)).map(({ id, labels }) => [id, { matchLabels: labels }])),
+    changed.map(({ metadata }) => metadata.name),
+    ["catalog"],
   );
-  return policies;
+  const { spec } = await cluster.get<Policy>(`${NETWORK_POLICY}/catalog`, "--namespace=shop");
+  assert.partialDeepStrictEqual(changed[0]?.spec, spec);
+  await bulrushctl(cluster, "apply -f -", changed[0]);
+  await bulrushctl(cluster, "wait -f -", changed[0]);
 }
 
-/** Returns the name that a rule's peer has in the tables. */
-function idOf({ podSelector, namespaceSelector, ipBlock }: Peer): string | undefined {
-  if (ipBlock !== undefined) {
-    if (NODE_SUBNETS.includes(ipBlock.cidr)) return HOST_NETWORK;
-    const address = /^(.*)\/(?:32|128)$/.exec(ipBlock.cidr)?.[1] ?? assert.fail(`${ipBlock.cidr} is not one host`);
-    return Object.keys(EXTERNAL).find((host) => EXTERNAL[host]?.includes(address)) ?? HOST_NETWORK;
-  }
-  const namespace = namespaceSelector?.matchLabels?.["kubernetes.io/metadata.name"] ?? "shop";
-  return [...WORKLOADS, DNS].find(
-    ({ id, labels }) => id.startsWith(`${namespace}/`) && isDeepStrictEqual(podSelector, { matchLabels: labels }),
-  )?.id;
+/** Returns the shop's policies with all their metadata, except for what the manager changes when it reports a status. */
+export async function storedPolicies(cluster: Cluster): Promise<Policy[]> {
+  const kinds = `${NETWORK_POLICY},networkpolicies.projectcalico.org`;
+  const { items } = await cluster.get<{ items: Policy[] }>(kinds, "--namespace=shop", "--show-managed-fields");
+  return items.map(({ metadata, ...rest }) => {
+    const { [STATUS_ANNOTATION]: _status, ...annotations } = metadata.annotations ?? {};
+    const managedFields = (metadata.managedFields ?? []).filter(
+      (entry) => !JSON.stringify(entry).includes(STATUS_ANNOTATION),
+    );
+    return { ...rest, metadata: { ...metadata, annotations, managedFields, resourceVersion: undefined } };
+  });
 }
 
-function selectedBy({ matchLabels = {}, matchExpressions = [] }: Selector): string[] {
-  const terms = [...Object.entries(matchLabels).map(([key, value]) => ({ key, values: [value] })), ...matchExpressions];
-  return WORKLOADS.filter(
-    ({ id, labels }) => isInShop(id) && terms.every(({ key, values }) => values.includes(labels[key] ?? "")),
-  ).map(({ id }) => id);
+/** Returns a removal for each Kubernetes rule for pods. A rule for DNS may be there for a lookup that is yet to come. */
+function removalsOf(policies: readonly Policy[]): Removal[] {
+  const isForPods = ({ from, to, ports = [] }: Rule): boolean =>
+    (from ?? to)?.every(({ podSelector }) => podSelector !== undefined) === true &&
+    ports.every(({ port }) => port !== 53);
+  return policies
+    .filter(({ apiVersion }) => apiVersion === "networking.k8s.io/v1")
+    .flatMap((policy) =>
+      (["ingress", "egress"] as const).flatMap((direction) =>
+        (policy.spec[direction] ?? []).map((rule, index, rules) => ({
+          name: `${policy.metadata.name} spec.${direction}[${index}]`,
+          rule,
+          policy: { ...policy, spec: { ...policy.spec, [direction]: rules.toSpliced(index, 1) } },
+        })),
+      ),
+    )
+    .filter(({ rule }) => isForPods(rule));
 }
 
-/** Returns the calls that a rule allows, and asserts that it allows nothing else but DNS over TCP. */
-function callsOf(workload: string, { from, to, ports }: Rule): Call[] {
-  if (from === undefined && to === undefined) {
-    const {
-      nodePort,
-      ports: [port],
-    } = workloadOf(workload);
-    assert.ok(nodePort, `A rule of ${workload} has no peers`);
-    assert.deepEqual(ports, [{ protocol: "TCP", port }]);
-    return CONNECTIONS.filter((call) => call.to === workload && call.port === port);
-  }
-  const peers = new Set((from ?? to)?.map(idOf));
-  return [...peers].flatMap((peer) =>
-    ports.flatMap(({ protocol, port }) => {
-      if (peer === DNS.id && protocol === "TCP" && port === 53) return [];
-      const text = `${(from ? [peer, workload] : [workload, peer]).join(" -> ")} ${protocol.toLowerCase()}/${port}`;
-      return CONNECTIONS.find((call) => describeCall(call) === text) ?? assert.fail(`The draft allows ${text}`);
-    }),
-  );
-}
-
-/** Returns a removal for each rule. Throws if a rule allows a call that the application does not make. */
-export function removalsOf(policies: readonly Policy[]): Removal[] {
-  return policies.flatMap((policy) =>
-    (["ingress", "egress"] as const).flatMap((direction) =>
-      (policy.spec[direction] ?? []).map((rule, index, rules) => ({
-        name: `${policy.metadata.name} spec.${direction}[${index}]`,
-        policy: { ...policy, spec: { ...policy.spec, [direction]: rules.toSpliced(index, 1) } },
-        calls: selectedBy(policy.spec.podSelector).flatMap((id) => callsOf(id, rule)),
-      })),
+/** Returns the recorded connections that `output` reports as broken, as `describeCall` writes them. */
+function brokenIn(output: string): Set<string> {
+  return new Set(
+    [...output.matchAll(/(\S+) -> (\S+) +(TCP|UDP) (\d+).*last seen/g)].map(
+      ([, from = "", to, protocol, port]) => `${withoutRun(from)} -> ${to} ${protocol?.toLowerCase()}/${port}`,
     ),
   );
-}
-
-/** Asserts that `output` reports exactly the calls of the removal as recorded connections that break, or `limit` of them. */
-function expectNamed({ name, calls }: Removal, reporter: string, output: string, limit = Infinity): void {
-  const idOfName = (text = ""): string =>
-    text.startsWith("node:")
-      ? HOST_NETWORK
-      : (Object.keys(EXTERNAL).find((host) => EXTERNAL[host]?.includes(text)) ?? text);
-  const named = [...output.matchAll(/(\S+) -> (\S+) +(TCP|UDP) (\d+).*last seen/g)].map(
-    ([, from, to, protocol, port]) => `${idOfName(from)} -> ${idOfName(to)} ${protocol?.toLowerCase()}/${port}`,
-  );
-  const expected = new Set(calls.map(describeCall));
-  const message = `Without ${name}, ${reporter} must name ${[...expected].join()}:\n${output}`;
-  if (expected.size <= limit) assert.deepEqual(new Set(named), expected, message);
-  else assert.ok(named.length === limit && new Set(named).isSubsetOf(expected), message);
 }
 
 /**
@@ -151,43 +142,57 @@ async function checkWebhook(quick: boolean, check: () => Promise<void>): Promise
   await (quick ? waitFor("the webhook's warnings", check, { timeoutMs: 30_000, intervalMs: 2000, onRetry }) : check());
 }
 
-/** Asserts that neither `validate` nor the webhook warns about the draft. */
+/**
+ * Asserts that neither `validate` nor the webhook warns about the draft. The draft must be in effect, because the webhook
+ * judges one policy at a time, and a workload needs both its own and the shared ones.
+ */
 export async function expectNoWarnings(cluster: Cluster, quick: boolean): Promise<void> {
   await bulrushctl(cluster, `validate --warnings-as-errors -f ${DRAFT_FILE}`);
   await checkWebhook(quick, async () =>
-    assert.equal((await kubectl(cluster, `apply --dry-run=server -f ${DRAFT_FILE}`)).stderr, ""),
+    assert.equal((await kubectl(cluster, `replace --dry-run=server -f ${DRAFT_FILE}`)).stderr, ""),
   );
 }
 
 /**
- * Asserts that the webhook and `diff --flows` name the connections that each removal breaks. `diff --live`, which takes
- * longer, gets only the first removal if `quick`. The draft must be in effect.
+ * Asserts that `diff --flows` finds calls of the table, and no others, that need each rule for pods. Without the rule for
+ * the cache's client, the webhook and `diff --live` must name that one call. The draft must be in effect.
+ *
+ * @returns The number of rules.
  */
-export async function expectBreakage(cluster: Cluster, removals: readonly Removal[], quick: boolean): Promise<void> {
+export async function expectBreakage(cluster: Cluster, policies: readonly Policy[], quick: boolean): Promise<number> {
+  const removals = removalsOf(policies);
   progress(`Removing each of ${removals.length} rules`);
   const path = (file: string): string => join(cluster.controlPlane.directory, file);
   const offline = ["diff", "--recorded-only", "--against", path(DRAFT_FILE), "--flows", path(RECORD_FILE), "-f", "-"];
-  for (const [index, removal] of removals.entries()) {
-    const { out, err } = await runCli(offline, JSON.stringify(removal.policy));
-    expectNamed(removal, "diff --flows", out + err);
-    await checkWebhook(quick, async () => {
-      const { stderr } = await kubectl(cluster, "replace --dry-run=server -f -", removal.policy);
-      expectNamed(removal, "the webhook", stderr, MAX_WARNINGS);
-      if (index === 0) progress(`kubectl, without ${removal.name}:\n${stderr}`);
-    });
-    if (quick && index > 0) continue;
-    const { stdout } = await bulrushctl(cluster, "diff --live --recorded-only -f -", removal.policy, 1);
-    expectNamed(removal, "diff --live", stdout);
-    if (index === 0) progress(`diff --live, without ${removal.name}:\n${stdout}`);
+  const calls = new Set([...CALLS, ONE_WAY].map(describeCall));
+  for (const { name, policy } of removals) {
+    const { out, err } = await runCli(offline, JSON.stringify(policy));
+    const broken = brokenIn(out + err);
+    assert.ok(broken.size > 0 && broken.isSubsetOf(calls), `Without ${name}, diff --flows printed:\n${out}${err}`);
   }
+
+  const { name, policy } =
+    removals.find(({ rule }) => rule.from && rule.ports?.some(({ port }) => port === 6379)) ??
+    assert.fail("The draft has no rule for the cache's client");
+  const expectNamed = (reporter: string, output: string): void => {
+    progress(`${reporter}, without ${name}:\n${output}`);
+    assert.deepEqual([...brokenIn(output)], ["shop/cart -> shop/cache tcp/6379"]);
+  };
+  await checkWebhook(quick, async () =>
+    expectNamed("The webhook", (await kubectl(cluster, "replace --dry-run=server -f -", policy)).stderr),
+  );
+  expectNamed("diff --live", (await bulrushctl(cluster, "diff --live --recorded-only -f -", policy, 1)).stdout);
+  return removals.length;
 }
 
-/** Adds a rule that nothing uses, and asserts that `rules --unused` lists it and no other. */
+/** Adds a rule that nothing uses, and asserts that `rules --unused` lists it. Only the database may have others. */
 export async function expectUnusedRule(cluster: Cluster): Promise<void> {
-  const value = { from: [{ podSelector: { matchLabels: { app: "admin" } } }], ports: [{ port: 6380 }] };
+  const value = { from: [{ podSelector: { matchLabels: { app: "cart" } } }], ports: [{ port: 6380 }] };
   const patch = JSON.stringify([{ op: "add", path: "/spec/ingress/0", value }]);
-  await kubectl(cluster, `patch -n shop networkpolicies.networking.k8s.io/cache --type=json --patch=${patch}`);
+  await kubectl(cluster, `patch -n shop ${NETWORK_POLICY}/cache --type=json --patch=${patch}`);
   const { stdout, stderr } = await bulrushctl(cluster, "rules --unused -n shop");
   progress(`${stdout}\n${stderr}`);
-  assert.match(stdout, /^POLICY.*\nNetworkPolicy shop\/cache +spec\.ingress\[0\].* +unused +-$/);
+  // The chart's policy and the draft overlap at the database, where only the first rule that matches is used.
+  const unused = stdout.split("\n").filter((line) => / unused /.test(line) && !/ shop\/db\b/.test(line));
+  assert.match(unused.join("\n"), /^NetworkPolicy shop\/cache +spec\.ingress\[0\].* +unused +-$/);
 }

@@ -4,14 +4,26 @@ import { type FlowPeer, type FlowRecord, localEnd, type RecordedFlow } from "@bu
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { issueKubeconfig } from "../../harness/real-cluster/control-plane.ts";
 import { bulrushctl } from "../mistakes/clients.ts";
-import { type Call, CONNECTIONS, describeCall, EXTERNAL, HOST_NETWORK, isInShop, WORKLOADS } from "./shop.ts";
+import { hostOf } from "./outside.ts";
+import {
+  type Call,
+  CALLS,
+  connectionsOf,
+  describeCall,
+  HOST_NETWORK,
+  isInShop,
+  NEXT_CALLS,
+  ONE_WAY,
+  SCAN,
+  withoutRun,
+  WORKLOADS,
+} from "./shop.ts";
 
 /** Returns the name that a peer has in the tables. */
 function idOf({ kind, name, namespace, address }: FlowPeer): string {
   if (kind === "node") return HOST_NETWORK;
-  if (kind === "workload") return `${namespace}/${name}`;
-  const host = Object.keys(EXTERNAL).find((each) => kind === "external" && EXTERNAL[each]?.includes(address));
-  return host ?? `${kind} ${namespace ?? address}`;
+  if (kind === "workload") return withoutRun(`${namespace}/${name}`);
+  return (kind === "external" ? hostOf(address) : undefined) ?? `${kind} ${namespace ?? address}`;
 }
 
 function describeFlow({ direction, source, destination, protocol, port }: RecordedFlow): string {
@@ -28,17 +40,36 @@ export async function readRecord(cluster: Cluster, args = "-n shop"): Promise<Fl
   return JSON.parse((await bulrushctl(cluster, `flows ${args} -o json`)).stdout) as FlowRecord;
 }
 
-/** Asserts that the answered flows of the shop are exactly the application's calls and the kubelets' probes. */
+/**
+ * Asserts that the answered flows of the shop are exactly the application's calls and the kubelets' probes, and that
+ * the one-way datagrams and the port scan are recorded as unanswered.
+ */
 export function expectObserved({ flows }: FlowRecord): void {
   const probes = WORKLOADS.flatMap(({ id, ports: [port] }): Call[] =>
     port === undefined ? [] : [{ from: HOST_NETWORK, to: id, protocol: "tcp", port, via: "ipv4" }],
   );
-  const expected = new Set([...CONNECTIONS, ...probes].flatMap(flowsOf));
+  const expected = new Set([...connectionsOf(CALLS), ...probes].flatMap(flowsOf));
   const answered = flows.filter((flow) => flow.answered > 0 && localEnd(flow).namespace === "shop");
   const actual = new Set(answered.map(describeFlow));
   assert.deepEqual(
     { missing: [...expected.difference(actual)], unexpected: [...actual.difference(expected)] },
     { missing: [], unexpected: [] },
+  );
+  const unanswered = new Set(flows.filter((flow) => flow.answered === 0).map(describeFlow));
+  assert.deepEqual([...new Set([ONE_WAY, ...SCAN].flatMap(flowsOf)).difference(unanswered)], []);
+}
+
+/**
+ * Asserts that the record has denials, and none of a legitimate connection. This finds a denied packet that a
+ * retransmission has hidden from its client.
+ */
+export async function expectNoLegitimateDenial(cluster: Cluster): Promise<void> {
+  const { flows } = await readRecord(cluster, "-n shop --verdict deny");
+  assert.ok(flows.length > 0, "The record has no denials");
+  const legitimate = new Set(connectionsOf([...CALLS, ...NEXT_CALLS, ONE_WAY]).flatMap(flowsOf));
+  assert.deepEqual(
+    flows.filter((flow) => legitimate.has(describeFlow(flow))),
+    [],
   );
 }
 
@@ -57,7 +88,7 @@ export async function expectTenantView(cluster: Cluster): Promise<void> {
   assert.ok(flows.map(describeFlow).includes("egress: monitoring/prometheus -> hidden shop tcp/9102"));
   assert.doesNotMatch(JSON.stringify(flows), /statsd|shop\/web/);
   const { stdout, stderr } = await bulrushctl(cluster, "suggest --kubeconfig alice.conf");
-  assert.match(stdout, /# From any pod in shop/);
+  assert.match(stdout, /any pod in shop/);
   assert.doesNotMatch(stdout + stderr, /statsd|shop\/web|No Namespace/);
   const refused = await bulrushctl(cluster, "flows -n shop --kubeconfig alice.conf", undefined, 1);
   assert.match(refused.stderr, /403|forbidden/i);

@@ -4,7 +4,7 @@ import { whyIncomplete } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
-import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
+import { CLUSTER_WAIT, DEADLINE_SECONDS } from "../../harness/real-cluster/deadline.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import {
   addNodes,
@@ -18,25 +18,33 @@ import { addDefaultStorage } from "../../harness/real-cluster/storage.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import { bulrushctl, kubectl } from "../mistakes/clients.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
-import { Application } from "./application.ts";
+import { Application, DROP_TIMEOUT } from "./application.ts";
 import {
+  admitNewNode,
+  CHART_POLICY,
   DRAFT_FILE,
   expectBreakage,
+  expectNothingToDraft,
   expectNoWarnings,
   expectUnusedRule,
+  NETWORK_POLICY,
   RECORD_FILE,
   readDraft,
-  removalsOf,
+  storedPolicies,
 } from "./draft.ts";
-import { BASE_OBJECTS } from "./manifests.ts";
-import { expectObserved, expectTenantView, readRecord } from "./record.ts";
-import { type Call, CALLS, LONG_LIVED, UNANSWERED, unobservedCalls } from "./shop.ts";
+import { rotateAddresses } from "./outside.ts";
+import { expectNoLegitimateDenial, expectObserved, expectTenantView, readRecord } from "./record.ts";
+import { type Call, CALLS, DENIED_BY_CHART, LONG_LIVED, NEXT_CALLS, SCAN, unobservedCalls } from "./shop.ts";
 
 const UNOBSERVED_CALLS = 200;
-/** Only ends a call that should have succeeded. */
-const CALL_TIMEOUT = "30s";
-/** An unobserved call counts as dropped after this time. Without the policies, it must succeed within the same time. */
-const DROP_TIMEOUT = "3s";
+
+/**
+ * Returns whether a node reaches other nodes' pods from a tunnel address. That address is in the pod network, so no
+ * subnet can admit the host-network clients of a future node, and `suggest` must say so.
+ */
+function hasTunnels(network: Network): boolean {
+  return network === "flannel-like" || network === "bulrush";
+}
 
 /** Follows a step of the guide in the directory that has the draft, and prints its output. */
 async function showGuide(cluster: Cluster, step: string): Promise<string> {
@@ -50,20 +58,24 @@ async function waitForFleet(cluster: Cluster): Promise<void> {
   await bulrushctl(cluster, "status --wait");
 }
 
+/** Asserts that each call succeeds on its first attempt, and that the one-way datagrams arrive. */
+async function expectWorking(application: Application, calls: readonly Call[]): Promise<void> {
+  await Promise.all([application.expect("open", calls), application.expectDelivered()]);
+}
+
 /** Records the application's traffic, and checks that the record survives a restart of Typha and the manager. */
 async function observe(cluster: Cluster, application: Application, network: Network): Promise<void> {
   if (isBuiltIn(network)) await installChart(cluster, network);
-  await application.start();
+  await application.install();
   await application.whileConnected(async () => {
     // On another CNI plugin's network, the pods and the long-lived connection are older than Bulrush.
     if (!isBuiltIn(network)) await installChart(cluster, network);
     await waitForFleet(cluster);
-    progress("Observing the traffic, and a scheduled run of the CronJob");
-    await application.expect("refused", [UNANSWERED], CALL_TIMEOUT);
-    await application.expect(
-      "open",
+    progress("Observing the traffic, the Jobs and a port scan");
+    await application.expect("refused", SCAN);
+    await expectWorking(
+      application,
       CALLS.filter((call) => call !== LONG_LIVED),
-      CALL_TIMEOUT,
     );
     await waitFor("the record", async () => expectObserved(await readRecord(cluster)), CLUSTER_WAIT);
   });
@@ -85,55 +97,114 @@ async function observe(cluster: Cluster, application: Application, network: Netw
   await showGuide(cluster, "observe-traffic");
 }
 
-/** Applies the draft with a deadline, tests it and confirms it. */
-async function enforce(cluster: Cluster, application: Application, unobserved: readonly Call[]): Promise<void> {
+/** Applies the draft with a deadline, tests it, and rolls it back. Then applies it again, and confirms it. */
+async function enforce(cluster: Cluster, application: Application): Promise<void> {
+  const before = await storedPolicies(cluster);
+  assert.deepEqual(
+    before.map(({ metadata }) => metadata.annotations?.["meta.helm.sh/release-name"]),
+    ["shop"],
+  );
   await showGuide(cluster, "check-draft");
   await application.whileConnected(() => showGuide(cluster, "apply-draft"));
-  progress(`Making the ${CALLS.length} observed calls and ${unobserved.length} others`);
-  await application.expect("open", CALLS, CALL_TIMEOUT);
+  await expectWorking(application, CALLS);
   assert.match(await showGuide(cluster, "review-denials"), /^No flows found/);
+
+  progress((await bulrushctl(cluster, `rollback -f ${DRAFT_FILE}`)).stdout);
+  assert.deepEqual(await storedPolicies(cluster), before);
+  await bulrushctl(cluster, "status --wait");
+  // The draft would drop the scan. A call that succeeds would show the same, but would enter the next draft.
+  await Promise.all([application.expect("refused", SCAN), application.expect("dropped", [DENIED_BY_CHART])]);
+
+  await showGuide(cluster, "apply-draft");
   await showGuide(cluster, "confirm-draft");
-  await application.expect("dropped", unobserved, DROP_TIMEOUT);
+  assert.deepEqual(
+    (await storedPolicies(cluster)).filter(({ metadata }) => metadata.name === CHART_POLICY),
+    before,
+  );
 }
 
-/** Installs Bulrush and adopts policy. The cluster must have two nodes. */
+/** Adds a node with a new address and pod CIDR, drains `node-2` and deletes it. */
+async function replaceNode(cluster: Cluster, application: Application, network: Network): Promise<void> {
+  progress("Replacing node-2");
+  await addNodes(cluster, network, 1);
+  await application.importImage();
+  await cluster.wait("condition=Ready", "nodes", "--all");
+  await waitForFleet(cluster);
+  await cluster.kubectl(
+    "drain",
+    "node-2",
+    "--ignore-daemonsets",
+    "--delete-emptydir-data",
+    `--timeout=${DEADLINE_SECONDS}s`,
+  );
+  await cluster.removeNode(cluster.node("node-2"));
+  await waitForFleet(cluster);
+  await application.waitUntilReady();
+  if (hasTunnels(network)) await admitNewNode(cluster);
+}
+
+/** Changes everything that a draft must not depend on. */
+async function change(cluster: Cluster, application: Application, network: Network, quick: boolean): Promise<void> {
+  // The short form makes all calls only once, after the last change.
+  const check = async (): Promise<void> => (quick ? undefined : expectWorking(application, [...CALLS, ...NEXT_CALLS]));
+  await application.shipNextVersion();
+  await check();
+  await Promise.all([application.upgrade(), expectTenantView(cluster)]);
+  await check();
+  if (!quick) await replaceNode(cluster, application, network);
+  await check();
+  progress("Changing the addresses of the outside hosts");
+  await rotateAddresses(cluster.controlPlane);
+}
+
+/** Installs Bulrush and adopts policy. The cluster must have two nodes, of which the full form replaces one. */
 export async function adoptOn(
   cluster: Cluster,
   network: Network,
   { quick, seed }: ScenarioOptions,
 ): Promise<ScenarioFigures> {
   const application = new Application(cluster);
+  const legitimate = [...CALLS, ...NEXT_CALLS];
   const unobserved = unobservedCalls(UNOBSERVED_CALLS, seededRandom(seed));
-  await cluster.apply(...BASE_OBJECTS);
   await addDefaultStorage(cluster);
   await observe(cluster, application, network);
-  await showGuide(cluster, "suggest-policies");
-  const policies = readDraft(cluster);
-  const removals = removalsOf(policies);
-  await Promise.all([application.deploy(), expectTenantView(cluster)]);
+  const output = await showGuide(cluster, "suggest-policies");
+  const { policies, lines } = readDraft(cluster, output);
+  assert.equal(
+    /^warning: .*new node/m.test(output),
+    hasTunnels(network),
+    "Only tunnels need a warning about new nodes",
+  );
+  await enforce(cluster, application);
   await expectNoWarnings(cluster, quick);
-  await enforce(cluster, application, unobserved);
-  await expectBreakage(cluster, removals, quick);
-  // Neither the new pods nor the denied calls may change the draft.
-  assert.equal((await bulrushctl(cluster, "suggest -n shop")).stdout, "");
+  const rules = await expectBreakage(cluster, policies, quick);
+  await change(cluster, application, network, quick);
+
+  progress(`Making the ${legitimate.length} legitimate calls and ${unobserved.length} others`);
+  await expectWorking(application, legitimate);
+  await application.expect("dropped", unobserved);
+  await expectNoLegitimateDenial(cluster);
+  // Neither the changes nor the denied calls may change the draft.
+  await expectNothingToDraft(cluster);
   await expectUnusedRule(cluster);
 
   // The control comes last, because its calls enter the record.
   progress("Deleting the policies, after which the unobserved calls must succeed");
   await kubectl(cluster, `delete -f ${DRAFT_FILE}`);
+  await kubectl(cluster, `delete -n shop ${NETWORK_POLICY}/${CHART_POLICY}`);
   await bulrushctl(cluster, "status --wait");
   await application.expect("open", unobserved, DROP_TIMEOUT);
-  return { policies: policies.length, rules: removals.length, allowed: CALLS.length, denied: unobserved.length };
+  return { policies: policies.length, lines, rules, allowed: legitimate.length, denied: unobserved.length };
 }
 
 export const adopt: Scenario = {
   name: "adopt",
   summary:
-    "On a real cluster, policies drafted from recorded flows allow every observed connection and deny 200 others",
+    "On a real cluster, policies drafted for a Helm release survive its changes, and deny 200 unobserved connections",
   outsideLab: true,
   skip: skipWithoutRoot,
   async run(options) {
-    const defaults: Network[] = options.quick ? ["flannel-like"] : ["flannel-like", "bulrush"];
+    const defaults: Network[] = options.quick ? ["flannel-like"] : ["bridge", "bulrush"];
     const figures: Record<string, number | string> = {};
     for (const network of options.network ? [options.network] : defaults) {
       const result = await withCluster(async (cluster) => {
