@@ -1,5 +1,5 @@
 import { convertResources } from "@bulrush/convert";
-import { CALICO_V3, type Policy, type Resource, sameValue, type Update } from "@bulrush/model";
+import { CALICO_V3, type Policy, type Resource, ROLLBACK_ANNOTATIONS, sameValue, type Update } from "@bulrush/model";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
 import { Replayer } from "../replay/replayer.ts";
 import { objectAt } from "../repository/object-at.ts";
@@ -40,6 +40,12 @@ export class EarlierDraft {
     this.#alone = new Replayer({
       updates: state.updates.filter((each) => each.key.type !== "Policy" || own.has(each)),
     });
+  }
+
+  /** Returns the names of the drafts that will be reverted unless they are confirmed. */
+  pending(): string[] {
+    const all = Array.from(this.#drafts.keys(), ({ metadata }) => metadata);
+    return all.filter(({ annotations }) => annotations?.[ROLLBACK_ANNOTATIONS.deadline]).map(({ name }) => name);
   }
 
   /** Returns the draft of a policy's kind that has its name and selects `pods`, or else has its selector. */

@@ -106,6 +106,10 @@ export function suggestPolicies(input: SuggestInput): Draft {
     broken: broken.map(({ flow }) => flowText(flow)),
     notes: omitted("denied"),
     warnings: [
+      ...listed(
+        "The output relies on an unconfirmed trial. Confirm both together, or roll it back and draft again",
+        policies.length > 0 ? earlier.pending() : [],
+      ),
       ...omitted(
         "uncertain",
         unknown.map(({ flow }) => flow),

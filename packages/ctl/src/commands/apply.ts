@@ -43,7 +43,7 @@ export const apply: Command = withOutputFormat({
       value: "DURATION",
       doc: "Revert the changes unless they are confirmed within this time, such as 5m.",
     },
-    { name: "force-conflicts", doc: "Take over the fields that another tool manages." },
+    { name: "force-conflicts", doc: "Take over another tool's fields, or let a draft replace another policy." },
     { name: "dry-run", doc: "Print the planned changes without writing them." },
   ],
   formats: ["text", "json", "ndjson", "yaml"],

@@ -321,3 +321,15 @@ test("a draft keeps a controller's matchExpressions", async () => {
     assert.deepEqual(broken, ["shop/shell -> shop/db TCP 80"]);
   }
 });
+
+test("a draft that extends an unconfirmed trial says so", async () => {
+  const { out } = await suggest(both(WEB, DB));
+  const deadline = '  annotations: {bulrush.io/confirm-by: "2999-01-01T00:00:00Z"}\n';
+  const more = [...both(WEB, DB), ...both(WEB, DB, { port: 5433 })];
+  for (const isPending of [false, true]) {
+    const withoutAnnotations = out.replaceAll(/^ {2}annotations:.*\n(?: {4}.*\n)*/gm, "");
+    writeFileSync(DRAFT, withoutAnnotations.replaceAll("metadata:\n", `metadata:\n${isPending ? deadline : ""}`));
+    const { err } = await suggest(more, "-f", DRAFT);
+    assert.equal(err.includes("unconfirmed trial"), isPending, err);
+  }
+});

@@ -46,6 +46,7 @@ const TAKES_FILES: Readonly<Record<string, { readonly args?: readonly string[]; 
   suggest: { args: ["--flows", record] },
   apply: {},
   confirm: {},
+  rollback: {},
   delete: {},
   wait: { args: ["--admin", "http://127.0.0.1:1", "--timeout", "0"] },
   preflight: {},
@@ -71,7 +72,7 @@ for (const [name, { args = [], code = 1 }] of Object.entries(TAKES_FILES))
     const run = (paths: readonly string[]) =>
       runCli([name, ...args, ...paths.flatMap((path) => ["-f", path])], "", env);
     const stored = (): string[] => readdirSync(store, { recursive: true, encoding: "utf8" }).sort();
-    const needsOnlyNames = name === "delete" || name === "confirm";
+    const needsOnlyNames = ["delete", "confirm", "rollback"].includes(name);
     if (needsOnlyNames) assert.equal((await runCli(["apply", "-f", valid], "", env)).code, 0);
     const before = stored();
     for (const [input, [paths, message]] of Object.entries(UNUSABLE)) {
