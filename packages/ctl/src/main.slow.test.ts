@@ -15,7 +15,7 @@ const namesIn = (menu: string): string[] => COMMANDS.filter((entry) => entry.men
 test("the executable lists at most 22 commands when run without arguments", async () => {
   const { code, out } = await spawnCli([]);
   assert.equal(code, 0);
-  assert.deepEqual(listedIn(out).sort(), [...namesIn("main"), "debug", "help"].sort());
+  assert.deepEqual(listedIn(out).sort(), [...namesIn("main"), "debug"].sort());
   assert.ok(listedIn(out).length <= 22, out);
 });
 
