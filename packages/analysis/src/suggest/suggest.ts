@@ -39,7 +39,7 @@ export interface Draft {
   readonly problems: readonly string[];
   /** The connections that the state allows, and would deny with the draft. */
   readonly broken: readonly string[];
-  /** What the reader should do about the limits of the record and of the rules, the most important first. */
+  /** Limits of the record and of the rules, each with an action, the most important first. */
   readonly warnings: readonly string[];
   /** The flows that have no rule on purpose. */
   readonly notes: readonly string[];

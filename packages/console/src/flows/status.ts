@@ -37,8 +37,8 @@ function isScrape({ source, destination, port }: RecordedFlow): boolean {
 }
 
 /**
- * Returns true for what nearly every pod has: successful scrapes, DNS queries and connections from its own node, and late
- * packets. What a policy denies is never routine.
+ * Returns true for traffic that most pods have: successful scrapes, DNS queries and connections from its own node, and late
+ * packets. A denial by a policy is never routine.
  */
 export function isRoutine(connection: Connection): boolean {
   const isDnsOrProbe = ({ port, service, source, direction, node }: RecordedFlow): boolean =>

@@ -25,7 +25,7 @@ const EMPTY = { alternatives: [], problems: [], notes: [], skippedPolicies: [], 
 export interface VisibleState extends KnownState {
   /** Whether the user may not list some kinds. */
   readonly isPartial: boolean;
-  /** What could not be read, for the caller to print. */
+  /** Messages about the resources that could not be read. The caller prints them. */
   readonly warnings: readonly string[];
 }
 

@@ -65,7 +65,7 @@ export function findConflicts(object: Managed, paths: readonly Path[]): string[]
 
 /**
  * Returns managed fields in which `paths` are Bulrush's alone, or undefined if they already are. Server-side apply
- * removes no other field, so a rule that the manifest omits would stay in force.
+ * removes only such fields, so a rule that the manifest omits would otherwise still be enforced.
  */
 export function takeOver(object: Managed, paths: readonly Path[]): Owner[] | undefined {
   const { apiVersion, metadata } = object;
