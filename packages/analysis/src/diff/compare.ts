@@ -137,12 +137,14 @@ function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
 
 /** Returns the changes whose effect depends on the addresses or host endpoints of nodes that the input may lack. */
 function dependsOnOtherNodes({ states }: Cluster, hasNewNetwork: boolean, hasMovedPods: boolean): string[] {
-  const has = (stages: readonly (typeof HOST_STAGES)[number][]): boolean =>
-    states.some(({ everyPolicy }) => stages.some((stage) => everyPolicy[stage].length > 0));
+  const hasHostPolicies = states.some(({ everyPolicy }) =>
+    HOST_STAGES.some((stage) => stage !== "tiers" && everyPolicy[stage].length > 0),
+  );
   const advice = "compare with --live";
-  if (hasNewNetwork && has(HOST_STAGES))
+  // This holds without any policy too: a host endpoint denies by default, and a tunnel goes past it.
+  if (hasNewNetwork)
     return [`an IP pool, a tunnel or a Node changed, so nodes may send from other addresses: ${advice}`];
-  if (hasMovedPods && has(HOST_STAGES.filter((stage) => stage !== "tiers")))
+  if (hasMovedPods && hasHostPolicies)
     return [`a pod moves to another node, whose host endpoints may filter its traffic differently: ${advice}`];
   return [];
 }

@@ -74,6 +74,13 @@ const variable = (expression: string): string => `\${${expression}}`;
 
 /** Each case has the files that are added to {@link APP}, and then the change. */
 const CASES: readonly (readonly [title: string, before: Files, change: Files, code: number, output?: RegExp])[] = [
+  [
+    "a pool's encapsulation changes in a repository without policies",
+    { "shop/deny.yaml": undefined, "pool.yaml": calico("IPPool", { cidr: "10.0.0.0/16", vxlanMode: "CrossSubnet" }) },
+    { "pool.yaml": calico("IPPool", { cidr: "10.0.0.0/16", vxlanMode: "Always" }) },
+    2,
+    /an IP pool, a tunnel or a Node changed/,
+  ],
   ["a policy in a hidden file", {}, { ".open.yaml": OPEN }, 1],
   ["a policy in node_modules", {}, { "node_modules/open.yaml": OPEN }, 1],
   ["a policy in the items of a ConfigMap", {}, { "c.yaml": { ...configMap("c", {}), items: [OPEN] } }, 1],
