@@ -1,2 +1,2 @@
 export { readYamlDocument, readYamlDocuments, type YamlDocument } from "./yaml/read.ts";
-export { formatInlineYaml, formatYaml } from "./yaml/schema.ts";
+export { formatCompactYaml, formatYaml, type YamlBlock } from "./yaml/schema.ts";

@@ -11,8 +11,6 @@ const IDENTITY = /^(?:app|k8s-app|component|app\.kubernetes\.io\/(?:name|instanc
 /** Labels that differ between the replicas or versions of an application. */
 const VOLATILE =
   /(?:hash|uid|pod-name|-index|generation|revision|version|chart|job-name|run[-_]id|\b(?:track|canary|colou?r|slot|commit))$/;
-/** Values that mark a release under any label, such as `role: canary` of Argo Rollouts or `job: migrate-1.2.3`. */
-const RELEASE = /^(?:canary|stable|blue|green|active|preview|v\d+|(?:.*-)?v?\d+(?:\.\d+){2})$/;
 /** Labels that every endpoint inherits from its namespace, service account and orchestrator. */
 const INHERITED = /^(?:pcns\.|pcsa\.|projectcalico\.org\/(?:namespace|serviceaccount|orchestrator)$)/;
 /** A part of a name that is a number, a version, a suffix from `generateName`, or a hash. */
@@ -20,10 +18,12 @@ export const SERIAL: RegExp = /-(?:v?\d+(?:\.\d+)*|[b-df-hj-np-tv-xz24-9]{5,}|(?
 /** The pods that have such a label are named after their controller, whose name a person chose. */
 export const REVISION: RegExp = /(?:pod-template|controller-revision)-hash$/;
 
-/** Returns whether a label is the same in every replica, version and run of an application. */
-export function isStableLabel([name, value]: Label): boolean {
-  const isName = IDENTITY.test(name) || /\b(?:name|run)$/.test(name);
-  return !VOLATILE.test(name) && !INHERITED.test(name) && (isName || !RELEASE.test(value));
+/**
+ * Returns whether a label is the same in every replica, version and run of an application. Only its name counts: a value
+ * such as "active" may mark a release or a privilege, and a selector without the label would admit more pods.
+ */
+export function isStableLabel(name: string): boolean {
+  return !VOLATILE.test(name) && !INHERITED.test(name);
 }
 
 /**
@@ -31,7 +31,7 @@ export function isStableLabel([name, value]: Label): boolean {
  * Returns none if the pod has no such label.
  */
 export function identifyingLabels(labels: readonly Label[]): Label[][] {
-  const stable = labels.filter(isStableLabel);
+  const stable = labels.filter(([name]) => isStableLabel(name));
   return [stable.filter(([name]) => IDENTITY.test(name)), stable].filter(({ length }) => length > 0);
 }
 

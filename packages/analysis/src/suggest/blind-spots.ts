@@ -16,6 +16,9 @@ export interface Subject {
   readonly flows: readonly RecordedFlow[];
 }
 
+/** A label value that may change with the next release. It is only a reason to warn. */
+const RELEASE = /^(?:canary|stable|blue|green|v\d+|.*\d\.\d+\.\d+)$/;
+
 export function flowText({ source, destination, domain, protocol, port }: RecordedFlow): string {
   return `${peerName(source)} -> ${domain ?? peerName(destination)} ${protocol.toUpperCase()}${port ? ` ${port}` : ""}`;
 }
@@ -60,6 +63,10 @@ export function blindSpots(
     ...where(
       "Selectors may match other pods, or miss the next ones. Add the label app.kubernetes.io/name to",
       ({ identity, isGuessed }) => identity.length === 0 || isGuessed === true,
+    ),
+    ...where(
+      "A selector has a value that looks like a version, and would miss the next. If so, delete that label for",
+      ({ identity }) => identity.some(({ values }) => values?.some((value) => RELEASE.test(value))),
     ),
     ...reviews.flat(),
     ...where(

@@ -59,9 +59,7 @@ export class EarlierDraft {
         metadata.name.replace(/-bulrush$/, "") === policy.name &&
         pods.every((pod) => this.current.maySelect((value as Policy).selector, pod)),
     );
-    // JSON drops the undefined fields.
-    const plain: unknown = JSON.parse(JSON.stringify(selector));
-    return (namesake ?? ofKind.find(([{ spec }]) => sameValue(objectAt(spec)[field], plain)))?.[0];
+    return (namesake ?? ofKind.find(([{ spec }]) => sameValue(objectAt(spec)[field], selector)))?.[0];
   }
 
   isDenied(flow: RecordedFlow): boolean {

@@ -1,8 +1,8 @@
-/** Derives the rules of one workload and direction from the flows that were recorded there. */
+/** Derives the rules of one workload from the flows that were recorded there. */
 import { compareStrings, formatList } from "@bulrush/base";
 import { formatCidr, isHostCidr } from "@bulrush/ip";
 import { type FlowPeer, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
-import { isDomainName } from "@bulrush/verdict";
+import { type Direction, isDomainName } from "@bulrush/verdict";
 import { type Block, blockContains, isWithin, MAX_LISTED, parseNetworks } from "./networks.ts";
 import { isLinkLocal, isLookupAtNode, type Surroundings } from "./surroundings.ts";
 import { isStableTerm, selects, type Term, termsOf } from "./workloads.ts";
@@ -16,14 +16,13 @@ const MIN_RANDOM_PORTS = 4;
 /** Why a rule needs a review, and what to do. The most important come first. */
 export const REVIEWS = {
   nodes:
-    "a new node will be denied, because no subnet is known that has only nodes and their tunnels. Draft again when you add a node",
+    "a new node will be denied, because no subnet is known that has only nodes and their tunnels. Add one if there is any, or draft again when you add a node",
   names: "the addresses of a domain name may change. Omit --kind kubernetes to allow the name",
   ports: "the server seems to choose its ports, and the next one will be denied. Replace them with its port range",
   range: "ports that the server seems to choose became a range. Replace it with the server's configured range",
   wide: "many addresses became networks. Narrow them to those that you need",
   namespace: "you may not read the peer's labels, so its whole namespace is allowed. Ask its owner for a selector",
   endpoints: "the endpoints of a Service could not be read. Add those that were not observed",
-  subnet: "the Nodes do not state the size of their subnet. Correct it if it is not a /24 or /64",
   addresses: "no domain name was recorded. If the addresses can change, restart the client and draft again",
 } as const;
 
@@ -39,14 +38,15 @@ export interface Traffic {
   readonly icmpType?: number | undefined;
 }
 
-/** Pods that match any of some selectors, networks, a domain name, or anyone. */
+/** Pods that match any of some selectors, networks, a name from {@link nameOf}, or anyone. */
 export type Peers =
   | { readonly anyone: true }
   | { readonly namespace: string; readonly selectors: readonly (readonly Term[])[] }
   | { readonly blocks: readonly Block[] }
-  | { readonly domain: string };
+  | { readonly name: string };
 
 export interface Rule {
+  readonly direction: Direction;
   readonly peers: Peers;
   readonly traffic: readonly Traffic[];
   /** Names the peers. */
@@ -62,44 +62,48 @@ export function remoteEnd(flow: RecordedFlow): FlowPeer {
   return flow.direction === "egress" ? flow.destination : flow.source;
 }
 
-/** Returns the name by which a Calico rule can allow a flow. */
-export function domainOf({ direction, domain = "", destination, service }: RecordedFlow): string | undefined {
-  const isExternal = direction === "egress" && destination.kind === "external" && !isLinkLocal(destination.address);
-  return isExternal && service === undefined && isDomainName(domain) ? domain : undefined;
+/** Returns the name by which a Calico rule can allow a flow at any address: a domain name, or {@link API_SERVER}. */
+export function nameOf(flow: RecordedFlow, { services }: Surroundings): string | undefined {
+  const { direction, domain = "", destination, service } = flow;
+  if (direction === "ingress" || isLinkLocal(destination.address)) return undefined;
+  // A replay judges a rule for a Service by its current endpoints, so a former one is listed by its address.
+  if (service?.name === API_SERVER && services.get(API_SERVER)?.endpoints.includes(destination.address))
+    return API_SERVER;
+  return destination.kind === "external" && service === undefined && isDomainName(domain) ? domain : undefined;
 }
 
 /**
- * Returns one rule for each peer, such that every rule is the only one to allow some flow.
+ * Returns one rule for each peer and direction, such that every rule is the only one to allow some flow.
  *
- * @param hasDomains Whether the policy's kind can have domain names.
+ * @param hasNames Whether the policy's kind can name its peers.
  */
-export function rulesFor(flows: readonly RecordedFlow[], around: Surroundings, hasDomains: boolean): Rule[] {
-  const nameOf = (flow: RecordedFlow): string | undefined => (hasDomains ? domainOf(flow) : undefined);
+export function rulesFor(flows: readonly RecordedFlow[], around: Surroundings, hasNames: boolean): Rule[] {
+  const named = (flow: RecordedFlow): string | undefined => (hasNames ? nameOf(flow, around) : undefined);
   const alike = Map.groupBy(flows, (flow) => {
     const peer = remoteEnd(flow);
     const who = peer.namespace === undefined ? peer.kind : [peerName(peer), around.workloads.of(peer)?.identity];
-    const via = [flow.domain, flow.service && (flow.service.name ?? ""), isPublic(flow, around)];
-    return JSON.stringify([who, via, flow.ipVersion, isLinkLocal(peer.address), trafficOf(flow)]);
+    const via = [flow.domain, named(flow), flow.service && (flow.service.name ?? ""), isPublic(flow, around)];
+    return JSON.stringify([flow.direction, who, via, flow.ipVersion, isLinkLocal(peer.address), trafficOf(flow)]);
   });
   const peersOf = (group: readonly RecordedFlow[], flow: RecordedFlow): RulePeers => {
-    const domain = nameOf(flow);
-    if (domain !== undefined) return { peers: { domain }, comment: domain, reviews: [] };
+    const name = named(flow);
+    if (name !== undefined) return { peers: { name }, comment: name, reviews: [] };
     if (isPublic(flow, around))
       return { peers: { anyone: true }, comment: "anywhere, because outside clients use this port", reviews: [] };
     return podPeers(group, around) ?? addressPeers(group, around);
   };
   const parts = [...alike.values()].map((group) => {
     const flow = group[0] as RecordedFlow;
-    return { ...peersOf(group, flow), traffic: trafficOf(flow), flows: group };
+    return { ...peersOf(group, flow), direction: flow.direction, traffic: trafficOf(flow), flows: group };
   });
-  const rules = [...Map.groupBy(parts, ({ peers }) => JSON.stringify(peers))]
+  const rules = [...Map.groupBy(parts, ({ direction, peers }) => JSON.stringify([direction, peers]))]
     // Shorter lists of peers come first, so that they are dropped in favor of longer ones.
     .sort(([a], [b]) => a.length - b.length || compareStrings(a, b))
     .map(([, same]) => merge(same));
   const kept = new Set(rules);
   for (const rule of rules) {
     const heirs = rule.flows.map((flow) =>
-      kept.values().find((other) => other !== rule && allows(other, flow, nameOf(flow))),
+      kept.values().find((other) => other !== rule && allows(other, flow, named(flow))),
     );
     if (heirs.includes(undefined) || "anyone" in rule.peers) continue;
     kept.delete(rule);
@@ -190,15 +194,14 @@ function relatedAddresses(
       comment: "nodes and host-network pods",
       others: [...(isOwn ? nodes.own : nodes.all), ...subnets],
     };
-    if (!parseNetworks(observed).every((cidr) => isWithin(nodes.subnets, cidr))) return { ...related, review: "nodes" };
-    return nodes.hasPrefixes ? related : { ...related, review: "subnet" };
+    const isCovered = parseNetworks(observed).every((cidr) => isWithin(nodes.subnets, cidr));
+    return isCovered ? related : { ...related, review: "nodes" };
   }
   if (name !== undefined) {
     const comment = name === API_SERVER ? "the API server" : `Service ${name}`;
     const endpoints = services.get(name)?.endpoints ?? [];
     if (kind !== "node") return { comment, others: endpoints, ...(endpoints.length === 0 && { review: "endpoints" }) };
-    // An assumed subnet is no reason to open the API server's port on every node.
-    if (nodes.hasPrefixes && subnets.length > 0) return { comment, others: [...endpoints, ...subnets] };
+    if (subnets.length > 0) return { comment, others: [...endpoints, ...subnets] };
     return { comment, others: endpoints, review: endpoints.length > 0 ? "nodes" : "endpoints" };
   }
   if (flow.direction === "ingress") return { comment: "external clients" };
@@ -227,23 +230,23 @@ function merge(rules: readonly Rule[]): Rule & { flows: RecordedFlow[] } {
   });
   const names = formatList(distinct(rules.map(({ comment }) => comment)));
   const comment = flows.every(isLookup) ? `${names} (DNS)` : names;
-  return { peers: (rules[0] as Rule).peers, traffic, comment, reviews: distinct(reviews), flows };
+  return { ...(rules[0] as Rule), traffic, comment, reviews: distinct(reviews), flows };
 }
 
-/** Returns whether a rule allows a flow for good. An address does not stand for a pod or a domain name. */
-function allows({ peers, traffic }: Rule, flow: RecordedFlow, domain: string | undefined): boolean {
+/** Returns whether a rule allows a flow for good. An address does not stand for a pod or a name. */
+function allows({ direction, peers, traffic }: Rule, flow: RecordedFlow, name: string | undefined): boolean {
   const { namespace, labels = {} } = remoteEnd(flow);
   const used = flow.port ?? 0;
   const hasTraffic = traffic.some(
     ({ protocol, port = 0, endPort = port, icmpType }) =>
       protocol === flow.protocol && port <= used && used <= endPort && icmpType === flow.icmp?.type,
   );
-  if (!hasTraffic) return false;
+  if (!hasTraffic || direction !== flow.direction) return false;
   if ("anyone" in peers) return true;
-  if ("domain" in peers) return peers.domain === domain;
+  if ("name" in peers) return peers.name === name;
   if ("namespace" in peers)
     return peers.namespace === namespace && peers.selectors.some((terms) => selects(terms, labels));
-  if (namespace !== undefined || domain !== undefined) return false;
+  if (namespace !== undefined || name !== undefined) return false;
   return parseNetworks([networkOf(remoteEnd(flow))]).some((cidr) =>
     peers.blocks.some((block) => blockContains(block, cidr)),
   );

@@ -6,6 +6,7 @@ import { formatAddress, isHostCidr, parseAddress } from "@bulrush/ip";
 import { hasPorts, objectName, type Policy, type Update } from "@bulrush/model";
 import { type FlowPeer, labelVariants, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import { protocolText } from "@bulrush/verdict";
+import { DIRECTIONS } from "../lint/policy-view.ts";
 import { realTraffic, replayChange } from "../replay/change-replay.ts";
 import type { Replayer } from "../replay/replayer.ts";
 import { blindSpots, flowText, listed, type Subject } from "./blind-spots.ts";
@@ -13,7 +14,7 @@ import { EarlierDraft } from "./earlier-draft.ts";
 import { flowsToOtherBackends, lookupsAtNextStart } from "./expected.ts";
 import { type OwnPolicy, withFreeNames, withSharedRules } from "./policies.ts";
 import { type DraftPolicy, policyYaml } from "./policy-yaml.ts";
-import { domainOf, isLookup, remoteEnd, type Rule, rulesFor } from "./rules.ts";
+import { isLookup, nameOf, remoteEnd, type Rule, rulesFor } from "./rules.ts";
 import { type KnownState, type Surroundings, surroundingsOf } from "./surroundings.ts";
 import { selectsAnyPod } from "./workloads.ts";
 
@@ -83,6 +84,8 @@ export function suggestPolicies(input: SuggestInput): Draft {
   }));
   const unshared = subjects.flatMap((subject) => policiesOf(subject, input, around, earlier));
   const policies = withFreeNames(withSharedRules(unshared, around.workloads.in(namespace)), earlier.taken, state);
+  // Policies arrive one by one. Once the shared ones are in effect, no other can cut off their traffic, such as DNS.
+  policies.sort((a, b) => Number("subject" in a) - Number("subject" in b));
   const yaml = policies.map((policy) => policyYaml(policy, namespace)).join("---\n");
 
   const parsed = parseManifest(yaml, "draft");
@@ -191,23 +194,21 @@ function policiesOf(
     existing: earlier.find(policy, flows.map(localEnd)),
   });
   const common = { subject, selector, rules: [] };
-  const main = withExisting({ ...common, kind: kind ?? "kubernetes", name, comment: names, isolates: true });
-  const comment = `${names}: a Kubernetes NetworkPolicy cannot allow a domain name, or a protocol without ports`;
-  const companion = withExisting({ ...common, kind: "calico", name: `${name}-calico`, comment, isolates: false });
+  const main = withExisting({ ...common, kind: kind ?? "kubernetes", name, comment: names, isolates: DIRECTIONS });
+  const comment = `${names}: a Kubernetes NetworkPolicy cannot name a domain or the API server, or allow a protocol without ports`;
+  const companion = withExisting({ ...common, kind: "calico", name: `${name}-calico`, comment, isolates: [] });
 
   const isMissing = (flow: RecordedFlow): boolean => !earlier.allows(flow, main.existing !== undefined);
-  const rulesOf = (policy: OwnPolicy, some: readonly RecordedFlow[] = []): OwnPolicy => ({
-    ...policy,
-    rules: (["ingress", "egress"] as const).flatMap((direction) => {
-      const draft = (from: readonly RecordedFlow[]): Rule[] => rulesFor(from, around, policy.kind === "calico");
-      const missing = draft(some.filter((flow) => flow.direction === direction)).flatMap((rule) =>
-        flowsOfListedNodes(rule).some(isMissing) ? rule.flows : rule.flows.filter(isMissing),
-      );
-      return draft(missing).map((rule) => ({ ...rule, direction }));
-    }),
-  });
+  const rulesOf = (policy: OwnPolicy, some: readonly RecordedFlow[] = []): OwnPolicy => {
+    const draft = (from: readonly RecordedFlow[]): Rule[] => rulesFor(from, around, policy.kind === "calico");
+    const known = draft(some);
+    const missing = known.flatMap((rule) =>
+      flowsOfListedNodes(rule).some(isMissing) ? rule.flows : rule.flows.filter(isMissing),
+    );
+    return { ...policy, known, rules: draft(missing) };
+  };
   const { plain, other } = Object.groupBy(flows, (flow) => {
-    const isPortable = ["tcp", "udp", "sctp"].includes(flow.protocol) && (kind !== undefined || !domainOf(flow));
+    const isPortable = ["tcp", "udp", "sctp"].includes(flow.protocol) && (kind !== undefined || !nameOf(flow, around));
     return isPortable || kind === "calico" ? "plain" : "other";
   });
   // A Kubernetes rule could allow a protocol without ports only by opening every port, so a portable draft breaks it.

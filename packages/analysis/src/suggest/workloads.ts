@@ -1,7 +1,7 @@
 /** Groups pods into workloads, and finds for each a selector that tells it from the others of its namespace. */
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, getOrInsert } from "@bulrush/base";
 import { isFinishedPod } from "@bulrush/convert";
-import type { PodResource, StringMap } from "@bulrush/model";
+import { type PodResource, sameValue, type StringMap } from "@bulrush/model";
 import { type FlowPeer, identifyingLabels, isStableLabel } from "@bulrush/proto/flows";
 import { podOwner } from "@bulrush/verdict";
 import { listOf } from "../lint/policy-view.ts";
@@ -65,11 +65,7 @@ export function termsOf(labels: readonly (readonly [string, string])[] = []): Te
 }
 
 export class Workloads {
-  /** By `namespace/name`. A Deployment and a CronJob can have the same name. */
-  readonly #byName = new Map<string, Workload[]>();
-  readonly #byNamespace: ReadonlyMap<string, readonly Workload[]>;
-  /** Those whose pods have identifying labels. */
-  readonly #cronJobs: Workload[] = [];
+  readonly #byNamespace = new Map<string, Workload[]>();
   readonly #ofPeer = new Map<FlowPeer, Workload>();
   readonly #selectors = new Map<Workload, readonly Term[]>();
 
@@ -106,8 +102,7 @@ export class Workloads {
     const series = findSeries(sightings.filter((pod) => this.#find(pod, pod) === undefined));
     for (const pod of sightings) this.#add(pod, series.get(pod) ?? pod);
     const order = ({ name, exists, identity }: Workload): string => JSON.stringify([!exists, name, identity]);
-    const all = [...this.#byName.values()].flat().sort((a, b) => compareStrings(order(a), order(b)));
-    this.#byNamespace = Map.groupBy(all, ({ namespace }) => namespace);
+    for (const all of this.#byNamespace.values()) all.sort((a, b) => compareStrings(order(a), order(b)));
   }
 
   /** Returns the workload of a peer that was passed to the constructor, if it is a pod. */
@@ -167,7 +162,7 @@ export class Workloads {
       isCalled && [a, b].every((each) => selectsAnyPod(terms, each) && !runsJobs(each));
     // An operator's pods may differ in their roles instead.
     const isKin = !a.exists || !b.exists || (a.kind === b.kind && a.kind !== "Workload");
-    const isAlike = isKin && JSON.stringify(a.identity) === JSON.stringify(b.identity);
+    const isAlike = isKin && sameValue(a.identity, b.identity);
     return isAlike && this.#services.get(a.namespace)?.some(isShared) === true;
   }
 
@@ -186,27 +181,29 @@ export class Workloads {
   }
 
   #find({ namespace, labels }: NamedPod, shared: NamedPod): Workload | undefined {
-    const namesake = this.#byName.get(`${namespace}/${shared.name}`)?.find(({ exists, identity, kind }) => {
-      if (!exists) return JSON.stringify(identity) === JSON.stringify(identityOf(shared.labels));
+    // A Deployment and a CronJob can have the same name.
+    const namesake = this.in(namespace).find(({ name, exists, identity, kind }) => {
+      if (name !== shared.name) return false;
+      if (!exists) return sameValue(identity, identityOf(shared.labels));
       return selects(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob(labels));
     });
     if (namesake !== undefined || !isJob(labels)) return namesake;
     // A Job from "kubectl create job --from=cronjob/NAME" has a name of its own.
-    const own = JSON.stringify(identityOf(labels));
-    return this.#cronJobs.find((each) => each.namespace === namespace && JSON.stringify(each.identity) === own);
+    const own = identityOf(labels);
+    return this.in(namespace).find(
+      (each) => each.kind === "CronJob" && own.length > 0 && sameValue(each.identity, own),
+    );
   }
 
   #create(fields: Omit<Workload, "pods">, labels: StringMap): Workload {
-    const key = `${fields.namespace}/${fields.name}`;
     const workload = { ...fields, pods: new Map([[JSON.stringify(labels), labels]]) };
-    this.#byName.set(key, [...(this.#byName.get(key) ?? []), workload]);
-    if (fields.kind === "CronJob" && fields.identity.length > 0) this.#cronJobs.push(workload);
+    getOrInsert(this.#byNamespace, fields.namespace, () => []).push(workload);
     return workload;
   }
 }
 
-export function isStableTerm({ key, values = [""], isNegated }: Term): boolean {
-  return isNegated === true || values.some((value) => isStableLabel([key, value]));
+export function isStableTerm({ key, isNegated }: Term): boolean {
+  return isNegated === true || isStableLabel(key);
 }
 
 function runsJobs({ pods }: Workload): boolean {

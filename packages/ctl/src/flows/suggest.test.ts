@@ -49,6 +49,7 @@ for (const options of [[], ["--kind", "calico"]])
     const { code, out, err } = await suggest(FLOWS, ...options);
     assert.equal(code, 0, err);
     assert.match(out, /"2001:db8::7\/128"/);
+    assert.match(out, /services: \{name: kubernetes, namespace: default\}/);
     writeFileSync(DRAFT, out);
     const files = ["-f", CLUSTER, "-f", DRAFT];
     const lint = await runCli(["validate", ...files]);
@@ -87,7 +88,7 @@ test("suggest prints five warnings, the most important first", async () => {
   const warnings = err.match(/^warning: .*/gm) ?? [];
   const expected = [
     /unknown.*10.244.2.77/,
-    /In db, web, a new node/,
+    /In db, a new node/,
     /CronJob backup/,
     /Add the label.*shop\/report/,
     /whole namespace/,
@@ -241,11 +242,44 @@ test("a draft covers and isolates the next run of a deleted hook", async () => {
 test("a rule for nodes has no subnet that holds a pod", async () => {
   const { out, err } = await tryDraft(
     [],
-    [ingress(node("b", "192.168.0.2"), { ...DB, address: "192.168.17.9" })],
+    [ingress(node("b", "192.168.0.2"), { ...DB, address: "192.168.0.99" })],
     both(DNS, DB),
   );
   assert.doesNotMatch(out, /\/24/);
   assert.match(err, /a new node will be denied/);
+});
+
+test("a rule for nodes has no subnet that no Node states", async () => {
+  const status = { addresses: [{ type: "InternalIP", address: "172.16.0.3" }] };
+  const flows = [ingress(node("c", "172.16.0.3"), DB)];
+  const { out, err } = await tryDraft(
+    [{ apiVersion: "v1", kind: "Node", metadata: { name: "c" }, status }],
+    flows,
+    flows,
+  );
+  assert.deepEqual(out.match(/172\.16[^}]*/g), ["172.16.0.3/32"]);
+  assert.match(err, /a new node will be denied/);
+});
+
+for (const role of ["active", "blue", "v1"])
+  test(`a selector keeps the label role: ${role}`, async () => {
+    const [seen, other] = [peer("api", { app: "api", role }), peer("spare", { app: "api", role: "spare" })];
+    const { broken, err } = await tryDraft([deployment(seen)], both(seen, DB), both(other, DB));
+    assert.deepEqual(broken, ["shop/spare -> shop/db TCP 80"]);
+    assert.equal(err.includes("looks like a version"), role !== "active", err);
+  });
+
+test("a shared policy comes first, and isolates a workload that has no other egress", async () => {
+  const [a, b] = [peer("a", { app: "a" }), { ...peer("b", { app: "b" }), address: "10.244.1.99" }];
+  const flows = [...both(a, b), ...[a, b].map((from) => testFlow(from, DNS, { protocol: "udp", port: 53 }))];
+  const { out, broken } = await tryDraft([a, b].map(deployment), flows, [...flows, testFlow(b, external("192.0.2.1"))]);
+  assert.deepEqual(broken, ["shop/b -> 192.0.2.1 TCP 80"]);
+  assert.deepEqual(out.match(/name: \S+$|deny-all: \w+/gm), [
+    "name: shared-dns",
+    "name: a",
+    "deny-all: Ingress",
+    "name: b",
+  ]);
 });
 
 test("repeated one-way UDP and random ports are allowed, and probes neither get a rule nor fail diff", async () => {
@@ -266,10 +300,13 @@ test("a second draft has only the changed policy, with its existing rules, and l
   const chart = { ...isolating("Ingress", { app: "other" }), metadata: { name: "web", namespace: "shop" } };
   const first = await tryDraft([chart], both(WEB, DB), both(WEB, DB));
   assert.match(first.out, /^ {2}name: web-bulrush$/m);
-  writeFileSync(DRAFT, first.out.replace("  egress:\n", "  egress:\n    - ports: [{port: 1234}]\n"));
+  const edited = first.out.replace("  egress:\n", "  egress:\n    - ports: [{port: 1234}]\n");
+  writeFileSync(DRAFT, edited.replaceAll("annotations: {", "annotations: {bulrush.io/note: x, bulrush.io/status: x, "));
   const again = (flows: readonly RecordedFlow[]) => suggest(flows, "-f", DRAFT, "-f", `${DRAFT}.json`);
   assert.partialDeepStrictEqual(await again(both(WEB, DB)), { code: 0, out: "" });
-  const { out } = await again([testFlow(WEB, DNS, { port: 9153 })]);
+  const { out } = await again([...both(WEB, DB), testFlow(WEB, DNS, { port: 9153 })]);
+  assert.match(out, /annotations: \{bulrush.io\/note: x, bulrush.io\/deny-all: Ingress\}/);
+  assert.match(out, /port: 80\}\] # To shop\/db$/m);
   assert.deepEqual(out.match(/name: web\S*$|port: \d+/gm), [
     "name: web-bulrush",
     "port: 1234",

@@ -29,7 +29,7 @@ export const suggest: Command = {
     {
       name: "kind",
       value: "KIND",
-      doc: "Draft only one kind of NetworkPolicy: kubernetes, which is portable, or calico. Default: Kubernetes policies, and Calico ones for domain names and ICMP.",
+      doc: "Draft only one kind of NetworkPolicy: kubernetes, which is portable, or calico. Default: Kubernetes policies, and Calico ones for domain names, the API server and ICMP.",
       choices: KINDS,
     },
     { name: "force", doc: "Print the draft even if it breaks recorded connections, or the record is truncated." },

@@ -1,12 +1,14 @@
 import {
   Document,
   type DocumentOptions,
+  isCollection,
+  isMap,
+  isNode,
   isScalar,
   type ParseOptions,
   type ScalarTag,
   type SchemaOptions,
   stringify,
-  visit,
 } from "yaml";
 import { mapTag, seqTag, stringTag } from "yaml/util";
 
@@ -89,12 +91,22 @@ export function formatYaml(value: unknown): string {
   return stringify(value, { ...YAML_OPTIONS, aliasDuplicateObjects: false, lineWidth: 0 });
 }
 
-/** Like {@link formatYaml}, but in flow style on one line, without a newline. */
-export function formatInlineYaml(value: unknown): string {
+/** The comments of a map or list: lines above it, and a text beside a map's first field. None may have a line break. */
+export type YamlBlock = { readonly before?: readonly string[]; readonly beside?: string };
+
+/** Like {@link formatYaml}, but writes on one line each map or list that is not in `blocks`. */
+export function formatCompactYaml(value: unknown, blocks: ReadonlyMap<unknown, YamlBlock>): string {
   const document = new Document(value, { ...YAML_OPTIONS, aliasDuplicateObjects: false });
-  visit(document, (_, node) => {
+  const style = (node: unknown, data: unknown): void => {
     // In flow style, kubectl's parser rejects an unquoted "::/0".
     if (isScalar(node) && String(node.value).includes(":")) node.type = "QUOTE_DOUBLE";
-  });
-  return document.toString({ collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trimEnd();
+    if (!isCollection(node)) return;
+    const { before = [], beside } = blocks.get(data) ?? {};
+    node.flow = !blocks.has(data);
+    node.commentBefore = before.map((line) => ` ${line}`).join("\n");
+    if (beside && isMap(node) && isNode(node.items[0]?.value)) node.items[0].value.comment = ` ${beside}`;
+    for (const [key, child] of Object.entries(data as object)) style(node.get(key, true), child);
+  };
+  style(document.contents, value);
+  return document.toString({ flowCollectionPadding: false, lineWidth: 0 });
 }
