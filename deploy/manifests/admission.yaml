@@ -2253,12 +2253,15 @@ spec:
     - name: isRestore
       expression: >-
         (object == null || dyn(object).?spec != dyn(oldObject).?spec ||
-        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'bulrush.io/previous-metadata', 'kubectl.kubernetes.io/last-applied-configuration'].exists(key,
+        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration'].exists(key,
         object.metadata.?annotations[?key] != oldObject.metadata.?annotations[?key]))
+    # Typha checks that the labels and annotations are then the recorded ones.
+    - name: restoresMetadata
+      expression: variables.isRestore && variables.before[?'bulrush.io/previous-spec'].orValue('').contains('"metadata":')
     - name: mutableKeys
       expression: >-
         variables.isRestore ?
-        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'bulrush.io/previous-metadata', 'kubectl.kubernetes.io/last-applied-configuration'] :
+        ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration'] :
         request.resource.group == 'networking.k8s.io' ? [variables.key] : []
     - name: appliedBefore
       expression: dyn(oldObject.metadata).?managedFields.orValue([]).filter(entry, entry.operation == 'Apply')
@@ -2278,10 +2281,11 @@ spec:
         [dyn(oldObject), dyn(object)].all(version, version.all(field,
         field in ['metadata', 'spec'] || dyn(object)[?field] == dyn(oldObject)[?field])) &&
         [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
-        field in ['annotations', 'generation', 'managedFields'] ||
+        field in ['labels', 'annotations', 'generation', 'managedFields'] ||
         dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
+        (variables.restoresMetadata || object.metadata.?labels == oldObject.metadata.?labels &&
         [variables.before, variables.after].all(annotations, annotations.all(key,
-        key in variables.mutableKeys || variables.after[?key] == variables.before[?key]))
+        key in variables.mutableKeys || variables.after[?key] == variables.before[?key])))
       message: Apart from a restore, the manager may change only the annotation bulrush.io/status of a Kubernetes NetworkPolicy
       reason: Forbidden
     # The manager has access to every tier, but the author of the previous spec may not.

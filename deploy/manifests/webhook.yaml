@@ -142,7 +142,7 @@ webhooks:
         expression: >-
           request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$') &&
           (object == null || dyn(object).?spec != dyn(oldObject).?spec ||
-          ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'bulrush.io/previous-metadata', 'kubectl.kubernetes.io/last-applied-configuration'].exists(key,
+          ['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration'].exists(key,
           object.metadata.?annotations[?key] != oldObject.metadata.?annotations[?key]))
     rules:
       - apiGroups: [networking.k8s.io, policy.networking.k8s.io, crd.projectcalico.org, projectcalico.org]

@@ -4,7 +4,14 @@ export {
   datastoreConfigFromEnvironment,
   removedSettingWarnings,
 } from "./config.ts";
-export { applyResource, isEquivalent, isWriteConflict, needsUpdate, revertChange } from "./api/apply.ts";
+export {
+  applyResource,
+  isEquivalent,
+  isWriteConflict,
+  needsUpdate,
+  retryConflicts,
+  revertChange,
+} from "./api/apply.ts";
 export { withOthersMetadata } from "./api/merge-metadata.ts";
 export { listStored, listStoredPolicies } from "./api/list-stored.ts";
 export { withStoredTypes } from "./api/stored-types.ts";

@@ -30,3 +30,4 @@ export {
   readStream,
 } from "./manifest/read-file.ts";
 export { readSubmitted } from "./manifest/submitted.ts";
+export { withPreviousVersion } from "./drivers/kubernetes/writer/restore-object.ts";

@@ -85,16 +85,23 @@ export class KubeClient {
     return this.#callObject("Create", object, signal, (api, target) => api[method]({ ...target, body }));
   }
 
-  replace(object: ObjectReference, body: object, signal: AbortSignal): Promise<unknown> {
+  replace(object: ObjectReference, body: object, signal: AbortSignal, isDryRun = false): Promise<unknown> {
     const method = object.namespace ? "replaceNamespacedCustomObject" : "replaceClusterCustomObject";
-    return this.#callObject("Update", object, signal, (api, target) => api[method]({ ...target, body }));
+    const put = { body, ...(isDryRun && { dryRun: "All" }) };
+    return this.#callObject("Update", object, signal, (api, target) => api[method]({ ...target, ...put }));
   }
 
   /** Creates or updates an object with server-side apply. It takes conflicting fields from their managers. */
-  apply(object: ObjectReference, body: object, fieldManager: string, signal: AbortSignal): Promise<unknown> {
+  apply(
+    object: ObjectReference,
+    body: object,
+    manager: string,
+    signal: AbortSignal,
+    isDryRun = false,
+  ): Promise<unknown> {
     const method = object.namespace ? "patchNamespacedCustomObject" : "patchClusterCustomObject";
     const options = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
-    const patch = { body, fieldManager, force: true };
+    const patch = { body, fieldManager: manager, force: true, ...(isDryRun && { dryRun: "All" }) };
     return this.#callObject("Apply", object, signal, (api, target) => api[method]({ ...target, ...patch }, options));
   }
 

@@ -183,6 +183,23 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
       assert.equal((await run(["delete", "ippool", "p", "--ignore-not-found"])).code, 0);
     });
 
+    test("rollback restores the spec and the metadata, and deletes a new policy", async () => {
+      const policy = (name: string, order: number, labels: object) => ({
+        apiVersion: CALICO_V3,
+        kind: "GlobalNetworkPolicy",
+        metadata: { name, labels },
+        spec: { order },
+      });
+      const exported = async () => JSON.parse((await run(["get", "gnp", "--export", "-o", "json"])).out) as unknown;
+      await run(["apply", "-f", "-"], manifest(policy("edited", 1, { a: "old" })));
+      const before = await exported();
+      const trial = manifest(policy("edited", 2, { b: "new" }), policy("new", 2, {}));
+      await run(["apply", "-f", "-", "--confirm-within", "1h"], trial);
+      assert.match((await run(["rollback"])).out, /edited restored\n.*new deleted\n$/);
+      assert.deepEqual(await exported(), before);
+      assert.equal((await run(["delete", "gnp", "edited"])).code, 0);
+    });
+
     test("apply rejects a resource that was modified since it was read", async () => {
       assert.equal((await run(["apply", "-f", "-"], manifest(SET))).code, 0);
       const [read] = [JSON.parse((await run(["get", "gns", "s", "-o", "json"])).out) as Resource];

@@ -249,6 +249,10 @@ describe("restoring expired policies", { skip: skipWithoutKube() }, () => {
       const refused = await bulrushctl("apply -f -", versionWith());
       assert.equal(refused.err.match(/\.spec\.ingress \(managed by "helm"\)/g)?.length, 2, refused.err);
       await tryOut(trial);
+      await expire(trial);
+      await expectRestored(versionWith(80));
+      assert.deepEqual(await metadataOf(trial), before);
+      await tryOut(trial);
       for (const [, annotations] of await metadataOf(trial))
         assert.partialDeepStrictEqual(annotations, { "meta.helm.sh/release-name": name });
       await succeed("rollback -f -", trial);
@@ -289,6 +293,57 @@ describe("restoring expired policies", { skip: skipWithoutKube() }, () => {
     );
     await assert.rejects(restore, { code: "DATASTORE_CONFLICT" });
     await expectStored([next]);
+  });
+
+  test("without the manager, a tenant's apply is all or nothing, and its rollback is exact", async () => {
+    const [apiGroup, subjects] = ["rbac.authorization.k8s.io", [{ kind: "ServiceAccount", name: "tenant" }]];
+    const header = { apiVersion: `${apiGroup}/v1`, metadata: { name: "tenant", namespace: "default" } };
+    const verbs = ["get", "create", "patch", "update", "delete"];
+    const rules = [{ apiGroups: ["networking.k8s.io"], resources: ["networkpolicies"], verbs }];
+    await kube.admin.create({ ...header, apiVersion: "v1", kind: "ServiceAccount" });
+    await kube.admin.create({ ...header, kind: "Role", rules });
+    for (const [kind, name] of Object.entries({ Role: "tenant", ClusterRole: "bulrush-deadlines" })) {
+      const metadata = { ...header.metadata, name };
+      await kube.admin.create({
+        ...header,
+        metadata,
+        kind: "RoleBinding",
+        roleRef: { apiGroup, kind, name },
+        subjects,
+      });
+    }
+    const KUBECONFIG = kube.kubeconfigFor("tenant", await kube.admin.createToken("default", "tenant"));
+    const asTenant = (line: string, items: readonly KubeObject[]) =>
+      runCli(line.split(" "), list(items), { DATASTORE_TYPE: "kubernetes", KUBECONFIG });
+    const [old, created] = [labeled([native("tenant", 80)], { a: "old" }), native("tenant-new", 80)];
+    const trial = [...labeled([native("tenant")], { b: "new" }), created];
+    await kubectl(old);
+    const before = await metadataOf(old);
+    const expectUntouched = async (): Promise<void> => {
+      await expectStored(old);
+      assert.deepEqual(await metadataOf(old), before);
+      await assert.rejects(kube.admin.get(created), /404/);
+    };
+    const apply = "apply -f - --confirm-within 1h";
+    await waitFor("the roles", async () => assert.equal((await asTenant(`${apply} --dry-run`, trial)).err, ""));
+
+    // Only the API server knows that this finalizer's name is invalid.
+    const refused = { ...created, metadata: { name: "refused", namespace: "default", finalizers: ["a/b/c"] } };
+    assert.match((await asTenant(apply, [...trial, refused])).err, /finalizers.*1 of 3 .* nothing was written/s);
+    await expectUntouched();
+    assert.match((await asTenant(apply, trial)).out, /configured\n.*created\n$/);
+    assert.match((await asTenant("rollback -f -", trial)).out, /restored\n.*deleted\n$/);
+    await expectUntouched();
+
+    await asTenant(apply, trial);
+    await run(kubectlBinary, ["annotate", "networkpolicy.networking.k8s.io/tenant", `${DEADLINE}-`, `${PREVIOUS}-`]);
+    assert.doesNotMatch(JSON.stringify(await metadataOf(old)), /bulrush/);
+  });
+
+  test("apply creates a namespace together with its policy", async () => {
+    const policy = { ...native(""), metadata: { name: "first", namespace: "fresh" } };
+    await succeed("apply -f -", [policy, { apiVersion: "v1", kind: "Namespace", metadata: { name: "fresh" } }]);
+    await expectStored([policy]);
   });
 
   test("the manager's account can only restore the previous spec, after the deadline, and a successor completes that", async () => {

@@ -1,6 +1,12 @@
 /** Computes the only writes that the manager may make after a deadline. Typha's webhook holds it to these same functions. */
-import { isBlocking, type Resource, ROLLBACK_ANNOTATIONS } from "@bulrush/model";
-import { parseObject, readRollbackAnnotations, type SpecRollback } from "../rollback/annotations.ts";
+import { isBlocking, type Resource, ROLLBACK_ANNOTATIONS, sameValue } from "@bulrush/model";
+import {
+  parseObject,
+  readRollback,
+  readRollbackAnnotations,
+  specOf,
+  type SpecRollback,
+} from "../rollback/annotations.ts";
 import { toItem } from "./datastore.ts";
 
 /** The manifest that `kubectl apply` wrote last. */
@@ -23,16 +29,18 @@ export function expiredRollback(resource: Resource, nowMs: number): SpecRollback
 /**
  * Returns a Kubernetes object, in its stored form, with the previous spec in place. It keeps its deadline.
  *
- * `kubectl apply` removes only the fields that its annotation lists. Unless that has the restored spec, applying the
- * reverted file again would leave the rules that the file omits.
+ * `kubectl apply` removes only the fields that its annotation lists. If that records the change, it gets the restored
+ * spec too. Otherwise applying the reverted file again would leave the rules that the file omits.
  */
 export function withPreviousSpec<T extends Resource>(object: T): T {
-  const { apiVersion, kind, metadata } = object;
-  const { name, namespace, annotations = {} } = metadata;
-  const spec = parseObject(annotations[ROLLBACK_ANNOTATIONS.previous] ?? "");
-  const applied = { apiVersion, kind, metadata: { name, namespace }, ...parseObject(annotations[LAST_APPLIED] ?? "") };
+  const { annotations = {} } = object.metadata;
+  const spec = readRollbackAnnotations(object)?.previous;
+  const applied = parseObject(annotations[LAST_APPLIED] ?? "");
+  const hasNewSpec =
+    applied && readRollback(object) && sameValue(specOf({ ...object, spec: applied["spec"] }), specOf(object));
+  if (!hasNewSpec && !annotations[LAST_APPLIED]?.includes(ROLLBACK_ANNOTATIONS.deadline)) return { ...object, spec };
   const restored = { ...annotations, [LAST_APPLIED]: JSON.stringify({ ...applied, spec }) };
   // The previous spec is still there, so a large one may not fit a second time.
   const fits = new TextEncoder().encode(Object.entries(restored).flat().join("")).length <= MAX_ANNOTATION_BYTES;
-  return { ...object, spec, metadata: { ...metadata, annotations: fits ? restored : annotations } };
+  return { ...object, spec, metadata: { ...object.metadata, annotations: fits ? restored : annotations } };
 }

@@ -26,6 +26,8 @@ const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 export interface SpecRollback {
   readonly deadlineMs: number;
   readonly previous?: JsonObject;
+  /** The labels and annotations that the change replaced, by keys such as `labels/team`. One that it added is null. */
+  readonly metadata?: JsonObject;
 }
 
 type RecordedRollback = SpecRollback & { readonly issues: readonly Issue[] };
@@ -53,14 +55,17 @@ export function readRollbackAnnotations(resource: Resource): RecordedRollback | 
   if (deadline === undefined || !canRollBack(resource)) return undefined;
   // oxlint-disable-next-line no-restricted-globals -- Parsing does not read the clock.
   const deadlineMs = RFC_3339.test(deadline) ? Date.parse(deadline) : Number.NaN;
-  const previous = text === undefined ? undefined : parseObject(text);
+  const parsed = text === undefined ? undefined : parseObject(text);
+  const { metadata, ...previous } = parsed ?? {};
   const issues = [];
   if (!(deadlineMs > 0)) issues.push(errorAt(DEADLINE_PATH, "Expected a time such as 2030-01-02T15:04:05Z"));
-  if (text !== undefined && previous === undefined) issues.push(errorAt(PREVIOUS_PATH, "Expected a spec as JSON"));
-  return { deadlineMs: deadlineMs > 0 ? deadlineMs : 0, ...(previous && { previous }), issues };
+  if (text !== undefined && parsed === undefined) issues.push(errorAt(PREVIOUS_PATH, "Expected a spec as JSON"));
+  const recorded = parsed && { previous, ...(isObject(metadata) && { metadata }) };
+  return { deadlineMs: deadlineMs > 0 ? deadlineMs : 0, ...recorded, issues };
 }
 
-function specOf(version: Resource | undefined): unknown {
+/** Returns a spec with its defaults, for comparison. */
+export function specOf(version: Resource | undefined): unknown {
   return version && (applyDefaults(version).spec ?? {});
 }
 
@@ -74,10 +79,11 @@ export function parseObject(text: string): JsonObject | undefined {
 export function withRollback(resource: Resource, rollback: SpecRollback | undefined): Resource {
   const { annotations: old, ...metadata } = resource.metadata;
   const keys: readonly string[] = Object.values(ROLLBACK_ANNOTATIONS);
+  const previous = JSON.stringify({ ...rollback?.previous, metadata: rollback?.metadata });
   const annotations = {
     ...Object.fromEntries(Object.entries(old ?? {}).filter(([key]) => !keys.includes(key))),
     ...(rollback && { [ROLLBACK_ANNOTATIONS.deadline]: formatTimestamp(rollback.deadlineMs) }),
-    ...(rollback?.previous && { [ROLLBACK_ANNOTATIONS.previous]: JSON.stringify(rollback.previous) }),
+    ...(rollback?.previous && { [ROLLBACK_ANNOTATIONS.previous]: previous }),
   };
   return { ...resource, metadata: { ...metadata, ...(Object.keys(annotations).length > 0 && { annotations }) } };
 }

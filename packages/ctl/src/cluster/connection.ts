@@ -7,7 +7,7 @@ import { inputError, usageError } from "../errors.ts";
 import { needsDirectory } from "../standalone/find-host.ts";
 
 /** Kubernetes API rate limit. The default is too low for cleanup, which reads every pending Node on each poll. */
-const REQUESTS_PER_SECOND = 50;
+export const REQUESTS_PER_SECOND = 50;
 
 /** Reads the Kubernetes connection settings. @throws CtlError if the environment selects another datastore type. */
 export function kubernetesSettings(io: CommandIo): KubernetesDatastoreConfig {

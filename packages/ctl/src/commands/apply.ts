@@ -1,9 +1,8 @@
 import { isDraft } from "@bulrush/analysis/suggest";
-import { messageOf } from "@bulrush/base";
-import { applyResource, budgetFromEnvironment, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
-import { type ManifestResource, type Problem, problemOf, readRollback, resourceIdOf } from "@bulrush/convert";
-import { errorAt, formatTimestamp, type Resource } from "@bulrush/model";
-import pMap from "p-map";
+import { formatList } from "@bulrush/base";
+import { applyResource, budgetFromEnvironment, type StoredResource } from "@bulrush/datastore";
+import { readRollback, resourceIdOf } from "@bulrush/convert";
+import { formatTimestamp, isObject, objectName, type Resource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { parseDurationOption } from "../cli/option-values.ts";
@@ -23,16 +22,18 @@ import { namedFor } from "../store/exportable.ts";
 import { withDeadline } from "../store/rollback.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { printWriteResults, writeGroups, type WriteResult } from "../store/write-result.ts";
-import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
+import { groupByDependencyOrder } from "../store/write-order.ts";
+
+const NAME_IS_TAKEN = "A stored policy that is not a draft has this name. Rename the draft, or use --force-conflicts";
 
 export const apply: Command = withOutputFormat({
   usage: ["apply -f PATH [--confirm-within DURATION] [--force-conflicts] [--dry-run] [-o FORMAT]"],
   description: [
-    "Validate the manifests, then create or update each resource in the datastore. Nothing is written if any resource is invalid, if a namespace would exceed its budget, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
+    "Validate the manifests, then create or update each resource in the datastore. Nothing is written if any resource is invalid or fails a dry run, which on Kubernetes includes permissions and admission control, if a namespace would exceed its budget, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
     "If metadata.resourceVersion is set, a change fails with a conflict unless the stored resource has that version. Otherwise the spec is replaced, and the labels and annotations of other writers are kept.",
     "On Kubernetes, the write is a server-side apply. It fails if it would change or remove a field that another tool, such as Helm, manages. Fields that you set with kubectl apply are yours.",
-    "If a write fails, the remaining resources are still written and the exit code is 1. With the file datastore, a new resource gets its own file, and a resource that shares a file with others must be changed by editing that file.",
-    "With --confirm-within, every agent returns the changed policies to their last confirmed version at the deadline, unless you run `bulrushctl confirm` first. Nothing is written if the manifests would change anything but policies and new tiers.",
+    "If a write fails nevertheless, the remaining resources are still written and the exit code is 1. With the file datastore, a new resource gets its own file, and a resource that shares a file with others must be changed by editing that file.",
+    "With --confirm-within, every agent returns the changed policies to their last confirmed version at the deadline, unless you run `bulrushctl confirm` first. Nothing is written if the manifests would change anything but policies and new tiers. New tiers and staged policies are not reverted.",
     DATASTORE_HELP,
   ],
   options: [
@@ -62,32 +63,49 @@ export const apply: Command = withOutputFormat({
     const [isDryRun, force] = [args.has("dry-run"), args.has("force-conflicts")];
     // Annotations have a resolution of one second.
     const deadlineMs = confirmWithinMs && Math.ceil((Date.now() + confirmWithinMs) / 1000) * 1000;
-    let unconfirmed = 0;
+    const [unconfirmed, permanent] = [new Set<Resource>(), new Set<string>()];
     const results = await withWriter(io, async (writer, signal) => {
       const conflicts = await findConflicts(writer, input.resources, budgetFromEnvironment(io.env), signal);
       await reportProblems(conflicts, io);
       if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
-      const taken = force ? [] : await findTakenNames(writer, input.resources, signal);
-      await reportProblems(taken, io);
-      if (taken.length > 0) throw inputError("A draft would replace another policy: nothing was written");
-      const irreversible = deadlineMs ? await findIrreversible(writer, input.resources, deadlineMs, signal) : [];
-      await reportProblems(irreversible, io);
-      if (irreversible.length > 0) throw inputError("Some changes could not be reverted: nothing was written");
-      const write = async (resource: Resource): Promise<WriteResult["action"]> => {
+      const groups = groupByDependencyOrder(input.resources.map(({ resource }) => namedFor(resource, writer.type)));
+      const write = async (resource: Resource, isDryRun: boolean): Promise<WriteResult["action"]> => {
         let written = resource;
-        const prepare = (stored?: StoredResource): Resource => (written = withDeadline(resource, stored, deadlineMs));
+        const prepare = (stored?: StoredResource): Resource => {
+          // suggest may not have seen the stored policy, such as a newer one.
+          if (!force && stored && isDraft(resource) && !isDraft(stored.resource)) throw inputError(NAME_IS_TAKEN);
+          return (written = withDeadline(resource, stored, deadlineMs));
+        };
         const { action } = await applyResource(writer, resource, signal, { prepare, force, isDryRun });
-        if (readRollback(written)) unconfirmed++;
+        if (!isDryRun && readRollback(written)) unconfirmed.add(resource);
+        else if (!isDryRun && action !== "unchanged") permanent.add(objectName(resourceIdOf(resource)));
         return action;
       };
-      const named = input.resources.map(({ resource }) => namedFor(resource, writer.type));
-      return writeGroups(groupByDependencyOrder(named), resourceIdOf, write);
+      const created = new Set<string>();
+      const planned = await writeGroups(groups, resourceIdOf, async (resource) => {
+        // The API server refuses the dry run of a resource whose prerequisite does not exist yet.
+        const isEarly = writer.apply && prerequisitesOf(resource).some((name) => created.has(name));
+        if (isEarly) withDeadline(resource, undefined, deadlineMs);
+        const action = isEarly ? "created" : await write(resource, true);
+        const { kind, namespace, name } = resourceIdOf(resource);
+        if (action === "created") created.add(`${kind}/${namespace}/${name}`);
+        return action;
+      });
+      if (isDryRun) return planned;
+      const refused = planned.filter(({ action }) => action === "failed");
+      if (refused.length === 0) return writeGroups(groups, resourceIdOf, (resource) => write(resource, false));
+      await printWriteResults(refused, format, "", io);
+      throw inputError(`${refused.length} of ${planned.length} resources were refused: nothing was written`);
     });
     const exitCode = await printWriteResults(results, format, isDryRun ? " (dry run)" : "", io);
-    if (deadlineMs && !isDryRun && (unconfirmed > 0 || exitCode === 0)) {
+    if (deadlineMs && !isDryRun && (unconfirmed.size > 0 || exitCode === 0)) {
       await io.out.flush();
+      if (permanent.size > 0)
+        await io.err.write(
+          `These changes have no deadline, and a rollback keeps them: ${formatList([...permanent])}.\n`,
+        );
       await io.err.write(
-        unconfirmed === 0
+        unconfirmed.size === 0
           ? "No policy changed, so nothing will be reverted.\n"
           : `Run "bulrushctl confirm" before ${formatTimestamp(deadlineMs)}, or the change will be reverted.\nTo revert it now, run "bulrushctl rollback".\n`,
       );
@@ -103,38 +121,11 @@ function confirmWithinMsOf(args: Arguments): number | undefined {
   return ms;
 }
 
-/** Returns an error for each draft whose name belongs to a policy that `suggest` did not see, such as a newer one. */
-async function findTakenNames(
-  writer: DatastoreWriter,
-  manifests: readonly ManifestResource[],
-  signal: AbortSignal,
-): Promise<Problem[]> {
-  const message = "A stored policy that is not a draft has this name. Rename the draft, or use --force-conflicts";
-  const check = async ({ resource, source }: ManifestResource): Promise<Problem[]> => {
-    const id = resourceIdOf(resource);
-    const stored = isDraft(resource) && (await writer.get(id, signal));
-    return stored && !isDraft(stored.resource) ? [problemOf(id, errorAt(["metadata", "name"], message), source)] : [];
-  };
-  return (await pMap(manifests, check, { concurrency: WRITE_CONCURRENCY })).flat();
-}
-
-/** Returns an error for each manifest whose change could not be reverted. */
-async function findIrreversible(
-  writer: DatastoreWriter,
-  manifests: readonly ManifestResource[],
-  deadlineMs: number,
-  signal: AbortSignal,
-): Promise<Problem[]> {
-  const check = async ({ resource, source }: ManifestResource): Promise<Problem[]> => {
-    const stored = await writer.get(resourceIdOf(resource), signal);
-    try {
-      withDeadline(resource, stored, deadlineMs);
-      return [];
-    } catch (error) {
-      return [problemOf(resourceIdOf(resource), errorAt([], messageOf(error)), source)];
-    }
-  };
-  return (await pMap(manifests, check, { concurrency: WRITE_CONCURRENCY })).flat();
+/** Returns what Kubernetes requires before it creates a resource, each as `KIND/NAMESPACE/NAME`. */
+function prerequisitesOf(resource: Resource): string[] {
+  const { kind, namespace } = resourceIdOf(resource);
+  const account = (isObject(resource.spec) && (resource.spec["serviceAccountName"] as string)) || "default";
+  return [`Namespace//${namespace}`, ...(kind === "Pod" ? [`ServiceAccount/${namespace}/${account}`] : [])];
 }
 
 /** Prints every problem and warning. Unlike the other commands, apply also rejects errors that agents would tolerate. */

@@ -118,7 +118,10 @@ test("confirm does not take another pending change for one that has expired", as
 test("apply --confirm-within writes nothing if a change could not be reverted, and says when nothing changed", async (t) => {
   const { tryOut, verdict } = setUp(t);
   const refused = await tryOut(`${HOST.replace("eth0 }", "eth1 }")}---\n${policy("web", "Deny")}`);
-  assert.match(refused.err, /HostEndpoint eth0: Only changes to policies can revert themselves.*nothing was written/s);
+  assert.match(
+    refused.err,
+    /hostendpoints\/eth0: Only changes to policies can revert themselves.*nothing was written/s,
+  );
   assert.equal(await verdict(), "allow");
   assert.match(
     (await tryOut(`${HOST}---\n${policy("web", "Allow")}`)).err,
@@ -204,4 +207,23 @@ test("a draft replaces a policy that is not a draft only by force", async (t) =>
   assert.match((await apply(draft)).err, /Rename the draft.*nothing was written/s);
   assert.match((await apply(draft, " --force-conflicts")).out, /configured/);
   assert.match((await apply(draft)).out, /unchanged/);
+});
+
+test("apply names the changes that a rollback keeps", async (t) => {
+  const { tryOut } = setUp(t);
+  const tier = "{ apiVersion: projectcalico.org/v3, kind: Tier, metadata: { name: new }, spec: {} }";
+  const staged = policy("next", "Deny").replace("Global", "StagedGlobal");
+  const { err } = await tryOut([tier, staged, policy("web", "Deny")].join("\n---\n"));
+  assert.match(err, /a rollback keeps them: Tier new(,| and) StagedGlobalNetworkPolicy next\.\n/);
+});
+
+test("a draft's shared policy is written last and rolled back first", async (t) => {
+  const { run, tryOut } = setUp(t);
+  const labels = { "app.kubernetes.io/created-by": "bulrush-suggest" };
+  const header = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", spec: { podSelector: {} } };
+  const items = ["cart", "shared-dns", "web"].map((name) => ({ ...header, metadata: { name, labels } }));
+  const names = ({ out }: { out: string }) => out.match(/[\w-]+(?= )/g);
+  const applied = await tryOut(JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+  assert.deepEqual(names(applied), ["cart", "web", "shared-dns"]);
+  assert.deepEqual(names(await run("rollback")), ["shared-dns", "cart", "web"]);
 });

@@ -13,7 +13,7 @@ function version(revision: string, podSelector: object, status: string): StoredR
 }
 
 test("confirms a policy whose status was written since it was read, but not one whose spec was", async () => {
-  const confirmOver = (current: StoredResource): Promise<void> => {
+  const confirmOver = (current: StoredResource): Promise<string> => {
     const update = async (_: unknown, revision: string): Promise<StoredResource> => {
       if (revision !== current.revision) throw new DatastoreError("conflict", { code: "DATASTORE_CONFLICT" });
       return current;
@@ -21,5 +21,5 @@ test("confirms a policy whose status was written since it was read, but not one 
     return removeDeadline({ get: async () => current, update }, version("1", {}, "old"), new AbortController().signal);
   };
   await confirmOver(version("2", {}, "new"));
-  await assert.rejects(confirmOver(version("2", { matchLabels: { a: "b" } }, "old")), /conflict/);
+  await assert.rejects(confirmOver(version("2", { matchLabels: { a: "b" } }, "old")), /just changed/);
 });

@@ -1,18 +1,11 @@
 import { formatList } from "@bulrush/base";
-import {
-  canRollBack,
-  expiredRollback,
-  readRollback,
-  type ResourceId,
-  resourceIdOf,
-  withRollback,
-} from "@bulrush/convert";
+import { canRollBack, expiredRollback, readRollback, resourceIdOf, withRollback } from "@bulrush/convert";
 import {
   type DatastoreWriter,
   isEquivalent,
-  isWriteConflict,
   type StoredResource,
   listStoredPolicies,
+  retryConflicts,
   revertChange,
 } from "@bulrush/datastore";
 import { formatTimestamp, objectName, type Resource } from "@bulrush/model";
@@ -25,8 +18,23 @@ import { withOutputFormat } from "../output/format.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { readNamedResources } from "../store/named-resources.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { WRITE_CONCURRENCY } from "../store/write-order.ts";
+import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
 import { printWriteResults, writeGroups, type WriteResult } from "../store/write-result.ts";
+
+type Action = WriteResult["action"];
+
+const idOf = ({ resource }: StoredResource) => resourceIdOf(resource);
+const deadlineOf = ({ resource }: StoredResource): number => readRollback(resource)?.deadlineMs ?? Infinity;
+
+/** How both commands select policies. */
+const SELECTION = {
+  hasPositionals: true,
+  options: [
+    { ...FILE_OPTION, doc: "Manifests of the policies: a file, a directory, or - for standard input." },
+    RESOURCE_NAMESPACE_OPTION,
+  ],
+  formats: ["text", "json", "ndjson", "yaml"],
+} as const;
 
 export const confirm: Command = withOutputFormat({
   usage: ["confirm [-n NAMESPACE] [-o FORMAT]", "confirm KIND NAME... [-n NAMESPACE]", "confirm -f PATH"],
@@ -35,35 +43,23 @@ export const confirm: Command = withOutputFormat({
     "A change cannot be confirmed after its deadline; apply it again. If any named policy is missing, has expired, or has neither a deadline nor its manifest's spec, nothing is confirmed and the exit code is 1.",
     DATASTORE_HELP,
   ],
-  hasPositionals: true,
-  options: [
-    { ...FILE_OPTION, doc: "Manifests of the policies to confirm: a file, a directory, or - for standard input." },
-    RESOURCE_NAMESPACE_OPTION,
-  ],
-  formats: ["text", "json", "ndjson", "yaml"],
+  ...SELECTION,
   examples: [
     { description: "Confirm the pending change", command: "bulrushctl confirm" },
     { description: "Confirm the policies of a directory", command: "bulrushctl confirm -f policies/" },
   ],
   async run(args, io, format) {
-    const { ids, manifests } = await readSelection(args, io, "confirm");
+    const named = await readSelection(args, io, "confirm");
     const results = await withWriter(io, async (writer, signal) => {
-      const selected = ids ? await getAll(writer, ids, signal) : await findPendingChange(writer, args, signal);
+      const selected = named ? await getAll(writer, named, signal) : await findPendingChange(writer, args, signal);
       const expired = selected.filter((stored) => deadlineOf(stored) <= Date.now());
       if (expired.length > 0)
         throw inputError(`Too late to confirm ${describe(expired)}: the change was reverted. Apply it again`);
       // The manager removes an expired deadline, so only a manifest can show that a policy without one was not reverted.
-      const lost = selected.find((stored, i) => deadlineOf(stored) === Infinity && !hasSpecOf(stored, manifests?.[i]));
+      const lost = selected.find((stored, i) => deadlineOf(stored) === Infinity && !hasSpecOf(stored, named?.[i]));
       if (lost)
-        throw inputError(
-          `${objectName(resourceIdOf(lost.resource))} has no change to confirm. If it was reverted, apply it again`,
-        );
-      const confirmOne = async (stored: StoredResource) => {
-        if (deadlineOf(stored) === Infinity) return "unchanged";
-        await removeDeadline(writer, stored, signal);
-        return "confirmed";
-      };
-      return writeGroups([selected], ({ resource }) => resourceIdOf(resource), confirmOne);
+        throw inputError(`${objectName(idOf(lost))} has no change to confirm. If it was reverted, apply it again`);
+      return writeGroups([selected], idOf, (stored) => removeDeadline(writer, stored, signal));
     });
     return printWriteResults(results, format, "", io);
   },
@@ -76,93 +72,71 @@ export const rollback: Command = withOutputFormat({
     "A policy without an unconfirmed change is left as it is, and reported as unchanged.",
     DATASTORE_HELP,
   ],
-  hasPositionals: true,
-  options: [
-    { ...FILE_OPTION, doc: "Manifests of the policies to roll back: a file, a directory, or - for standard input." },
-    RESOURCE_NAMESPACE_OPTION,
-  ],
-  formats: ["text", "json", "ndjson", "yaml"],
+  ...SELECTION,
   examples: [{ description: "Undo the trial of a file", command: "bulrushctl rollback -f shop.yaml" }],
   async run(args, io, format) {
-    const { ids } = await readSelection(args, io, "roll back");
+    const named = await readSelection(args, io, "roll back");
     const results = await withWriter(io, async (writer, signal) => {
-      const selected = ids ?? (await findPendingChange(writer, args, signal)).map((it) => resourceIdOf(it.resource));
-      return writeGroups(
-        [selected],
-        (id) => id,
-        (id) => rollBack(writer, id, signal),
-      );
+      const selected = named ?? (await findPendingChange(writer, args, signal)).map(({ resource }) => resource);
+      // The manager may write a policy's status, or revert it, between the read and the write.
+      const revert = (policy: Resource) => retryConflicts(() => rollBack(writer, policy, signal));
+      return writeGroups(groupByDependencyOrder(selected).toReversed(), resourceIdOf, revert);
     });
     return printWriteResults(results, format, "", io);
   },
 });
 
-/** Reads the policy again after a conflict, because the manager writes its status, and reverts it at the deadline. */
-async function rollBack(writer: DatastoreWriter, id: ResourceId, signal: AbortSignal): Promise<WriteResult["action"]> {
-  for (let retries = 5; ; retries--) {
-    const stored = await writer.get(id, signal);
-    if (stored === undefined) return "absent";
-    const change = expiredRollback(stored.resource, Infinity);
-    if (!change && readRollback(stored.resource)) throw inputError("The deadline or previous spec is invalid");
-    if (!change) return "unchanged";
-    try {
-      await revertChange(writer, stored, change.previous, signal, true);
-      return change.previous ? "restored" : "deleted";
-    } catch (error) {
-      if (retries === 0 || !isWriteConflict(error)) throw error;
-    }
-  }
+async function rollBack(writer: DatastoreWriter, policy: Resource, signal: AbortSignal): Promise<Action> {
+  const stored = await writer.get(resourceIdOf(policy), signal);
+  if (stored === undefined) return "absent";
+  const change = expiredRollback(stored.resource, Infinity);
+  if (!change && readRollback(stored.resource)) throw inputError("The deadline or previous spec is invalid");
+  if (!change) return "unchanged";
+  await revertChange(writer, stored, change.previous, signal);
+  return change.previous ? "restored" : "deleted";
 }
 
-/** Returns the policies that the arguments name, if any, and with -f their manifests in the same order. */
+/** Returns the policies that the arguments name, if any. Only those from -f have a spec. */
 async function readSelection(args: Arguments, io: CommandIo, verb: "confirm" | "roll back") {
-  const isNamed = args.has("file") || args.positionals.length > 0;
-  const files = args.has("file") && args.positionals.length === 0 && (await readIdentities(args, io, verb));
-  const manifests = files ? files.map(({ resource }) => resource).filter(canRollBack) : undefined;
-  const named =
-    manifests?.map(resourceIdOf) ?? (isNamed ? (await readNamedResources(args, io, verb)).flat() : undefined);
-  const ids = named?.filter(({ apiVersion, kind, name }) => canRollBack({ apiVersion, kind, metadata: { name } }));
-  if (ids?.length === 0) throw inputError(`Nothing to ${verb}: only policies can have a deadline`);
-  return { ids, manifests };
+  if (!args.has("file") && args.positionals.length === 0) return undefined;
+  const ids = args.positionals.length > 0 && (await readNamedResources(args, io, verb)).flat();
+  const named: Resource[] = ids
+    ? ids.map(({ apiVersion, kind, ...metadata }) => ({ apiVersion, kind, metadata }))
+    : (await readIdentities(args, io, verb)).map(({ resource }) => resource);
+  if (!named.some(canRollBack)) throw inputError(`Nothing to ${verb}: only policies can have a deadline`);
+  return named.filter(canRollBack);
 }
 
 /** Fails if the policy has changed since it was read, so that no change is confirmed unseen. A new status is no change. */
 export async function removeDeadline(
   writer: Pick<DatastoreWriter, "get" | "update">,
-  stored: StoredResource,
+  seen: StoredResource,
   signal: AbortSignal,
-  retries = 3,
-): Promise<void> {
-  try {
+): Promise<Action> {
+  if (deadlineOf(seen) === Infinity) return "unchanged";
+  return retryConflicts<Action>(async () => {
+    const stored = await writer.get(idOf(seen), signal);
+    if (!stored || !isEquivalent(stored.resource, seen.resource)) throw inputError("Another write has just changed it");
     await writer.update(withRollback(stored.resource, undefined), stored.revision, signal);
-  } catch (error) {
-    const current = retries > 0 && isWriteConflict(error) && (await writer.get(resourceIdOf(stored.resource), signal));
-    if (!current || !isEquivalent(current.resource, stored.resource)) throw error;
-    await removeDeadline(writer, current, signal, retries - 1);
-  }
+    return "confirmed";
+  });
 }
 
 function hasSpecOf({ resource }: StoredResource, manifest: Resource | undefined): boolean {
-  return manifest !== undefined && isEquivalent({ ...manifest, spec: resource.spec }, manifest);
-}
-
-function deadlineOf({ resource }: StoredResource): number {
-  return readRollback(resource)?.deadlineMs ?? Infinity;
+  return manifest?.spec !== undefined && isEquivalent({ ...manifest, spec: resource.spec }, manifest);
 }
 
 function describe(policies: readonly StoredResource[]): string {
-  return formatList(
-    policies.map((stored) => `${objectName(resourceIdOf(stored.resource))} (${formatTimestamp(deadlineOf(stored))})`),
-  );
+  return formatList(policies.map((stored) => `${objectName(idOf(stored))} (${formatTimestamp(deadlineOf(stored))})`));
 }
 
-function getAll(writer: DatastoreWriter, ids: readonly ResourceId[], signal: AbortSignal): Promise<StoredResource[]> {
-  const get = async (id: ResourceId): Promise<StoredResource> => {
-    const stored = await writer.get(id, signal);
-    if (stored === undefined) throw inputError(`${objectName(id)} does not exist: nothing was confirmed`);
-    return stored;
+function getAll(writer: DatastoreWriter, named: readonly Resource[], signal: AbortSignal): Promise<StoredResource[]> {
+  const get = async (policy: Resource): Promise<StoredResource> => {
+    const stored = await writer.get(resourceIdOf(policy), signal);
+    if (stored) return stored;
+    throw inputError(`${objectName(resourceIdOf(policy))} does not exist: nothing was confirmed`);
   };
-  return pMap(ids, get, { concurrency: WRITE_CONCURRENCY });
+  return pMap(named, get, { concurrency: WRITE_CONCURRENCY });
 }
 
 /** Returns the policies of the only unconfirmed change, which may have expired. */
@@ -171,12 +145,8 @@ async function findPendingChange(
   args: Arguments,
   signal: AbortSignal,
 ): Promise<readonly StoredResource[]> {
-  const policies = await listStoredPolicies(
-    writer,
-    signal,
-    (kind) => !kind.startsWith("Staged"),
-    args.get("namespace"),
-  );
+  const isEnforced = (kind: string): boolean => !kind.startsWith("Staged");
+  const policies = await listStoredPolicies(writer, signal, isEnforced, args.get("namespace"));
   const unconfirmed = policies.filter((stored) => deadlineOf(stored) < Infinity);
   if (unconfirmed.length === 0) throw inputError("No change is waiting for confirmation");
   // Another deadline means another apply, possibly another person's. The caller's own change may be an expired one.

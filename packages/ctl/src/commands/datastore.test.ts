@@ -204,25 +204,18 @@ test("apply does not overwrite a resource that was modified after it was read", 
   const read = (await store.run(["get", "tiers", "-l", "!x", "-o", "yaml"])).out;
   writeFileSync(join(store.directory, "a.json"), tier("a", 99));
   const { code, out, err } = await store.run(["apply", "-f", "-"], read.replaceAll("order: 1\n", "order: 2\n"));
-  assert.equal(code, 1);
-  assert.match(out, /tiers\/b configured/);
-  assert.match(
-    err,
-    /^error: tiers\/a: Tier a has revision \S+, not \S+: it was modified since it was read \(.*resourceVersion/m,
-  );
+  assert.deepEqual([code, out, store.read("b.json")], [1, "", tier("b", 1)]);
+  assert.match(err, /^error: tiers\/a: .* modified since it was read \(.*resourceVersion.*\n.*nothing was written/m);
   assert.equal(store.read("a.json"), tier("a", 99));
 });
 
-test("apply -o json prints one entry per resource, with an error code for failures", async () => {
+test("apply -o json prints the refused resources with an error code", async () => {
   const store = new Store({ "a.json": tier("a", 1) });
   const stale = JSON.stringify({ ...JSON.parse(tier("a", 2)), metadata: { name: "a", resourceVersion: "old" } });
   const { code, out } = await store.run(["apply", "-f", "-", "-o", "json"], `${stale}\n---\n${tier("b")}`);
   assert.equal(code, 1);
   const [first, second] = JSON.parse(out) as Record<string, string>[];
-  assert.deepEqual(
-    [first?.["action"], first?.["code"], second],
-    ["failed", "DATASTORE_CONFLICT", { kind: "Tier", namespace: "", name: "b", action: "created" }],
-  );
+  assert.deepEqual([first?.["action"], first?.["code"], second], ["failed", "DATASTORE_CONFLICT", undefined]);
 });
 
 test("delete removes by name and by manifest, policies before their tier", async () => {

@@ -2,6 +2,7 @@ import { systemClock } from "@bulrush/base";
 import { type DatastoreConfig, type DatastoreWriter, withDatastoreWriter } from "@bulrush/datastore";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
+import { REQUESTS_PER_SECOND } from "../cluster/connection.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 
 /** Timeout for all datastore operations of one command. */
@@ -21,5 +22,6 @@ export function withWriterOf<T>(
   config: DatastoreConfig,
   work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  return withDatastoreWriter(config, { clock: systemClock({ keepAlive: true }), timeoutMs: TIMEOUT_MS }, work);
+  const fast = config.type === "kubernetes" ? { ...config, qps: config.qps ?? REQUESTS_PER_SECOND } : config;
+  return withDatastoreWriter(fast, { clock: systemClock({ keepAlive: true }), timeoutMs: TIMEOUT_MS }, work);
 }

@@ -1,4 +1,5 @@
-import type { Resource } from "@bulrush/model";
+import { isDraft } from "@bulrush/analysis/suggest";
+import { isCalicoVersion, type Resource } from "@bulrush/model";
 
 /** Maximum number of concurrent datastore writes. */
 export const WRITE_CONCURRENCY = 32;
@@ -8,8 +9,16 @@ const REFERENCED_KINDS: readonly string[] = ["Tier", "Profile", "ServiceAccount"
 
 /** Groups resources in dependency order, preserving input order within a group. Delete the groups in reverse. */
 export function groupByDependencyOrder(resources: readonly Resource[]): readonly (readonly Resource[])[] {
-  const groups = Object.groupBy(resources, ({ kind }) =>
-    kind === "Namespace" ? "namespaces" : REFERENCED_KINDS.includes(kind) ? "referenced" : "others",
-  );
-  return [groups.namespaces, groups.referenced, groups.others].filter((group) => group !== undefined);
+  return Object.values(Object.groupBy(resources, rankOf)).filter((group) => group !== undefined);
+}
+
+/**
+ * The first policy that selects a pod isolates it, so a pod with several policies lacks some rules between two writes
+ * in any order. It lacks the fewest if its own policy comes first: a shared one alone would allow little more than DNS.
+ */
+function rankOf(resource: Resource): number {
+  if (resource.kind === "Namespace") return 0;
+  if (REFERENCED_KINDS.includes(resource.kind)) return 1;
+  if (!isDraft(resource)) return 2;
+  return /\bshared\b/.test(resource.metadata.name) ? 4 : isCalicoVersion(resource.apiVersion) ? 3 : 2;
 }

@@ -1,6 +1,6 @@
 import { resourceIdOf, withRollback } from "@bulrush/convert";
 import { type JsonObject, type Resource, sameValue, STATUS_ANNOTATION } from "@bulrush/model";
-import { datastoreCodeOf } from "./errors.ts";
+import { datastoreCodeOf, DatastoreError } from "./errors.ts";
 import {
   APPLIED_ANNOTATION,
   patchMetadata,
@@ -23,11 +23,11 @@ export interface ApplyOptions {
   readonly prepare: (existing: StoredResource | undefined) => Resource;
   /** Changes fields that another tool manages. */
   readonly force: boolean;
-  /** Writes nothing. The result has the resource that is stored, or else the manifest. */
+  /** Writes nothing, but fails if the write would be refused. The result has the resource that is stored, or else the manifest. */
   readonly isDryRun: boolean;
 }
 
-/** Maximum attempts per apply when concurrent writes cause conflicts. */
+/** Maximum attempts per write when concurrent writes cause conflicts. */
 const MAX_ATTEMPTS = 10;
 
 /**
@@ -39,7 +39,7 @@ const MAX_ATTEMPTS = 10;
  * @throws DatastoreError with a code listed in {@link DatastoreWriter}. DATASTORE_CONFLICT means that
  * `metadata.resourceVersion` is stale or that ten attempts conflicted.
  */
-export async function applyResource(
+export function applyResource(
   writer: DatastoreWriter,
   resource: Resource,
   signal: AbortSignal,
@@ -47,43 +47,50 @@ export async function applyResource(
 ): Promise<ApplyResult> {
   const { resourceVersion = "" } = resource.metadata;
   const id = resourceIdOf(resource);
+  const apply = async (): Promise<ApplyResult> => {
+    const existing = await writer.get(id, signal);
+    const desired = options ? withRecords(options.prepare(existing), existing, "apply" in writer) : resource;
+    const merged = options && existing ? withOthersMetadata(desired, existing) : desired;
+    // A key that the manifest now shares with another writer is recorded, so that a later manifest can remove it.
+    const [before, after] = [existing?.resource, merged].map((it) => it?.metadata.annotations?.[APPLIED_ANNOTATION]);
+    const isRecorded = !options || resourceVersion !== "" || before === undefined || before === after;
+    if (existing && isRecorded && !needsUpdate(existing, merged)) return { action: "unchanged", stored: existing };
+    const [action, revision] = [existing ? "configured" : "created", resourceVersion || existing?.revision] as const;
+    if (options && writer.apply)
+      return { action, stored: await writer.apply(desired, existing && revision, options, signal) };
+    if (options?.isDryRun && existing && revision !== existing.revision)
+      throw new DatastoreError("The resource was modified since it was read", { code: "DATASTORE_CONFLICT" });
+    if (options?.isDryRun) return { action, stored: existing ?? { resource, revision: "" } };
+    const write = existing && revision ? writer.update(merged, revision, signal) : writer.create(merged, signal);
+    return { action, stored: await write };
+  };
+  return resourceVersion === "" ? retryConflicts(apply) : apply();
+}
+
+/** Calls `readAndWrite` again while it loses to another writer, up to ten times in all. */
+export async function retryConflicts<T>(readAndWrite: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
-      const existing = await writer.get(id, signal);
-      const desired = options ? withRecords(options.prepare(existing), existing, "apply" in writer) : resource;
-      const merged = options && existing ? withOthersMetadata(desired, existing) : desired;
-      // A key that the manifest now shares with another writer is recorded, so that a later manifest can remove it.
-      const [before, after] = [existing?.resource, merged].map((it) => it?.metadata.annotations?.[APPLIED_ANNOTATION]);
-      const isRecorded = !options || resourceVersion !== "" || before === undefined || before === after;
-      if (existing && isRecorded && !needsUpdate(existing, merged)) return { action: "unchanged", stored: existing };
-      const [action, revision] = [existing ? "configured" : "created", resourceVersion || existing?.revision] as const;
-      if (options && writer.apply)
-        return { action, stored: await writer.apply(desired, existing && revision, options, signal) };
-      if (options?.isDryRun) return { action, stored: existing ?? { resource, revision: "" } };
-      const write = existing && revision ? writer.update(merged, revision, signal) : writer.create(merged, signal);
-      return { action, stored: await write };
+      return await readAndWrite();
     } catch (error) {
-      if (resourceVersion !== "" || attempt >= MAX_ATTEMPTS || !isWriteConflict(error)) throw error;
+      if (attempt >= MAX_ATTEMPTS || !isWriteConflict(error)) throw error;
     }
   }
 }
 
 /**
- * Ends a policy's unconfirmed change if its revision is current: restores the `previous` spec, or else deletes it.
- *
- * @param withMetadata Also restores the labels and annotations that the change replaced. The manager may not.
+ * Ends a policy's unconfirmed change if its revision is current: restores the `previous` spec with the labels and
+ * annotations that the change replaced, or else deletes the policy.
  */
 export async function revertChange(
   writer: DatastoreWriter,
   { resource, revision }: StoredResource,
   previous: JsonObject | undefined,
   signal: AbortSignal,
-  withMetadata = false,
 ): Promise<void> {
-  const [id, changes] = [resourceIdOf(resource), withMetadata ? previousMetadata(resource) : undefined];
-  if (previous === undefined) return writer.delete(id, revision, signal);
-  if (writer.restore) return writer.restore(id, revision, signal, changes);
-  const metadata = patchMetadata(resource.metadata, changes ?? {});
+  if (previous === undefined) return writer.delete(resourceIdOf(resource), revision, signal);
+  if (writer.restore) return writer.restore(resourceIdOf(resource), revision, signal);
+  const metadata = patchMetadata(resource.metadata, previousMetadata(resource));
   await writer.update(withRollback({ ...resource, metadata, spec: previous }, undefined), revision, signal);
 }
 

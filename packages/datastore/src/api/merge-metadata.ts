@@ -1,14 +1,13 @@
 /** Keeps the labels and annotations of other writers, and records those that an unconfirmed change replaces. */
-import { tryParseJson } from "@bulrush/base";
-import { readRollback } from "@bulrush/convert";
-import { isObject, policyKeyOf, type Resource, ROLLBACK_ANNOTATIONS } from "@bulrush/model";
+import { readRollback, withRollback } from "@bulrush/convert";
+import { policyKeyOf, type Resource } from "@bulrush/model";
 import type { StoredResource } from "./writer.ts";
 
 /** Lists the keys of the last applied manifest, such as `labels/team`, where the datastore does not track owners. */
 export const APPLIED_ANNOTATION = "bulrush.io/applied-keys";
 
 /** Keys that Bulrush sets itself. */
-const RESERVED = /^\w+\/(?:bulrush\.io\/(?:status|confirm-by|previous-\w+)|projectcalico\.org\/tier)$/;
+const RESERVED = /^\w+\/(?:bulrush\.io\/(?:status|confirm-by|previous-spec)|projectcalico\.org\/tier)$/;
 
 type Metadata = Pick<Resource["metadata"], "labels" | "annotations">;
 
@@ -30,9 +29,9 @@ export function patchMetadata<T extends Metadata>(metadata: T, changes: object):
 }
 
 /** Returns the changes for {@link patchMetadata} that undo what a pending change did to a policy's metadata. */
-export function previousMetadata({ metadata }: Resource): object {
-  const changes = tryParseJson(metadata.annotations?.[ROLLBACK_ANNOTATIONS.metadata] ?? "");
-  return Object.fromEntries(Object.entries(isObject(changes) ? changes : {}).filter(([key]) => !RESERVED.test(key)));
+export function previousMetadata(resource: Resource): object {
+  const changes = Object.entries(readRollback(resource)?.metadata ?? {});
+  return Object.fromEntries(changes.filter(([key]) => !RESERVED.test(key)));
 }
 
 /** Returns `manifest` with the stored metadata that no earlier manifest set. A copy of the stored resource is complete. */
@@ -53,21 +52,15 @@ export function withOthersMetadata(manifest: Resource, { resource, appliedKeys }
 
 /** Returns `manifest` with the annotations that let later writes tell what it set, and what it replaced. */
 export function withRecords(manifest: Resource, stored: StoredResource | undefined, tracksOwners: boolean): Resource {
-  const annotate = (resource: Resource, key: string, value: string | false): Resource => ({
-    ...resource,
-    metadata: patchMetadata(resource.metadata, { [`annotations/${key}`]: value }),
-  });
-  const keys = Object.keys(flatten(annotate(manifest, APPLIED_ANNOTATION, false).metadata));
-  const applied = keys
-    .filter((key) => !RESERVED.test(key))
-    .sort()
-    .join();
-  const written = annotate(manifest, APPLIED_ANNOTATION, !tracksOwners && applied !== "" && applied);
-  if (!stored || !readRollback(written)?.previous) return written;
-  const { resource } = stored;
-  const before = flatten(patchMetadata(resource.metadata, readRollback(resource) ? previousMetadata(resource) : {}));
+  const record = `annotations/${APPLIED_ANNOTATION}`;
+  const keys = Object.keys(flatten(manifest.metadata)).filter((key) => key !== record && !RESERVED.test(key));
+  const applied = !tracksOwners && keys.length > 0 && keys.sort().join();
+  const written = { ...manifest, metadata: patchMetadata(manifest.metadata, { [record]: applied }) };
+  const rollback = readRollback(written);
+  if (!stored || !rollback?.previous) return written;
+  const before = flatten(patchMetadata(stored.resource.metadata, previousMetadata(stored.resource)));
   const after = flatten(withOthersMetadata(written, stored).metadata);
   const changed = Object.keys({ ...before, ...after }).filter((it) => !RESERVED.test(it) && before[it] !== after[it]);
-  const changes = Object.fromEntries(changed.map((key) => [key, before[key] ?? null]));
-  return annotate(written, ROLLBACK_ANNOTATIONS.metadata, changed.length > 0 && JSON.stringify(changes));
+  const metadata = Object.fromEntries(changed.sort().map((key) => [key, before[key] ?? null]));
+  return changed.length > 0 ? withRollback(written, { ...rollback, metadata }) : written;
 }

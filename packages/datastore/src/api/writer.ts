@@ -65,6 +65,7 @@ export interface DatastoreWriter {
   /**
    * Writes a manifest with server-side apply if `revision` is current, or if it is undefined and the resource does not
    * exist. The stored spec becomes the manifest's. Only a datastore that tracks the owners of fields implements it.
+   * A dry run passes through the server's authorization and admission control.
    *
    * @throws DatastoreError DATASTORE_INVALID if a field that another tool manages would change, unless `force` is set.
    */
@@ -77,12 +78,11 @@ export interface DatastoreWriter {
   /** Deletes a resource. If `revision` is set, it must be the current revision. */
   delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void>;
   /**
-   * Replaces a policy's spec with its recorded previous spec and removes its deadline, if `revision` is current. Only
+   * Restores a policy's recorded spec and metadata and removes its deadline, if `revision` is current. Only
    * a datastore that tracks the owners of fields implements it; in the others, `update` does the same. It is not
    * atomic: after a failure, the policy can have the previous spec and still its deadline, and the call can be repeated.
-   * `metadata` has labels and annotations to restore as well, in the format of `patchMetadata`.
    */
-  restore?(id: ResourceId, revision: string, signal: AbortSignal, metadata?: object): Promise<void>;
+  restore?(id: ResourceId, revision: string, signal: AbortSignal): Promise<void>;
 
   /**
    * Returns the `CalicoVersion` GlobalConfig value written by Calico before 3.0, or undefined if it is absent. Only

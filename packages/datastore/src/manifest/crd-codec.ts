@@ -19,8 +19,7 @@ import { withoutNulls } from "../api/without-nulls.ts";
  * Matches the label and annotation keys that stay in a stored custom resource's own metadata, where Kubernetes clients
  * can use them. Other keys are stored only inside Calico's metadata annotation.
  */
-const EXPOSED_KEY =
-  /projectcalico\.org\/|operator\.tigera\.io\/|^bulrush\.io\/(?:confirm-by|previous-spec|previous-metadata)$/;
+const EXPOSED_KEY = /projectcalico\.org\/|operator\.tigera\.io\/|^bulrush\.io\/(?:confirm-by|previous-spec)$/;
 const ROLLBACK_KEYS: readonly string[] = Object.values(ROLLBACK_ANNOTATIONS);
 
 /**

@@ -7,10 +7,11 @@ import type { Policy, Rollback } from "./value.ts";
 export const ROLLBACK_ANNOTATIONS = {
   /** The time at which the change is reverted, in RFC 3339 format. */
   deadline: "bulrush.io/confirm-by",
-  /** The spec that returns at the deadline, as JSON. Absent if the change created the policy. */
+  /**
+   * The spec that returns at the deadline, as JSON. Absent if the change created the policy. An extra field `metadata`
+   * has the labels and annotations that return with it, so that they cannot outlive the change.
+   */
   previous: "bulrush.io/previous-spec",
-  /** The labels and annotations that `bulrushctl rollback` restores. Agents do not read it. */
-  metadata: "bulrush.io/previous-metadata",
 } as const;
 
 /** Returns the rollback of a valid update, or undefined unless it is a policy with an unconfirmed change. */

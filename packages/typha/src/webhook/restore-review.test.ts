@@ -19,20 +19,28 @@ function isAdmitted(oldObject: object, object: object | null, nowMs: number, acc
 
 test("admits from the manager only the recorded previous spec or the deletion, and only from the deadline", () => {
   const restored = policy(OLD, { ...EDIT, ...applied(OLD) });
+  const previous = JSON.stringify({ ...OLD, metadata: { "labels/a": "old", "labels/b": null } });
+  const labeled = (spec: object, labels: object) => {
+    const object = policy(spec, { ...CREATION, "bulrush.io/previous-spec": previous });
+    return { ...object, metadata: { ...object.metadata, labels } };
+  };
   const malformed = { ...CREATION, "bulrush.io/previous-spec": "{" };
   // The API server's limit on annotations has no room for a second copy of this spec.
   const large = { ingress: [{ action: "Deny", source: { nets: Array(10_000).fill("192.0.2.0/24") } }] };
   const largeEdit = { ...CREATION, "bulrush.io/previous-spec": JSON.stringify(large) };
   const rows: readonly [stored: object, written: object | null, when: "always" | "expired" | "never"][] = [
-    [policy(NEW, EDIT), restored, "expired"],
+    [policy(NEW, EDIT), policy(OLD, EDIT), "expired"],
+    [labeled(NEW, { a: "new", b: "new" }), labeled(OLD, { a: "old" }), "expired"],
+    [labeled(NEW, { a: "new" }), labeled(OLD, { a: "other" }), "never"],
+    [labeled(NEW, { a: "new", c: "theirs" }), labeled(OLD, { a: "old" }), "never"],
     [policy(NEW, { ...EDIT, ...applied(NEW) }), restored, "expired"],
     [restored, policy(OLD, applied(OLD)), "expired"],
-    [policy(NEW, largeEdit), policy(large, largeEdit), "expired"],
+    [policy(NEW, { ...largeEdit, ...applied(NEW) }), policy(large, { ...largeEdit, ...applied(NEW) }), "expired"],
     [policy(NEW, CREATION), null, "expired"],
     [policy(NEW, EDIT), policy(NEW, { ...EDIT, "bulrush.io/status": "x" }), "always"],
-    [policy(NEW, EDIT), policy({ ...OLD, order: 10 }, { ...EDIT, ...applied(OLD) }), "never"],
+    [policy(NEW, EDIT), policy({ ...OLD, order: 10 }, EDIT), "never"],
     // In this API group, a policy without types also isolates egress.
-    [policy(NEW, EDIT), policy({ ...OLD, types: ["Ingress"] }, { ...EDIT, ...applied(OLD) }), "never"],
+    [policy(NEW, EDIT), policy({ ...OLD, types: ["Ingress"] }, EDIT), "never"],
     [policy(NEW, EDIT), policy(OLD, { ...EDIT, ...applied(NEW) }), "never"],
     [policy(NEW, EDIT), policy(NEW, {}), "never"],
     [policy(NEW, EDIT), null, "never"],

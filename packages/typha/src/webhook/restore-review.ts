@@ -1,8 +1,9 @@
 /** Decides the manager's writes to policies. See docs/reference/admission.md#writes-of-the-manager. */
-import { expiredRollback, withPreviousSpec, withRollback } from "@bulrush/convert";
+import { expiredRollback, withRollback } from "@bulrush/convert";
+import { withPreviousVersion } from "@bulrush/datastore/manifests";
 import { errorAt, type Issue, type Resource, sameValue, STATUS_ANNOTATION } from "@bulrush/model";
 
-type Submitted = Pick<Resource, "spec"> & { readonly metadata: { readonly annotations?: object | undefined } };
+type Submitted = Pick<Resource, "spec"> & { readonly metadata: Partial<Record<"labels" | "annotations", unknown>> };
 
 interface Write<T> {
   readonly userInfo?: { readonly username?: string | undefined } | undefined;
@@ -15,7 +16,7 @@ const MANAGER = /^system:serviceaccount:[^:]+:bulrush-manager$/;
 
 /**
  * Returns the errors of an update or deletion by the manager at Unix time `nowMs`, or undefined for any other request.
- * It checks the spec and the annotations. An admission policy keeps the manager from changing anything else.
+ * It checks the spec, labels and annotations. An admission policy keeps the manager from changing anything else.
  *
  * @param resourceOf Reads an object as a datastore would.
  */
@@ -27,12 +28,13 @@ export function reviewRestore<T extends Submitted>(
   if (!oldObject || !MANAGER.test(userInfo?.username ?? "")) return undefined;
   const stored = resourceOf(oldObject);
   const rollback = stored && expiredRollback(stored, nowMs);
-  const restored = rollback?.previous && withPreviousSpec(oldObject as T & Resource);
+  const restored = rollback?.previous && (withPreviousVersion(oldObject as T & Resource) as T & Resource);
   const allowed = restored ? [oldObject, restored, withRollback(restored, undefined) as T & Resource] : [oldObject];
   // The API server adds defaults to a restored spec.
   const contentOf = (each: T) => [
     resourceOf(each)?.spec ?? each.spec,
-    { ...each.metadata.annotations, [STATUS_ANNOTATION]: "" },
+    each.metadata.labels ?? {},
+    { ...(each.metadata.annotations as object), [STATUS_ANNOTATION]: "" },
   ];
   const written = object && contentOf(object);
   const isAllowed = written ? allowed.some((each) => sameValue(contentOf(each), written)) : rollback && !restored;

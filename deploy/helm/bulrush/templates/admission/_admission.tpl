@@ -62,7 +62,7 @@ request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$
 
 {{/* CEL for the annotations that a restore changes. */}}
 {{- define "bulrush.admission.restoredKeys" -}}
-['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'bulrush.io/previous-metadata', 'kubectl.kubernetes.io/last-applied-configuration']
+['bulrush.io/confirm-by', 'bulrush.io/previous-spec', 'kubectl.kubernetes.io/last-applied-configuration']
 {{- end }}
 
 {{/* CEL that is true for a deletion, and for an update of anything that a restore changes. */}}

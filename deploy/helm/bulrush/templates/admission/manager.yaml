@@ -23,6 +23,9 @@ spec:
     - name: isRestore
       expression: >-
         {{ include "bulrush.admission.isRestore" . | indent 8 | trim }}
+    # Typha checks that the labels and annotations are then the recorded ones.
+    - name: restoresMetadata
+      expression: variables.isRestore && variables.before[?'bulrush.io/previous-spec'].orValue('').contains('"metadata":')
     - name: mutableKeys
       expression: >-
         variables.isRestore ?
@@ -45,9 +48,10 @@ spec:
         object == null ||
         [dyn(oldObject), dyn(object)].all(version, version.all(field,
         field in ['metadata', 'spec'] || dyn(object)[?field] == dyn(oldObject)[?field])) &&
-        {{ include "bulrush.admission.unchanged" (list "metadata" "'annotations', 'generation', 'managedFields'") | indent 8 | trim }} &&
+        {{ include "bulrush.admission.unchanged" (list "metadata" "'labels', 'annotations', 'generation', 'managedFields'") | indent 8 | trim }} &&
+        (variables.restoresMetadata || object.metadata.?labels == oldObject.metadata.?labels &&
         [variables.before, variables.after].all(annotations, annotations.all(key,
-        key in variables.mutableKeys || variables.after[?key] == variables.before[?key]))
+        key in variables.mutableKeys || variables.after[?key] == variables.before[?key])))
       message: Apart from a restore, the manager may change only the annotation bulrush.io/status of a Kubernetes NetworkPolicy
       reason: Forbidden
     # The manager has access to every tier, but the author of the previous spec may not.

@@ -23,7 +23,7 @@ import {
   sameValue,
 } from "@bulrush/model";
 import type { DatastoreContext } from "../../../api/context.ts";
-import { withOthersMetadata } from "../../../api/merge-metadata.ts";
+import { flatten, patchMetadata, withOthersMetadata } from "../../../api/merge-metadata.ts";
 import { hasOriginalName, METADATA_ANNOTATION } from "../../../api/original-name.ts";
 import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../../api/writer.ts";
@@ -169,16 +169,16 @@ export class KubernetesWriter implements DatastoreWriter {
     const conflicts = object && !force ? formatList(findConflicts(object, paths)) : "";
     if (conflicts)
       throw errorFor(id, "DATASTORE_INVALID", `conflicts on ${conflicts}. Change it there, or use --force-conflicts`);
-    if (isDryRun) return stored ?? { resource, revision: "" };
     if (isCalicoNode(id) && !revision) throw notSupported(id, "created");
+    if (isDryRun && stored && isCalicoNode(id)) return stored;
     // An edited copy of the stored object can also remove a finalizer, which server-side apply cannot.
-    if (revision && (isCalicoNode(id) || (resource.metadata.resourceVersion && !readRollback(resource))))
-      return this.update(resource, revision, signal);
+    const isUpdate = isCalicoNode(id) || (resource.metadata.resourceVersion && !readRollback(resource));
+    if (revision && isUpdate && !isDryRun) return this.update(resource, revision, signal);
 
     const name = found?.name ?? id.name;
     const reference = referenceTo(target, id, name);
     const managedFields = object && takeOver(object, paths);
-    if (object && managedFields) {
+    if (object && managedFields && !isDryRun) {
       const body = { ...object, metadata: { ...object.metadata, managedFields } };
       object = (await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError)) as Managed;
     }
@@ -194,9 +194,17 @@ export class KubernetesWriter implements DatastoreWriter {
       // A creation ignores the version. No stored object has version 1, so a concurrent creation is a conflict.
       resourceVersion: object?.metadata.resourceVersion ?? "1",
     };
+    if (isDryRun && object && (managedFields || isUpdate)) {
+      // Without the takeover, a dry apply would keep the fields that the real one removes.
+      const removed = Object.fromEntries(paths.map((path) => [path.slice(1).join("/"), null]));
+      const patched = patchMetadata(object.metadata, { ...removed, ...flatten(metadata as Resource["metadata"]) });
+      await this.#client.replace(reference, { ...body, metadata: patched }, signal, true).catch(throwAsDatastoreError);
+      return this.#toStoredOrThrow(id, object);
+    }
     const written = await this.#client
-      .apply(reference, { ...body, metadata }, FIELD_MANAGER, signal)
+      .apply(reference, { ...body, metadata }, FIELD_MANAGER, signal, isDryRun)
       .catch(throwAsDatastoreError);
+    if (isDryRun) return stored ?? { resource, revision: "" };
     return this.#writeStatus(id, target, name, resource, written, signal);
   }
 
@@ -215,7 +223,7 @@ export class KubernetesWriter implements DatastoreWriter {
       .catch(throwAsDatastoreError);
   }
 
-  async restore(id: ResourceId, revision: string, signal: AbortSignal, metadata?: object): Promise<void> {
+  async restore(id: ResourceId, revision: string, signal: AbortSignal): Promise<void> {
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
     if (found === undefined || metadataOf(found.object)["resourceVersion"] !== revision)
@@ -223,7 +231,7 @@ export class KubernetesWriter implements DatastoreWriter {
     const path = `${collectionPath(referenceTo(target, id, found.name))}/${found.name}`;
     const request = { op: `Restore ${objectName(id)}`, path, signal };
     const object = found.object as unknown as Resource;
-    await restoreObject(this.#client.transport, request, object, metadata).catch(throwAsDatastoreError);
+    await restoreObject(this.#client.transport, request, object).catch(throwAsDatastoreError);
   }
 
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {

@@ -1,8 +1,8 @@
 /** Restores a policy's previous spec without taking its fields away from the tool that manages it. */
-import { LAST_APPLIED, withPreviousSpec, withRollback } from "@bulrush/convert";
+import { withPreviousSpec, withRollback } from "@bulrush/convert";
 import type { KubeRequest, KubeTransport } from "@bulrush/kube";
-import { type Resource, ROLLBACK_ANNOTATIONS } from "@bulrush/model";
-import { patchMetadata } from "../../../api/merge-metadata.ts";
+import type { Resource } from "@bulrush/model";
+import { patchMetadata, previousMetadata } from "../../../api/merge-metadata.ts";
 import { METADATA_ANNOTATION } from "../../../api/original-name.ts";
 import { parseMetadataAnnotation } from "../../../manifest/crd-codec.ts";
 import { FIELD_MANAGER, type Managed, type Owner, union } from "./field-owners.ts";
@@ -10,34 +10,28 @@ import { FIELD_MANAGER, type Managed, type Owner, union } from "./field-owners.t
 const RESTORER = "bulrush-restore";
 
 /**
- * Replaces the spec of `object`, which is as the API server returned it, and then removes its deadline. Each write has
+ * Restores `object`, which is as the API server returned it, and then removes its deadline. Each write has
  * a resourceVersion as its precondition.
  *
  * The API server gives the fields that a write changes to the writer, so only a second write can pass them on. The
  * deadline stays until then, so that an interrupted restore is found and repeated.
  */
-export async function restoreObject(
-  transport: KubeTransport,
-  request: KubeRequest,
-  object: Resource,
-  changes?: object,
-): Promise<void> {
+export async function restoreObject(transport: KubeTransport, request: KubeRequest, object: Resource): Promise<void> {
   const put = (body: object): Promise<unknown> =>
     transport.fetch({ ...request, method: "PUT", query: { fieldManager: RESTORER }, body: JSON.stringify(body) });
-  const restored = withPreviousSpec(object);
-  // kubectl's record is still right, unless kubectl made the change.
-  const { metadata } = object.metadata.annotations?.[LAST_APPLIED]?.includes(ROLLBACK_ANNOTATIONS.deadline)
-    ? restored
-    : object;
-  const written = (await put(changes ? { ...restored, metadata: undo(metadata, changes) } : restored)) as Managed;
+  const written = (await put(withPreviousVersion(object))) as Managed;
   const managedFields = handOver(written.metadata.managedFields ?? []);
   await put({ ...written, metadata: { ...withRollback(written, undefined).metadata, managedFields } });
 }
 
-function undo(metadata: Resource["metadata"], changes: object): Resource["metadata"] {
-  const text = metadata.annotations?.[METADATA_ANNOTATION];
+/** Returns a stored Kubernetes object with the spec, labels and annotations that its change replaced. It keeps its deadline. */
+export function withPreviousVersion(object: Resource): Resource {
+  const [restored, changes] = [withPreviousSpec(object), previousMetadata(object)];
+  if (Object.keys(changes).length === 0) return restored;
+  const text = object.metadata.annotations?.[METADATA_ANNOTATION];
   const nested = text && JSON.stringify(patchMetadata(parseMetadataAnnotation(text), changes));
-  return patchMetadata(metadata, { ...changes, [`annotations/${METADATA_ANNOTATION}`]: nested });
+  const metadata = patchMetadata(restored.metadata, { ...changes, [`annotations/${METADATA_ANNOTATION}`]: nested });
+  return { ...restored, metadata };
 }
 
 /**
