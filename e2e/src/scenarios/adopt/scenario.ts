@@ -39,11 +39,11 @@ import { type Call, CALLS, DENIED_BY_CHART, LONG_LIVED, NEXT_CALLS, SCAN, unobse
 const UNOBSERVED_CALLS = 200;
 
 /**
- * Returns whether no subnet can admit the host-network clients of a future node, which `suggest` must say. A tunnel
- * address is in the pod network, and beside another CNI plugin the Nodes state no subnet.
+ * Returns whether a node reaches other nodes' pods from a tunnel address. That address is in the pod network, so no
+ * subnet can admit the host-network clients of a future node, and `suggest` must say so.
  */
-function listsNodes(network: Network): boolean {
-  return network !== "bgp";
+function hasTunnels(network: Network): boolean {
+  return network === "flannel-like" || network === "bulrush";
 }
 
 /** Follows a step of the guide in the directory that has the draft, and prints its output. */
@@ -140,7 +140,7 @@ async function replaceNode(cluster: Cluster, application: Application, network: 
   await cluster.removeNode(cluster.node("node-2"));
   await waitForFleet(cluster);
   await application.waitUntilReady();
-  if (listsNodes(network)) await admitNewNode(cluster);
+  if (hasTunnels(network)) await admitNewNode(cluster);
 }
 
 /** Changes everything that a draft must not depend on. */
@@ -172,8 +172,8 @@ export async function adoptOn(
   const { policies, lines } = readDraft(cluster, output);
   assert.equal(
     /^warning: .*new node/m.test(output),
-    listsNodes(network),
-    "Only listed nodes need a warning about new nodes",
+    hasTunnels(network),
+    "Only tunnels need a warning about new nodes",
   );
   await enforce(cluster, application);
   await expectNoWarnings(cluster, quick);

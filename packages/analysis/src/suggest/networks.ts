@@ -29,15 +29,21 @@ export function blockContains({ cidr, except = [] }: Block, address: Cidr): bool
 }
 
 /**
- * Returns the subnets that a new node is likely to join. A family has none if one of its subnets holds pods, as on EKS.
+ * Returns the subnets that a new node is likely to join. A family has none if one of its subnets may hold pods, as on EKS.
  *
- * @param stated The subnets that the Nodes state.
+ * @param nodes The nodes' addresses, or their subnets if the Nodes state them. Otherwise, a /24 or /64 is assumed.
  * @param pods Addresses and networks of pods.
  */
-export function nodeSubnets(stated: readonly Cidr[], pods: readonly Cidr[]): Cidr[] {
-  const subnets = outermostCidrs(stated.filter((cidr) => !isHostCidr(cidr)));
-  const mixed = subnets.filter((subnet) => isWithin(pods, subnet) || pods.some((pod) => containsCidr(subnet, pod)));
-  return subnets.filter(({ family }) => !mixed.some((each) => each.family === family));
+export function nodeSubnets(nodes: readonly Cidr[], pods: readonly Cidr[]): Cidr[] {
+  const unsafe = nodes.filter((node) => {
+    if (isHostCidr(node) && node.family === 4 && !isWithin(NOT_PUBLIC, node)) return true;
+    // The real subnet may be larger than an assumed one, and a pod may get any of its addresses.
+    const reach = isHostCidr(node) ? siteOf(node) : node;
+    return pods.some((pod) => containsCidr(reach, pod) || containsCidr(pod, reach));
+  });
+  const families = new Set(unsafe.map(({ family }) => family));
+  const safe = nodes.filter(({ family }) => !families.has(family));
+  return outermostCidrs(safe.map((node) => (isHostCidr(node) ? subnetOf(node) : node)));
 }
 
 /**

@@ -23,6 +23,7 @@ export const REVIEWS = {
   wide: "many addresses became networks. Narrow them to those that you need",
   namespace: "you may not read the peer's labels, so its whole namespace is allowed. Ask its owner for a selector",
   endpoints: "the endpoints of a Service could not be read. Add those that were not observed",
+  subnet: "the Nodes do not state the size of their subnet. Correct it if it is not a /24 or /64",
   addresses: "no domain name was recorded. If the addresses can change, restart the client and draft again",
 } as const;
 
@@ -194,14 +195,15 @@ function relatedAddresses(
       comment: "nodes and host-network pods",
       others: [...(isOwn ? nodes.own : nodes.all), ...subnets],
     };
-    const isCovered = parseNetworks(observed).every((cidr) => isWithin(nodes.subnets, cidr));
-    return isCovered ? related : { ...related, review: "nodes" };
+    if (!parseNetworks(observed).every((cidr) => isWithin(nodes.subnets, cidr))) return { ...related, review: "nodes" };
+    return nodes.hasPrefixes ? related : { ...related, review: "subnet" };
   }
   if (name !== undefined) {
     const comment = name === API_SERVER ? "the API server" : `Service ${name}`;
     const endpoints = services.get(name)?.endpoints ?? [];
     if (kind !== "node") return { comment, others: endpoints, ...(endpoints.length === 0 && { review: "endpoints" }) };
-    if (subnets.length > 0) return { comment, others: [...endpoints, ...subnets] };
+    // An assumed subnet is no reason to open the API server's port on every node.
+    if (nodes.hasPrefixes && subnets.length > 0) return { comment, others: [...endpoints, ...subnets] };
     return { comment, others: endpoints, review: endpoints.length > 0 ? "nodes" : "endpoints" };
   }
   if (flow.direction === "ingress") return { comment: "external clients" };

@@ -1,5 +1,5 @@
 /** The cluster state that a draft needs. Every part may be missing, because a tenant may not read it. */
-import type { Cidr } from "@bulrush/ip";
+import { type Cidr, isHostCidr } from "@bulrush/ip";
 import {
   allNodeAddresses,
   isObject,
@@ -50,6 +50,8 @@ export interface Surroundings {
     readonly all: ReadonlySet<string>;
     /** See {@link nodeSubnets}. */
     readonly subnets: readonly Cidr[];
+    /** Whether every Node states the size of its subnet. */
+    readonly hasPrefixes: boolean;
   };
   readonly cover: (addresses: readonly Cidr[]) => Block[];
 }
@@ -97,14 +99,18 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
     ...ofKind("IPPool").map(({ spec }) => String(objectAt(spec)["cidr"])),
   ]);
   const addresses = nodes.map(nodeAddresses);
-  const stated = addresses.flatMap(({ subnet4, subnet6 }) => [subnet4 ?? [], subnet6 ?? []].flat());
+  const networks = addresses.flatMap(({ ipv4, ipv6, subnet4, subnet6 }) => [
+    ...(subnet4 ? [subnet4] : parseNetworks([ipv4])),
+    ...(subnet6 ? [subnet6] : parseNetworks([ipv6])),
+  ]);
   return {
     workloads,
     services: new Map(services),
     nodes: {
       own: new Set(addresses.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
       all: new Set([...recorded, ...nodes.flatMap(allNodeAddresses)]),
-      subnets: nodeSubnets(stated, pods),
+      subnets: nodeSubnets(networks, pods),
+      hasPrefixes: !networks.some(isHostCidr),
     },
     cover: addressCover(pods),
   };

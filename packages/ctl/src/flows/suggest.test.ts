@@ -242,22 +242,10 @@ test("a draft covers and isolates the next run of a deleted hook", async () => {
 test("a rule for nodes has no subnet that holds a pod", async () => {
   const { out, err } = await tryDraft(
     [],
-    [ingress(node("b", "192.168.0.2"), { ...DB, address: "192.168.0.99" })],
+    [ingress(node("b", "192.168.0.2"), { ...DB, address: "192.168.17.9" })],
     both(DNS, DB),
   );
   assert.doesNotMatch(out, /\/24/);
-  assert.match(err, /a new node will be denied/);
-});
-
-test("a rule for nodes has no subnet that no Node states", async () => {
-  const status = { addresses: [{ type: "InternalIP", address: "172.16.0.3" }] };
-  const flows = [ingress(node("c", "172.16.0.3"), DB)];
-  const { out, err } = await tryDraft(
-    [{ apiVersion: "v1", kind: "Node", metadata: { name: "c" }, status }],
-    flows,
-    flows,
-  );
-  assert.deepEqual(out.match(/172\.16[^}]*/g), ["172.16.0.3/32"]);
   assert.match(err, /a new node will be denied/);
 });
 

@@ -38,13 +38,13 @@ spec:
 ---
 apiVersion: v1
 kind: Node
-metadata: {name: a, annotations: {projectcalico.org/IPv4Address: 192.168.0.1/24}}
+metadata: {name: a}
 spec: {podCIDR: 10.244.1.0/24, podCIDRs: [10.244.1.0/24]}
 status: {addresses: [{type: InternalIP, address: 192.168.0.1}]}
 ---
 apiVersion: v1
 kind: Node
-metadata: {name: b, annotations: {projectcalico.org/IPv4Address: 192.168.0.2/24}}
+metadata: {name: b}
 spec: {podCIDR: 10.244.2.0/24, podCIDRs: [10.244.2.0/24]}
 status: {addresses: [{type: InternalIP, address: 192.168.0.2}]}
 ---
