@@ -1,5 +1,5 @@
 import { messageOf } from "@bulrush/base";
-import { type FlowText, type FlowVerdict, parseFlow } from "@bulrush/verdict";
+import { type Flow, type FlowText, parseFlow } from "@bulrush/verdict";
 import { isObject } from "@bulrush/model";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import { explainByAgent } from "../agent/explain-by-agent.ts";
@@ -9,9 +9,9 @@ import { inputError, usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
 import { type BlockedPods, readBlockedPods } from "../flow/blocked-pods.ts";
 import { type Explainer, explainerFor } from "../flow/explain-input.ts";
-import { manifestReader, storeReader, withSources } from "../flow/find-source.ts";
+import { policyReader, type SourcedVerdict, withSources } from "../flow/find-source.ts";
 import { namespaceOfEnds } from "../flow/kubectl-names.ts";
-import { type FlowTitle, verdictRecord, verdictText } from "../flow/print-verdict.ts";
+import { verdictRecord, verdictText } from "../flow/print-verdict.ts";
 import { readLines } from "../input/lines.ts";
 import { readClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printItems, printValue } from "../output/format.ts";
@@ -115,7 +115,10 @@ async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
   const explainer = explainerFor(await readClusterState(args, io), await namespaceOfEnds(args, io));
   const withSteps = args.has("steps") || format === "json";
   const blocked = await readBlockedPods(explainer, args, io);
-  const evaluate = (text: FlowText): Record<string, unknown> => explainFlow(text, explainer, blocked, withSteps);
+  const evaluate = (text: FlowText): Record<string, unknown> => {
+    const result = explainFlow(text, explainer, blocked, withSteps);
+    return "problem" in result ? { error: result.problem } : recordOf(result, withSteps);
+  };
   await printItems(io.out, format, explainFlowFile(flows, args.get("ip-version"), evaluate, io));
   return 0;
 }
@@ -137,50 +140,27 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
   if (args.has("agent") || (!hasSource && (await addressesLocalHost(args, io)))) {
     const verdict = await explainByAgent(args, text);
     if (format !== "text") await printValue(io.out, format, verdictRecord(verdict, withSteps));
-    else await io.out.write(verdictText(titleOf(text, String(text.to)), verdict, io.out, withSteps));
+    else await io.out.write(verdictText(text, verdict, io.out, withSteps));
     return 0;
   }
   const cluster = await readClusterState(args, io);
   const explainer = explainerFor(cluster, await namespaceOfEnds(args, io));
-  const targets = explainer.targets(text);
-  if ("problem" in targets) throw inputError(targets.problem);
-  const { service } = targets;
-  const blocked = await readBlockedPods(explainer, args, io);
-  const flows = targets.flows.map((target) => {
-    const parsed = parseFlow(target, explainer.ends);
-    if ("problem" in parsed) throw inputError(blocked.annotateError(parsed.problem, target));
-    return { from: target.from, to: String(target.to), flow: parsed.flow };
-  });
-  const verdicts = await withSources(
-    flows.map(({ flow }) => blocked.annotate(withNote(explainer.explain(flow, true), targets.note), flow)),
-    args.has("live") ? storeReader(io) : manifestReader(cluster),
-  );
-  const results = verdicts.flatMap((verdict, i) => (flows[i] === undefined ? [] : [{ ...flows[i], verdict }]));
+  const result = explainFlow(text, explainer, await readBlockedPods(explainer, args, io), true);
+  if ("problem" in result) throw inputError(result.problem);
+  const { service, paths } = result;
+  const read = policyReader(cluster, args, io);
+  for (const path of paths) path.verdict = await withSources(path.verdict, read);
   if (format !== "text") {
-    const records = results.map(({ to, flow, verdict }) =>
-      service === undefined
-        ? verdictRecord(verdict, withSteps)
-        : { to, port: flow.port, ...verdictRecord(verdict, withSteps) },
-    );
-    await printValue(io.out, format, service === undefined ? records[0] : { service, ...serviceRecord(records) });
+    await printValue(io.out, format, recordOf(result, withSteps));
     return 0;
   }
-  if (new Set(verdicts.map(({ verdict }) => verdict)).size > 1) {
-    const allowed = verdicts.filter(({ verdict }) => verdict === "allow").length;
-    const summary = `Service ${service} has ${verdicts.length} paths to its backends, and policy allows ${allowed}`;
+  const allowed = paths.filter(({ verdict }) => verdict.verdict === "allow").length;
+  if (allowed > 0 && allowed < paths.length) {
+    const summary = `Service ${service} has ${paths.length} paths to its backends, and policy allows ${allowed}`;
     await io.out.write(`${io.out.style("yellow", "mixed")}  ${summary}\n\n`);
   }
-  for (const [i, { from, to, flow, verdict }] of results.entries()) {
-    if (i > 0) await io.out.write("\n");
-    await io.out.write(verdictText(titleOf({ ...flow, from }, to), verdict, io.out, withSteps));
-  }
+  await io.out.write(paths.map(({ flow, verdict }) => verdictText(flow, verdict, io.out, withSteps)).join("\n"));
   return 0;
-}
-
-/** Builds the heading for a flow's verdict. `to` is the destination or a Service backend. */
-function titleOf({ from, port, protocol }: Pick<FlowText, "from" | "port" | "protocol">, to: string): FlowTitle {
-  const number = port === undefined ? "" : ` ${String(port as string | number)}`;
-  return { from: String(from), to, traffic: `${String(protocol).toUpperCase()}${number}` };
 }
 
 /** Yields one result per line of a flows file, in order, holding only the current line in memory. */
@@ -205,35 +185,40 @@ async function* explainFlowFile(
   if (failed > 0) io.failAtExit(`${failed} of ${count} flows could not be evaluated`);
 }
 
+/** The verdict of a flow: one path, or for a Service, one for each way to a backend. */
+interface Explained {
+  readonly service: string | undefined;
+  readonly paths: readonly { readonly flow: FlowText & Flow; verdict: SourcedVerdict }[];
+}
+
 function explainFlow(
   text: FlowText,
   explainer: Explainer,
   blocked: BlockedPods,
-  withSteps: boolean,
-): Record<string, unknown> {
+  full: boolean,
+): Explained | { readonly problem: string } {
   const targets = explainer.targets(text);
-  if ("problem" in targets) return { error: targets.problem };
-  const backends: Record<string, unknown>[] = [];
+  if ("problem" in targets) return targets;
+  const paths = [];
   for (const target of targets.flows) {
     const parsed = parseFlow(target, explainer.ends);
-    if ("problem" in parsed) return { error: blocked.annotateError(parsed.problem, target) };
-    const verdict = withNote(explainer.explain(parsed.flow, withSteps), targets.note);
-    const record = verdictRecord(blocked.annotate(verdict, parsed.flow), withSteps);
-    if (targets.service === undefined) return record;
-    backends.push({ to: target.to, port: target.port, ...record });
+    if ("problem" in parsed) return { problem: blocked.annotateError(parsed.problem, target) };
+    const flow = { ...parsed.flow, from: target.from, to: target.to };
+    const verdict = explainer.explain(flow, full);
+    const notes = targets.note === undefined ? {} : { notes: [...(verdict.notes ?? []), targets.note] };
+    paths.push({ flow, verdict: blocked.annotate({ ...verdict, ...notes }, flow) });
   }
-  return { service: targets.service, ...serviceRecord(backends) };
+  return { service: targets.service, paths };
 }
 
-/** Combines the records of a Service's backends. `egress` and `ingress` are those of a denied backend, if there is one. */
-function serviceRecord(backends: readonly Record<string, unknown>[]): Record<string, unknown> {
-  const { verdict, egress, ingress } = backends.find((backend) => backend["verdict"] === "deny") ?? backends[0] ?? {};
-  const isMixed = backends.some((backend) => backend["verdict"] !== verdict);
-  return { verdict: isMixed ? "mixed" : verdict, egress, ingress, backends };
-}
-
-function withNote(verdict: FlowVerdict, note: string | undefined): FlowVerdict {
-  return note === undefined ? verdict : { ...verdict, notes: [...(verdict.notes ?? []), note] };
+/** Returns the JSON output. For a Service, `egress` and `ingress` are those of a denied backend, if there is one. */
+function recordOf({ service, paths }: Explained, withSteps: boolean): Record<string, unknown> {
+  const records = paths.map(({ verdict }) => verdictRecord(verdict, withSteps));
+  if (service === undefined) return records[0] ?? {};
+  const { verdict, egress, ingress } = records.find((record) => record["verdict"] === "deny") ?? records[0] ?? {};
+  const isMixed = records.some((record) => record["verdict"] !== verdict);
+  const backends = paths.map(({ flow: { to, port } }, i) => ({ to, port, ...records[i] }));
+  return { service, verdict: isMixed ? "mixed" : verdict, egress, ingress, backends };
 }
 
 /** Parses a JSON flow or returns an error message. Unknown fields are dropped because the result echoes the flow. */

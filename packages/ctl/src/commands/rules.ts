@@ -8,7 +8,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
-import { type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
+import { policyIdOf, type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
 import { minCoverage, readRecord, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
 import { ruleUsage } from "../flows/unused-rules.ts";
 import { readVisibleState } from "../flows/visible-state.ts";
@@ -79,7 +79,7 @@ async function printUnused(args: Arguments, io: CommandIo, format: "text" | Stru
 
 /** Returns the policies that match any query, or all, with their IDs. Throws CTL_INPUT if a query matches none. */
 function selectPolicies(manifests: readonly PolicyManifest[], queries: readonly string[]): [string, PolicyManifest][] {
-  const all = [...new Map(manifests.map((manifest) => [nameOf(manifest), manifest]))];
+  const all = [...new Map(manifests.map((manifest) => [policyIdOf(manifest), manifest]))];
   for (const query of queries)
     if (!all.some(([name]) => matchesName(name, query))) throw inputError(`Policy "${query}" not found`);
   return all.filter(([name]) => queries.length === 0 || queries.some((query) => matchesName(name, query)));
@@ -87,11 +87,6 @@ function selectPolicies(manifests: readonly PolicyManifest[], queries: readonly 
 
 function cellsOf({ policy, direction, rule, action, protocol, source }: SourcedRule & { policy: string }): string[] {
   return [policy, direction, String(rule), action, protocol || "any", source ? sourceText(source) : "-"];
-}
-
-function nameOf({ resource }: PolicyManifest): string {
-  const key = policyKeyOf(resource);
-  return key === undefined ? "" : policyIdText(key);
 }
 
 /** Matches a full policy name or its trailing segments: "shop/db" matches "KubernetesNetworkPolicy/shop/db". */

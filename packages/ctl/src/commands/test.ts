@@ -5,7 +5,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
-import { manifestReader, storeReader } from "../flow/find-source.ts";
+import { policyReader } from "../flow/find-source.ts";
 import { namespaceOfEnds } from "../flow/kubectl-names.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
 import { readAnalysisState, requireEndpoints } from "../input/repository.ts";
@@ -59,9 +59,8 @@ export const testCommand: Command = withOutputFormat({
     const invalidSummary = summarizeInvalid(cluster.problems);
     if (invalidSummary !== undefined) throw inputError(`Cannot run the tests: ${invalidSummary}`);
     const explainer = explainerFor(cluster, await namespaceOfEnds(args, io));
-    const read = args.has("live") ? storeReader(io) : manifestReader(cluster);
-    const results: TestResult[] = [];
-    for (const test of file.tests) results.push(await runTest(test, explainer, read));
+    const read = policyReader(cluster, args, io);
+    const results = await Array.fromAsync(file.tests, (test) => runTest(test, explainer, read));
     const passed = results.filter((result) => result.passed).length;
     if (format === "text") {
       for (const result of results) await io.out.write(testText(result, io.out));

@@ -1,12 +1,14 @@
-import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
+import { getOrInsert } from "@bulrush/base";
+import type { Direction, FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
 import { DatastoreError } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import { isPolicyKind, KIND_BY_KEY, lookupKind } from "@bulrush/model";
 import type { NodeProblem } from "@bulrush/proto";
+import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { type RuleSource, sourcedRules, type PolicyManifest, positionOf } from "./rule-source.ts";
+import { type RuleSource, sourcedRules, policyIdOf, type PolicyManifest, positionOf } from "./rule-source.ts";
 
 /** Maximum number of isolating policies that are looked up. */
 const MAX_LOCATED = 10;
@@ -30,82 +32,48 @@ export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" |
   readonly hosts?: readonly Sourced<HostVerdict>[];
 }
 
-/** Looks up a policy's source resource by ID. Returns undefined if the policy is missing or cannot be read. */
-export type PolicyReader = (id: ResourceId) => Promise<PolicyManifest | undefined>;
+/** Looks up a policy by its ID. Returns undefined if the policy is missing or cannot be read. */
+export type PolicyReader = (policy: string) => Promise<PolicyManifest | undefined>;
 
-/** Returns a policy reader backed by manifests. The first definition of a duplicate policy wins. */
-export function manifestReader({ resources }: Pick<ClusterState, "resources">): PolicyReader {
-  return (id) => {
-    const found = resources.find(
-      ({ resource: { apiVersion, kind, metadata } }) =>
-        lookupKind(apiVersion, kind)?.apiVersion === id.apiVersion &&
-        kind === id.kind &&
-        metadata.name === id.name &&
-        (metadata.namespace ?? "") === id.namespace,
-    );
-    return Promise.resolve(found);
-  };
+/** Returns a reader of the manifests, of which the first duplicate wins, or with --live of the datastore. */
+export function policyReader({ resources }: ClusterState, args: Arguments, io: CommandIo): PolicyReader {
+  if (!args.has("live")) return async (policy) => resources.find((manifest) => policyIdOf(manifest) === policy);
+  const stored = new Map<string, ReturnType<PolicyReader>>();
+  return (policy) => getOrInsert(stored, policy, () => readStored(policy, io));
 }
 
-/**
- * Returns a function that reads a policy from the datastore. It ignores datastore errors, because the policy is needed
- * only to show where a rule is defined.
- */
-export function storeReader(io: CommandIo): PolicyReader {
-  return async (id) => {
-    try {
-      return await withWriter(io, (writer, signal) => writer.get(id, signal));
-    } catch (error) {
-      if (!(error instanceof DatastoreError)) throw error;
-      return undefined;
-    }
-  };
+/** Ignores datastore errors, because the policy is needed only to show where a rule is defined. */
+async function readStored(policy: string, io: CommandIo): Promise<PolicyManifest | undefined> {
+  const [kind = "", ...rest] = policy.split("/");
+  if (!isPolicyKind(kind)) return undefined;
+  const [name = "", namespace = ""] = rest.toReversed();
+  const id = { apiVersion: KIND_BY_KEY[kind].apiVersion, kind: KIND_BY_KEY[kind].kind, namespace, name };
+  try {
+    return await withWriter(io, (writer, signal) => writer.get(id, signal));
+  } catch (error) {
+    if (!(error instanceof DatastoreError)) throw error;
+    return undefined;
+  }
 }
 
-/** Adds the location of each deciding rule and isolating policy to the verdicts, reading each policy at most once. */
-export async function withSources(
-  verdicts: readonly FlowVerdict[],
-  read: PolicyReader,
-): Promise<readonly SourcedVerdict[]> {
-  const manifests = new Map<string, PolicyManifest | undefined>();
-  const manifestOf = async (policy: string): Promise<PolicyManifest | undefined> => {
-    const id = policyIdOf(policy);
-    if (id !== undefined && !manifests.has(policy)) manifests.set(policy, await read(id));
-    return manifests.get(policy);
-  };
-  const addSource = async <S extends SideVerdict | HostVerdict>(
-    side: S,
-    direction: "ingress" | "egress",
-  ): Promise<Sourced<S>> => {
+/** Adds the location of each deciding rule and isolating policy to a verdict. */
+export async function withSources(verdict: FlowVerdict, read: PolicyReader): Promise<SourcedVerdict> {
+  const locate = async <S extends SideVerdict | HostVerdict>(side: S, direction: Direction): Promise<Sourced<S>> => {
     const isolatedAt = [];
     for (const policy of side.isolatedBy?.slice(0, MAX_LOCATED) ?? []) {
-      const position = (await manifestOf(policy))?.source;
+      const position = (await read(policy))?.source;
       if (position !== undefined) isolatedAt.push({ policy, ...positionOf(position), field: "spec.podSelector" });
     }
-    const manifest = side.rule === null ? undefined : await manifestOf(side.policy);
+    const manifest = side.rule === null ? undefined : await read(side.policy);
     const rules = manifest === undefined ? [] : sourcedRules(manifest);
     const source = rules.find((candidate) => candidate.direction === direction && candidate.rule === side.rule)?.source;
     return { ...side, ...(source && { source }), ...(isolatedAt.length > 0 && { isolatedAt }) };
   };
-  const out: SourcedVerdict[] = [];
-  for (const { egress, ingress, hosts, ...rest } of verdicts) {
-    const hostVerdicts: Sourced<HostVerdict>[] = [];
-    for (const host of hosts ?? []) hostVerdicts.push(await addSource(host, host.direction));
-    out.push({
-      ...rest,
-      ...(egress !== undefined && { egress: await addSource(egress, "egress") }),
-      ...(ingress !== undefined && { ingress: await addSource(ingress, "ingress") }),
-      ...(hosts !== undefined && { hosts: hostVerdicts }),
-    });
-  }
-  return out;
-}
-
-/** Parses `kind/namespace/name` or `kind/name` into a policy's resource ID. Returns undefined for other text. */
-function policyIdOf(text: string): ResourceId | undefined {
-  const [kind = "", ...rest] = text.split("/");
-  if (!isPolicyKind(kind) || rest.length < 1 || rest.length > 2) return undefined;
-  const [name = "", namespace = ""] = rest.toReversed();
-  const facts = KIND_BY_KEY[kind];
-  return { apiVersion: facts.apiVersion, kind: facts.kind, namespace, name };
+  const { egress, ingress, hosts } = verdict;
+  return {
+    ...verdict,
+    ...(egress && { egress: await locate(egress, "egress") }),
+    ...(ingress && { ingress: await locate(ingress, "ingress") }),
+    ...(hosts && { hosts: await Array.fromAsync(hosts, (host) => locate(host, host.direction)) }),
+  };
 }

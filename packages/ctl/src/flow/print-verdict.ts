@@ -4,6 +4,7 @@ import {
   isKubernetesPolicy,
   policyName,
   type ExplainStep,
+  type FlowText,
   type HostVerdict,
   nodeEndsText,
   type Outcome,
@@ -52,16 +53,15 @@ function withoutDetails<S extends SideVerdict | HostVerdict>(side: S): object {
   return Object.fromEntries(Object.entries(side).filter(([name]) => !details.has(name)));
 }
 
-export interface FlowTitle {
-  readonly from: string;
-  readonly to: string;
-  /** Protocol and port of the flow, such as "TCP 80". */
-  readonly traffic: string;
+/** Formats a flow as "shop/web -> shop/db  TCP 5432". */
+export function flowText({ from, to, protocol, port }: FlowText): string {
+  const parts = [from, "->", to, "", String(protocol).toUpperCase(), port ?? ""];
+  return printable(parts.map(String).join(" ").trimEnd());
 }
 
 /** Formats a verdict as text, with the deciding rule on each side. `withSteps` adds every evaluation step. */
-export function verdictText(title: FlowTitle, verdict: SourcedVerdict, out: Output, withSteps: boolean): string {
-  const [policy, flow] = [styleVerdict(verdict.verdict, out), `${title.from} -> ${title.to}  ${title.traffic}`];
+export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Output, withSteps: boolean): string {
+  const [policy, flow] = [styleVerdict(verdict.verdict, out), flowText(title)];
   const blocked = printable(blockedPods(verdict).join(" and "));
   const lines = [
     isUnprotected(verdict)
@@ -74,8 +74,8 @@ export function verdictText(title: FlowTitle, verdict: SourcedVerdict, out: Outp
   for (const problem of verdict.problems ?? [])
     lines.push("", `${out.style("yellow", "warning:")} ${problemText(problem)}`);
   const sides = [
-    ["egress", title.from, verdict.egress],
-    ["ingress", title.to, verdict.ingress],
+    ["egress", String(title.from), verdict.egress],
+    ["ingress", String(title.to), verdict.ingress],
   ] as const;
   const hosts = verdict.hosts ?? [];
   for (const [direction, end, side] of sides) {

@@ -1,3 +1,4 @@
+import { policyIdText } from "@bulrush/calc";
 import { convertResources, mergesPeers, singleRulePolicy, type SourcePosition } from "@bulrush/convert";
 import {
   formatKey,
@@ -8,8 +9,7 @@ import {
   policyKeyOf,
   type Resource,
 } from "@bulrush/model";
-
-type Direction = "ingress" | "egress";
+import type { Direction } from "@bulrush/verdict";
 
 /** A policy resource before conversion, with its position in a manifest file if known. */
 export interface PolicyManifest {
@@ -36,6 +36,12 @@ export interface SourcedRule {
   readonly protocol: string;
   /** The rule's location. Undefined if an invalid policy's fail-closed rules cannot be mapped to the manifest. */
   readonly source: RuleSource | undefined;
+}
+
+/** Returns the ID of a policy, as verdicts and counters have it, or "" for another resource. */
+export function policyIdOf({ resource }: PolicyManifest): string {
+  const key = policyKeyOf(resource);
+  return key === undefined ? "" : policyIdText(key);
 }
 
 /** Returns the file and, if known, the line of a resource. */

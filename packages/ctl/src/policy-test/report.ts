@@ -1,8 +1,8 @@
 import { pluralize, printable } from "@bulrush/base";
 import { type FlowText, nodeEndsText } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
-import { sideLines, verdictRecord } from "../flow/print-verdict.ts";
-import { type FlowResult, MAX_SHOWN, type TestResult } from "./run-tests.ts";
+import { flowText, sideLines, verdictRecord } from "../flow/print-verdict.ts";
+import { type FlowResult, isFailed, MAX_SHOWN, type TestResult } from "./run-tests.ts";
 
 /** Formats a test result as a status line, followed by the expected and actual values of each failing flow. */
 export function testText({ test, passed, flows }: TestResult, out: Output): string {
@@ -20,9 +20,8 @@ export function summaryText(results: readonly TestResult[], out: Output): string
   const failed = results.length - passed;
   const flows = results.reduce((sum, result) => sum + result.flows.length, 0);
   const passedText = failed === 0 ? out.style("green", `${passed} passed`) : `${passed} passed`;
-  return `${pluralize(results.length, "test")}, ${pluralize(flows, "flow")}: ${passedText}, ${
-    failed === 0 ? "0 failed" : out.style("red", `${failed} failed`)
-  }\n`;
+  const failedText = failed === 0 ? "0 failed" : out.style("red", `${failed} failed`);
+  return `${pluralize(results.length, "test")}, ${pluralize(flows, "flow")}: ${passedText}, ${failedText}\n`;
 }
 
 /** Converts a test result to its JSON output form. */
@@ -88,15 +87,6 @@ function flowLines({ flow, error, verdict, differences }: FlowResult, out: Pick<
     for (const line of [...nodeEndsText(verdict), ...(verdict.notes ?? []).map((note) => `note: ${note}`)])
       lines.push(`  ${line}`);
   return lines;
-}
-
-function flowText({ from, to, protocol, port }: FlowText): string {
-  const parts = [from, "->", to, "", String(protocol).toUpperCase(), port ?? ""];
-  return printable(parts.map(String).join(" ").trimEnd());
-}
-
-function isFailed({ error, differences }: FlowResult): boolean {
-  return error !== undefined || differences.length > 0;
 }
 
 /** Quotes an attribute value. A parser would replace literal tabs and line breaks with spaces. */

@@ -40,31 +40,26 @@ export interface TestResult {
 
 /** Evaluates every flow of a test, expanding Services to backends. A flow that cannot be evaluated fails the test. */
 export async function runTest(test: PolicyTest, explainer: Explainer, read: PolicyReader): Promise<TestResult> {
-  const explained = new Set<FlowVerdict>();
-  const flows = test.flows.flatMap((flow): FlowResult[] => {
-    const targets = explainer.targets(flow);
-    return "problem" in targets ? [{ flow, error: targets.problem, differences: [] }] : targets.flows.map(evaluate);
-  });
-  function evaluate(flow: FlowText): FlowResult {
+  let explained = 0;
+  async function evaluate(flow: FlowText): Promise<FlowResult> {
     const parsed = parseFlow(flow, explainer.ends);
     if ("problem" in parsed) return { flow, error: parsed.problem, differences: [] };
     const verdict = explainer.explain(parsed.flow, test.staged !== undefined);
     const differences = differencesOf(test, verdict);
-    if (differences.length === 0 || explained.size >= MAX_SHOWN) return { flow, verdict, differences };
-    const full = explainer.explain(parsed.flow, true);
-    explained.add(full);
-    return { flow, verdict: full, differences };
+    if (differences.length === 0 || ++explained > MAX_SHOWN) return { flow, verdict, differences };
+    return { flow, verdict: await withSources(explainer.explain(parsed.flow, true), read), differences };
   }
-  const sourced = await withSources([...explained], read);
-  const located = new Map([...explained].map((verdict, i) => [verdict, sourced[i]]));
-  return {
-    test,
-    passed: flows.every(({ error, differences }) => error === undefined && differences.length === 0),
-    flows: flows.map((result) => {
-      const verdict = result.verdict && located.get(result.verdict);
-      return verdict === undefined ? result : { ...result, verdict };
-    }),
-  };
+  const flows: FlowResult[] = [];
+  for (const flow of test.flows) {
+    const targets = explainer.targets(flow);
+    if ("problem" in targets) flows.push({ flow, error: targets.problem, differences: [] });
+    else for (const target of targets.flows) flows.push(await evaluate(target));
+  }
+  return { test, passed: !flows.some(isFailed), flows };
+}
+
+export function isFailed({ error, differences }: FlowResult): boolean {
+  return error !== undefined || differences.length > 0;
 }
 
 function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
@@ -80,11 +75,7 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
     // denying side for deny, or any side for allow.
     const deciding = sides.filter((side) => side.verdict === verdict.verdict);
     if (!deciding.some((side) => isDecidedBy(by, test.expect, side)))
-      out.push({
-        field: "by",
-        expected: by,
-        actual: deciding.map(deciderText).join(" and ") || "no known endpoint",
-      });
+      out.push({ field: "by", expected: by, actual: deciding.map(deciderText).join(" and ") || "no known endpoint" });
   }
   for (const direction of ["egress", "ingress"] as const) {
     if (test[direction] === undefined) continue;
