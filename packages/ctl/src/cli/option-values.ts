@@ -2,13 +2,19 @@ import { parseDurationNs } from "@bulrush/base";
 import { usageError } from "../errors.ts";
 import type { Arguments, OptionSpec } from "./command.ts";
 
-/** Returns the value of a numeric option, or `fallback`. Throws CTL_USAGE unless it is a positive integer. */
-export function positiveInteger(args: Arguments, name: string, fallback: number): number {
-  const text = args.get(name) ?? String(fallback);
-  const number = Number(text);
-  if (!/^\d+$/.test(text) || number < 1 || !Number.isSafeInteger(number))
-    throw usageError(`Invalid --${name} "${text}": expected a positive integer`);
-  return number;
+/** Returns the value of a numeric option, or `fallback`. Throws CTL_USAGE if it is invalid, or if there is neither. */
+export function wholeNumber(args: Arguments, name: string, min: number, fallback?: number): number {
+  if (fallback !== undefined && !args.has(name)) return fallback;
+  const text = args.required(name);
+  if (/^\d{1,15}$/.test(text) && Number(text) >= min) return Number(text);
+  throw usageError(`--${name} ${text} is not a whole number of at least ${min}`);
+}
+
+/** Returns the value of an option as one of its choices. Throws CTL_USAGE if it is none of them. */
+export function parseChoice<Choice extends string>(name: string, text: string, choices: readonly Choice[]): Choice {
+  const choice = choices.find((each) => each === text);
+  if (choice === undefined) throw usageError(`--${name} ${text} is not one of ${choices.join(", ")}`);
+  return choice;
 }
 
 /** Parses a value of --port. Throws CTL_USAGE unless it is an integer from 0 to 65535. */

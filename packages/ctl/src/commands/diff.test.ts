@@ -235,7 +235,7 @@ test("diff rejects missing options, conflicting options and missing files", asyn
     [["--live", "--against", SHOP, "-f", SHOP], /Specify the baseline/],
     [["--against", SHOP], /No change specified/],
     [["--against", SHOP, "--prune", "-f", SHOP, "--delete", POLICY], /--prune already deletes/],
-    [["--against", SHOP, "-f", SHOP, "--max-flows", "many"], /Invalid --max-flows "many"/],
+    [["--against", SHOP, "-f", SHOP, "--max-flows", "many"], /--max-flows many is not a whole number/],
     [["--against", join(root, "none"), "-f", SHOP], /none/],
   ];
   for (const [argv, err] of rows) {

@@ -2,7 +2,7 @@ import { type Comparison, compareStates } from "@bulrush/analysis/diff";
 import { listStoredPolicies } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { positiveInteger } from "../cli/option-values.ts";
+import { wholeNumber } from "../cli/option-values.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { comparisonMarkdown, replayMarkdown } from "../diff/markdown.ts";
 import { comparisonText } from "../diff/print.ts";
@@ -71,7 +71,7 @@ export const diff: Command = withOutputFormat({
 });
 
 async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[number]): Promise<number> {
-  const maxFlows = positiveInteger(args, "max-flows", DEFAULT_MAX_FLOWS);
+  const maxFlows = wholeNumber(args, "max-flows", 1, DEFAULT_MAX_FLOWS);
   const { before, after: applied, incomplete: omitted, unevaluated } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
   const replay = await replayRecord(before, after, args, io);

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { systemClock } from "@bulrush/base";
 import { CLUSTER_INFORMATION_ID, clusterInformationSpec, ensureInitialized } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
+import { parseChoice } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
 import { convertLegacyData } from "../install/convert-legacy.ts";
 import type { SecretGroup, SecretOptions } from "../install/secrets.ts";
@@ -71,11 +72,7 @@ export const initialize: Command = {
 };
 
 function secretsOf(args: Arguments): SecretOptions {
-  const groups = args.all("generate").map((name) => {
-    const group = SECRET_GROUPS.find((each) => each === name);
-    if (group === undefined) throw usageError(`--generate is "${name}", expected one of ${SECRET_GROUPS.join(", ")}`);
-    return group;
-  });
+  const groups = args.all("generate").map((name) => parseChoice("generate", name, SECRET_GROUPS));
   if (args.has("register") && groups.length === 0) throw usageError("--register requires --generate");
   return {
     groups,

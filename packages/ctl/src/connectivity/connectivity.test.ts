@@ -95,7 +95,7 @@ test("connectivity fails instead of printing an empty or partial result as if it
     [["-f", SHOP, "--max-connections", "2"], 1, /incomplete: the limit of 2 connections/],
     [["-f", SHOP, "-f", "-"], 1, /incomplete: 1 resource failed validation/],
     [["-f", SHOP, "-n", "shop", "-A"], 2, /mutually exclusive/],
-    [["-f", SHOP, "--group-by", "pod"], 2, /Invalid --group-by/],
+    [["-f", SHOP, "--group-by", "pod"], 2, /--group-by pod is not one of/],
   ];
   for (const [argv, code, err] of rows) {
     const result = await runCli(["connectivity", ...argv], 'kind: "open\n');

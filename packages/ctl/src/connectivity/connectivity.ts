@@ -6,7 +6,7 @@ import type { Explainer } from "@bulrush/verdict";
 import { isBlocking, type PodResource, validateResource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { positiveInteger } from "../cli/option-values.ts";
+import { parseChoice, wholeNumber } from "../cli/option-values.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
 import { analysisInput, readSelectedState, STATE_OPTIONS } from "../input/cluster-state.ts";
@@ -97,8 +97,7 @@ function parseOptions(args: Arguments): ConnectivityOptions {
   if (args.has("namespace") && args.has("all-namespaces")) throw usageError("-n and -A are mutually exclusive");
   const [from, to, unit = "workload"] = [args.get("from"), args.get("to"), args.get("group-by")];
   if (args.all("from").length > 1 || args.all("to").length > 1) throw usageError("--from and --to cannot be repeated");
-  const groupBy = GROUPINGS.find((name) => name === unit);
-  if (groupBy === undefined) throw usageError(`Invalid --group-by "${unit}": expected ${GROUPINGS.join(", ")}`);
+  const groupBy = parseChoice("group-by", unit, GROUPINGS);
   if (groupBy === "other-namespaces" && !args.has("namespace"))
     throw usageError("--group-by other-namespaces needs -n");
   return {
@@ -106,8 +105,8 @@ function parseOptions(args: Arguments): ConnectivityOptions {
     ...(args.has("namespace") && { namespaces: args.all("namespace") }),
     ...(from !== undefined && { from }),
     ...(to !== undefined && { to }),
-    maxSteps: positiveInteger(args, "max-steps", CONNECTIVITY_LIMITS.maxSteps),
-    maxConnections: positiveInteger(args, "max-connections", CONNECTIVITY_LIMITS.maxConnections),
+    maxSteps: wholeNumber(args, "max-steps", 1, CONNECTIVITY_LIMITS.maxSteps),
+    maxConnections: wholeNumber(args, "max-connections", 1, CONNECTIVITY_LIMITS.maxConnections),
   };
 }
 

@@ -9,6 +9,7 @@ import { create } from "tar";
 import { programVersion } from "@bulrush/base/version";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { wholeNumber } from "../cli/option-values.ts";
 import { AGENT_PODS, listPods, MANAGER_PODS } from "../cluster/installation.ts";
 import { checkNodeName, nodeOf } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
@@ -52,8 +53,7 @@ export const diagnostics: Command = {
     const createdAt = new Date().toISOString();
     const [file = `${ROOT}-${createdAt.replaceAll(/[-:]|\.\d+/g, "")}.tar.gz`, extra] = args.positionals;
     if (extra !== undefined) throw usageError(`Unexpected argument "${extra}"`);
-    const maxNodes = args.get("max-nodes") ?? String(DEFAULT_MAX_NODES);
-    if (!/^\d{1,4}$/.test(maxNodes)) throw usageError(`--max-nodes ${maxNodes} is not a number from 0 to 9999`);
+    const maxNodes = wholeNumber(args, "max-nodes", 0, DEFAULT_MAX_NODES);
     for (const node of args.all("node")) checkNodeName(node);
     const typhas = await findTyphas(args, io);
     await writeFile(file, "", { flag: "wx", mode: 0o600 }).catch((error: unknown) => {
@@ -62,7 +62,7 @@ export const diagnostics: Command = {
     const directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
     try {
       const bundle = new Bundle(join(directory, ROOT), io);
-      const nodes = await collect(bundle, typhas, Number(maxNodes), args, io);
+      const nodes = await collect(bundle, typhas, maxNodes, args, io);
       const { failures } = bundle;
       const summary = { createdAt, bulrushctl: programVersion(), runtime: process.version, nodes, failures };
       await bundle.write("summary.json", summary);

@@ -9,7 +9,7 @@ import {
   type RecordedFlow,
 } from "@bulrush/proto/flows";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
-import { parsePortOption } from "../cli/option-values.ts";
+import { parseChoice, parsePortOption } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
 import { qualifiedEnd } from "../flow/kubectl-names.ts";
 
@@ -60,9 +60,7 @@ export function flowFilter(args: Arguments, defaultNamespace: string | undefined
       throw usageError(`--${name} cannot be repeated`);
   const ports = args.all("port").map(parsePortOption);
   const [node, policy] = [args.get("node"), args.get("policy")];
-  const verdict = VERDICTS.find((name) => name === args.get("verdict"));
-  if (args.has("verdict") && verdict === undefined)
-    throw usageError(`--verdict ${args.get("verdict")} is not one of ${VERDICTS.join(", ")}`);
+  const [verdict] = args.all("verdict").map((text) => parseChoice("verdict", text, VERDICTS));
   const selected = args.has("all-namespaces") ? undefined : (args.get("namespace") ?? defaultNamespace);
   const peers = Object.entries(ENDS).flatMap(([option, ends]) =>
     args.all(option).map((text) => ({ ends, ...peerFilter(text, selected) })),

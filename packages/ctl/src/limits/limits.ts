@@ -13,6 +13,7 @@ import { reportWarnings } from "../cli/report.ts";
 import { ADMIN_OPTIONS, anyTypha } from "../fleet/admin-client.ts";
 import { namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, Command } from "../cli/command.ts";
+import { wholeNumber } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { readFleetLimits, SET_OPTIONS, setLimits } from "./set-limits.ts";
@@ -105,16 +106,16 @@ export const limits: Command = withOutputFormat({
 });
 
 function readInputs(args: Arguments, live: ForecastInputs | undefined): ForecastInputs {
-  const nodes = parseCount(args, "nodes", 0, live?.nodes);
+  const nodes = wholeNumber(args, "nodes", 0, live?.nodes);
   // The current connections do not apply to a cluster of a different size.
   const current = nodes === live?.nodes && !args.has("syncer-types") ? live.connections : undefined;
-  const connections = args.has("connections") ? parseCount(args, "connections", 0) : current;
+  const connections = args.has("connections") ? wholeNumber(args, "connections", 0) : current;
   return {
-    typhas: parseCount(args, "typhas", 0, live?.typhas),
+    typhas: wholeNumber(args, "typhas", 0, live?.typhas),
     nodes,
-    syncerTypes: parseCount(args, "syncer-types", 1, live?.syncerTypes ?? 1),
-    lower: parseCount(args, "lower", 1, live?.lower ?? DEFAULT_LIMITS.lower),
-    upper: parseCount(args, "upper", 1, live?.upper ?? DEFAULT_LIMITS.upper),
+    syncerTypes: wholeNumber(args, "syncer-types", 1, live?.syncerTypes ?? 1),
+    lower: wholeNumber(args, "lower", 1, live?.lower ?? DEFAULT_LIMITS.lower),
+    upper: wholeNumber(args, "upper", 1, live?.upper ?? DEFAULT_LIMITS.upper),
     ...(live?.rebalancing === false && { rebalancing: false }),
     ...(connections !== undefined && { connections }),
   };
@@ -127,14 +128,6 @@ function formatRecommendation(sizing: Sizing | undefined): string {
   const { typhas, lower, upper } = sizing;
   const rule = "This survives the loss of one Typha, with at most 200 nodes on each remaining replica.";
   return `\nRecommended: ${typhas} replicas, bounds ${lower} to ${upper}.\n${rule}\nHelm values: ${flags.join(" ")}\n`;
-}
-
-function parseCount(args: Arguments, name: string, min: number, defaultValue?: number): number {
-  const text = defaultValue === undefined ? args.required(name) : args.get(name);
-  if (text === undefined) return defaultValue ?? 0;
-  const count = /^\d{1,9}$/.test(text) ? Number(text) : Number.NaN;
-  if (!(count >= min)) throw usageError(`--${name} ${text} is not a whole number of at least ${min}`);
-  return count;
 }
 
 function formatForecast(

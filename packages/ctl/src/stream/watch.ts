@@ -4,7 +4,7 @@ import { SYNC_PORT, SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { addressServers, createSyncClient, type SyncClientState, tlsFromParameters } from "@bulrush/sync-client";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
+import { parseChoice, timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { inputError, usageError } from "../errors.ts";
 import { formatJson } from "../output/json.ts";
@@ -59,7 +59,7 @@ export const watch: Command = withOutputFormat({
     const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
     const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
     if (timeoutMs === 0) throw usageError("--timeout 0 is not a number of seconds in which a stream can sync");
-    const syncer = syncerOf(args);
+    const syncer = parseChoice("syncer", args.required("syncer"), SYNCER_TYPES);
     if (args.has("scoped") && syncer !== "felix") throw usageError("--scoped requires --syncer felix");
     // A node's token does not grant the full felix stream.
     const isNode = tokenFile !== undefined || args.has("scoped");
@@ -121,11 +121,4 @@ function createErrorReporter(io: CommandIo): (state: SyncClientState) => void {
     lastReported = lastError.message;
     reportWarnings([lastError.message], io).catch(() => {});
   };
-}
-
-function syncerOf(args: Arguments): SyncerType {
-  const text = args.required("syncer");
-  const syncer = SYNCER_TYPES.find((type) => type === text);
-  if (syncer === undefined) throw usageError(`--syncer ${text} is not one of ${SYNCER_TYPES.join(", ")}`);
-  return syncer;
 }
