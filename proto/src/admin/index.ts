@@ -13,6 +13,7 @@ export {
 export { type PolicyStatus, RolloutAssessment } from "./assess-rollout.ts";
 export { connectionLimit, limitOf, toleratedDifference } from "./connection-limit.ts";
 export { type FleetLimits, fleetLimits } from "./fleet-limits.ts";
+export { error as errorProblem } from "./fleet-problem.ts";
 export { type ForecastInputs, forecastLimit, forecastMoves } from "./limit-forecast.ts";
 export {
   DEFAULT_LIMITS,

@@ -83,20 +83,14 @@ function statusText(status: string | undefined, out: Output): string {
 /** Formats an endpoint's tiers and policies for one direction, followed by the handling of unmatched traffic. */
 function formatPolicyChain({ tiers, profiles }: EndpointReport, direction: "ingress" | "egress"): string {
   const used = tiers.filter((tier) => tier[direction].length > 0);
-  const parts = used.map(({ end, name, stage, ...lists }) => {
-    const enforced = lists[direction].some((policy) => !policy.startsWith("Staged"));
-    const defaultActionText =
-      !enforced || stage === "untracked" || stage === "pre-dnat"
-        ? ""
-        : end === "Pass"
-          ? ", then passes"
-          : ", then denies";
-    return `${stage === "normal" ? "" : `${stage} `}tier ${name} (${lists[direction].join(", ")}${defaultActionText})`;
+  const enforced = used.filter((tier) => tier[direction].some((policy) => !policy.startsWith("Staged")));
+  const parts = used.map((tier) => {
+    const { end, name, stage } = tier;
+    const hasDefault = enforced.includes(tier) && stage !== "untracked" && stage !== "pre-dnat";
+    const ending = hasDefault ? `, then ${end === "Pass" ? "passes" : "denies"}` : "";
+    return `${stage === "normal" ? "" : `${stage} `}tier ${name} (${tier[direction].join(", ")}${ending})`;
   });
-  const denies = used.some(
-    ({ end, stage, ...lists }) =>
-      stage === "normal" && end === "Deny" && lists[direction].some((policy) => !policy.startsWith("Staged")),
-  );
+  const denies = enforced.some(({ end, stage }) => stage === "normal" && end === "Deny");
   const rest = profiles.length === 0 ? "no profile: unmatched traffic is denied" : `profiles ${profiles.join(", ")}`;
   const all = denies ? parts : [...(parts.length === 0 ? ["no policy"] : parts), rest];
   return printable(all.join("; "));

@@ -5,9 +5,9 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { Command } from "../cli/command.ts";
 import { parseAssignments } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
-import { createSyncedGraph } from "../input/graph.ts";
 import { agentConfigFor } from "../input/graph-config.ts";
 import { FILE_OPTION, readManifestPaths, requiredPaths } from "../input/manifests.ts";
+import { StreamedHost } from "../input/streamed-host.ts";
 
 export const render: Command = {
   usage: ["render -f PATH --hostname HOST [--set NAME=VALUE]..."],
@@ -36,15 +36,13 @@ export const render: Command = {
     const hostname = args.required("hostname");
     const settings = parseAssignments(args.all("set"), "--set", "NAME=VALUE");
     const { updates } = await readManifestPaths(paths, io);
-    const { values, graph, errors, warnings } = agentConfigFor(updates, hostname, settings);
+    const { values, errors, warnings } = agentConfigFor(updates, hostname, settings);
     if (errors.length > 0)
       throw usageError(`An agent would not start: ${errors.map(({ message }) => message).join("; ")}`);
     for (const { message } of warnings) await io.err.write(`Warning: ${message}\n`);
-    const messages: ToDataplane[] = [];
-    const sink = (message: CalcMessage): void => {
-      if (message.msg !== "DatastoreNotReady") messages.push(message);
-    };
-    createSyncedGraph(updates, hostname, sink, graph);
+    const host = new StreamedHost(hostname, settings);
+    host.onUpdates(updates);
+    const messages = host.setInSync().filter((message) => message.msg !== "DatastoreNotReady");
     for (const table of renderRuleset(messages, dataplaneConfig(values))) await io.out.write(formatRuleset(table));
     return 0;
   },

@@ -1,9 +1,9 @@
-import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { hash, randomBytes, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream/promises";
-import { messageOf, readAtMost } from "@bulrush/base";
+import { messageOf, readAtMost, tryParseJson } from "@bulrush/base";
 import { CONSOLE_TOKEN_KEY, ROUTES } from "@bulrush/proto/admin";
 import { inputError } from "../errors.ts";
 import type { AdminClient } from "../fleet/admin-client.ts";
@@ -59,26 +59,22 @@ async function handle(
   if (request.method !== "GET" && !isFlowQuery)
     return sendError(response, 405, "The console only sends GET requests and flow queries");
   if (pathname === SIGN_IN_PATH) {
-    const policy = `default-src 'none'; script-src 'sha256-${sha256(SIGN_IN_SCRIPT).toString("base64")}'; frame-ancestors 'none'`;
+    const policy = `default-src 'none'; script-src 'sha256-${hash("sha256", SIGN_IN_SCRIPT, "base64")}'; frame-ancestors 'none'`;
     response.writeHead(200, { "content-type": "text/html", "content-security-policy": policy });
     response.end(`<!doctype html><title>Bulrush</title><script>${SIGN_IN_SCRIPT}</script>`);
     return;
   }
-  const hasKey = timingSafeEqual(sha256(request.headers.authorization ?? ""), sha256(`Bearer ${key}`));
+  const digest = (text = ""): Buffer => hash("sha256", text, "buffer");
+  const hasKey = timingSafeEqual(digest(request.headers.authorization), digest(`Bearer ${key}`));
   if (!hasKey && !isStaticFile(pathname))
     return sendError(response, 401, "Open the address that bulrushctl console printed");
-  const body = isFlowQuery ? await readJson(request).catch(() => undefined) : undefined;
+  const body = isFlowQuery ? tryParseJson((await readAtMost(request, MAX_QUERY_BYTES))?.toString() ?? "") : undefined;
   if (isFlowQuery && body === undefined)
     return sendError(response, 400, "The flow query must be JSON of at most 64 KiB");
   const upstream = await manager.open(pathname + search, body);
   const headers = Object.entries(upstream.headers).filter(([name]) => !HOP_BY_HOP.has(name));
   response.writeHead(upstream.statusCode ?? 502, Object.fromEntries(headers));
   await pipeline(upstream, response);
-}
-
-async function readJson(request: IncomingMessage): Promise<unknown> {
-  const body = await readAtMost(request, MAX_QUERY_BYTES);
-  return body && JSON.parse(body.toString("utf8"));
 }
 
 /**
@@ -88,10 +84,6 @@ function isStaticFile(pathname: string): boolean {
   return (
     pathname === "/" || /^\/(?!api\/)(?:[\w-]+\/)*[\w.-]+\.(?:html|js|css|map|svg|png|ico|woff2|txt)$/i.test(pathname)
   );
-}
-
-function sha256(text: string): Buffer {
-  return createHash("sha256").update(text).digest();
 }
 
 function sendError(response: ServerResponse, status: number, error: string): void {

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -40,19 +40,17 @@ export const consoleCommand: Command = {
 
     const stopped = new Promise((resolve) => STOP_SIGNALS.forEach((signal) => process.once(signal, resolve)));
     const { server, signInUrl } = await startConsoleProxy(manager, port);
-    let directory: string | undefined;
     try {
-      directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
+      await using directory = await mkdtempDisposable(join(tmpdir(), "bulrushctl-"));
       await io.err.write(`Serving the console of ${manager.url}. Press Ctrl-C to stop. Sign in at:\n`);
       await io.err.flush();
       await io.out.write(`${signInUrl}\n`);
       await io.out.flush();
-      if (!args.has("no-browser")) await openBrowser(signInUrl, directory);
+      if (!args.has("no-browser")) await openBrowser(signInUrl, directory.path);
       await stopped;
       return 0;
     } finally {
       server.close().closeAllConnections();
-      if (directory !== undefined) await rm(directory, { recursive: true, force: true });
     }
   },
 };

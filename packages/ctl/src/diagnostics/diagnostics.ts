@@ -1,5 +1,5 @@
 import { createWriteStream } from "node:fs";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -59,22 +59,20 @@ export const diagnostics: Command = {
     await writeFile(file, "", { flag: "wx", mode: 0o600 }).catch((error: unknown) => {
       throw inputError(`Cannot create ${file}: ${messageOf(error)}`, error);
     });
-    const directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
+    await using directory = await mkdtempDisposable(join(tmpdir(), "bulrushctl-"));
     try {
-      const bundle = new Bundle(join(directory, ROOT), io);
+      const bundle = new Bundle(join(directory.path, ROOT), io);
       const nodes = await collect(bundle, typhas, maxNodes, args, io);
       const { failures } = bundle;
       const summary = { createdAt, bulrushctl: programVersion(), runtime: process.version, nodes, failures };
       await bundle.write("summary.json", summary);
-      await pipeline(create({ cwd: directory, gzip: true, portable: true }, [ROOT]), createWriteStream(file));
+      await pipeline(create({ cwd: directory.path, gzip: true, portable: true }, [ROOT]), createWriteStream(file));
       const missing = failures.length === 0 ? "" : `; ${failures.length} could not be collected (see summary.json)`;
       await io.out.write(`Wrote ${file} with ${bundle.files} files${missing}\n`);
       return 0;
     } catch (error) {
       await rm(file, { force: true });
       throw error;
-    } finally {
-      await rm(directory, { recursive: true, force: true });
     }
   },
 };

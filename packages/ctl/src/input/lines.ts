@@ -1,4 +1,5 @@
 import { createReadStream } from "node:fs";
+import { StringDecoder } from "node:string_decoder";
 import { messageOf } from "@bulrush/base";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
@@ -28,18 +29,14 @@ export async function* readLines(path: string, io: CommandIo): AsyncGenerator<In
 
 /** Yields the lines of a stream. Throws if one is longer than {@link MAX_LINE_BYTES}. */
 async function* splitLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  let rest: Buffer<ArrayBufferLike> = Buffer.alloc(0);
+  const decoder = new StringDecoder();
+  let rest = "";
   for await (const chunk of source) {
-    let start = 0;
-    const bytes = Buffer.from(chunk);
-    for (let end = bytes.indexOf(10); end >= 0; end = bytes.indexOf(10, start)) {
-      const line = bytes.subarray(start, end);
-      yield (rest.length === 0 ? line : Buffer.concat([rest, line])).toString("utf8").replace(/\r$/, "");
-      rest = Buffer.alloc(0);
-      start = end + 1;
-    }
-    rest = rest.length === 0 ? bytes.subarray(start) : Buffer.concat([rest, bytes.subarray(start)]);
+    const lines = decoder.write(chunk).split("\n");
+    lines[0] = rest + lines[0];
+    rest = lines.pop() ?? "";
+    for (const line of lines) yield line.replace(/\r$/, "");
     if (rest.length > MAX_LINE_BYTES) throw new Error(`A line is longer than ${MAX_LINE_BYTES} bytes`);
   }
-  if (rest.length > 0) yield rest.toString("utf8");
+  yield rest + decoder.end();
 }

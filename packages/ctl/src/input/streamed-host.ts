@@ -1,7 +1,6 @@
 import { setOrDelete } from "@bulrush/base";
-import type { CalcGraph, CalcMessage } from "@bulrush/calc";
+import { CalcGraph, type CalcMessage } from "@bulrush/calc";
 import { type SyncerCallbacks, type SyncStatus, type Update, updateInEffect } from "@bulrush/model";
-import { createSyncedGraph } from "./graph.ts";
 import { agentConfigFor } from "./graph-config.ts";
 
 /**
@@ -12,22 +11,22 @@ import { agentConfigFor } from "./graph-config.ts";
  */
 export class StreamedHost implements SyncerCallbacks {
   readonly #hostname: string;
+  readonly #settings: ReadonlyMap<string, string> | undefined;
   readonly #buffered = new Map<string, Update>();
   #graph: CalcGraph | undefined;
   readonly #sent: CalcMessage[] = [];
 
-  constructor(hostname: string) {
+  /** @param settings Overrides of the agent's settings, by name. */
+  constructor(hostname: string, settings?: ReadonlyMap<string, string>) {
+    this.#settings = settings;
     this.#hostname = hostname;
   }
 
   onUpdates(received: readonly Update[]): void {
     const updates = received.map((update) => updateInEffect(update, Date.now()));
-    if (this.#graph !== undefined) {
-      this.#graph.onUpdates(updates);
-      return;
-    }
-    for (const update of updates)
-      setOrDelete(this.#buffered, update.path, update.value === undefined ? undefined : update);
+    if (this.#graph !== undefined) this.#graph.onUpdates(updates);
+    else
+      for (const each of updates) setOrDelete(this.#buffered, each.path, each.value === undefined ? undefined : each);
   }
 
   onStatusUpdated(status: SyncStatus): void {
@@ -42,9 +41,16 @@ export class StreamedHost implements SyncerCallbacks {
     if (this.#graph === undefined) {
       const updates = [...this.#buffered.values()];
       this.#buffered.clear();
-      const config = agentConfigFor(updates, this.#hostname).graph;
-      this.#graph = createSyncedGraph(updates, this.#hostname, (message) => void this.#sent.push(message), config);
-    } else this.#graph.onStatusUpdated("in-sync");
+      const config = agentConfigFor(updates, this.#hostname, this.#settings).graph;
+      this.#graph = new CalcGraph({
+        hostname: this.#hostname,
+        config,
+        sink: (message) => void this.#sent.push(message),
+      });
+      this.#graph.onStatusUpdated("resync");
+      this.#graph.onUpdates(updates);
+    }
+    this.#graph.onStatusUpdated("in-sync");
     return this.flush();
   }
 

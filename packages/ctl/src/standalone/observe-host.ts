@@ -1,8 +1,8 @@
 /** `status` and `wait` for a standalone host. Everything that they say comes from one report of its agent. */
 import { isDeepStrictEqual } from "node:util";
-import { messageOf, printable, pushAll, sleep, systemClock } from "@bulrush/base";
+import { formatList, messageOf, printable, pushAll, sleep, systemClock } from "@bulrush/base";
 import type { KeyDigest, StandaloneReport } from "@bulrush/dataplane";
-import { type ComparedKV, type FleetProblem, unconfirmedChanges } from "@bulrush/proto/admin";
+import { type ComparedKV, errorProblem, type FleetProblem, unconfirmedChanges } from "@bulrush/proto/admin";
 import { queryAgent } from "../agent/agent-client.ts";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
@@ -49,8 +49,7 @@ export function awaitHealthyHost(
 
 async function observeHost(args: Arguments, expected: ExpectedKeys | undefined): Promise<HostView> {
   const unreachable = (message: string, remedy: string): HostView => {
-    const problem = { severity: "error", kind: "AgentUnreachable", subject: "agent", message, remedy } as const;
-    return { healthy: false, host: null, problems: [problem] };
+    return { healthy: false, host: null, problems: [errorProblem("AgentUnreachable", "agent", message, remedy)] };
   };
   let report: StandaloneReport | null;
   try {
@@ -91,8 +90,7 @@ export function differingKeys(keys: Readonly<Record<string, KeyDigest>>, { kvs, 
 function assessHost(host: StandaloneReport, differing: readonly string[], nowMs: number): FleetProblem[] {
   const { directory, hostname } = host;
   const problems = host.problems.map((problem): FleetProblem => ({ severity: "error", ...problem }));
-  const add = (kind: string, subject: string, message: string, remedy: string) =>
-    problems.push({ severity: "error", kind, subject, message, remedy });
+  const add = (...problem: Parameters<typeof errorProblem>) => problems.push(errorProblem(...problem));
   if (host.unapplied !== undefined)
     add(
       "AgentNotInSync",
@@ -101,13 +99,8 @@ function assessHost(host: StandaloneReport, differing: readonly string[], nowMs:
       "If this lasts, see the agent's log: journalctl -u bulrush-agent",
     );
   if (differing.length > 0) {
-    const named = `${differing.slice(0, MAX_NAMED_KEYS).join(", ")}${differing.length > MAX_NAMED_KEYS ? " and more" : ""}`;
-    add(
-      "ManifestsDiffer",
-      directory,
-      `What the agent has read from ${directory} differs in ${named}`,
-      "Copy the manifests to that directory, or run bulrushctl apply",
-    );
+    const message = `What the agent has read from ${directory} differs in ${formatList(differing, MAX_NAMED_KEYS)}`;
+    add("ManifestsDiffer", directory, message, "Copy the manifests to that directory, or run bulrushctl apply");
   }
   for (const { policy, reason } of host.rejected)
     add("PolicyFailedClosed", policy, `${policy} failed closed: ${reason}`, "Correct the policy");

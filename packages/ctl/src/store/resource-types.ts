@@ -44,9 +44,7 @@ export function hasCategory(text: string): boolean {
  * @throws CtlError CTL_USAGE for an unknown kind, suggesting the closest name.
  */
 export function parseTypes(text: string): readonly KindInfo[] {
-  return (
-    CATEGORIES.get(text) ?? [...new Set(text.split(",").flatMap((name) => CATEGORIES.get(name) ?? parseType(name)))]
-  );
+  return [...new Set(text.split(",").flatMap((name) => CATEGORIES.get(name) ?? parseType(name)))];
 }
 
 /** Rewrites kubectl's `KIND/NAME...` as `KIND NAME...`. Throws CTL_USAGE if the kinds differ. */
