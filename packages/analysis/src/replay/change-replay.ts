@@ -90,108 +90,90 @@ export function replayChange(
   namespace?: string,
 ): ReplayResult {
   const baseline = new Replayer(before, { namespace });
-  const changed = [...changedScopes(before.updates, after.updates), ...changedScopes(after.updates, before.updates)];
-  return new ChangeReplay(baseline, new Replayer(after, { baseline, namespace }), new Set(changed)).run(flows);
+  const scopes = [...changedScopes(before.updates, after.updates), ...changedScopes(after.updates, before.updates)];
+  const change = { before: baseline, after: new Replayer(after, { baseline, namespace }), scopes: new Set(scopes) };
+  // A node's flows count for nothing at a pod that it is known not to have run.
+  const allowed = flows.filter(
+    (flow) => flow.decision.verdict === "allow" && !(flow.unverified && localEnd(flow).kind === "unknown"),
+  );
+  const connections = Map.groupBy(allowed, (flow) => connectionKey(peerName(flow.source), flow));
+  const traffic = realTraffic(flows);
+  const [broken, unknown]: [BrokenConnection[], BrokenConnection[]] = [[], []];
+  let [alreadyDenied, neverConnected] = [0, 0];
+  for (const recorded of connections.values()) {
+    const isFutile = !recorded.some((flow) => traffic.has(flow));
+    const siblings = recorded.filter((flow) => isFutile || traffic.has(flow));
+    const findings = siblings.map((flow) => {
+      const variants = labelVariants(flow).map((each) =>
+        compare(change, each, () => otherEndOf(each, siblings, connections)),
+      );
+      const [worst] = variants.sort((a, b) => OUTCOMES.indexOf(a.outcome) - OUTCOMES.indexOf(b.outcome));
+      return { flow, ...(worst as Finding) };
+    });
+    const byOutcome = Object.groupBy(findings, ({ outcome }) => outcome);
+    if (isFutile && (byOutcome.broken || byOutcome.unknown)) neverConnected++;
+    else if (byOutcome.broken) broken.push(summarize(byOutcome.broken));
+    else if (byOutcome.unknown) unknown.push(summarize(byOutcome.unknown));
+    else if (byOutcome["already-denied"]) alreadyDenied++;
+  }
+  for (const list of [broken, unknown])
+    list.sort((a, b) => Math.sign(b.answered) - Math.sign(a.answered) || b.count - a.count || b.lastMs - a.lastMs);
+  return { broken, unknown, replayed: connections.size, alreadyDenied, neverConnected };
 }
 
-/** Implements {@link replayChange}. */
-class ChangeReplay {
-  readonly #before: Replayer;
-  readonly #after: Replayer;
-  readonly #changed: ReadonlySet<string>;
-  /** The allowed flows of both ends, by {@link connectionKey}. */
-  readonly #connections = new Map<string, RecordedFlow[]>();
-  readonly #found = { broken: [] as BrokenConnection[], unknown: [] as BrokenConnection[] };
-  #alreadyDenied = 0;
-  #neverConnected = 0;
+interface Change {
+  readonly before: Replayer;
+  readonly after: Replayer;
+  /** The namespaces whose policies differ between the states. "" stands for all. */
+  readonly scopes: ReadonlySet<string>;
+}
 
-  /** @param changed The namespaces whose policies differ between the states. "" stands for all. */
-  constructor(before: Replayer, after: Replayer, changed: ReadonlySet<string>) {
-    this.#before = before;
-    this.#after = after;
-    this.#changed = changed;
-  }
+/** Whether the other end has a flow of its own, which shows the packet as that end's policy sees it. */
+type OtherEnd = "recorded" | "masqueraded" | "missing";
 
-  /** Replays the flows, answered ones first. Call once. */
-  run(all: readonly RecordedFlow[]): ReplayResult {
-    for (const flow of [...all.filter(({ answered }) => answered > 0), ...all.filter(({ answered }) => !answered)]) {
-      // A node's flows count for nothing at a pod that it is known not to have run.
-      if (flow.decision.verdict !== "allow" || (flow.unverified && localEnd(flow).kind === "unknown")) continue;
-      const key = connectionKey(peerName(flow.source), flow);
-      getOrInsert(this.#connections, key, () => []).push(flow);
-    }
-    const traffic = realTraffic(all);
-    for (const recorded of this.#connections.values()) {
-      const isFutile = !recorded.some((flow) => traffic.has(flow));
-      const flows = recorded.filter((flow) => isFutile || traffic.has(flow));
-      const findings = flows.map((flow) => {
-        const variants = labelVariants(flow).map((variant) => this.#compare(variant, flows));
-        const [worst] = variants.sort((a, b) => OUTCOMES.indexOf(a.outcome) - OUTCOMES.indexOf(b.outcome));
-        return { flow, ...(worst as Finding) };
-      });
-      const byOutcome = Object.groupBy(findings, ({ outcome }) => outcome);
-      if (isFutile && (byOutcome.broken || byOutcome.unknown)) this.#neverConnected++;
-      else if (byOutcome.broken) this.#found.broken.push(summarize(byOutcome.broken));
-      else if (byOutcome.unknown) this.#found.unknown.push(summarize(byOutcome.unknown));
-      else if (byOutcome["already-denied"]) this.#alreadyDenied++;
-    }
-    const [broken = [], unknown = []] = [this.#found.broken, this.#found.unknown].map((list) =>
-      list.toSorted(
-        (a, b) => Math.sign(b.answered) - Math.sign(a.answered) || b.count - a.count || b.lastMs - a.lastMs,
-      ),
-    );
-    return {
-      broken,
-      unknown,
-      replayed: this.#connections.size,
-      alreadyDenied: this.#alreadyDenied,
-      neverConnected: this.#neverConnected,
-    };
-  }
+/** Both states get the same assumptions, so that an unknown that the change does not touch raises no doubt. */
+function compare({ before, after, scopes }: Change, flow: RecordedFlow, findOtherEnd: () => OtherEnd): Finding {
+  const { results, isComplete, doubt } = inEveryCase((cases): Finding => {
+    const denials = after.stages(flow, cases).filter(isDenial);
+    if (denials.length === 0) return { outcome: "kept", cause: "" };
+    const otherEnd = findOtherEnd();
+    const denial = denials.find(({ isOwn }) => isOwn) ?? (otherEnd === "missing" ? denials[0] : undefined);
+    if (denial === undefined) return { outcome: "kept", cause: "" };
+    // A node's address may stand for traffic that the node only forwards, to which other policies apply.
+    const isPathKnown = otherEnd !== "masqueraded" && flow.source.kind !== "node" && flow.destination.kind !== "node";
+    const earlier = before.stages(flow, cases).filter(isDenial);
+    const wasDenied = earlier.some(({ isOwn }) => isOwn || isPathKnown || !denial.isOwn);
+    return { outcome: wasDenied ? "already-denied" : "broken", cause: causeOf(denial) };
+  });
+  const broken = results.find(({ outcome }) => outcome === "broken");
+  const kept = results.find(({ outcome }) => outcome === "kept");
+  if (!isComplete || (broken && kept)) return { outcome: "unknown", cause: doubt };
+  // An unknown peer at the other end is known to its own node, which recorded that end.
+  const unevaluated = [flow.source, flow.destination].filter((peer) =>
+    peer === localEnd(flow) ? isUnidentified(peer) : peer.kind === "hidden",
+  );
+  const mayBeAffected = ({ namespace }: FlowPeer): boolean =>
+    namespace === undefined ? scopes.size > 0 : scopes.has(namespace) || scopes.has("");
+  if (kept && unevaluated.some(mayBeAffected)) return { outcome: "unknown", cause: UNIDENTIFIED };
+  return broken ?? kept ?? { outcome: "already-denied", cause: "" };
+}
 
-  /** Both states get the same assumptions, so that an unknown that the change does not touch raises no doubt. */
-  #compare(flow: RecordedFlow, siblings: readonly RecordedFlow[]): Finding {
-    const { results, isComplete, doubt } = inEveryCase((cases): Finding => {
-      const denials = this.#after.stages(flow, cases).filter(isDenial);
-      if (denials.length === 0) return { outcome: "kept", cause: "" };
-      const otherEnd = this.#otherEnd(flow, siblings);
-      const denial = denials.find(({ isOwn }) => isOwn) ?? (otherEnd === "missing" ? denials[0] : undefined);
-      if (denial === undefined) return { outcome: "kept", cause: "" };
-      // A node's address may stand for traffic that the node only forwards, to which other policies apply.
-      const isPathKnown = otherEnd !== "masqueraded" && flow.source.kind !== "node" && flow.destination.kind !== "node";
-      const wasDenied = this.#before
-        .stages(flow, cases)
-        .some((stage) => isDenial(stage) && (stage.isOwn || isPathKnown || !denial.isOwn));
-      return { outcome: wasDenied ? "already-denied" : "broken", cause: causeOf(denial) };
-    });
-    const broken = results.find(({ outcome }) => outcome === "broken");
-    const kept = results.find(({ outcome }) => outcome === "kept");
-    if (!isComplete || (broken && kept)) return { outcome: "unknown", cause: doubt };
-    // An unknown peer at the other end is known to its own node, which recorded that end.
-    const unevaluated = [flow.source, flow.destination].filter((peer) =>
-      peer === localEnd(flow) ? isUnidentified(peer) : peer.kind === "hidden",
-    );
-    if (kept && unevaluated.some((peer) => this.#mayAffect(peer))) return { outcome: "unknown", cause: UNIDENTIFIED };
-    return broken ?? kept ?? { outcome: "already-denied", cause: "" };
-  }
-
-  #mayAffect({ namespace }: FlowPeer): boolean {
-    return namespace === undefined ? this.#changed.size > 0 : this.#changed.has(namespace) || this.#changed.has("");
-  }
-
-  /** Tells whether the other end has a flow of its own, which shows the packet as that end's policy sees it. */
-  #otherEnd(flow: RecordedFlow, siblings: readonly RecordedFlow[]): "recorded" | "masqueraded" | "missing" {
-    const isCounterpart = (other: RecordedFlow): boolean =>
-      other.direction !== flow.direction &&
-      other.ipVersion === flow.ipVersion &&
-      workloadIdentity(other.destination) === workloadIdentity(flow.destination);
-    const isSame = (other: RecordedFlow): boolean => workloadIdentity(other.source) === workloadIdentity(flow.source);
-    if (siblings.some((other) => isCounterpart(other) && isSame(other))) return "recorded";
-    const mayBeTranslated = flow.direction === "egress" && (flow.service || flow.destination.kind === "node");
-    const fromNode = mayBeTranslated ? this.#connections.get(connectionKey(`node:${flow.node}`, flow)) : undefined;
-    // The flows from a node to its own pods are probes.
-    return fromNode?.some((other) => isCounterpart(other) && other.node !== flow.node) ? "masqueraded" : "missing";
-  }
+/** @param connections The allowed flows of both ends, by {@link connectionKey}. */
+function otherEndOf(
+  flow: RecordedFlow,
+  siblings: readonly RecordedFlow[],
+  connections: ReadonlyMap<string, readonly RecordedFlow[]>,
+): OtherEnd {
+  const isCounterpart = (other: RecordedFlow): boolean =>
+    other.direction !== flow.direction &&
+    other.ipVersion === flow.ipVersion &&
+    workloadIdentity(other.destination) === workloadIdentity(flow.destination);
+  const isSame = (other: RecordedFlow): boolean => workloadIdentity(other.source) === workloadIdentity(flow.source);
+  if (siblings.some((other) => isCounterpart(other) && isSame(other))) return "recorded";
+  const mayBeTranslated = flow.direction === "egress" && (flow.service || flow.destination.kind === "node");
+  const fromNode = mayBeTranslated ? connections.get(connectionKey(`node:${flow.node}`, flow)) : undefined;
+  // The flows from a node to its own pods are probes.
+  return fromNode?.some((other) => isCounterpart(other) && other.node !== flow.node) ? "masqueraded" : "missing";
 }
 
 function connectionKey(from: string, flow: RecordedFlow): string {
