@@ -95,13 +95,9 @@ export function buildInventory(
   const isKubernetesPod = ({ key }: KeyValue): boolean => key.type === "WorkloadEndpoint" && key.orchestrator === "k8s";
   for (const update of updates) if (pods.length === 0 || !isKubernetesPod(update)) add(members, update);
   const hostNetwork: Member[] = [];
-  for (const [list, isHostNetwork] of [
-    [members, false],
-    [hostNetwork, true],
-  ] as const) {
-    const runningPods = pods.filter((pod) => isOnHostNetwork(pod) === isHostNetwork).map(asRunning);
-    for (const update of convertResources(runningPods).updates) if (isKubernetesPod(update)) add(list, update);
-  }
+  for (const [isHostNetwork, group] of Map.groupBy(pods, isOnHostNetwork))
+    for (const update of convertResources(group.map(asRunning)).updates.filter(isKubernetesPod))
+      add(isHostNetwork ? hostNetwork : members, update);
   const namespaces = new Set(
     resources.flatMap(({ resource }) => (resource.kind === "Namespace" ? [resource.metadata.name] : [])),
   );

@@ -14,28 +14,15 @@ import type { MatchContext } from "./match-rule.ts";
 import { type NodeSettings, nodeSettings } from "./node-settings.ts";
 import { type NodeSource, sourceToOwnPod, sourceToRemotePod } from "./node-source.ts";
 import { endAddresses, type Packet, type ResolvedFlow, resolveFlow } from "./packet.ts";
-import { evaluateWhatIfs } from "./what-if.ts";
+import { evaluateWhatIfs, type WhatIfDetails } from "./what-if.ts";
 
-/** Optional inputs that add detail to an explanation. */
-export interface ExplainDetails extends Partial<NodeLookup> {
-  /** Describes an IP set by its selector or service, usually `(id) => graph.describeIpSet(id)`. */
-  readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
-  /** Looks up labels, usually in the graph. If set, the steps say why each rule does or does not match the peer. */
-  readonly itemsAt?: MatchContext["itemsAt"];
-  /** True if the graph has only the scope of one node, so that an unknown address may be a pod. */
-  readonly isScoped?: boolean;
-  /** Tells whether the source has resolved the destination address for a rule's domain names. Only an agent knows. */
-  readonly isResolved?: MatchContext["isResolved"];
+/** Optional inputs that add detail to an explanation. The lookups are usually those of the graph. */
+export interface ExplainDetails extends Partial<NodeLookup>, Lookups, WhatIfDetails {
   /** Lists the ingress or egress policies whose selectors do not match the endpoint, and explains each mismatch. */
   readonly unselected?: (endpoint: StateWorkload, direction: Direction) => SideVerdict["unselected"];
-  /**
-   * Whether each verdict also reports what would happen without the deciding rule (`next`) and with staged policies
-   * enforced (`staged`). Defaults to false.
-   */
-  readonly whatIf?: boolean;
-  /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
-  readonly replacedByStaged?: ReadonlySet<string>;
 }
+
+type Lookups = Pick<MatchContext, "describeIpSet" | "itemsAt" | "isScoped" | "isResolved">;
 
 let defaultSettings: NodeSettings | undefined;
 
@@ -151,17 +138,10 @@ function dependsOnLookup(
 
 function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: ExplainDetails): FlowVerdict {
   const { packet, source, destination, original } = resolved;
-  const { describeIpSet } = details;
+  const { describeIpSet, isScoped, isResolved } = details;
   const itemsAt = details.itemsAt && cached(details.itemsAt);
-  const contextOf = (hop?: Hop): MatchContext => ({
-    state,
-    packet: hop?.packet ?? packet,
-    originalPort: original?.port,
-    describeIpSet,
-    itemsAt,
-    isScoped: details.isScoped,
-    isResolved: details.isResolved,
-  });
+  const context = { state, originalPort: original?.port, describeIpSet, itemsAt, isScoped, isResolved };
+  const contextOf = (hop?: Hop): MatchContext => ({ ...context, packet: hop?.packet ?? packet });
   const lookup = { ...details, settingsOf: details.settingsOf ?? (() => (defaultSettings ??= nodeSettings())) };
   const hops = hopsOf(state, resolved, lookup);
   // A packet to the workload's own address does not leave the workload.

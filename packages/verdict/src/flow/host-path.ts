@@ -16,7 +16,7 @@ import { failsafeReason } from "./failsafe.ts";
 import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
 import { type ResolvedFlow, resolveFlow } from "./packet.ts";
 import { type TunnelState, tunnelExemption } from "./tunnel-verdict.ts";
-import { evaluateWhatIfs } from "./what-if.ts";
+import { evaluateWhatIfs, type WhatIfDetails } from "./what-if.ts";
 
 export interface HostPath {
   readonly verdicts: readonly HostVerdict[];
@@ -28,12 +28,6 @@ export interface HostPath {
   readonly staged?: Decision["verdict"];
   /** Whether doNotTrack policy allows the packet on the node that would translate it. NAT needs connection tracking. */
   readonly isUntranslated?: boolean;
-}
-
-/** The options from `ExplainDetails` that apply to host endpoints. */
-interface HostOptions {
-  readonly whatIf?: boolean;
-  readonly replacedByStaged?: ReadonlySet<string>;
 }
 
 /** The stages of one host endpoint that a packet traverses in one direction. */
@@ -57,7 +51,7 @@ export function evaluateHops(
   flow: ResolvedFlow,
   hops: readonly Hop[],
   lookup: NodeLookup,
-  options: HostOptions,
+  options: WhatIfDetails,
 ): HostPath {
   const verdicts: HostVerdict[] = [];
   const notes = new Set<string>();
@@ -118,14 +112,8 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   const uplink = (end?: ResolvedEnd): HostEndpointMatch | undefined => findHostEndpoint(state, node, end);
   if (from !== "host") {
     const match = from !== "network" ? wildcard : uplink(to === "host" ? destination : undefined);
-    if (to === "host")
-      return [
-        {
-          match,
-          direction: "ingress",
-          stages: from === "workload" ? ["pre-dnat"] : ["untracked", "pre-dnat", "normal"],
-        },
-      ];
+    if (to === "host" && from === "workload") return [{ match, direction: "ingress", stages: ["pre-dnat"] }];
+    if (to === "host") return [{ match, direction: "ingress", stages: ["untracked", "pre-dnat", "normal"] }];
     return [
       { match, direction: "ingress", stages: ["untracked", "pre-dnat", "forward"] },
       { match: to === "network" ? uplink() : wildcard, direction: "egress", stages: ["forward"] },
@@ -140,12 +128,9 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   if (to === "network") return [{ match, direction: "egress", stages: [...untracked, "normal"] }];
   const beforeDnat: Traversal = { match, direction: "egress", stages: untracked };
   if (to === "workload") return [beforeDnat];
-  if (to === "tunnel") return [beforeDnat, { match: wildcard, direction: "egress", stages: ["normal"] }];
-  return [
-    beforeDnat,
-    { match: wildcard, direction: "egress", stages: ["normal"] },
-    { match: wildcard, direction: "ingress", stages: ["pre-dnat", "normal"] },
-  ];
+  const egress: Traversal = { match: wildcard, direction: "egress", stages: ["normal"] };
+  if (to === "tunnel") return [beforeDnat, egress];
+  return [beforeDnat, egress, { match: wildcard, direction: "ingress", stages: ["pre-dnat", "normal"] }];
 }
 
 /** Returns the results of a host endpoint's policy stages, ending with the first that allows or denies the flow. */
@@ -175,7 +160,7 @@ export function evaluateStage(
   { id, endpoint }: HostEndpointMatch,
   direction: Direction,
   stage: HostVerdict["stage"],
-  { whatIf, replacedByStaged }: HostOptions,
+  { whatIf, replacedByStaged }: WhatIfDetails,
 ): HostVerdict | undefined {
   // doNotTrack policy does not apply to a wildcard endpoint, because it would also match workload traffic.
   if (stage === "untracked" && endpoint.name === "*") return undefined;

@@ -3,6 +3,13 @@ import type { Outcome } from "./flow.ts";
 import { type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { RuleContext } from "./match-rule.ts";
 
+export interface WhatIfDetails {
+  /** Whether each verdict also has `next` and `staged`. See {@link evaluateWhatIfs}. */
+  readonly whatIf?: boolean;
+  /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
+  readonly replacedByStaged?: ReadonlySet<string>;
+}
+
 /**
  * Computes two hypothetical outcomes of a flow: `next`, if the rule that decided its verdict were removed, and
  * `staged`, if the staged policies were enforced.

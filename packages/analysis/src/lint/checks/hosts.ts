@@ -1,6 +1,7 @@
 import type { ManifestResource } from "@bulrush/convert";
 import { isObject } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
+import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
 import { coversDirection, DIRECTIONS, type KnownPolicy, listOf } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -40,13 +41,9 @@ const RECOVERY_PORTS = [
 ] as const;
 
 function* failsafeWarnings(entry: ManifestResource): Iterable<Warning> {
-  const { spec } = entry.resource;
   for (const { name, port, risk } of RECOVERY_PORTS) {
-    const list = isObject(spec) ? spec[name] : undefined;
-    if (
-      !Array.isArray(list) ||
-      list.some((failsafe) => isObject(failsafe) && isTcp(failsafe["protocol"]) && failsafe["port"] === port)
-    )
+    const list = objectAt(entry.resource.spec)[name];
+    if (!Array.isArray(list) || list.filter(isObject).some((it) => isTcp(it["protocol"]) && it["port"] === port))
       continue;
     yield { code: "failsafe-port-missing", entry, path: ["spec", name], message: `With host endpoints, ${risk}` };
   }

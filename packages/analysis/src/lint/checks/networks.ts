@@ -1,6 +1,7 @@
 import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
 import { type Cidr, containsCidr, formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
 import type { ManifestResource } from "@bulrush/convert";
+import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
 import { DIRECTIONS, listOf } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -66,30 +67,16 @@ function zeroAddressWarning(entry: ManifestResource, path: FieldPath, text: stri
 
 /** Warns about `notNets` entries that do not overlap `nets`. */
 function* exceptWarnings(entry: ManifestResource): Iterable<Warning> {
-  for (const direction of DIRECTIONS) {
-    for (const [i, rule] of listOf(entry.resource.spec, direction).entries()) {
-      if (!isObject(rule)) continue;
-      for (const side of ["source", "destination"]) yield* exceptOf(entry, rule[side], ["spec", direction, i, side]);
-    }
-  }
-}
-
-function* exceptOf(entry: ManifestResource, value: unknown, path: FieldPath): Iterable<Warning> {
-  if (!isObject(value)) return;
-  const nets = cidrsOf(value, "nets").map(({ cidr }) => cidr);
-  if (nets.length === 0) return;
-  for (const { index, text, cidr } of cidrsOf(value, "notNets")) {
-    const overlaps = nets.some((net) => containsCidr(net, cidr) || containsCidr(cidr, net));
-    if (overlaps) continue;
-    const message = `"${text}" does not overlap any entry in nets, so it excludes nothing`;
-    yield { code: "except-outside", entry, path: [...path, "notNets", index], message };
-  }
-}
-
-function cidrsOf(entity: JsonObject, name: string): { index: number; text: string; cidr: Cidr }[] {
-  const list = listOf(entity, name);
-  return list.flatMap((text, index) => {
-    const cidr = typeof text === "string" ? parseCidr(text) : undefined;
-    return cidr === undefined ? [] : [{ index, text: text as string, cidr: maskCidr(cidr) }];
-  });
+  for (const direction of DIRECTIONS)
+    for (const [i, rule] of listOf(entry.resource.spec, direction).entries())
+      for (const side of ["source", "destination"]) {
+        const listed = (name: string) => listOf(objectAt(rule, side), name).map(String);
+        const nets = listed("nets").flatMap((text) => parseCidr(text) ?? []);
+        for (const [index, text] of nets.length === 0 ? [] : listed("notNets").entries()) {
+          const cidr = parseCidr(text);
+          if (cidr === undefined || nets.some((net) => containsCidr(net, cidr) || containsCidr(cidr, net))) continue;
+          const message = `"${text}" does not overlap any entry in nets, so it excludes nothing`;
+          yield { code: "except-outside", entry, path: ["spec", direction, i, side, "notNets", index], message };
+        }
+      }
 }

@@ -4,6 +4,7 @@ import {
   isObject,
   isWithin,
   NAMESPACE_LABEL,
+  ORCHESTRATOR_LABEL,
   type Resource,
   type WorkloadEndpoint,
 } from "@bulrush/model";
@@ -42,7 +43,7 @@ export function* servicePortWarnings({ policies, resources, stored }: LintContex
                   peer.direction === direction && isWithin(peer.path, rule.path) ? [peer.selector] : [],
                 );
           const targets = new Set(selectors.flatMap((selector) => [...(select(selector) ?? [])]).map((i) => pods[i]));
-          if ([...targets].some((pod) => pod?.ports.includes(port))) continue;
+          if ([...targets].some((pod) => pod?.ports.some((own) => own.port === port))) continue;
           const found = candidates.find((candidate) => candidate.pods.some((pod) => targets.has(pod)));
           if (found === undefined) continue;
           const message = `${port} is a port of the Service ${found.name}, whose pods listen on ${found.targetPort}; use the pod's port, because policy applies after DNAT`;
@@ -57,8 +58,7 @@ export function* servicePortWarnings({ policies, resources, stored }: LintContex
 interface Pod {
   readonly namespace: string;
   readonly labels: ReadonlyMap<string, string>;
-  readonly ports: readonly number[];
-  readonly byName: ReadonlyMap<string, number>;
+  readonly ports: readonly { readonly name: unknown; readonly port: unknown }[];
 }
 
 /** A Service port that maps to a different target port on its pods. */
@@ -72,25 +72,14 @@ interface Translation {
 function podOf({ resource: { metadata, spec } }: ManifestResource): Pod {
   const { namespace = "default", labels = {} } = metadata;
   const ports = listOf(spec, "containers").flatMap((container) => listOf(container, "ports").filter(isObject));
-  const numbered = ports.flatMap(({ name, containerPort }) =>
-    typeof containerPort === "number" ? [{ name: typeof name === "string" ? name : "", containerPort }] : [],
-  );
-  return {
-    namespace,
-    labels: new Map([
-      ...Object.entries(labels),
-      [NAMESPACE_LABEL, namespace],
-      ["projectcalico.org/orchestrator", "k8s"],
-    ]),
-    ports: numbered.map(({ containerPort }) => containerPort),
-    byName: new Map(numbered.map(({ name, containerPort }) => [name, containerPort])),
-  };
+  const all = { ...labels, [NAMESPACE_LABEL]: namespace, [ORCHESTRATOR_LABEL]: "k8s" };
+  const numbered = ports.map(({ name, containerPort }) => ({ name, port: containerPort }));
+  return { namespace, labels: new Map(Object.entries(all)), ports: numbered };
 }
 
 /** An endpoint has only the ports that have a name. */
 function storedPod({ labels, ports = [] }: WorkloadEndpoint): Pod {
-  const byName = new Map(ports.map(({ name, port }) => [name, port]));
-  return { namespace: labels.get(NAMESPACE_LABEL) ?? "", labels, ports: [...byName.values()], byName };
+  return { namespace: labels.get(NAMESPACE_LABEL) ?? "", labels, ports };
 }
 
 function translationsOf(resource: Resource, pods: readonly Pod[]): readonly Translation[] {
@@ -105,7 +94,10 @@ function translationsOf(resource: Resource, pods: readonly Pod[]): readonly Tran
   );
   return listOf(spec, "ports").flatMap((item) => {
     const { port, targetPort } = isObject(item) ? item : {};
-    const target = typeof targetPort === "string" ? selectedPods[0]?.byName.get(targetPort) : targetPort;
+    const target =
+      typeof targetPort === "string"
+        ? selectedPods[0]?.ports.findLast((own) => own.name === targetPort)?.port
+        : targetPort;
     if (typeof port !== "number" || typeof target !== "number" || target === port) return [];
     return [{ name: `${namespace}/${name}`, port, targetPort: target, pods: selectedPods }];
   });

@@ -63,11 +63,7 @@ function areAdditive(a: KnownPolicy, b: KnownPolicy): boolean {
 
 /** Returns whether two policies have the same doNotTrack, preDNAT and applyOnForward flags, and so share a chain. */
 function isSameStage({ v1: a }: KnownPolicy, { v1: b }: KnownPolicy): boolean {
-  return (
-    (a.untracked ?? false) === (b.untracked ?? false) &&
-    (a.pre_dnat ?? false) === (b.pre_dnat ?? false) &&
-    (a.apply_on_forward ?? false) === (b.apply_on_forward ?? false)
-  );
+  return (["untracked", "pre_dnat", "apply_on_forward"] as const).every((flag) => !a[flag] === !b[flag]);
 }
 
 /**
@@ -75,12 +71,8 @@ function isSameStage({ v1: a }: KnownPolicy, { v1: b }: KnownPolicy): boolean {
  * and then the endpoints that each selector matches in the manifests.
  */
 function covers(earlier: KnownPolicy, policy: KnownPolicy, inventory: LintInventory): boolean {
-  if (earlier.v1.selector === policy.v1.selector || selectsAll(earlier.v1.selector)) return true;
+  if (["", "all()", policy.v1.selector].includes(earlier.v1.selector)) return true;
   const covered = inventory.select(earlier.v1.selector);
   const selected = selectEndpoints(inventory, policy.v1.selector);
   return selected.length > 0 && selected.every((member) => covered?.has(member) === true);
-}
-
-function selectsAll(selector: string): boolean {
-  return selector === "" || selector === "all()";
 }
