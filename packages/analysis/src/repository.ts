@@ -11,5 +11,5 @@ export {
   type SkippedInput,
 } from "./repository/repository.ts";
 export { asWorkloadProblem, isPodOf, readWorkload } from "./repository/workloads.ts";
-export { buildKustomization, KUSTOMIZATION_NAMES } from "./repository/kustomize.ts";
+export { buildKustomization, KUSTOMIZATION_NAMES, kustomizationIn } from "./repository/kustomize.ts";
 export { withClusterDns } from "./repository/cluster-dns.ts";

@@ -1,6 +1,7 @@
 import { printable } from "@bulrush/base";
 import type { EndpointReport, HostReport } from "@bulrush/dataplane";
 import { degradedIdentitySummary, problemText } from "@bulrush/proto";
+import { namespaceOption } from "../cli/cluster-options.ts";
 import type { Command } from "../cli/command.ts";
 import type { Output } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
@@ -16,12 +17,7 @@ export const endpoints: Command = withOutputFormat({
   ],
   hasPositionals: true,
   options: [
-    {
-      name: "namespace",
-      short: "n",
-      value: "NAMESPACE",
-      doc: "List only this namespace's pods. NAME can then be a pod's name alone.",
-    },
+    namespaceOption("List only this namespace's pods. NAME can then be a pod's name alone."),
     { name: "all-namespaces", short: "A", doc: "List all endpoints. This is the default." },
     SOCKET_OPTION,
   ],

@@ -16,12 +16,12 @@ export const INSTALLATION_OPTION: OptionSpec = {
   doc: "Namespace in which Bulrush is installed. Default: detected.",
 };
 
-const INSTALLATION_ALIAS: OptionSpec = {
-  name: "namespace",
-  short: "n",
-  value: "NAMESPACE",
-  doc: "Same as --bulrush-namespace.",
-};
+/** Returns the `-n` option with its meaning in one command. */
+export function namespaceOption(doc: string): OptionSpec {
+  return { name: "namespace", short: "n", value: "NAMESPACE", doc };
+}
+
+const INSTALLATION_ALIAS = namespaceOption("Same as --bulrush-namespace.");
 
 const NODE_OPTION: OptionSpec = {
   name: "node",

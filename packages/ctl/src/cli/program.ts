@@ -128,8 +128,7 @@ async function parsedArguments(parser: Parser, specs: readonly OptionSpec[]): Pr
 
 /** Returns the kustomization file of a -k directory. The loaders build a directory when -f names that file. */
 async function kustomizationIn(directory: string): Promise<string> {
-  const { KUSTOMIZATION_NAMES } = await import("@bulrush/analysis/repository");
-  const file = KUSTOMIZATION_NAMES.map((name) => join(directory, name)).find((path) => existsSync(path));
+  const file = (await import("@bulrush/analysis/repository")).kustomizationIn(directory);
   if (file === undefined) throw usageError(`-k ${directory} is not a directory with a kustomization.yaml`);
   return file;
 }

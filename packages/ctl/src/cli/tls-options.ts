@@ -33,15 +33,3 @@ export function settingOf(env: CommandIo["env"], name: string): string | undefin
   const value = env[name] ?? "";
   return value === "" || value.toLowerCase() === "none" ? undefined : value;
 }
-
-/** The option for the node token, which Typha's sync port requires when node identity is enabled. */
-export const NODE_TOKEN_OPTION: OptionSpec = {
-  name: "token-file",
-  value: "FILE",
-  doc: "Token that proves the node name. Default: FELIX_TYPHATOKENFILE.",
-};
-
-/** Returns the path of the node token, or undefined if none is configured. */
-export function nodeTokenFile(args: Arguments, { env }: CommandIo): string | undefined {
-  return args.get(NODE_TOKEN_OPTION.name) ?? settingOf(env, "FELIX_TYPHATOKENFILE");
-}

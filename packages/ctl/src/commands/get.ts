@@ -96,21 +96,16 @@ async function print(
   io: CommandIo,
 ): Promise<void> {
   const byType = Map.groupBy(resources, ({ apiVersion, kind }) => typeName({ apiVersion, kind }));
-  let isFirst = true;
-  for (const [name, ofType] of byType) {
+  for (const [i, [type, ofType]] of [...byType].entries()) {
+    const withNamespace = allNamespaces && ofType[0]?.metadata.namespace !== undefined;
     if (format === "name") {
-      for (const { metadata } of ofType) await io.out.write(`${name}/${qualifiedName(metadata, allNamespaces)}\n`);
-      continue;
+      for (const { namespace, name } of ofType.map(({ metadata }) => metadata))
+        await io.out.write(`${type}/${withNamespace ? `${namespace}/` : ""}${name}\n`);
+    } else {
+      if (byType.size > 1) await io.out.write(`${i === 0 ? "" : "\n"}${io.out.style("dim", `# ${type}`)}\n`);
+      await printResourceTable(io.out, ofType, withNamespace);
     }
-    if (!isFirst) await io.out.write("\n");
-    if (byType.size > 1) await io.out.write(`${io.out.style("dim", `# ${name}`)}\n`);
-    await printResourceTable(io.out, ofType, allNamespaces && ofType[0]?.metadata.namespace !== undefined);
-    isFirst = false;
   }
-}
-
-function qualifiedName({ namespace, name }: Resource["metadata"], allNamespaces: boolean): string {
-  return allNamespaces && namespace !== undefined ? `${namespace}/${name}` : name;
 }
 
 /** Formats the empty-result message, suggesting kinds with the same plural in other API groups. */

@@ -4,6 +4,7 @@ import { computeConnectivity, type Listing, CONNECTIVITY_LIMITS, type Connectivi
 import { withPossiblePeers } from "@bulrush/analysis/diff";
 import type { Explainer } from "@bulrush/verdict";
 import { isBlocking, type PodResource, validateResource } from "@bulrush/model";
+import { namespaceOption } from "../cli/cluster-options.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { parseChoice, wholeNumber } from "../cli/option-values.ts";
@@ -31,12 +32,9 @@ export const connectivity: Command = withOutputFormat({
   ],
   options: [
     ...STATE_OPTIONS.filter(({ name }) => name !== "namespace"),
-    {
-      name: "namespace",
-      short: "n",
-      value: "NAMESPACE",
-      doc: "Show only connections with an end in this namespace. Can be repeated. The last is also the namespace of manifests that have none.",
-    },
+    namespaceOption(
+      "Show only connections with an end in this namespace. Can be repeated. The last is also the namespace of manifests that have none.",
+    ),
     { name: "all-namespaces", short: "A", doc: "Show connections in all namespaces. This is the default." },
     { name: "from", value: "PEER", doc: "Show only connections from this peer." },
     { name: "to", value: "PEER", doc: "Show only connections to this peer." },

@@ -65,7 +65,7 @@ export async function findTyphas(args: Arguments, io: CommandIo): Promise<Replic
 }
 
 /** Like {@link findTyphas}. An --admin URL that is Typha's stands for the manager on the same host. */
-export async function findManagers(args: Arguments, io: CommandIo): Promise<Replicas> {
+async function findManagers(args: Arguments, io: CommandIo): Promise<Replicas> {
   if (args.has("socket")) return localManager(args, io);
   if (!args.has("admin")) return findReplicas(MANAGER, args, io);
   const urls = (await replicasAt(args.all("admin"), args, io)).admins.map(async (admin) => {
@@ -82,12 +82,14 @@ export async function findManagers(args: Arguments, io: CommandIo): Promise<Repl
   return replicasAt([...new Set(await Promise.all(urls))], args, io);
 }
 
-export function localManager(args: Arguments, io: CommandIo): Replicas {
+function localManager(args: Arguments, io: CommandIo): Replicas {
   return localReplica(`http://localhost:${portOf(MANAGER, io)}`, tokenFileOf(args, io));
 }
 
-export function managersIn(installation: Installation, args: Arguments, io: CommandIo): Promise<Replicas> {
-  return replicasIn(installation, MANAGER, args, io);
+/** Returns the managers of an installation, or else the one at --admin or on this host. */
+export async function managersOf(installation: Installation | undefined, args: Arguments, io: CommandIo) {
+  if (installation !== undefined) return replicasIn(installation, MANAGER, args, io);
+  return args.has("admin") ? findManagers(args, io) : localManager(args, io);
 }
 
 function portOf({ setting, port }: Program, io: CommandIo): string {

@@ -6,7 +6,7 @@ import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import type { Installation } from "../cluster/installation.ts";
 import { isReady, podName, unreadyReason } from "../cluster/pods.ts";
-import { findManagers, localManager, managersIn } from "./admin-client.ts";
+import { managersOf } from "./admin-client.ts";
 
 /** A manager that hangs must not delay the answer about enforcement. */
 const TIMEOUT_MS = 8000;
@@ -30,13 +30,7 @@ export async function observeManager(
   const errors: string[] = [];
   const attempt = <T>(work: Promise<T>) =>
     abortable(work, signal).catch((error: unknown) => void errors.push(messageOf(error)));
-  const find = async () =>
-    installation
-      ? managersIn(installation, args, io)
-      : args.has("admin")
-        ? findManagers(args, io)
-        : localManager(args, io);
-  const found = await attempt(find());
+  const found = await attempt(managersOf(installation, args, io));
   const { admins = [], pods = [] } = found ?? {};
   const answers = await Promise.all(admins.map((admin) => attempt(admin.get<ManagerStatus>(ROUTES.managerStatus.url))));
   const replicas = answers.filter((answer) => answer !== undefined);

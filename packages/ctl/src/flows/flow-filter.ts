@@ -8,6 +8,7 @@ import {
   peerName,
   type RecordedFlow,
 } from "@bulrush/proto/flows";
+import { namespaceOption } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { parseChoice, parsePortOption } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
@@ -17,12 +18,7 @@ const VERDICTS = flowQuery.entries.verdict.wrapped.options;
 const ENDS = { workload: ["source", "destination"], from: ["source"], to: ["destination"] } as const;
 
 export const FILTER_OPTIONS: readonly OptionSpec[] = [
-  {
-    name: "namespace",
-    short: "n",
-    value: "NAMESPACE",
-    doc: "Select flows from or to this namespace. Default: that of the kubeconfig's context.",
-  },
+  namespaceOption("Select flows from or to this namespace. Default: that of the kubeconfig's context."),
   { name: "all-namespaces", short: "A", doc: "Select flows of all namespaces, and of nodes." },
   {
     name: "workload",

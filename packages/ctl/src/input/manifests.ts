@@ -17,6 +17,7 @@ import {
   withOwnedAddresses,
 } from "@bulrush/convert";
 import { stateInEffect, type Update } from "@bulrush/model";
+import { namespaceOption } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
@@ -29,24 +30,17 @@ export const FILE_OPTION: OptionSpec = {
   doc: "A manifest file, a directory (searched recursively for .yaml, .yml and .json), or - for standard input. Calico and Kubernetes kinds can be mixed. Can be repeated.",
 };
 
-export const NAMESPACE_OPTION: OptionSpec = {
-  name: "namespace",
-  short: "n",
-  value: "NAMESPACE",
-  doc: "Namespace of the manifests that do not name one. Default: default.",
-};
+export const NAMESPACE_OPTION = namespaceOption("Namespace of the manifests that do not name one. Default: default.");
 
 /** The -n option of the commands that select stored resources by kind and name. */
-export const RESOURCE_NAMESPACE_OPTION: OptionSpec = {
-  ...NAMESPACE_OPTION,
-  doc: "Namespace of the resources. Default: that of the kubeconfig's context, or default.",
-};
+export const RESOURCE_NAMESPACE_OPTION = namespaceOption(
+  "Namespace of the resources. Default: that of the kubeconfig's context, or default.",
+);
 
 /** The -n option of the commands that apply manifests to a cluster or wait for them. */
-export const CONTEXT_NAMESPACE_OPTION: OptionSpec = {
-  ...NAMESPACE_OPTION,
-  doc: "Namespace of the manifests that do not name one. Default: that of the kubeconfig's context, or default.",
-};
+export const CONTEXT_NAMESPACE_OPTION = namespaceOption(
+  "Namespace of the manifests that do not name one. Default: that of the kubeconfig's context, or default.",
+);
 
 /** The position of a resource that comes from a datastore. */
 export const NO_FILE: ManifestResource["source"] = { file: "", document: 0, line: 0 };

@@ -78,12 +78,8 @@ export function checkBgp({ resources }: PolicyInput, envs: readonly ContainerEnv
   const runsBird = ({ values }: ContainerEnv): boolean =>
     !/^(none|vxlan)$/i.test(values["CALICO_NETWORKING_BACKEND"] ?? "");
   const resource = resources.find((entry) => usesBgp(entry.resource))?.resource;
-  const evidence =
-    envs.length > 0
-      ? envs.filter(runsBird).map(({ owner }) => `${owner} runs BIRD`)
-      : resource
-        ? [`${resource.kind} ${resource.metadata.name} implies BGP`]
-        : [];
+  const implied = resource ? [`${resource.kind} ${resource.metadata.name} implies BGP`] : [];
+  const evidence = envs.length > 0 ? envs.filter(runsBird).map(({ owner }) => `${owner} runs BIRD`) : implied;
   const findings = evidence.map((text) =>
     warn(
       `${text}, and confd cannot connect to Bulrush's Typha`,

@@ -9,7 +9,7 @@ import { reportWarnings } from "../cli/report.ts";
 import { inputError, usageError } from "../errors.ts";
 import { formatJson } from "../output/json.ts";
 import { withOutputFormat } from "../output/format.ts";
-import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
+import { settingOf, TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 60;
 
@@ -27,7 +27,7 @@ export const watch: Command = withOutputFormat({
       doc: `Typha's sync address. The name may resolve to several replicas. Default: FELIX_TYPHAADDR, else localhost:${SYNC_PORT}.`,
     },
     ...TLS_OPTIONS,
-    NODE_TOKEN_OPTION,
+    { name: "token-file", value: "FILE", doc: "Token that proves the node name. Default: FELIX_TYPHATOKENFILE." },
     {
       name: "hostname",
       value: "NAME",
@@ -54,7 +54,7 @@ export const watch: Command = withOutputFormat({
   canStream: true,
   async run(args, io) {
     const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR") ?? `localhost:${SYNC_PORT}`;
-    const tokenFile = nodeTokenFile(args, io);
+    const tokenFile = args.get("token-file") ?? settingOf(io.env, "FELIX_TYPHATOKENFILE");
     const tls = tlsFromParameters({ ...tlsParameters(args, io), tokenFile });
     const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
     const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
