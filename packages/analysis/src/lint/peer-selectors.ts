@@ -1,5 +1,6 @@
 import { type FieldPath, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { convertResources, singleRulePolicy } from "@bulrush/convert";
+import { objectAt } from "../repository/object-at.ts";
 import { type Direction, listOf, type PolicyView } from "./policy-view.ts";
 
 /** A rule's source or destination selector and its field path in the manifest. */
@@ -13,31 +14,25 @@ export interface PeerSelector {
 
 /** Returns every non-negated source and destination selector in the policies' rules. */
 export function peerSelectors(policies: readonly PolicyView[]): readonly PeerSelector[] {
-  const calico = policies.filter(({ isCalico }) => isCalico).flatMap(calicoSelectors);
+  const calico = policies.filter(({ isCalico }) => isCalico).flatMap((policy) => [...calicoSelectors(policy)]);
   return [...calico, ...kubernetesSelectors(policies.filter(({ isCalico }) => !isCalico))];
 }
 
 /** The fields of a Calico rule's source or destination that convert to its selector. */
 export const SELECTOR_FIELDS = ["selector", "namespaceSelector", "serviceAccounts"] as const;
 
-function calicoSelectors(policy: PolicyView): readonly PeerSelector[] {
-  const found: PeerSelector[] = [];
+function* calicoSelectors(policy: PolicyView): Iterable<PeerSelector> {
   for (const { direction, rules } of policy.directions) {
     for (const { path, original, v1 } of rules) {
-      const [rule] = v1;
-      if (rule === undefined) continue;
-      for (const [side, selector] of [
-        ["source", rule.src_selector],
-        ["destination", rule.dst_selector],
-      ] as const) {
-        const entity = original[side];
-        if (selector === undefined || selector === "" || !isObject(entity)) continue;
-        const name = SELECTOR_FIELDS.find((field) => entity[field] !== undefined && entity[field] !== "");
-        if (name !== undefined) found.push({ policy, direction, path: [...path, side, name], selector });
+      for (const [side, selector] of Object.entries({
+        source: v1[0]?.src_selector,
+        destination: v1[0]?.dst_selector,
+      })) {
+        const name = SELECTOR_FIELDS.find((field) => (objectAt(original, side)[field] ?? "") !== "");
+        if (selector && name) yield { policy, direction, path: [...path, side, name], selector };
       }
     }
   }
-  return found;
 }
 
 /**

@@ -1,3 +1,5 @@
+import { FlowError } from "@bulrush/verdict";
+
 /** Bounds the time for one flow, in evaluated rules. A case counts as `CASE_COST` more. */
 const MAX_WORK = 10_000;
 const CASE_COST = 20;
@@ -19,17 +21,8 @@ export class Cases {
     return this.#answers.get(question) === true;
   }
 
-  /** Returns the result of each case. The list is incomplete if there are too many. */
-  map<T>(evaluate: () => T): { readonly results: readonly T[]; readonly isComplete: boolean } {
-    const results: T[] = [];
-    while (this.work + CASE_COST * results.length < MAX_WORK) {
-      results.push(evaluate());
-      if (!this.#advance()) return { results, isComplete: true };
-    }
-    return { results, isComplete: false };
-  }
-
-  #advance(): boolean {
+  /** Moves to the next case. Returns false if there is none. */
+  advance(): boolean {
     for (const [question, answer] of [...this.#answers].reverse()) {
       if (!answer) {
         this.#answers.set(question, true);
@@ -39,4 +32,22 @@ export class Cases {
     }
     return false;
   }
+}
+
+/** Evaluates a flow in every case, unless there are too many. `doubt` says why the results may differ or be incomplete. */
+export function inEveryCase<T>(evaluate: (cases: Cases) => T): { results: T[]; isComplete: boolean; doubt: string } {
+  const cases = new Cases();
+  const results: T[] = [];
+  let isComplete = false;
+  try {
+    while (!isComplete && cases.work + CASE_COST * results.length < MAX_WORK) {
+      results.push(evaluate(cases));
+      isComplete = !cases.advance();
+    }
+  } catch (error) {
+    if (!(error instanceof FlowError)) throw error;
+    return { results: [], isComplete: false, doubt: `the flow is invalid: ${error.message}` };
+  }
+  const doubt = `it depends on ${[...cases.unknowns].join(" or ")}, which the record does not show`;
+  return { results, isComplete, doubt };
 }

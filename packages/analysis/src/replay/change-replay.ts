@@ -10,7 +10,8 @@ import {
   workloadIdentity,
 } from "@bulrush/proto/flows";
 import type { Input } from "../peers/cluster.ts";
-import { causeOf, inEveryCase, isDenial, isUnidentified, Replayer, UNIDENTIFIED } from "./replayer.ts";
+import { inEveryCase } from "./cases.ts";
+import { causeOf, isDenial, isUnidentified, Replayer, UNIDENTIFIED } from "./replayer.ts";
 
 /** The recorded traffic from one peer to a port of another, which a change denies or may deny. */
 export interface BrokenConnection {

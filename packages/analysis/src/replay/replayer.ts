@@ -19,7 +19,7 @@ import {
 import type { Input } from "../peers/cluster.ts";
 import { workloadOf } from "../peers/ends.ts";
 import { ANY_NODE, filterTiers, OpenState } from "../peers/open-state.ts";
-import { Cases } from "./cases.ts";
+import { type Cases, inEveryCase } from "./cases.ts";
 import { type PodVersions, podVersions, selects, type StandIn, standInOf, UNKNOWN } from "./stand-in.ts";
 
 /** The verdict of a recorded flow at the end that recorded it. */
@@ -257,23 +257,6 @@ export function causeOf({ direction, result }: Stage): string {
   const where = "endpoint" in result ? ` at host endpoint ${result.endpoint}` : "";
   const by = decidedBy(result);
   return `${direction}${where} denied${by === "" ? `: ${result.why}` : ` by ${by}`}`;
-}
-
-/** Evaluates a flow in every case. `doubt` says why the results may differ or be incomplete. */
-export function inEveryCase<T>(evaluate: (cases: Cases) => T): {
-  readonly results: readonly T[];
-  readonly isComplete: boolean;
-  readonly doubt: string;
-} {
-  const cases = new Cases();
-  try {
-    const { results, isComplete } = cases.map(() => evaluate(cases));
-    const doubt = `it depends on ${[...cases.unknowns].join(" or ")}, which the record does not show`;
-    return { results, isComplete, doubt };
-  } catch (error) {
-    if (!(error instanceof FlowError)) throw error;
-    return { results: [], isComplete: false, doubt: `the flow is invalid: ${error.message}` };
-  }
 }
 
 /** Returns whether the addresses of a network are in `nets`. If only some are, it depends on the case. */

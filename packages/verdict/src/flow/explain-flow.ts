@@ -184,11 +184,8 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
 
 /** Caches a lookup, because it scans all endpoints and every rule asks about the same two addresses. */
 function cached(itemsAt: NonNullable<MatchContext["itemsAt"]>): MatchContext["itemsAt"] {
-  const found = {
-    endpoint: new Map<Address, readonly LabeledItem[]>(),
-    node: new Map<Address, readonly LabeledItem[]>(),
-  };
-  return (address, kind) => getOrInsert(found[kind], address, () => itemsAt(address, kind));
+  const found = new Map<string, readonly LabeledItem[]>();
+  return (address, kind) => getOrInsert(found, `${kind} ${formatAddress(address)}`, () => itemsAt(address, kind));
 }
 
 /** Returns a note for each node that hides the source address from the next one. */

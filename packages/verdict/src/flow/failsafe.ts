@@ -19,24 +19,14 @@ export function failsafeReason(
   const isIngress = direction === "ingress";
   const peer = isIngress ? packet.source : packet.destination;
   const protocol = protocolText(packet.protocol);
-  if (isOpen(isIngress ? inbound : outbound, protocol, packet.port, peer)) {
+  const isOpen = (entries: readonly FailsafePort[], port: number | undefined): boolean =>
+    entries.some((it) => it.protocol === protocol && it.port === port && (!it.net || inNets([it.net], peer)));
+  if (isOpen(isIngress ? inbound : outbound, packet.port)) {
     const isAssumed = assumedFailsafes?.[direction] && CONTROL_PLANE_PORTS.includes(packet.port ?? 0);
     return `${protocol} ${packet.port} is a failsafe port${isAssumed ? " (except on a standalone host)" : ""}`;
   }
   // The raw table runs before connection tracking, so replies are matched by source port.
-  if (stage === "untracked" && isOpen(isIngress ? outbound : inbound, protocol, packet.sourcePort, peer))
+  if (stage === "untracked" && isOpen(isIngress ? outbound : inbound, packet.sourcePort))
     return `${protocol} source port ${packet.sourcePort} is a failsafe port`;
   return undefined;
-}
-
-function isOpen(
-  ports: readonly FailsafePort[],
-  protocol: string,
-  port: number | undefined,
-  peer: Address | undefined,
-): boolean {
-  return ports.some(
-    (entry) =>
-      entry.protocol === protocol && entry.port === port && (entry.net === undefined || inNets([entry.net], peer)),
-  );
 }

@@ -52,8 +52,8 @@ export function parseFlow(text: FlowText, ends: KnownEnds): ParsedFlow {
   const name = typeof protocol === "number" ? PROTOCOL_NAMES.get(protocol) : protocol;
   if (name !== undefined && PROTOCOLS_WITH_PORTS.has(name) && port === undefined)
     return { problem: `A flow of protocol ${name} needs a port` };
-  const ipVersion = parseIpVersion(text.ipVersion);
-  if (ipVersion === "invalid")
+  const ipVersion = ([4, 6] as const).find((version) => version === text.ipVersion || `${version}` === text.ipVersion);
+  if (ipVersion === undefined && (text.ipVersion ?? "") !== "")
     return { problem: `Invalid IP version ${JSON.stringify(text.ipVersion)}; expected 4 or 6` };
   const icmp =
     icmpType === undefined ? undefined : { type: icmpType, ...(icmpCode !== undefined && { code: icmpCode }) };
@@ -78,10 +78,4 @@ function parseEnd(value: unknown, field: string, ends: KnownEnds): FlowEnd | str
     return `No "${field}" in the flow; expected namespace/pod, an address, node:NAME or hostendpoint:NODE/NAME`;
   const end = ends.find(value, field);
   return "problem" in end ? end.problem : end;
-}
-
-function parseIpVersion(value: unknown): 4 | 6 | undefined | "invalid" {
-  if (value === undefined || value === null || value === "") return undefined;
-  const text = String(value as string | number);
-  return text === "4" ? 4 : text === "6" ? 6 : "invalid";
 }

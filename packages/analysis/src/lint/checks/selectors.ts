@@ -88,17 +88,6 @@ function selectingField({ spec, key, isCalico }: PolicyView): FieldPath | undefi
   return Object.keys(objectAt(spec, "podSelector")).length > 0 ? ["spec", "podSelector"] : undefined;
 }
 
-const ENTITY_FIELDS = [
-  ...SELECTOR_FIELDS,
-  "notSelector",
-  "nets",
-  "notNets",
-  "ports",
-  "notPorts",
-  "services",
-  "domains",
-];
-
 /**
  * Warns about a selector on the wrong side of a rule. For example, an ingress rule with no source, whose destination
  * selector matches none of the policy's endpoints, was probably intended to select the client.
@@ -111,7 +100,7 @@ function* ownSideWarnings(policy: PolicyView, inventory: LintInventory): Iterabl
       direction === "ingress" ? (["destination", "source"] as const) : (["source", "destination"] as const);
     for (const { path, original, v1 } of rules) {
       const name = SELECTOR_FIELDS.find((field) => isSet(objectAt(original, localSide)[field]));
-      if (name === undefined || ENTITY_FIELDS.some((field) => isSet(objectAt(original, peerSide)[field]))) continue;
+      if (name === undefined || Object.values(objectAt(original, peerSide)).some(isSet)) continue;
       const selector = (direction === "ingress" ? v1[0]?.dst_selector : v1[0]?.src_selector) ?? "";
       const matched = inventory.select(selector);
       if (selected !== undefined && matched !== undefined && [...selected].some((member) => matched.has(member)))
