@@ -1,4 +1,3 @@
-import { getOrInsert } from "@bulrush/base";
 import { isStaged } from "@bulrush/calc";
 import { sameValue, type Update } from "@bulrush/model";
 import {

@@ -1,5 +1,3 @@
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { CommanderError, Option, Command as Parser } from "commander";
 import { programVersion } from "@bulrush/base/version";
 import { usageError } from "../errors.ts";

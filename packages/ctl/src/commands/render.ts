@@ -1,7 +1,5 @@
-import type { CalcMessage } from "@bulrush/calc";
 import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { formatRuleset } from "@bulrush/nftables";
-import type { ToDataplane } from "@bulrush/proto";
 import type { Command } from "../cli/command.ts";
 import { parseAssignments } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";

@@ -1,5 +1,4 @@
 import { pluralize } from "@bulrush/base";
-import { policyIdText } from "@bulrush/calc";
 import { policyKeyOf } from "@bulrush/model";
 import { policyName } from "@bulrush/verdict";
 import { listStoredPolicies } from "@bulrush/datastore";

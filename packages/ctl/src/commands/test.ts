@@ -60,7 +60,8 @@ export const testCommand: Command = withOutputFormat({
     if (invalidSummary !== undefined) throw inputError(`Cannot run the tests: ${invalidSummary}`);
     const explainer = explainerFor(cluster, await namespaceOfEnds(args, io));
     const read = policyReader(cluster, args, io);
-    const results = await Array.fromAsync(file.tests, (test) => runTest(test, explainer, read));
+    const results: TestResult[] = [];
+    for (const test of file.tests) results.push(await runTest(test, explainer, read));
     const passed = results.filter((result) => result.passed).length;
     if (format === "text") {
       for (const result of results) await io.out.write(testText(result, io.out));

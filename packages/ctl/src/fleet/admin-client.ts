@@ -87,8 +87,8 @@ function localManager(args: Arguments, io: CommandIo): Replicas {
 }
 
 /** Returns the managers of an installation, or else the one at --admin or on this host. */
-export async function managersOf(installation: Installation | undefined, args: Arguments, io: CommandIo) {
-  if (installation !== undefined) return replicasIn(installation, MANAGER, args, io);
+export async function managersOf(cluster: Installation | undefined, args: Arguments, io: CommandIo): Promise<Replicas> {
+  if (cluster !== undefined) return replicasIn(cluster, MANAGER, args, io);
   return args.has("admin") ? findManagers(args, io) : localManager(args, io);
 }
 

@@ -5,14 +5,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
-import type { CalcMessage } from "@bulrush/calc";
 import { loadFelixConfig } from "@bulrush/config";
 import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { convertResources } from "@bulrush/convert";
 import { planTable, Transaction } from "@bulrush/nftables";
 import { FakeNft } from "@bulrush/nftables/testing";
 import { IS_LONG, SEED } from "@bulrush/testkit";
-import { createSyncedGraph } from "../input/graph.ts";
+import { StreamedHost } from "../input/streamed-host.ts";
 import { edgeCaseHost } from "../testing/edge-case-host.ts";
 import { EDGE_CASE_SETTINGS } from "../testing/edge-case-values.ts";
 
@@ -29,9 +28,9 @@ function randomSettings(random: () => number): Map<string, string> {
 function program(random: () => number): number {
   const resources = edgeCaseHost(random).map((resource) => ({ resource, source: { file: "", document: 1, line: 1 } }));
   const { updates } = convertResources(resources);
-  const messages: CalcMessage[] = [];
-  createSyncedGraph(updates, "host", (message) => messages.push(message));
-  const sent = messages.filter((message) => message.msg !== "DatastoreNotReady");
+  const streamed = new StreamedHost("host");
+  streamed.onUpdates(updates);
+  const sent = streamed.setInSync().filter((message) => message.msg !== "DatastoreNotReady");
   const transaction = new Transaction();
   for (const table of renderRuleset(
     sent,

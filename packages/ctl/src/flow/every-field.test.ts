@@ -29,7 +29,7 @@ import { formatRuleset } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { Choices } from "@bulrush/testkit";
 import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
-import { createSyncedGraph } from "../input/graph.ts";
+import { StreamedHost } from "../input/streamed-host.ts";
 
 /** The fields that validation refuses in every policy. */
 const REFUSED = /\.(?:source\.domains|ingress\.destination\.(?:domains|services)|egress\.(?:http|source\.services))\b/;
@@ -217,7 +217,9 @@ function* pairsOf(kind: PolicyKind, path: string): Generator<readonly [Resource,
 
 function rulesetOf(updates: readonly Update[]): string {
   const messages: ToDataplane[] = [];
-  createSyncedGraph(updates, "n", (message) => message.msg !== "DatastoreNotReady" && messages.push(message));
+  const streamed = new StreamedHost("n");
+  streamed.onUpdates(updates);
+  for (const message of streamed.setInSync()) if (message.msg !== "DatastoreNotReady") messages.push(message);
   return renderRuleset(messages, CONFIG)
     .map(formatRuleset)
     .join("")

@@ -1,8 +1,7 @@
 import { getOrInsert } from "@bulrush/base";
 import type { Direction, FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
 import { DatastoreError } from "@bulrush/datastore";
-import type { ResourceId } from "@bulrush/convert";
-import { isPolicyKind, KIND_BY_KEY, lookupKind } from "@bulrush/model";
+import { isPolicyKind, KIND_BY_KEY } from "@bulrush/model";
 import type { NodeProblem } from "@bulrush/proto";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -74,6 +73,6 @@ export async function withSources(verdict: FlowVerdict, read: PolicyReader): Pro
     ...verdict,
     ...(egress && { egress: await locate(egress, "egress") }),
     ...(ingress && { ingress: await locate(ingress, "ingress") }),
-    ...(hosts && { hosts: await Array.fromAsync(hosts, (host) => locate(host, host.direction)) }),
+    ...(hosts && { hosts: await Promise.all(hosts.map((host) => locate(host, host.direction))) }),
   };
 }

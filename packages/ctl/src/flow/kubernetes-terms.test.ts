@@ -59,7 +59,7 @@ function explain(policies: readonly object[], flow: Flow): FlowVerdict {
 
 function textOf(verdict: FlowVerdict, withSteps = false): string {
   const out = { style: (_, text) => text } as Output;
-  return verdictText({ from: "a", to: "b", traffic: "" }, verdict, out, withSteps);
+  return verdictText({ from: "a", to: "b", protocol: "" }, verdict, out, withSteps);
 }
 
 /** Returns a flow between shop/db and a peer. */

@@ -6,7 +6,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
-import type { CalcMessage } from "@bulrush/calc";
 import { loadFelixConfig } from "@bulrush/config";
 import { convertResources } from "@bulrush/convert";
 import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
@@ -14,7 +13,7 @@ import { type FirstPacket, PacketEvaluator } from "@bulrush/dataplane/testing";
 import { Explainer, type FlowEnd } from "@bulrush/verdict";
 import { PROTOCOL_NUMBERS } from "@bulrush/model";
 import { IS_LONG, SEED } from "@bulrush/testkit";
-import { createSyncedGraph } from "../input/graph.ts";
+import { StreamedHost } from "../input/streamed-host.ts";
 import {
   ADDRESSES,
   type PeerName,
@@ -51,9 +50,9 @@ function createFixture(random: () => number, layout: HostEndpointLayout): Fixtur
   assert.deepEqual(problems, []);
   const explainer = new Explainer({ settings: { FailsafeInboundHostPorts: [], FailsafeOutboundHostPorts: [] } });
   explainer.update(updates);
-  const messages: CalcMessage[] = [];
-  createSyncedGraph(updates, "host", (message) => messages.push(message));
-  const sent = messages.filter((message) => message.msg !== "DatastoreNotReady");
+  const streamed = new StreamedHost("host");
+  streamed.onUpdates(updates);
+  const sent = streamed.setInSync().filter((message) => message.msg !== "DatastoreNotReady");
   const interfaces = new Map<string, string>();
   for (const message of sent)
     if (message.msg === "WorkloadEndpointUpdate") interfaces.set(message.id.workload, message.endpoint.name);

@@ -30,15 +30,17 @@ export const FILE_OPTION: OptionSpec = {
   doc: "A manifest file, a directory (searched recursively for .yaml, .yml and .json), or - for standard input. Calico and Kubernetes kinds can be mixed. Can be repeated.",
 };
 
-export const NAMESPACE_OPTION = namespaceOption("Namespace of the manifests that do not name one. Default: default.");
+export const NAMESPACE_OPTION: OptionSpec = namespaceOption(
+  "Namespace of the manifests that do not name one. Default: default.",
+);
 
 /** The -n option of the commands that select stored resources by kind and name. */
-export const RESOURCE_NAMESPACE_OPTION = namespaceOption(
+export const RESOURCE_NAMESPACE_OPTION: OptionSpec = namespaceOption(
   "Namespace of the resources. Default: that of the kubeconfig's context, or default.",
 );
 
 /** The -n option of the commands that apply manifests to a cluster or wait for them. */
-export const CONTEXT_NAMESPACE_OPTION = namespaceOption(
+export const CONTEXT_NAMESPACE_OPTION: OptionSpec = namespaceOption(
   "Namespace of the manifests that do not name one. Default: that of the kubeconfig's context, or default.",
 );
 

@@ -1,5 +1,5 @@
 import { pluralize, printable } from "@bulrush/base";
-import { type FlowText, nodeEndsText } from "@bulrush/verdict";
+import { nodeEndsText } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
 import { flowText, sideLines, verdictRecord } from "../flow/print-verdict.ts";
 import { type FlowResult, isFailed, MAX_SHOWN, type TestResult } from "./run-tests.ts";

@@ -89,12 +89,23 @@ const testFile = fields({
   ),
 });
 
-/** A set of flows and the expectations that each must meet. `bulrushctl test --help` describes the fields. */
-export interface PolicyTest extends v.InferOutput<typeof policyTest> {
+/** Expectations for the egress or ingress side of a flow. Absent fields are not checked. */
+export interface SideExpectation {
+  readonly expect?: "allow" | "deny";
+  /** The expected cause of the verdict, in the forms that `bulrushctl test --help` lists. */
+  readonly by?: string;
+}
+
+/** A set of flows and the expectations that each must meet. */
+export interface PolicyTest extends SideExpectation {
   readonly name: string;
   /** One-based line of the test in its file. */
   readonly line: number;
   readonly flows: readonly FlowText[];
+  readonly egress?: SideExpectation;
+  readonly ingress?: SideExpectation;
+  /** The expected verdict with staged policies enforced. */
+  readonly staged?: "allow" | "deny";
 }
 
 export interface TestFile {

@@ -1,8 +1,8 @@
 import { hostname } from "node:os";
 import { type CancelTimer, systemClock } from "@bulrush/base";
-import { SYNC_PORT, SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
+import { SYNC_PORT, SYNCER_TYPES } from "@bulrush/proto";
 import { addressServers, createSyncClient, type SyncClientState, tlsFromParameters } from "@bulrush/sync-client";
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { parseChoice, timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { reportWarnings } from "../cli/report.ts";

@@ -1,5 +1,5 @@
 import { assert, getOrInsert } from "@bulrush/base";
-import type { IpSetDescription, DataplaneState, LabeledItem, StateWorkload } from "@bulrush/calc";
+import type { DataplaneState, LabeledItem, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import { SECOND_VETH_CIDRS } from "@bulrush/model";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";

@@ -1,5 +1,4 @@
 import { CONTROL_PLANE_PORTS, type FailsafePort } from "@bulrush/config";
-import type { Address } from "@bulrush/ip";
 import { LINK_LOCAL_TYPES } from "@bulrush/model";
 import type { Direction, HostVerdict } from "./flow.ts";
 import { inNets } from "./net-list.ts";

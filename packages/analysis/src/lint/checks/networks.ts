@@ -1,4 +1,4 @@
-import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
+import { type FieldPath, isObject } from "@bulrush/model";
 import { type Cidr, containsCidr, formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
 import type { ManifestResource } from "@bulrush/convert";
 import { objectAt } from "../../repository/object-at.ts";
