@@ -7,29 +7,23 @@ export interface ClusterListener {
    * Receives the `felix` syncer's updates after address ownership, with creation times, final addresses and all
    * EndpointSlices. After a reconnection, only the differences arrive.
    */
-  onUpdates(updates: readonly Update[]): void;
+  onUpdates?(updates: readonly Update[]): void;
   /** Any status but "in-sync" means that changes may be passing unseen, as while Typha is unreachable. */
-  onStatusUpdated(status: SyncStatus): void;
+  onStatusUpdated?(status: SyncStatus): void;
 }
 
-/** The manager's one copy of the cluster's state, from Typha or from the datastore. */
-export interface ClusterState {
-  readonly status: SyncStatus;
-  /** Returns the value at a key path. During `onUpdates`, that is still the value before those updates. */
-  get(path: string): Update | undefined;
-  values(): Iterable<Update>;
-  /** Adds a listener. Call it before the state starts to load. */
-  subscribe(listener: ClusterListener): void;
-}
+/** The part of the store that components may use. */
+export type ClusterState = Readonly<Pick<ClusterStore, "status" | "get" | "values" | "subscribe">>;
 
-/** A `ClusterState` that a syncer, a sync client or a test fills through the callbacks. */
-export class ClusterStore implements ClusterState, SyncerCallbacks {
+/** The manager's one copy of the cluster's state. A syncer, a sync client or a test fills it through the callbacks. */
+export class ClusterStore implements SyncerCallbacks {
   status: SyncStatus = "wait-for-ready";
   /** Increases with each change. */
   sequence = 0;
   readonly #updates = new Map<string, Update>();
   readonly #listeners: ClusterListener[] = [];
 
+  /** Returns the value at a key path. During `onUpdates`, that is still the value before those updates. */
   get(path: string): Update | undefined {
     return this.#updates.get(path);
   }
@@ -38,13 +32,14 @@ export class ClusterStore implements ClusterState, SyncerCallbacks {
     return this.#updates.values();
   }
 
+  /** Adds a listener. Call it before the state starts to load. */
   subscribe(listener: ClusterListener): void {
     this.#listeners.push(listener);
   }
 
   onUpdates(updates: readonly Update[]): void {
     this.sequence++;
-    for (const listener of this.#listeners) listener.onUpdates(updates);
+    for (const listener of this.#listeners) listener.onUpdates?.(updates);
     for (const update of updates)
       setOrDelete(this.#updates, update.path, update.value === undefined ? undefined : update);
   }
@@ -53,6 +48,6 @@ export class ClusterStore implements ClusterState, SyncerCallbacks {
     if (status === this.status) return;
     this.status = status;
     this.sequence++;
-    for (const listener of this.#listeners) listener.onStatusUpdated(status);
+    for (const listener of this.#listeners) listener.onStatusUpdated?.(status);
   }
 }

@@ -6,7 +6,7 @@ import { ClusterStore } from "./cluster-state.ts";
 import { usesTypha } from "./config/load-manager-config.ts";
 import type { ManagerConfig } from "./config/manager-table.ts";
 import type { Context, ManagerDependencies } from "./context.ts";
-import { type LeaderTask, runAsLeader } from "./leader/run-as-leader.ts";
+import { runAsLeader } from "./leader/run-as-leader.ts";
 import { writeStatus } from "./policy-status/write-status.ts";
 import { createRecord } from "./record/create-record.ts";
 import { createRestorer } from "./rollback/restorer.ts";
@@ -46,13 +46,12 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
   const api = serveApi(context, { state, typha, flows, status });
   const advice = serveAdvice(context, auth.reviewer, record);
 
-  const leaderTasks: LeaderTask[] = [];
-  if (typha && config.PolicyStatus !== "off") leaderTasks.push((term) => writeStatus(context, typha, term));
   const restore = config.RestoreExpired ? createRestorer(context) : undefined;
   // Only the status needs a Lease. Without one, as on etcd or a directory, every replica restores, which is safe.
-  const isElected = leaderTasks.length > 0;
-  if (restore && isElected) leaderTasks.push((term) => restore(term.signal));
-  const leadership = isElected ? runAsLeader(context, leaderTasks) : restore?.(stopping.signal);
+  const leadership =
+    typha && config.PolicyStatus !== "off"
+      ? runAsLeader(context, (term) => Promise.all([writeStatus(context, typha, term), restore?.(term.signal)]))
+      : restore?.(stopping.signal);
 
   // Components subscribe to the state above this line, before it starts to load.
   const source = typha ? followTypha(context, typha, state) : followDatastore(context, state);

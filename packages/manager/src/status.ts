@@ -1,12 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import type { FleetProblem, ManagerStatus } from "@bulrush/proto/admin";
+import type { ManagerStatus } from "@bulrush/proto/admin";
 import { programVersion } from "@bulrush/service";
 import type { ClusterStore } from "./cluster-state.ts";
 import { usesTypha } from "./config/load-manager-config.ts";
 import type { Context } from "./context.ts";
-
-type Problem = Pick<FleetProblem, "kind" | "message" | "remedy">;
+import type { Problem } from "./record/create-record.ts";
 
 /** A reconnection to Typha takes less than this. */
 const RESYNC_MS = 15_000;
@@ -36,7 +35,6 @@ export function trackStatus(
     () => components.problems().length + (lostAtMs === undefined ? 0 : 1),
   );
   state.subscribe({
-    onUpdates() {},
     onStatusUpdated(status) {
       lostAtMs = status === "in-sync" ? undefined : (lostAtMs ?? clock.monotonicMs());
       if (status === "in-sync") readiness.report({ ready: true, detail: "has been in sync" });

@@ -1,4 +1,5 @@
 /** Identity, selection and sums of recorded flows. The manager, bulrushctl and the console share these. */
+import { connectionKey } from "./identity.ts";
 import type { FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
 
 /** The number of flows in an answer, unless the query has a limit. */
@@ -21,24 +22,19 @@ export function peerName({ kind, name, namespace }: FlowPeer): string {
   return namespace === undefined ? name : `${namespace}/${name || "*"}`;
 }
 
-/** Returns a string that is equal for the replicas and replacements of a pod. */
+/** Returns a string that is equal for the pods of a workload that no policy can tell apart. */
 export function peerKey(peer: FlowPeer): string {
   const { kind, address, serviceAccount, ports } = peer;
   return JSON.stringify([kind, peerName(peer), kind === "node" && address, lastingLabels(peer), serviceAccount, ports]);
 }
 
-/** Returns a string that is equal for flows that {@link addFlows} may sum. */
+/**
+ * Returns a string that is equal for flows that {@link addFlows} may sum. A sum keeps the details of only one flow, so
+ * unlike a row of the record, it also tells label sets and deciding rules apart.
+ */
 export function flowKey(flow: RecordedFlow): string {
-  const { direction, ipVersion, protocol, port, icmp, service, domain, loggedBy } = flow;
-  const packet = [ipVersion, protocol, port, icmp?.type, icmp?.code, service?.name ?? service?.address, service?.port];
-  const decisions = [flow.decision, flow.staged].map((it) => [
-    it?.verdict,
-    it?.tier,
-    it?.builtIn ?? it?.policy,
-    it?.rule,
-  ]);
-  const rest = JSON.stringify([direction, packet, domain, loggedBy, decisions, flow.unverified]);
-  return peerKey(flow.source) + peerKey(flow.destination) + rest;
+  const rules = [flow.decision, flow.staged].map((it) => [it?.verdict, it?.tier, it?.builtIn ?? it?.policy, it?.rule]);
+  return connectionKey(flow, peerKey) + JSON.stringify([flow.loggedBy, rules]);
 }
 
 /** Sums two flows with the same key. The details, such as the pod's name, are those of the later one. */

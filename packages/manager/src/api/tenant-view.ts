@@ -1,5 +1,6 @@
 import {
   addFlows,
+  endsOf,
   type FlowGap,
   flowKey,
   type FlowPeer,
@@ -59,11 +60,7 @@ export async function queryAs(
   const { workload: _workload, ...nameless } = query;
   const record = await read({ ...nameless, namespaces }, new Set(namespaces));
   const readable = new Set<string | undefined>(namespaces);
-  const peers = new Set(
-    record.flows.flatMap(({ source, destination }) =>
-      [source, destination].flatMap(({ namespace }) => namespace ?? []),
-    ),
-  );
+  const peers = new Set(record.flows.flatMap(endsOf).flatMap(({ namespace }) => namespace ?? []));
   for (const namespace of peers.values().take(MAX_REVIEWS))
     if (await reviewer.canReadFlows(user, namespace)) readable.add(namespace);
 

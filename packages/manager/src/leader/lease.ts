@@ -2,10 +2,7 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { type Clock, sleep, withTimeout } from "@bulrush/base";
 import type { KubeTransport } from "@bulrush/kube";
-
-interface Lease {
-  readonly spec?: { readonly holderIdentity?: string; readonly renewTime?: string };
-}
+import type { V1Lease } from "@kubernetes/client-node";
 
 /** The defaults of client-go's leader election. */
 const DURATION_MS = 15_000;
@@ -32,7 +29,7 @@ export async function whileElected(
   let cancelExpiry = (): void => {};
   const claim = (holderIdentity: string): Promise<boolean> =>
     withTimeout(clock, RETRY_MS * 2, async (timeout) => {
-      const lease = (await transport.fetch({ op: "Get Lease", path, signal: timeout })) as Lease;
+      const lease = (await transport.fetch({ op: "Get Lease", path, signal: timeout })) as V1Lease;
       const [holder, text] = [lease.spec?.holderIdentity, JSON.stringify(lease.spec ?? {})];
       if (text !== seen.spec) seen = { spec: text, atMs: clock.monotonicMs() };
       if (holder && holder !== identity && clock.monotonicMs() < seen.atMs + DURATION_MS) return false;

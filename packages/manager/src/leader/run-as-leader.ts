@@ -4,16 +4,17 @@ import { kubernetesConfig } from "@bulrush/server";
 import type { Context } from "../context.ts";
 import { type ClusterAccess, whileElected } from "./lease.ts";
 
-/** Work that only one replica may do. It starts with each term, ends when the signal aborts, and never rejects. */
-export type LeaderTask = (term: ClusterAccess) => Promise<void>;
-
 const LEASE = "bulrush-manager";
 /** Above the status writer's own limit, so that its writes never delay the renewal of the Lease. */
 const REQUESTS_PER_SECOND = 200;
 const LOG_INTERVAL_MS = 60_000;
 
-/** Runs `tasks` while this replica holds the Lease. Resolves once the manager has stopped and released it. */
-export async function runAsLeader(context: Context, tasks: readonly LeaderTask[]): Promise<void> {
+/**
+ * Runs `task` while this replica holds the Lease. Resolves once the manager has stopped and released it.
+ *
+ * @param task Starts with each term, ends when the signal aborts, and never rejects.
+ */
+export async function runAsLeader(context: Context, task: (term: ClusterAccess) => Promise<unknown>): Promise<void> {
   const { config, env, datastore, clock, logger, signal } = context;
   const loggedAtMs = new Map<string, number>();
   const warn = (error: unknown): void => {
@@ -28,7 +29,7 @@ export async function runAsLeader(context: Context, tasks: readonly LeaderTask[]
     await whileElected({ transport, clock, signal, warn }, path, (term) => {
       logger.info("Acquired the Lease", { path });
       term.addEventListener("abort", () => logger.info("No longer holding the Lease", { path }));
-      for (const task of tasks) void task({ transport, clock, signal: term, warn });
+      void task({ transport, clock, signal: term, warn });
     });
     transport.close();
   } catch (error) {

@@ -12,7 +12,7 @@ import {
   STATUS_ANNOTATION,
 } from "@bulrush/model";
 import type { PolicyStatus } from "@bulrush/proto/admin";
-import type { CoreV1Event, V1ObjectMeta } from "@kubernetes/client-node";
+import type { CoreV1Event, V1Condition, V1ObjectMeta } from "@kubernetes/client-node";
 import { type ClusterAccess, microTime } from "../leader/lease.ts";
 import type { PolicyObject, StatusWriter } from "./status-writer.ts";
 
@@ -29,12 +29,7 @@ interface ApiObject {
   readonly status?: { readonly conditions?: unknown };
 }
 
-interface Condition {
-  readonly type?: string;
-  readonly status?: string;
-  readonly message?: string;
-  readonly lastTransitionTime?: string;
-}
+type Condition = Partial<V1Condition>;
 
 const CONDITION = "bulrush.io/Enforced";
 const KIND_LABEL = "bulrush.io/status-of";

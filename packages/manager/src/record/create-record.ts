@@ -39,7 +39,7 @@ export interface QueryOptions extends Pick<ReadRequest, "readable" | "selectors"
 
 export type FlowRecorder = ReturnType<typeof createRecord>;
 
-type Problem = Pick<FleetProblem, "kind" | "message" | "remedy">;
+export type Problem = Pick<FleetProblem, "kind" | "message" | "remedy">;
 /** As text, an upload that waits is one object for the garbage collector. */
 type Queued = PromiseWithResolvers<void> & { readonly json: string; readonly flows: number };
 
@@ -73,7 +73,7 @@ export function createRecord(context: Pick<Context, "config" | "state" | "env" |
     watch.tick();
     cancelTick = clock.after(1000, tick);
   });
-  state.subscribe({ onUpdates() {}, onStatusUpdated: () => wake.abort() });
+  state.subscribe({ onStatusUpdated: () => wake.abort() });
 
   async function call<T>(method: "commit" | "cleanUp" | "close", ...args: unknown[]): Promise<T> {
     // The pool would start another thread, which nothing would end.

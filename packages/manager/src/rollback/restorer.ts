@@ -1,5 +1,5 @@
 /** Makes the datastore show what agents enforce after a deadline. See docs/how-to/confirm-changes.md#after-the-deadline. */
-import { Backoff, messageOf, putRecent, sleep } from "@bulrush/base";
+import { Backoff, messageOf, putRecent, setOrDelete, sleep } from "@bulrush/base";
 import { expiredRollback, resourceIdOf } from "@bulrush/convert";
 import {
   type DatastoreWriter,
@@ -33,13 +33,8 @@ export function createRestorer(
   /** By policy and deadline. A controller that stores an expired change again gets no second restore, and so no loop. */
   const attempts = new Map<string, number>();
   state.subscribe({
-    onStatusUpdated() {},
     onUpdates(updates) {
-      for (const update of updates) {
-        const rollback = rollbackOf(update);
-        if (rollback) deadlines.set(update.path, rollback.deadlineMs);
-        else deadlines.delete(update.path);
-      }
+      for (const update of updates) setOrDelete(deadlines, update.path, rollbackOf(update)?.deadlineMs);
     },
   });
 
