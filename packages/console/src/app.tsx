@@ -12,14 +12,7 @@ import { PoliciesPage } from "./pages/policies-page.tsx";
 import { SignInForm } from "./components/sign-in-form.tsx";
 import { ServerHeader } from "./components/server-header.tsx";
 
-const TITLES: Readonly<Record<Page, string>> = {
-  map: "Map",
-  flows: "Flows",
-  node: "Node",
-  policies: "Policies",
-  explain: "Explain",
-  fleet: "Fleet",
-};
+const titleOf = (page: Page): string => page.charAt(0).toUpperCase() + page.slice(1);
 
 /** Renders the web console that the manager serves. The package's README has the data flow. */
 export function App(): JSX.Element {
@@ -33,7 +26,7 @@ export function App(): JSX.Element {
   const pages = PAGES.filter((name) => !isHidden(name));
   const page = isHidden(requested) ? "map" : requested;
   const fleet = usePolled<FleetView>(hasTypha ? "/api/v1/fleet" : undefined);
-  const title = page === "node" ? `${TITLES.node} ${query.get("name") ?? ""}` : TITLES[page];
+  const title = page === "node" ? `Node ${query.get("name") ?? ""}` : titleOf(page);
   const main = useRef<HTMLElement>(null);
   useKeyboardShortcuts(pages);
   useEffect(() => {
@@ -60,7 +53,7 @@ export function App(): JSX.Element {
               aria-current={name === page ? "page" : undefined}
               title={`Shortcut: ${i + 1}`}
             >
-              {TITLES[name]}
+              {titleOf(name)}
             </a>
           ))}
         </nav>

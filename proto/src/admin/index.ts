@@ -28,6 +28,7 @@ export {
 } from "./limit-settings.ts";
 export { recommendSizing, type Sizing } from "./recommend-sizing.ts";
 export { ROUTES } from "./routes.ts";
+export { forecastQuery } from "./schemas.ts";
 export type {
   BalanceView,
   CachesView,

@@ -175,7 +175,7 @@ test("the node page does not report the lag of a shadow agent, which acknowledge
   await waitForText(page, /Shadow mode[\s\S]*Not enforced/);
 });
 
-test("the limit calculator shows and plots the server's projected limit, and rejects invalid input", {
+test("the limit calculator shows and plots the projected limit, and rejects invalid input", {
   skip,
 }, async () => {
   await openPage("#/fleet");

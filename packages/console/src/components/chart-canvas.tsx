@@ -11,8 +11,7 @@ import {
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { formatCount } from "../data/format.ts";
-import type { Series } from "../data/series.ts";
-import { type Colors, useColors } from "./use-colors.ts";
+import { clippedMaximum, type ColorName, type Series } from "../data/series.ts";
 
 Chart.register(LinearScale, LineController, LineElement, PointElement, Tooltip);
 Chart.defaults.font.family = "system-ui, sans-serif";
@@ -24,32 +23,53 @@ export interface ChartProps {
   /** `time` is in Unix milliseconds. */
   readonly x: "time" | "nodes";
   readonly xRange: readonly [min: number, max: number];
-  readonly formatY: (value: number) => string;
-  readonly yMax?: number | undefined;
+  /** Defaults to `formatCount`. */
+  readonly formatY?: (value: number) => string;
 }
 
 /** Draws lines with Chart.js. Import this module lazily. */
 export function ChartCanvas(props: ChartProps): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const chart = useRef<Chart<"line">>(undefined);
-  const colors = useColors();
   useEffect(() => {
-    if (canvas.current === null) return;
-    chart.current ??= new Chart(canvas.current, { type: "line", data: { datasets: [] } });
-    chart.current.options = chartOptions(props, colors);
-    chart.current.data.datasets = props.series.map((series) => toDataset(series, colors));
-    chart.current.update();
-  }, [props.series, colors]);
+    const draw = (): void => {
+      if (canvas.current === null) return;
+      chart.current ??= new Chart(canvas.current, { type: "line", data: { datasets: [] } });
+      chart.current.options = chartOptions(props);
+      chart.current.data.datasets = props.series.map(toDataset);
+      chart.current.update();
+    };
+    draw();
+    // A canvas keeps its colors when the theme changes.
+    const scheme = matchMedia("(prefers-color-scheme: dark)");
+    const observer = new MutationObserver(draw);
+    scheme.addEventListener("change", draw);
+    observer.observe(document.documentElement, { attributeFilter: ["data-theme"] });
+    return () => {
+      scheme.removeEventListener("change", draw);
+      observer.disconnect();
+    };
+  }, [props.series]);
   useEffect(() => () => chart.current?.destroy(), []);
   return <canvas ref={canvas} role="img" aria-label={props.label} />;
 }
 
-function toDataset({ name, color, style, points }: Series, colors: Colors): ChartDataset<"line"> {
+/** Returns a color of the current theme as `rgb()`, because a canvas cannot use CSS variables. */
+function colorOf(name: ColorName): string {
+  // A variable's own computed value is the unresolved light-dark() call, so apply it to an element.
+  const probe = document.body.appendChild(document.createElement("span"));
+  probe.style.color = `var(--${name})`;
+  const { color } = getComputedStyle(probe);
+  probe.remove();
+  return color;
+}
+
+function toDataset({ name, color, style, points }: Series): ChartDataset<"line"> {
   return {
     label: name,
     data: [...points],
-    borderColor: colors(color),
-    backgroundColor: colors(color),
+    borderColor: colorOf(color),
+    backgroundColor: colorOf(color),
     borderWidth: 2,
     borderDash: style === "limit" ? [6, 4] : [],
     pointRadius: style === "marker" ? 6 : style === "dots" || points.length === 1 ? 2 : 0,
@@ -59,9 +79,10 @@ function toDataset({ name, color, style, points }: Series, colors: Colors): Char
   };
 }
 
-function chartOptions({ x, xRange: [min, max], formatY, yMax }: ChartProps, colors: Colors): ChartOptions<"line"> {
-  const axis = { type: "linear", grid: { color: colors("line") }, border: { color: colors("line") } } as const;
-  const ticks = { color: colors("dim"), precision: 0, maxTicksLimit: 6, maxRotation: 0, autoSkipPadding: 16 };
+function chartOptions({ series, x, xRange: [min, max], formatY = formatCount }: ChartProps): ChartOptions<"line"> {
+  const yMax = clippedMaximum(series);
+  const axis = { type: "linear", grid: { color: colorOf("line") }, border: { color: colorOf("line") } } as const;
+  const ticks = { color: colorOf("dim"), precision: 0, maxTicksLimit: 6, maxRotation: 0, autoSkipPadding: 16 };
   const formatX = (value: number): string =>
     x === "nodes" ? formatCount(value) : new Date(value).toLocaleTimeString([], { timeStyle: "short" });
   // Chart.js would choose round numbers of milliseconds, which are not whole minutes.
@@ -76,7 +97,7 @@ function chartOptions({ x, xRange: [min, max], formatY, yMax }: ChartProps, colo
         ...axis,
         min,
         max,
-        title: { display: x === "nodes", text: "Nodes", color: colors("dim") },
+        title: { display: x === "nodes", text: "Nodes", color: colorOf("dim") },
         ticks: {
           ...ticks,
           ...(x === "time" && { stepSize: minutes * 60_000, includeBounds: false, maxTicksLimit: 12 }),

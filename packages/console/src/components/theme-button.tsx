@@ -13,8 +13,7 @@ function loadTheme(): Theme {
 export function ThemeButton(): JSX.Element {
   const [theme, setTheme] = useState<Theme>(loadTheme);
   useEffect(() => {
-    if (theme === "system") delete document.documentElement.dataset["theme"];
-    else document.documentElement.dataset["theme"] = theme;
+    document.documentElement.dataset["theme"] = theme;
     localStorage.setItem(STORAGE_KEY, theme);
   }, [theme]);
   const next = THEMES[(THEMES.indexOf(theme) + 1) % THEMES.length] ?? "system";

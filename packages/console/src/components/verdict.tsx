@@ -49,34 +49,32 @@ function Verdict({ flow, verdict }: { readonly flow: FlowInput; readonly verdict
         </p>
       )}
       <div class="columns">
-        <Side title={`Egress of ${flow.from}`} endpoint={flow.from} side={verdict.egress} />
-        <Side title={`Ingress of ${flow.to}`} endpoint={flow.to} side={verdict.ingress} />
+        <Side title={`Egress of ${flow.from}`} side={verdict.egress} />
+        <Side title={`Ingress of ${flow.to}`} side={verdict.ingress} />
       </div>
-      {(verdict.hosts ?? []).map((host) => (
-        <HostSide key={`${host.endpoint} ${host.direction} ${host.stage}`} host={host} />
+      {(verdict.hosts ?? []).map((host, i) => (
+        <Side key={i} title={`Host endpoint ${host.endpoint}, ${host.direction}, ${host.stage}`} side={host} />
       ))}
     </section>
   );
 }
 
-function Side({
-  title,
-  endpoint,
-  side,
-}: {
+interface SideProps {
   readonly title: string;
-  readonly endpoint: string;
-  readonly side: SideVerdict | undefined;
-}): JSX.Element {
+  readonly side: (Omit<SideVerdict, "verdict"> & Pick<HostVerdict, "verdict">) | undefined;
+}
+
+/** Renders the evaluation at a workload or at one stage of a host endpoint. */
+function Side({ title, side }: SideProps): JSX.Element {
   return (
     <article>
       <h3>{title}</h3>
       {side === undefined ? (
-        <p class="dim">Not evaluated: {endpoint} is not an endpoint of this cluster.</p>
+        <p class="dim">Not evaluated, because it is not an endpoint of this cluster.</p>
       ) : (
         <>
           <p>
-            <VerdictTag verdict={side.verdict} /> <DecidedBy by={side} />
+            <Decided outcome={side} />
           </p>
           <p>{side.why}</p>
           {side.missingRule !== undefined && (
@@ -86,12 +84,12 @@ function Side({
           )}
           {side.next !== undefined && side.missingRule === undefined && (
             <p class="dim">
-              Without this match: <OutcomeText outcome={side.next} />
+              Without this match: <Decided outcome={side.next} />: {side.next.why}
             </p>
           )}
           {side.staged !== undefined && (
             <p class="dim">
-              With the staged policies: <OutcomeText outcome={side.staged} />
+              With the staged policies: <Decided outcome={side.staged} />: {side.staged.why}
             </p>
           )}
           <Steps steps={side.steps} />
@@ -116,21 +114,6 @@ function Side({
   );
 }
 
-function HostSide({ host }: { readonly host: HostVerdict }): JSX.Element {
-  return (
-    <article>
-      <h3>
-        Host endpoint {host.endpoint}, {host.direction}, {host.stage}
-      </h3>
-      <p>
-        <VerdictTag verdict={host.verdict} /> <DecidedBy by={host} />
-      </p>
-      <p>{host.why}</p>
-      <Steps steps={host.steps} />
-    </article>
-  );
-}
-
 function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Element {
   return (
     <ol class="steps">
@@ -149,24 +132,24 @@ function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Eleme
   );
 }
 
-/** Renders the rule or default action that decided a verdict, with a link to its policy. */
-function DecidedBy({ by }: { readonly by: Outcome & Pick<SideVerdict, "isolatedBy"> }): JSX.Element | null {
-  const text = decidedBy(by);
-  if (text === "") return null;
-  const isolating = by.by !== undefined && by.isolatedBy?.length === 1 ? by.isolatedBy[0] : undefined;
+/** Renders a verdict and the rule or default action that decided it, with a link to its policy. */
+export function Decision({
+  verdict,
+  by,
+  policy,
+}: Pick<HostVerdict, "verdict"> & Record<"by" | "policy", string>): JSX.Element {
   return (
     <>
-      by <PolicyLink policy={isolating ?? by.policy}>{text}</PolicyLink>
+      <VerdictTag verdict={verdict} />
+      {by !== "" && " by "}
+      {by !== "" && <PolicyLink policy={policy}>{by}</PolicyLink>}
     </>
   );
 }
 
-function OutcomeText({ outcome }: { readonly outcome: Outcome }): JSX.Element {
-  return (
-    <>
-      <VerdictTag verdict={outcome.verdict} /> <DecidedBy by={outcome} />: {outcome.why}
-    </>
-  );
+function Decided({ outcome }: { readonly outcome: Outcome & Pick<SideVerdict, "isolatedBy"> }): JSX.Element {
+  const isolating = outcome.by !== undefined && outcome.isolatedBy?.length === 1 ? outcome.isolatedBy[0] : undefined;
+  return <Decision verdict={outcome.verdict} by={decidedBy(outcome)} policy={isolating ?? outcome.policy} />;
 }
 
 /** Links to a policy's entry on the Policies page. Profiles and default actions have no entry. */
@@ -176,7 +159,7 @@ export function PolicyLink({ policy, children }: { readonly policy: string; read
   return <a href={routeHash("policies", { policy })}>{text}</a>;
 }
 
-export function VerdictTag({ verdict }: { readonly verdict: "allow" | "deny" | "none" }): JSX.Element {
+function VerdictTag({ verdict }: { readonly verdict: "allow" | "deny" | "none" }): JSX.Element {
   return <span class={`tag ${toneOf(verdict)}`}>{verdict === "none" ? "no verdict" : verdict}</span>;
 }
 

@@ -11,7 +11,7 @@ import type { JSX } from "preact";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { NodeLink } from "../components/node-link.tsx";
 import { useModule } from "../components/use-module.ts";
-import { PolicyLink, VerdictTag } from "../components/verdict.tsx";
+import { Decision, PolicyLink } from "../components/verdict.tsx";
 import { formatQuantity, formatTime } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/flow-input.ts";
@@ -66,7 +66,8 @@ function Side({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
   return (
     <>
       <p>
-        {direction === "egress" ? "Egress" : "Ingress"} on <NodeLink name={node} />: <Decision decision={decision} />
+        {direction === "egress" ? "Egress" : "Ingress"} on <NodeLink name={node} />:{" "}
+        <RecordedDecision decision={decision} />
       </p>
       {domainReason !== undefined && (
         <p class="dim">
@@ -77,7 +78,7 @@ function Side({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
       {staged !== undefined && staged.verdict !== decision.verdict && (
         <>
           <p>
-            With staged policies: <Decision decision={staged} />
+            With staged policies: <RecordedDecision decision={staged} />
           </p>
           <Remedy flow={{ ...flow, decision: staged }} />
         </>
@@ -95,25 +96,17 @@ function UnreachedSide({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
   return (
     <>
       <p>
-        Ingress, if it arrived now: <Decision decision={decision} />
+        Ingress, if it arrived now: <RecordedDecision decision={decision} />
       </p>
       <Remedy flow={{ ...flow, direction: "ingress", decision }} />
     </>
   );
 }
 
-function Decision({ decision }: { readonly decision: FlowDecision }): JSX.Element {
-  const { verdict, by, policy } = decision;
+function RecordedDecision({ decision }: { readonly decision: FlowDecision }): JSX.Element {
   return (
     <>
-      <VerdictTag verdict={verdict} />{" "}
-      {by === "" ? (
-        "(cause unknown)"
-      ) : (
-        <>
-          by <PolicyLink policy={policy}>{by}</PolicyLink>
-        </>
-      )}
+      <Decision {...decision} /> {decision.by === "" && "(cause unknown)"}
     </>
   );
 }

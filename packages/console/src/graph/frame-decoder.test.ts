@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeMessage, type ServerMessage } from "@bulrush/proto";
-import { FrameDecoder } from "./frame-decoder.ts";
+import { decodeFrames } from "./frame-decoder.ts";
 
 const MESSAGES: readonly ServerMessage[] = [
   { type: "snapshot", kvs: [{ path: "/calico/v1/ready", value: true, revision: "1", updateType: "new" }] },
@@ -20,21 +20,26 @@ function body(messages: readonly ServerMessage[]): Uint8Array {
   );
 }
 
-test("FrameDecoder decodes the same messages for every chunk size", () => {
+async function decode(bytes: Uint8Array, size = bytes.length): Promise<ServerMessage[]> {
+  const stream = new ReadableStream<Uint8Array>({
+    start(controller) {
+      for (let offset = 0; offset < bytes.length; offset += size)
+        controller.enqueue(bytes.subarray(offset, offset + size));
+      controller.close();
+    },
+  });
+  const messages: ServerMessage[] = [];
+  for await (const message of decodeFrames(stream)) messages.push(message);
+  return messages;
+}
+
+test("decodeFrames() gives the same messages for every chunk size", async () => {
   const bytes = body(MESSAGES);
-  for (let size = 1; size <= bytes.length; size++) {
-    const decoder = new FrameDecoder();
-    const decoded: ServerMessage[] = [];
-    for (let offset = 0; offset < bytes.length; offset += size)
-      decoded.push(...decoder.push(bytes.subarray(offset, offset + size)));
-    decoder.end();
-    assert.deepEqual(decoded, MESSAGES, `chunks of ${size} bytes`);
-  }
+  for (let size = 1; size <= bytes.length; size++)
+    assert.deepEqual(await decode(bytes, size), MESSAGES, `chunks of ${size} bytes`);
 });
 
-test("FrameDecoder rejects a truncated frame and an oversized length", () => {
-  const decoder = new FrameDecoder();
-  decoder.push(body(MESSAGES).subarray(0, -1));
-  assert.throws(() => decoder.end(), /middle of a frame/);
-  assert.throws(() => new FrameDecoder().push(new Uint8Array([0xff, 0, 0, 0])), /frame is too large/);
+test("decodeFrames() rejects a truncated frame and an oversized length", async () => {
+  await assert.rejects(decode(body(MESSAGES).subarray(0, -1)), /middle of a frame/);
+  await assert.rejects(decode(new Uint8Array([0xff, 0, 0, 0])), /frame is too large/);
 });

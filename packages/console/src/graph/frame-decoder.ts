@@ -4,38 +4,27 @@ const LENGTH_BYTES = 4;
 /** A sanity limit on the length prefix, above the largest frame that a server can send. */
 const MAX_FRAME_BYTES = 32 * 1024 * 1024;
 
-/** Decodes a byte stream of frames, each prefixed with a 4-byte big-endian length, across any chunk boundaries. */
-export class FrameDecoder {
-  #buffered: Uint8Array = new Uint8Array(0);
-
-  /** Returns the messages that `chunk` completes, in order. Throws for an oversized or malformed frame. */
-  push(chunk: Uint8Array): readonly ServerMessage[] {
-    const bytes = concat(this.#buffered, chunk);
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    const messages: ServerMessage[] = [];
-    let offset = 0;
-    while (bytes.length - offset >= LENGTH_BYTES) {
-      const length = view.getUint32(offset);
-      if (length > MAX_FRAME_BYTES) throw new Error(`A snapshot frame is too large: ${length} bytes`);
-      const end = offset + LENGTH_BYTES + length;
+/**
+ * Decodes a stream of frames, each prefixed with a 4-byte big-endian length.
+ *
+ * @throws For an oversized, malformed or incomplete frame.
+ */
+export async function* decodeFrames(stream: ReadableStream<Uint8Array>): AsyncGenerator<ServerMessage> {
+  // Safari cannot iterate over a stream.
+  const reader = stream.getReader();
+  let bytes: Uint8Array = new Uint8Array(0);
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const rest = bytes;
+    bytes = new Uint8Array(rest.length + chunk.value.length);
+    bytes.set(rest);
+    bytes.set(chunk.value, rest.length);
+    while (bytes.length >= LENGTH_BYTES) {
+      const end = LENGTH_BYTES + new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
+      if (end > MAX_FRAME_BYTES) throw new Error(`A snapshot frame is too large: ${end} bytes`);
       if (end > bytes.length) break;
-      messages.push(decodeServerMessage(bytes.subarray(offset + LENGTH_BYTES, end)));
-      offset = end;
+      yield decodeServerMessage(bytes.subarray(LENGTH_BYTES, end));
+      bytes = bytes.subarray(end);
     }
-    this.#buffered = bytes.subarray(offset);
-    return messages;
   }
-
-  /** Ends the stream. Throws if the last frame is incomplete. */
-  end(): void {
-    if (this.#buffered.length > 0) throw new Error("The snapshot ends in the middle of a frame");
-  }
-}
-
-function concat(a: Uint8Array, b: Uint8Array): Uint8Array {
-  if (a.length === 0) return b;
-  const out = new Uint8Array(a.length + b.length);
-  out.set(a);
-  out.set(b, a.length);
-  return out;
+  if (bytes.length > 0) throw new Error("The snapshot ends in the middle of a frame");
 }

@@ -2,9 +2,9 @@
 import { messageOf, must } from "@bulrush/base";
 import type { ManagerStatus } from "@bulrush/proto/admin";
 import { fetchApi, fetchJson } from "../data/fetch-api.ts";
-import { FrameDecoder } from "./frame-decoder.ts";
-import { LoadedGraph } from "./loaded-graph.ts";
-import type { LoadedSnapshot, WorkerRequest, WorkerResponse } from "./messages.ts";
+import { decodeFrames } from "./frame-decoder.ts";
+import { LoadedGraph, type LoadedSnapshot } from "./loaded-graph.ts";
+import type { WorkerRequest, WorkerResponse } from "./messages.ts";
 
 /** A repeated query reloads only after this multiple of the last load time, because a large cluster always changes. */
 const PAUSE_RATIO = 5;
@@ -25,15 +25,10 @@ async function load(headers: Record<string, string>, onProgress: (text: string) 
   const response = await fetchApi("/api/v1/snapshot/felix", { headers, signal });
   const totalKeys = Number(response.headers.get("x-bulrush-keys"));
   const graph = new LoadedGraph();
-  const decoder = new FrameDecoder();
-  const reader = must(response.body ?? undefined, "the snapshot").getReader();
-  for (;;) {
-    const { done, value } = await reader.read();
-    if (done) break;
-    for (const message of decoder.push(value)) graph.addMessage(message);
+  for await (const message of decodeFrames(must(response.body ?? undefined, "the snapshot"))) {
+    graph.addMessage(message);
     onProgress(`Loading the cluster's state: ${graph.keys} of ${totalKeys} objects`);
   }
-  decoder.end();
   const snapshot = graph.finish(response.headers.get("x-bulrush-epoch") ?? "", startMs);
   return { graph, snapshot, pausedUntilMs: Date.now() + PAUSE_RATIO * (Date.now() - startMs) };
 }

@@ -1,17 +1,56 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, minOf } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
-import { Explainer, type FlowText, knownEnds, nodeEndsText, parseFlow, Services } from "@bulrush/verdict";
+import {
+  Explainer,
+  type FlowText,
+  type FlowVerdict,
+  knownEnds,
+  nodeEndsText,
+  parseFlow,
+  Services,
+} from "@bulrush/verdict";
 import { readKV, rollbackOf, stateInEffect, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
 import type { FlowInput } from "./flow-input.ts";
-import type { FlowExplanation, ExplainResult, ListedPod, LoadedSnapshot, Queries } from "./messages.ts";
 import { listPermitted, type PermittedTraffic } from "./permitted.ts";
 import { type ListedTier, listPolicies } from "./policy-list.ts";
 
 const MAX_PODS = 1000;
 
+interface ListedPod {
+  /** `namespace/pod` and `namespace/workload`. */
+  readonly name: string;
+  readonly owner: string;
+  readonly addresses: readonly string[];
+  /** The IDs of the policies that select the pod. */
+  readonly policies: readonly string[];
+}
+
+export interface LoadedSnapshot {
+  readonly epoch: string;
+  readonly sequence: number;
+  readonly status: string;
+  /** When the snapshot was requested, in Unix milliseconds. */
+  readonly atMs: number;
+  /** The next deadline of an unconfirmed change, at which verdicts change without an update. Otherwise Infinity. */
+  readonly expiresMs: number;
+  /** The number of keys that this console version does not recognize. */
+  readonly unknownKeys: number;
+}
+
+/** A flow and its policy verdict. */
+interface FlowExplanation {
+  readonly flow: FlowInput;
+  readonly verdict: FlowVerdict;
+}
+
+/** The result of explaining a flow. A Service destination yields one explanation per backend. */
+type ExplainResult =
+  | { readonly ok: true; readonly explanations: readonly FlowExplanation[] }
+  | { readonly ok: false; readonly problem: string };
+
 /** Runs the agents' calculation graph for all hosts on one snapshot, without a dataplane. */
-export class LoadedGraph implements Queries {
+export class LoadedGraph {
   readonly #explainer = new Explainer();
   #updates: Update[] = [];
   #unknownKeys = 0;
@@ -39,7 +78,7 @@ export class LoadedGraph implements Queries {
       sequence: this.#sequence,
       status: this.#status,
       atMs,
-      expiresMs: deadlines.reduce((a, b) => Math.min(a, b), Infinity),
+      expiresMs: minOf(deadlines),
       unknownKeys: this.#unknownKeys,
     };
   }
@@ -48,6 +87,7 @@ export class LoadedGraph implements Queries {
     return listPolicies(this.#updates, this.#explainer.state);
   }
 
+  /** Lists the pods of a node, or the first 1,000 of the cluster for "". Sorted by name. */
   pods(node: string): readonly ListedPod[] {
     return [...this.#explainer.state.workloadEndpoints.values()]
       .filter(({ id }) => node === "" || id.hostname === node)
@@ -64,6 +104,7 @@ export class LoadedGraph implements Queries {
       });
   }
 
+  /** Lists the names of a namespace's workloads that have a pod. */
   workloads(namespace: string): readonly string[] {
     const owners = new Set(
       this.#explainer.state.workloadEndpoints.values().map(({ id }) => this.#explainer.ownerOf(id)),
@@ -71,6 +112,7 @@ export class LoadedGraph implements Queries {
     return [...owners].flatMap((owner) => (owner.startsWith(`${namespace}/`) ? owner.slice(namespace.length + 1) : []));
   }
 
+  /** Lists what policy allows to and from a namespace, or in the whole cluster for "". */
   permitted(namespace: string): PermittedTraffic {
     return listPermitted(this.#explainer, namespace);
   }

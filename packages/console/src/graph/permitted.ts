@@ -30,7 +30,7 @@ const LIMITS = { maxSteps: 1_000_000, maxConnections: 10_000 } as const;
 /** With more workloads, each namespace other than the selected one is a single peer. */
 const MAX_WORKLOADS = 60;
 
-/** Implements `Queries.permitted`. */
+/** Implements `LoadedGraph.permitted`. */
 export function listPermitted(explainer: Explainer, namespace: string): PermittedTraffic {
   const workloads = new Set(explainer.state.workloadEndpoints.values().map(({ id }) => explainer.ownerOf(id)));
   const { peers, connections, incomplete } = computeConnectivity(explainer, {

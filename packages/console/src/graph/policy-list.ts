@@ -24,8 +24,7 @@ export interface ListedPolicy {
   readonly endpoints: number;
   /** The names of up to 20 endpoints that the policy applies to. */
   readonly examples: readonly string[];
-  readonly staged: boolean;
-  /** The flags set on the policy: doNotTrack, preDNAT or applyOnForward. */
+  /** The flags set on the policy: staged, doNotTrack, preDNAT or applyOnForward. */
   readonly flags: readonly string[];
   /** The formatted ingress rules, or null if the policy does not apply to ingress. */
   readonly ingress: readonly string[] | null;
@@ -72,8 +71,8 @@ function toListedPolicy(key: PolicyKey, value: Policy, endpointNames: readonly s
     selector: formatSelector(value.selector, isKubernetes) || "all()",
     endpoints: endpointNames.length,
     examples: endpointNames.slice(0, MAX_EXAMPLES),
-    staged: isStaged(key),
     flags: [
+      ...(isStaged(key) ? ["staged"] : []),
       ...(value.untracked === true ? ["doNotTrack"] : []),
       ...(value.pre_dnat === true ? ["preDNAT"] : []),
       ...(value.apply_on_forward === true ? ["applyOnForward"] : []),

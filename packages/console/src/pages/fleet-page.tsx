@@ -1,4 +1,5 @@
-import { fleetLimits, type FleetView, type ReplicaReport } from "@bulrush/proto/admin";
+import { maxOf, minOf } from "@bulrush/base";
+import { fleetLimits, type FleetView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { LineChart } from "../components/line-chart.tsx";
@@ -7,10 +8,9 @@ import { Pending } from "../components/pending.tsx";
 import { Problems } from "../components/problems.tsx";
 import { healthOf } from "../components/server-header.tsx";
 import { Stats } from "../components/stats.tsx";
-import { TableFrame } from "../components/table.tsx";
-import { seriesColor } from "../components/use-colors.ts";
+import { Table } from "../components/table.tsx";
 import { formatCount, formatDuration, formatTime } from "../data/format.ts";
-import { clippedMaximum, type Series } from "../data/series.ts";
+import { type Series, seriesColor } from "../data/series.ts";
 import type { Polled } from "../data/use-polled.ts";
 import { Clients } from "../fleet/clients.tsx";
 import { LimitCalculator } from "../fleet/limit-calculator.tsx";
@@ -32,7 +32,7 @@ export function FleetPage({ polled }: { readonly polled: Polled<FleetView> }): J
           <Typhas fleet={fleet} />
           <Charts fleet={fleet} />
           <Events fleet={fleet} />
-          <LimitCalculator live={typeof limits === "string" ? undefined : limits} />
+          <LimitCalculator cluster={typeof limits === "object" ? limits.inputs : undefined} />
           <Streams />
           <Clients />
         </>
@@ -75,26 +75,11 @@ function Summary({ fleet }: Props): JSX.Element {
   );
 }
 
-type Sample = ReplicaReport["history"][number];
-
 function Charts({ fleet }: Props): JSX.Element {
   const { connections, latency, xRange } = useMemo(() => chartsOf(fleet), [fleet]);
-  const yMax = clippedMaximum(connections);
-  const limits = [...new Set(fleet.typhas.flatMap(({ report }) => report?.limit ?? []))];
-  const hidden = limits.filter((limit) => limit > (yMax ?? Infinity)).map(formatCount);
   return (
     <div class="columns bar">
-      <LineChart
-        label="Connections per Typha"
-        series={connections}
-        x="time"
-        xRange={xRange}
-        formatY={formatCount}
-        yMax={yMax}
-        note={
-          hidden.length === 0 ? undefined : `The limit (${hidden.join(", ")}) is far above the range of this chart.`
-        }
-      />
+      <LineChart label="Connections per Typha" series={connections} x="time" xRange={xRange} />
       <LineChart
         label="Propagation latency (p99)"
         series={latency}
@@ -119,29 +104,22 @@ function processesOf({ typhas, stopped = [] }: FleetView) {
 function chartsOf(fleet: FleetView) {
   const processes = processesOf(fleet).sort((a, b) => a.name.localeCompare(b.name));
   const names = [...new Set(processes.map(({ name }) => name))];
-  const pointsOf = (history: readonly Sample[], read: (sample: Sample) => number | null): Series["points"] =>
-    history.flatMap((sample) => {
-      const y = read(sample);
-      return y === null ? [] : [{ x: Date.parse(sample.at), y }];
-    });
-  const perTypha = (style: Series["style"], read: (sample: Sample) => number | null): Series[] =>
+  const perTypha = (style: Series["style"], field: "streams" | "limit" | "p99Ms"): Series[] =>
     processes.map(({ name, history }) => ({
       name,
       color: seriesColor(names.indexOf(name)),
       style,
-      points: pointsOf(history, read),
+      points: history.flatMap(({ at, [field]: y }) => (y === null ? [] : { x: Date.parse(at), y })),
     }));
-  const streams = perTypha("line", (sample) => sample.streams);
-  const limits = perTypha("limit", ({ limit }) => limit).map(
-    (series): Series => ({ ...series, name: "Limit", color: "bad" }),
-  );
+  const streams = perTypha("line", "streams");
+  const limits = perTypha("limit", "limit").map((series): Series => ({ ...series, name: "Limit", color: "bad" }));
   // Use the Typhas' clocks, because the browser's may differ.
   const times = streams.flatMap(({ points }) => points.map(({ x }) => x));
-  const end = times.length === 0 ? Date.now() : times.reduce((a, b) => Math.max(a, b));
-  const start = times.reduce((a, b) => Math.min(a, b), end - MIN_TIME_RANGE_MS);
+  const end = times.length === 0 ? Date.now() : maxOf(times);
+  const start = Math.min(minOf(times), end - MIN_TIME_RANGE_MS);
   return {
     connections: [...streams, ...limits],
-    latency: perTypha("dots", ({ p99Ms }) => p99Ms),
+    latency: perTypha("dots", "p99Ms"),
     xRange: [start, end] as const,
   };
 }
@@ -155,8 +133,8 @@ function Typhas({ fleet }: Props): JSX.Element {
   return (
     <section>
       <h2>Typhas</h2>
-      <TableFrame label="Typhas" columns={["Name", "State", ...numeric, "Version"]} numeric={numeric}>
-        {rows.map(({ name, address, report }, i) => (
+      <Table label="Typhas" columns={["Name", "State", ...numeric, "Version"]} numeric={numeric} items={rows}>
+        {({ name, address, report }, i) => (
           <tr key={i}>
             <td>
               {name}
@@ -191,8 +169,8 @@ function Typhas({ fleet }: Props): JSX.Element {
               </>
             )}
           </tr>
-        ))}
-      </TableFrame>
+        )}
+      </Table>
     </section>
   );
 }

@@ -86,7 +86,6 @@ function PolicyItem({ policy, isOpen }: { readonly policy: ListedPolicy; readonl
     <details open={isOpen} class={isKubernetesPolicy(policy.id) ? "converted" : undefined}>
       <summary>
         <span class="name">{policyName(policy.id)}</span> <span class="dim small">order {policy.order ?? "last"}</span>{" "}
-        {policy.staged && <span class="tag">staged</span>}{" "}
         {policy.flags.map((flag) => (
           <span key={flag} class="tag">
             {flag}

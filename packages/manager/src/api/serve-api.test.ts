@@ -39,11 +39,10 @@ test("every route but the console's files needs a token, and all but the flows n
     cluster.issue("admin2", ADMIN_AUDIENCE),
     cluster.issue("admin", ADMIN_AUDIENCE),
   ];
-  const { status, managerStatus, snapshot, forecast, flows, fleet, fleetState, fleetClients, caches } = ROUTES;
+  const { status, managerStatus, snapshot, flows, fleet, fleetState, fleetClients, caches } = ROUTES;
   for (const [route, tenant, admin] of [
     ...[status, managerStatus, snapshot].map((each) => [each, 403, 200] as const),
     ...[fleet, fleetState, fleetClients, caches].map((each) => [each, 403, 404] as const),
-    [forecast, 403, 400] as const,
     // A request without a body is invalid.
     [flows, 400, 400] as const,
   ]) {

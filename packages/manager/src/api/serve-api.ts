@@ -1,5 +1,5 @@
 import { messageOf } from "@bulrush/base";
-import { forecastLimit, type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
+import { type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
 import { type HttpApp, httpError, limitRequests, serveAdmin } from "@bulrush/server";
 import type { HttpServerHandle } from "@bulrush/service";
 import type { ClusterStore } from "../cluster-state.ts";
@@ -40,7 +40,6 @@ export function serveApi(context: Context, { state, typha, flows, status }: ApiS
   return serveAdmin(options, (app) => {
     for (const url of [ROUTES.managerStatus.url, ROUTES.status.url])
       app.route({ ...ROUTES.managerStatus, url, handler: status });
-    app.route({ ...ROUTES.forecast, handler: ({ query }) => forecastLimit(query) });
     flows.addToApi(app);
     addSnapshot(app, state, status);
     addFleetViews(app, typha);
