@@ -7,15 +7,23 @@ import { STEPS, TCP_PORTS } from "./bare-host.ts";
 const PEERS = { peer1: "192.0.2.2", peer2: "192.0.2.3" } as const;
 /** The failsafe ports that the bare-host scenario probes. */
 const FAILSAFE = {
-  FailsafeInboundHostPorts: [22, 2379].map((port) => ({ protocol: "tcp", port }) as const),
-  FailsafeOutboundHostPorts: [{ protocol: "udp", port: 53 } as const, { protocol: "tcp", port: 2379 } as const],
+  apiVersion: "projectcalico.org/v3",
+  kind: "FelixConfiguration",
+  metadata: { name: "default" },
+  spec: {
+    failsafeInboundHostPorts: [22, 2379].map((port) => ({ protocol: "tcp", port })),
+    failsafeOutboundHostPorts: [
+      { protocol: "udp", port: 53 },
+      { protocol: "tcp", port: 2379 },
+    ],
+  },
 };
 
 // `explain` must predict the verdicts that the bare-host scenario observes with real packets.
 for (const { name, resources, open, egressAllowed, repliesDropped = [] } of STEPS)
   test(`explain agrees with the bare-host scenario: ${name}`, () => {
-    const explainer = new Explainer({ settings: FAILSAFE });
-    explainer.update(convertResources(resources).updates);
+    const explainer = new Explainer();
+    explainer.update(convertResources([...resources, FAILSAFE]).updates);
     const hasEndpoint = resources.some(({ kind }) => kind === "HostEndpoint");
     const bare: FlowEnd = hasEndpoint ? { hostEndpoint: "bare/bare-eth0" } : { address: "192.0.2.1" };
     const connects = (source: FlowEnd, destination: FlowEnd, protocol: string, port: number): boolean =>

@@ -94,7 +94,7 @@ function makeMistake(choices: Choices, policy: Resource): Mistake {
 function verdicts(resources: readonly Resource[], isValid = true) {
   const { updates, problems } = convertResources([...CLUSTER, ...resources].map(applyDefaults));
   if (problems.some(({ severity }) => severity === "error") === isValid) return undefined;
-  const explainer = new Explainer({});
+  const explainer = new Explainer();
   explainer.update(updates);
   const ends = knownEnds(explainer.state, updates);
   return ({ app, direction, port }: Probe) => {

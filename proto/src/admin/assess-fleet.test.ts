@@ -26,7 +26,6 @@ function agent(hostname: string, overrides: Partial<ClientView> = {}): ClientVie
     appliedSequence: 1,
     ...testReport({ protection: { workloads: 2, problems: [], omitted: 0 } }),
     lagMs: 0,
-    bytesSent: 0,
     duplicate: false,
     ...overrides,
   };
@@ -50,7 +49,7 @@ function replica(state: Partial<PeerState>, report: Partial<ReplicaReport> = {},
     },
     problems: [],
   } as const;
-  const propagation = { samples: 0, p50Ms: null, p90Ms: null, p99Ms: null, maxMs: null };
+  const propagation = { samples: 0, p50Ms: null, p99Ms: null, maxMs: null };
   const base = { status, streams: 1, limit: 10, propagation, certificates: [], history: [], events: [] };
   return {
     name: "t",

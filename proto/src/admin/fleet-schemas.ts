@@ -13,8 +13,7 @@ const sample = v.object({
   at: timestamp,
   streams: count,
   limit: count,
-  p50Ms: doc(v.nullable(v.number()), "Propagation latency. Null if nothing was acknowledged in the interval."),
-  p99Ms: v.nullable(v.number()),
+  p99Ms: doc(v.nullable(v.number()), "Propagation latency. Null if nothing was acknowledged in the interval."),
 });
 
 const event = v.object({

@@ -27,7 +27,6 @@ export const client = v.object({
     doc(count, "Age of the oldest change not yet acknowledged, or of the connection before its first acknowledgment."),
   ),
   lagMs: doc(count, "Age of the oldest change not yet written to the socket."),
-  bytesSent: count,
   duplicate: doc(v.boolean(), "Another connected client uses the same node name."),
 });
 export type ClientView = Infer<typeof client>;
@@ -47,7 +46,7 @@ const kind = v.object({
 });
 
 const latency = v.nullable(v.number());
-export const propagation = v.object({ samples: count, p50Ms: latency, p90Ms: latency, p99Ms: latency, maxMs: latency });
+export const propagation = v.object({ samples: count, p50Ms: latency, p99Ms: latency, maxMs: latency });
 export type PropagationView = Infer<typeof propagation>;
 
 const cache = v.object({
@@ -56,13 +55,7 @@ const cache = v.object({
   sequence: count,
   status: syncStatus,
   keys: count,
-  changedAt: doc(timestamp, "Time of the newest breadcrumb."),
   upstreamAgeMs: doc(count, "The largest upstreamAgeMs of all kinds."),
-  flushWindowMs: doc(v.number(), "How long changes are currently batched."),
-  updates: doc(count, "Updates since startup."),
-  skipped: doc(count, "No-op updates since startup."),
-  snapshotsGenerated: count,
-  snapshotsReused: count,
   propagation: doc(propagation, "Recent latencies from reading a change to a client acknowledging it."),
   kinds: v.array(kind),
 });

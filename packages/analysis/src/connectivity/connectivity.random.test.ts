@@ -14,17 +14,17 @@ import type { Peer } from "./connectivity.ts";
 
 const CLUSTERS = IS_LONG ? 3_000 : 50;
 const FLOWS = 150;
-const FAILSAFE = {
-  FailsafeInboundHostPorts: [{ protocol: "tcp", port: 9, net: "10.0.0.0/30" }],
-  FailsafeOutboundHostPorts: [],
-} as const;
+const FAILSAFE: readonly KV[] = [
+  { key: { type: "GlobalConfig", name: "FailsafeInboundHostPorts" }, value: "tcp:10.0.0.0/30:9" },
+  { key: { type: "GlobalConfig", name: "FailsafeOutboundHostPorts" }, value: "none" },
+];
 
 test("computeConnectivity() lists exactly the flows that explain() allows", (t) => {
   const counts = { allow: 0, deny: 0, external: 0, hosts: 0 };
   for (let seed = SEED; seed < SEED + CLUSTERS; seed++) {
     const choices = new Choices(seededRandom(seed));
-    const contents = new Map(randomContents(choices).map((kv) => [formatKey(kv.key), kv]));
-    const explainer = new Explainer({ settings: FAILSAFE });
+    const contents = new Map([...randomContents(choices), ...FAILSAFE].map((kv) => [formatKey(kv.key), kv]));
+    const explainer = new Explainer();
     // Without owners, each peer is named after its one pod.
     const unowned = ({ key, value }: KV): unknown =>
       key.type === "WorkloadEndpoint" ? { ...(value as object), generate_name: undefined } : value;

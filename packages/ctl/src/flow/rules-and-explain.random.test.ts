@@ -11,7 +11,7 @@ import { convertResources } from "@bulrush/convert";
 import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { type FirstPacket, PacketEvaluator } from "@bulrush/dataplane/testing";
 import { Explainer, type FlowEnd } from "@bulrush/verdict";
-import { PROTOCOL_NUMBERS } from "@bulrush/model";
+import { formatKey, PROTOCOL_NUMBERS } from "@bulrush/model";
 import { IS_LONG, SEED } from "@bulrush/testkit";
 import { StreamedHost } from "../input/streamed-host.ts";
 import {
@@ -48,8 +48,12 @@ function createFixture(random: () => number, layout: HostEndpointLayout): Fixtur
   }));
   const { updates, problems } = convertResources(resources);
   assert.deepEqual(problems, []);
-  const explainer = new Explainer({ settings: { FailsafeInboundHostPorts: [], FailsafeOutboundHostPorts: [] } });
-  explainer.update(updates);
+  const explainer = new Explainer();
+  const failsafes = [...SETTINGS].flatMap(([name, value]) => {
+    const key = { type: "GlobalConfig", name } as const;
+    return name.startsWith("Failsafe") ? { key, path: formatKey(key), value, revision: "1", type: "new" as const } : [];
+  });
+  explainer.update([...updates, ...failsafes]);
   const streamed = new StreamedHost("host");
   streamed.onUpdates(updates);
   const sent = streamed.setInSync().filter((message) => message.msg !== "DatastoreNotReady");

@@ -27,7 +27,7 @@ for (const [text, kinds] of rows) {
 }
 
 test('parseTypes() expands "all" and accepts the typeName() of every kind', () => {
-  assert.equal(parseTypes("all"), KINDS);
+  assert.deepEqual(parseTypes("all"), KINDS);
   for (const facts of KINDS) assert.deepEqual(parseTypes(typeName(facts)), [facts], typeName(facts));
 });
 

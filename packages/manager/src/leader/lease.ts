@@ -29,7 +29,7 @@ export async function whileElected(
   let cancelExpiry = (): void => {};
   const claim = (holderIdentity: string): Promise<boolean> =>
     withTimeout(clock, RETRY_MS * 2, async (timeout) => {
-      const lease = (await transport.fetch({ op: "Get Lease", path, signal: timeout })) as V1Lease;
+      const lease = (await transport.fetch({ op: "Get Lease", path, signal: timeout })) as Pick<V1Lease, "spec">;
       const [holder, text] = [lease.spec?.holderIdentity, JSON.stringify(lease.spec ?? {})];
       if (text !== seen.spec) seen = { spec: text, atMs: clock.monotonicMs() };
       if (holder && holder !== identity && clock.monotonicMs() < seen.atMs + DURATION_MS) return false;

@@ -79,9 +79,9 @@ export function createFleet(components: FleetComponents) {
     }),
     /** Returns the current load, and the latency since the previous call. */
     measure() {
-      const { p50Ms, p99Ms } = propagation.view(sampled);
+      const { p99Ms } = propagation.view(sampled);
       sampled = propagation.added;
-      return { ...load(), p50Ms, p99Ms };
+      return { ...load(), p99Ms };
     },
   };
 }

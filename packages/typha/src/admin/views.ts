@@ -136,27 +136,20 @@ function clientView(
     ...session.report,
     unappliedMs: Math.max(0, Math.round(nowMs - (unappliedSinceMs ?? nowMs))),
     lagMs: Math.round(progress.lagMs),
-    bytesSent: progress.bytesSent,
     duplicate,
   };
 }
 
 function cacheView(pipeline: Pipeline, propagation: PropagationView): CacheView {
   const { cache } = pipeline;
-  const { head, counters } = cache;
+  const { head } = cache;
   return {
     syncer: cache.syncer,
     epoch: cache.epoch,
     sequence: head.sequence,
     status: pipeline.status,
     keys: cache.head.snapshot.size,
-    changedAt: new Date(head.timestampMs).toISOString(),
     upstreamAgeMs: Math.round(pipeline.upstreamAgeMs()),
-    flushWindowMs: pipeline.flushWindowMs,
-    updates: counters.updates,
-    skipped: counters.skipped,
-    snapshotsGenerated: counters.snapshots.generated,
-    snapshotsReused: counters.snapshots.reused,
     propagation,
     kinds: pipeline.kinds().map(({ kind, status, reason, code, sinceMs, invalid, upstreamAgeMs, keys }) => ({
       kind,

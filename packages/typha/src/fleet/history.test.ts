@@ -6,7 +6,7 @@ import { History } from "./history.ts";
 test("History keeps half an hour of samples, and a limit change after any number of shed connections", async () => {
   const clock = new ManualClock(0);
   const history = new History(clock);
-  history.start(() => ({ streams: 0, limit: 1, p50Ms: null, p99Ms: null }));
+  history.start(() => ({ streams: 0, limit: 1, p99Ms: null }));
   history.record("limit", "r", "first");
   for (let i = 0; i < 1000; i++) history.record("shed", "limit", String(i));
   await clock.advance(3_600_000);

@@ -72,18 +72,6 @@ test("CacheFeeder batches updates under load and publishes the status after its 
   assert.deepEqual(frames().slice(before), [`delta ${before} to ${before + 1}: new:b="1"@1 new:c="1"@1 (in-sync)`]);
 });
 
-test("CacheFeeder extends the flush window when updates are frequent", async () => {
-  const { feeder, clock } = createFixture();
-  feeder.onUpdates([settingUpdate("a=0@1")]);
-  feeder.onFanOut(10);
-  assert.equal(feeder.windowMs, 10);
-  for (let i = 1; i <= 50; i++) {
-    feeder.onUpdates([settingUpdate(`a=${i}@${i}`)]);
-    await clock.advance(1);
-  }
-  assert.equal(feeder.windowMs, 16);
-});
-
 test("CacheFeeder does not wait for the window when a batch is full", async () => {
   const { feeder, cache } = createFixture(3);
   feeder.onUpdates([settingUpdate("a=1@1")]);

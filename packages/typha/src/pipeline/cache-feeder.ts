@@ -58,10 +58,6 @@ export class CacheFeeder implements SyncerCallbacks {
     this.#churn = new Throttle(options.clock.monotonicMs(), CHURN_BURST, options.churnIntervalMs);
   }
 
-  get windowMs(): number {
-    return this.#window.windowMs;
-  }
-
   /** Records the duration of the last fan-out to clients, which determines the batching delay. */
   onFanOut(durationMs: number): void {
     this.#window.onFanOut(durationMs);

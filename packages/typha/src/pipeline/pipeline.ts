@@ -217,10 +217,6 @@ export class Pipeline {
     return this.type === "felix" && this.status === "in-sync" && !snapshot.get(formatKey({ type: "ReadyFlag" }));
   }
 
-  get flushWindowMs(): number {
-    return this.#feeder.windowMs;
-  }
-
   /** Returns a one-element list that summarizes the degraded resource kinds, or an empty list if there are none. */
   kindProblems(): readonly string[] {
     const summary = formatKindProblems(this.kinds());

@@ -84,7 +84,7 @@ export class ClientStream {
   readonly #onWritten: () => void;
   readonly #createdAtMs: number;
   readonly #controlFrames: Buffer[] = [];
-  readonly #counts = { writes: 0, sweeps: 0, bytes: 0, reportedBytes: 0 };
+  readonly #counts = { writes: 0, sweeps: 0, unreportedBytes: 0 };
   #state: State = { type: "opening" };
   #write: Write | undefined;
   #lastAck: Ack | undefined;
@@ -152,7 +152,7 @@ export class ClientStream {
       frames.push(this.#context.pingFrame(this.#cache.syncer));
     }
     if (this.#controlFrames.length > 0) pushAll(frames, this.#controlFrames.splice(0));
-    for (const frame of frames) this.#counts.bytes += frame.length;
+    for (const frame of frames) this.#counts.unreportedBytes += frame.length;
     const oldestTimestampMs = state.cursor.backlogBytes === backlogBytes ? undefined : oldestUnsentMs;
     this.#write = { startedAtMs, oldestTimestampMs };
     this.#transport.write(frames, this.#afterWrite);
@@ -229,7 +229,6 @@ export class ClientStream {
       unappliedSinceMs: this.#lastAck && this.#cursor?.unappliedSinceMs(this.#lastAck.sequence),
       /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
       lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
-      bytesSent: this.#counts.bytes,
       inSnapshot: state.type === "opening" || state.type === "snapshot",
     };
   }
@@ -309,7 +308,7 @@ export class ClientStream {
    * bookkeeping cost of a write.
    */
   #reportBytes(): void {
-    this.#context.metrics.bytesSent.inc(this.#counts.bytes - this.#counts.reportedBytes);
-    this.#counts.reportedBytes = this.#counts.bytes;
+    this.#context.metrics.bytesSent.inc(this.#counts.unreportedBytes);
+    this.#counts.unreportedBytes = 0;
   }
 }

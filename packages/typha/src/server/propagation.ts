@@ -30,7 +30,6 @@ export class PropagationWindow {
     return {
       samples: sorted.length,
       p50Ms: percentile(0.5),
-      p90Ms: percentile(0.9),
       p99Ms: percentile(0.99),
       maxMs: percentile(1),
     };

@@ -6,10 +6,8 @@ import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
 import { type NodeSettings, SettingsDirectory } from "./node-settings.ts";
 import type { Flow, FlowVerdict } from "./flow.ts";
 
-/** Settings that affect a verdict in addition to the datastore contents. */
+/** What affects a verdict in addition to the datastore contents. */
 export interface ExplainerOptions {
-  /** Replaces these settings on every node, as an agent's environment would. */
-  readonly settings?: Partial<NodeSettings>;
   /** IDs (`kind/namespace/name`) of policies staged for deletion, which datastore updates do not report. */
   readonly deletedByStaged?: ReadonlySet<string>;
 }
@@ -26,12 +24,11 @@ export class Explainer {
   readonly #graph: CalcGraph;
   readonly #directory = new LabelDirectory();
   readonly #deletedByStaged: ReadonlySet<string>;
-  readonly #settings: SettingsDirectory;
+  readonly #settings = new SettingsDirectory();
   #isInSync = false;
 
   constructor(options: ExplainerOptions = {}) {
     this.#deletedByStaged = options.deletedByStaged ?? new Set();
-    this.#settings = new SettingsDirectory(options.settings ?? {});
     this.#graph = new CalcGraph({
       hostname: "*",
       sink: (message) => {

@@ -50,17 +50,14 @@ const TWO_HOSTS: State = [
   workload("b", { profile_ids: ["open"], ipv4_nets: ["10.0.2.1/32"], labels: labelMap({ app: "b" }) }, "two"),
 ];
 
-const FAILSAFE = {
-  FailsafeInboundHostPorts: [
-    { protocol: "tcp", port: 22 },
-    { protocol: "tcp", port: 9000, net: "10.0.0.0/8" },
-  ],
-  FailsafeOutboundHostPorts: [{ protocol: "udp", port: 53 }],
-} as const;
+const FAILSAFE = Object.entries({
+  FailsafeInboundHostPorts: "tcp:22,tcp:10.0.0.0/8:9000",
+  FailsafeOutboundHostPorts: "udp:53",
+}).map(([name, value]) => ({ key: { type: "GlobalConfig", name } as const, value }));
 
 function explain(state: State, flow: Partial<Flow>): FlowVerdict {
-  const explainer = new Explainer({ settings: FAILSAFE });
-  explainer.update(state.map(({ key, value }) => update(key, value)));
+  const explainer = new Explainer();
+  explainer.update([...state, ...FAILSAFE].map(({ key, value }) => update(key, value)));
   const defaults = { source: { address: "1.1.1.1" }, destination: { host: "two" }, protocol: "tcp", port: 80 };
   return explainer.explain({ ...defaults, ...flow }, true);
 }

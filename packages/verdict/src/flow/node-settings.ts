@@ -27,15 +27,10 @@ const BGP_NODES = Symbol("BGP nodes");
 
 /** Tracks the FelixConfigurations of a cluster: the global one, those with a node selector, and those of one node. */
 export class SettingsDirectory {
-  readonly #overrides: Partial<NodeSettings>;
   readonly #shared = new Map<string, Update>();
   /** The Node and the HostConfig keys of each node, by path. */
   readonly #byNode = new Map<string, Map<string, Update>>();
   readonly #cache = new Map<string | symbol, NodeSettings>();
-
-  constructor(overrides: Partial<NodeSettings>) {
-    this.#overrides = overrides;
-  }
 
   onUpdates(updates: readonly Update[]): void {
     for (const update of updates) {
@@ -54,7 +49,7 @@ export class SettingsDirectory {
     // Nodes with equal settings share one object, by which callers group them.
     const isBgp = updates.some((update) => announcesBgp(update, node));
     const group = isSpecific ? node : isBgp ? BGP_NODES : "";
-    settings = this.#cache.get(group) ?? { ...nodeSettings(updates, node), ...this.#overrides };
+    settings = this.#cache.get(group) ?? nodeSettings(updates, node);
     this.#cache.set(group, settings).set(node, settings);
     return settings;
   }

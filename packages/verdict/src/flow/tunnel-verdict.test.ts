@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type KV, profileRules, update, workload } from "@bulrush/calc/testing";
 import type { NodeResource } from "@bulrush/model";
-import { Explainer, type ExplainerOptions } from "./explainer.ts";
+import { Explainer } from "./explainer.ts";
 
 function node(name: string, ...addresses: readonly string[]): KV {
   const value: NodeResource = {
@@ -28,8 +28,8 @@ const VXLAN_POOL: KV = {
 };
 
 /** Returns "allow", or the reason for the denial. A `target` below 256 is an IP protocol, and otherwise a UDP port. */
-function explain(from: string, to: string, target: number, state = CLUSTER, options: ExplainerOptions = {}): string {
-  const explainer = new Explainer(options);
+function explain(from: string, to: string, target: number, state = CLUSTER): string {
+  const explainer = new Explainer();
   explainer.update(state.map(({ key, value }) => update(key, value)));
   const traffic = target < 256 ? { protocol: target } : { protocol: "udp", port: target };
   const flow = { source: { address: from }, destination: { address: to }, ...traffic };
@@ -60,14 +60,14 @@ test("denies an outside host only if the agent has a device on the port", () => 
 });
 
 test("follows the agent's tunnel settings", () => {
-  const tunnels = {
-    VXLANPort: 5000,
-    AllowVXLANPacketsFromWorkloads: false,
-    AllowIPIPPacketsFromWorkloads: true,
-    ExternalNodesCIDRList: ["192.0.2.0/24"],
-  };
+  const tunnels = Object.entries({
+    VXLANPort: "5000",
+    AllowVXLANPacketsFromWorkloads: "false",
+    AllowIPIPPacketsFromWorkloads: "true",
+    ExternalNodesCIDRList: "192.0.2.0/24",
+  }).map(([name, value]) => ({ key: { type: "GlobalConfig", name } as const, value }));
   const verdict = (from: string, target: number): string =>
-    explain(from, NODE, target, [...CLUSTER, VXLAN_POOL], { settings: tunnels });
+    explain(from, NODE, target, [...CLUSTER, VXLAN_POOL, ...tunnels]);
   assert.match(verdict(POD, 5000), /VXLAN/);
   assert.equal(verdict(POD, 4), "allow");
   assert.equal(verdict(OUTSIDE, 5000), "allow");
