@@ -42,3 +42,4 @@ export {
   withdrawNodeNetwork,
 } from "./drivers/kubernetes/node-network.ts";
 export { openPodAddressWriter, type PodAddressWriter } from "./drivers/kubernetes/pod-address-writer.ts";
+export { FELIX_SYNCER_KINDS } from "./syncer/syncer-kinds.ts";

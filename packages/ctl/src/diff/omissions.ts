@@ -6,19 +6,9 @@ import {
   type SkippedInput,
 } from "@bulrush/analysis/repository";
 import { formatProblem, identityOf, type Problem } from "@bulrush/convert";
-import { isObject, policyKeyOf, type Resource, sameValue, type ServiceResource } from "@bulrush/model";
+import { policyKeyOf } from "@bulrush/model";
 
 const MAX_MESSAGES = 100;
-/** The annotations that change a pod's addresses, or whether an object is deployed. */
-const UNEVALUATED_ANNOTATION =
-  /^cni\.projectcalico\.org\/(?!podIPs?$|containerID$)|^(?:argocd\.argoproj\.io|helm\.sh)\/hook$|^config\.kubernetes\.io\/local-config$|^kustomize\.toolkit\.fluxcd\.io\/(?:ssa|reconcile)$/;
-/** The fields of `spec` that can change a connection although no verdict depends on them, by kind. */
-const UNEVALUATED_FIELDS: Readonly<Record<string, readonly string[]>> = {
-  Pod: ["hostNetwork"],
-  HostEndpoint: ["interfaceName"],
-  IPPool: ["natOutgoing"],
-  FelixConfiguration: ["interfacePrefix", "interfaceExclude", "ipv6Support", "workloadSourceSpoofing"],
-};
 
 /** The inputs of `diff`. Without `prune`, what `applied` lacks stays as it is. */
 export interface ChangeInputs {
@@ -26,8 +16,6 @@ export interface ChangeInputs {
   readonly applied: Repository;
   readonly removed: Repository;
   readonly prune: boolean;
-  /** The resources of `applied` whose fields can be compared with their previous version. */
-  readonly comparable: readonly RepositoryResource[];
 }
 
 /**
@@ -40,7 +28,7 @@ export function omissions(
   invalid: { readonly baseline: readonly Problem[]; readonly applied: readonly Problem[] },
 ): string[] {
   const unread = [...skippedChanges(change), ...deployerChanges(change), ...invalidChanges(change, invalid)];
-  const messages = [...unread, ...fieldChanges(change), ...mergedDeployments(change, unread.length > 0)];
+  const messages = [...unread, ...mergedDeployments(change, unread.length > 0)];
   if (messages.length <= MAX_MESSAGES) return messages;
   return [...messages.slice(0, MAX_MESSAGES), `${messages.length - MAX_MESSAGES} more changes were not evaluated`];
 }
@@ -98,51 +86,6 @@ function deployerChanges({ baseline, applied, prune }: ChangeInputs): string[] {
         `${describe(it)} in ${it.source.file} is ${it.isDeployed ? "now" : "no longer"} deployed by Flux or Argo CD, but was read in both states`,
     ),
   ];
-}
-
-/** Finds changes to the fields that affect connections in ways that verdicts between endpoints do not show. */
-function fieldChanges({ baseline, applied, comparable }: ChangeInputs): string[] {
-  const versions = new Map(baseline.resources.map((entry) => [subjectOf(entry), entry.resource]));
-  const hasPolicies = [baseline, applied].some(({ resources }) => resources.some((it) => policyKeyOf(it.resource)));
-  return comparable.flatMap((entry) => {
-    const old = versions.get(subjectOf(entry));
-    // The comparison shows what a new host endpoint or pool does.
-    if (old === undefined && /^(?:HostEndpoint|IPPool)$/.test(entry.resource.kind)) return [];
-    const [before, after] = [unevaluatedFields(old), unevaluatedFields(entry.resource)];
-    const names = Object.keys({ ...before, ...after }).filter((name) => !sameValue(before[name], after[name]));
-    if (
-      hasPolicies &&
-      old?.kind === "Service" &&
-      isRedirected(old as ServiceResource, entry.resource as ServiceResource)
-    )
-      names.push("the selector or target ports");
-    return names.map((name) => `a change to ${name} of ${describe(entry)} in ${entry.source.file} was not evaluated`);
-  });
-}
-
-function unevaluatedFields(resource: Resource | undefined): Readonly<Record<string, unknown>> {
-  if (resource === undefined) return {};
-  const { kind, metadata, spec } = resource;
-  const fields = (UNEVALUATED_FIELDS[kind] ?? []).map((name) => [name, isObject(spec) ? spec[name] : undefined]);
-  return Object.fromEntries([
-    ...Object.entries(metadata.annotations ?? {}).filter(([name]) => UNEVALUATED_ANNOTATION.test(name)),
-    ...fields.filter(([, value]) => value !== undefined && (value !== false || kind === "FelixConfiguration")),
-  ]);
-}
-
-/** Returns whether a port that a Service keeps leads to other pods or ports, which policy may treat differently. */
-function isRedirected({ spec: before }: ServiceResource, { spec: after }: ServiceResource): boolean {
-  const targetsOf = (spec: typeof before): Map<string, unknown> =>
-    new Map(
-      (Array.isArray(spec?.ports) ? spec.ports : [])
-        .filter(isObject)
-        .map(({ protocol, port, targetPort }) => [
-          JSON.stringify([protocol || "TCP", port]),
-          [spec?.selector, targetPort || port],
-        ]),
-    );
-  const next = targetsOf(after);
-  return [...targetsOf(before)].some(([port, target]) => next.has(port) && !sameValue(next.get(port), target));
 }
 
 /** Finds the invalid resources that the change adds, edits, repairs or deletes. */

@@ -8,8 +8,9 @@ import { usageError } from "../errors.ts";
 import { type ClusterState, readLiveState } from "../input/cluster-state.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
 import { convertRepository, readRepositoryPaths, requireContent, rollbackNotes } from "../input/repository.ts";
+import { fieldChanges } from "./fields.ts";
 import { omissions } from "./omissions.ts";
-import { movedToHostNetwork, withRunningPods } from "./running-pods.ts";
+import { withRunningPods } from "./running-pods.ts";
 import { applyChange, missingFrom } from "./state-change.ts";
 
 /**
@@ -57,10 +58,8 @@ export async function readStates(
   // The reader's own errors are covered by the files that it lists as skipped.
   const converted = ({ problems }: Repository, input: Repository): readonly Problem[] =>
     problems.slice(input.problems.length);
-  // A live baseline has no manifests, and no pods on the host network.
-  const comparable = live ? movedToHostNetwork(inputs[1], live) : inputs[1].resources;
   const incomplete = omissions(
-    { baseline: inputs[0], applied: inputs[1], removed: inputs[2], prune, comparable },
+    { baseline: inputs[0], applied: inputs[1], removed: inputs[2], prune },
     { baseline: converted(against, inputs[0]), applied: converted(applied, inputs[1]) },
   );
   // An incomplete result must reach the report, and a repository of HelmReleases is not a mistaken path.
@@ -88,7 +87,8 @@ export async function readStates(
     ({ reason }) => reason === "policy",
   );
   const unevaluated = [...new Set(policies.map(({ id }) => id))];
-  return { before, after, incomplete: [...incomplete, ...unseenRollbacks(before, after)], unevaluated };
+  const fields = fieldChanges(before, after, { hasManifests: !live, followsServices: !args.has("recorded-only") });
+  return { before, after, incomplete: [...incomplete, ...fields, ...unseenRollbacks(before, after)], unevaluated };
 }
 
 /** Describes the policies that will revert to something other than the baseline, which the comparison does not cover. */

@@ -43,6 +43,9 @@ const FELIX_KUBERNETES: readonly DatastoreKind[] = [
   "KubernetesService",
 ];
 
+/** Every kind that the Felix syncer watches on some datastore. */
+export const FELIX_SYNCER_KINDS: readonly DatastoreKind[] = [...FELIX, ...FELIX_KUBERNETES, "IPAMBlock"];
+
 /** Returns the resource kinds that a syncer type watches on the specified datastore. */
 export function kindsOf(
   type: SyncerType,

@@ -3,8 +3,29 @@ import { isBgpNode, probeSettings } from "@bulrush/calc";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import type { NodeResource, Update } from "@bulrush/model";
 
+/** The settings that verdicts depend on. {@link NodeSettings} has no others, so the compiler keeps the list complete. */
+export const VERDICT_SETTINGS = [
+  "FelixHostname",
+  "NetworkingMode",
+  "DefaultEndpointToHostAction",
+  "ServiceLoopPrevention",
+  "FailsafeInboundHostPorts",
+  "FailsafeOutboundHostPorts",
+  "NATOutgoingAddress",
+  "NATOutgoingExclusions",
+  "VXLANPort",
+  "AllowVXLANPacketsFromWorkloads",
+  "AllowIPIPPacketsFromWorkloads",
+  "ExternalNodesCIDRList",
+  "WireguardEnabled",
+  "WireguardEnabledV6",
+  "WireguardListeningPort",
+  "WireguardListeningPortV6",
+] as const;
+
 /** The settings of a node's agent. The action is undefined if only the agent's environment could set it. */
-export interface NodeSettings extends Omit<FelixConfig, "DefaultEndpointToHostAction"> {
+export interface NodeSettings
+  extends Omit<Pick<FelixConfig, (typeof VERDICT_SETTINGS)[number]>, "DefaultEndpointToHostAction"> {
   readonly DefaultEndpointToHostAction: FelixConfig["DefaultEndpointToHostAction"] | undefined;
   /** The failsafe port lists that have a cluster's default, although the node may be a standalone host. */
   readonly assumedFailsafes?: { readonly ingress: boolean; readonly egress: boolean };

@@ -1,0 +1,173 @@
+/**
+ * Decides which fields of a change matter, and which of those the comparison does not evaluate.
+ *
+ * The converters define what matters: this file compares their output, not the manifests. Each field of that output
+ * that changes makes the comparison incomplete unless it is known to be covered, so a new field or kind fails closed.
+ */
+import type { RepositoryResource } from "@bulrush/analysis/repository";
+import { getOrInsert } from "@bulrush/base";
+import { FELIX_TABLE, felixParametersOf, type Setting } from "@bulrush/config";
+import { convertResources, identityOf } from "@bulrush/convert";
+import { FELIX_SYNCER_KINDS } from "@bulrush/datastore";
+import { isObject, lookupKind, policyKeyOf, type Resource, sameValue, type Update } from "@bulrush/model";
+import { VERDICT_SETTINGS } from "@bulrush/verdict";
+import type { ClusterState } from "../input/cluster-state.ts";
+
+/** `every-field.test.ts` shows that each field of a policy reaches a verdict. */
+const POLICY_TYPES = ["Policy", "Tier", "Profile", "ProfileRules", "ProfileLabels"];
+/** These say who has an address, which conversion has applied, or report a status. */
+const RECORD_TYPES = ["Block", "BlockAffinity", "IPAMHandle", "IPReservation", "ServiceAddress", "CalicoNodeStatus"];
+const PORTS = "ports.name ports.protocol ports.port";
+
+/** The fields whose change needs no warning, by type of key or kind. A path covers the fields below it. */
+const COVERED: Readonly<Record<string, string>> = {
+  ...Object.fromEntries([...POLICY_TYPES, ...RECORD_TYPES].map((type) => [type, "*"])),
+  // The last five only identify the pod.
+  WorkloadEndpoint: `labels profile_ids ipv4_nets ipv6_nets ${PORTS} name generate_name uid_hash annotations state`,
+  HostEndpoint: `labels profile_ids expected_ipv4_addrs expected_ipv6_addrs ${PORTS}`,
+  NetworkSet: "labels profile_ids nets allowedEgressDomains",
+  IPPool: "cidr ipip ipip_mode vxlan_mode",
+  Node: "addresses bgp.ipv4Address bgp.ipv6Address ipv4VXLANTunnelAddr status.podCIDRs status.podNetworkAddresses",
+  KubernetesService: `type selector ${PORTS} ports.targetPort ports.nodePort externalName internalTrafficPolicy externalTrafficPolicy clusterIP clusterIPs externalIPs loadBalancerIP status.loadBalancer`,
+  KubernetesEndpointSlice: `addressType endpoints.addresses endpoints.hostname ${PORTS}`,
+};
+/** The further fields that are covered if their object is added or deleted, because its connections are listed. */
+const COVERED_WITH_OBJECT: typeof COVERED = {
+  WorkloadEndpoint: "qosControls",
+  HostEndpoint: "name",
+  IPPool: "*",
+  Node: "*",
+};
+
+/** The annotations with which the CNI plugin changes a pod's addresses. No converter reads most of them. */
+const CNI_ANNOTATION = /^cni\.projectcalico\.org\/(?!podIPs?$|containerID$)/;
+/** The annotations that change whether an object is deployed. */
+const DEPLOYER_ANNOTATION =
+  /^(?:argocd\.argoproj\.io|helm\.sh)\/hook$|^config\.kubernetes\.io\/local-config$|^kustomize\.toolkit\.fluxcd\.io\/(?:ssa|reconcile)$/;
+
+/** The lowercase names of the settings that reach an agent's graph or dataplane, but no verdict. */
+const UNEVALUATED_SETTINGS: ReadonlySet<string> = new Set(
+  Object.entries<Setting>(FELIX_TABLE)
+    .filter(([, { reload = "process", noEffect, supported }]) => reload !== "process" && (!noEffect || supported))
+    .flatMap(([name]) => (VERDICT_SETTINGS.some((it) => it === name) ? [] : name.toLowerCase())),
+);
+
+/** Returns whether agents do not receive a resource, so that only its manifest shows a change. Controllers may read it. */
+export function isOutsideState({ apiVersion, kind }: Pick<Resource, "apiVersion" | "kind">): boolean {
+  return !FELIX_SYNCER_KINDS.some((it) => it === lookupKind(apiVersion, kind)?.listedAs);
+}
+
+/**
+ * Returns whether two lists of resources, as `readRepository` returns them, differ in anything that can affect a
+ * connection in some cluster. If not, replacing one by the other needs no comparison. Images, resource limits, replicas,
+ * most annotations, and the files and order of different objects do not count.
+ */
+export function differsInEffect(before: readonly RepositoryResource[], after: readonly RepositoryResource[]): boolean {
+  const idOf = ({ resource, workload }: RepositoryResource): string => `${workload?.kind} ${identityOf(resource)}`;
+  const [old, next] = [Map.groupBy(before, idOf), Map.groupBy(after, idOf)];
+  const differs = (a: RepositoryResource, b: RepositoryResource | undefined): boolean =>
+    b === undefined ||
+    (!sameValue([a.resource, a.workload], [b.resource, b.workload]) && !sameValue(effectOf(a), effectOf(b)));
+  return (
+    before.length !== after.length || [...old].some(([id, all]) => all.some((it, i) => differs(it, next.get(id)?.[i])))
+  );
+}
+
+function effectOf({ resource, workload }: RepositoryResource): unknown {
+  const { nodeName, hostNetwork } = isObject(resource.spec) ? resource.spec : {};
+  // The converter skips a pod that has no node or is on the host network.
+  const spec = { ...(resource.spec as object), nodeName: nodeName || "node", hostNetwork: false };
+  const { updates, problems } = convertResources([resource.kind === "Pod" ? { ...resource, spec } : resource]);
+  const isUnconverted = isOutsideState(resource) || problems.some(({ severity }) => severity === "error");
+  const placement = [nodeName, hostNetwork === true, workload?.selector, workload?.owner];
+  return [updates, isUnconverted && resource, placement, annotationsOf(resource, true)];
+}
+
+/**
+ * Returns one message for each changed field that can affect connections in a way that the comparison does not show.
+ *
+ * @param hasManifests Whether `before` has the manifests of its objects, and therefore their annotations.
+ * @param followsServices Whether flows through Services are compared. Recorded connections name only their backends.
+ */
+export function fieldChanges(
+  before: ClusterState,
+  after: ClusterState,
+  { hasManifests, followsServices }: { readonly hasManifests: boolean; readonly followsServices: boolean },
+): string[] {
+  const [old, next] = [objectsOf(before), objectsOf(after)];
+  const changes = [...new Map([...old, ...next])].flatMap(([id, { type, name }]) => {
+    const [a, b] = [old.get(id)?.value, next.get(id)?.value];
+    if (sameValue(a, b) || (b === undefined && type === "WorkloadEndpoint")) return [];
+    const covered = `${COVERED[type]} ${a && b ? "" : COVERED_WITH_OBJECT[type]}`.split(" ");
+    const isCovered = (field: string): boolean => {
+      if (type === "FelixConfiguration") return !UNEVALUATED_SETTINGS.has(field.toLowerCase().replace(/\..*/, ""));
+      if (!followsServices && a && b && /^selector\.|\.targetPort$/.test(field)) return false;
+      return covered.some((path) => path === "*" || `${field}.`.startsWith(`${path}.`));
+    };
+    const subject = `${type.replace(/^Kubernetes/, "")} ${name}`.trim();
+    return changedFields(a, b).flatMap((field) => (isCovered(field) ? [] : `${field} of ${subject}`));
+  });
+  const versions = new Map(before.resources.map(({ resource }) => [identityOf(resource), resource]));
+  const annotations = (hasManifests ? after.resources : []).flatMap(({ resource, workload, source }) => {
+    const previous = versions.get(identityOf(resource));
+    // A new hook, such as a test Pod, is compared as if it stayed. That hides something only if it is a policy.
+    const withDeployers = previous !== undefined || policyKeyOf(resource) !== undefined;
+    return changedFields(annotationsOf(previous, withDeployers), annotationsOf(resource, withDeployers)).map(
+      (field) => `${field} of ${workload?.kind ?? resource.kind} ${resource.metadata.name} in ${source.file}`,
+    );
+  });
+  return [...changes, ...annotations].map((change) => `a change to ${change} was not evaluated`);
+}
+
+function annotationsOf(resource: Resource | undefined, withDeployers: boolean): object {
+  const isKept = (name: string): boolean =>
+    CNI_ANNOTATION.test(name) || (withDeployers && DEPLOYER_ANNOTATION.test(name));
+  return Object.fromEntries(Object.entries(resource?.metadata.annotations ?? {}).filter(([name]) => isKept(name)));
+}
+
+interface StateObject {
+  readonly type: string;
+  readonly name: string;
+  readonly value: unknown;
+}
+
+/** Returns the converted objects of a state and the resources that are outside it, by a unique ID. */
+function objectsOf({ updates, resources }: ClusterState): ReadonlyMap<string, StateObject> {
+  const objects = new Map(updates.map((update) => [update.path, objectOf(update)]));
+  for (const { kind, metadata, spec } of resources.map(({ resource }) => resource).filter(isOutsideState))
+    objects.set(`${kind} ${metadata.name}`, { type: kind, name: metadata.name, value: spec });
+  return objects;
+}
+
+function objectOf({ key, value }: Update): StateObject {
+  if (key.type === "GlobalConfig" || key.type === "HostConfig") {
+    const name = key.type === "HostConfig" ? `node.${key.hostname}` : "default";
+    return { type: "FelixConfiguration", name, value: { [key.name]: value } };
+  }
+  const { workload, name, endpoint, cidr, hostname } = key as object as Partial<Record<string, string>>;
+  if (key.type !== "Resource")
+    return { type: key.type, name: workload ?? name ?? endpoint ?? cidr ?? hostname ?? "", value };
+  // Of the metadata, only the labels and annotations of a Node and the labels of a slice are read. They are evaluated.
+  const { apiVersion, kind, metadata: _, spec, ...rest } = value as Resource;
+  const object = { type: key.kind, name: key.namespace ? `${key.namespace}/${key.name}` : key.name };
+  if (isOutsideState({ apiVersion, kind })) return { ...object, value: undefined };
+  if (kind !== "FelixConfiguration") return { ...object, value: { ...(spec as object), ...rest } };
+  // Each setting changes for some node if the selector does.
+  const selector = isObject(spec) ? spec["nodeSelector"] : undefined;
+  const settings = [...felixParametersOf(value as Resource)].map(([setting, text]) => [setting, [text, selector]]);
+  return { ...object, value: Object.fromEntries(settings) };
+}
+
+/** Returns the paths of the leaves in which two values differ. The items of a list share its path. */
+function changedFields(before: unknown, after: unknown): string[] {
+  const leaves = new Map<string, unknown[][]>();
+  const visit = (value: unknown, path: readonly string[], side: 0 | 1): void => {
+    if (Array.isArray(value)) for (const item of value) visit(item, path, side);
+    else if (isObject(value) && !(value instanceof Map))
+      for (const [name, child] of Object.entries(value)) visit(child, [...path, name], side);
+    else if (value !== undefined) getOrInsert(leaves, path.join(".") || "the value", () => [[], []])[side]?.push(value);
+  };
+  visit(before, [], 0);
+  visit(after, [], 1);
+  return [...leaves].flatMap(([path, [a, b]]) => (sameValue(a, b) ? [] : path));
+}
