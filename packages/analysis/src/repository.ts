@@ -1,6 +1,7 @@
 export { planAddresses } from "./repository/addresses.ts";
 export { assumeCluster, loadRepository } from "./repository/assume.ts";
 export { withAssumedBackends, withUpdatedBackends } from "./repository/backends.ts";
+export { readChange } from "./repository/change.ts";
 export { ignoreRulesOfChange } from "./repository/ignore.ts";
 export { readRepository } from "./repository/read.ts";
 export {

@@ -39,6 +39,8 @@ export interface FlowChange {
   readonly traffic: readonly ChangedTraffic[];
   /** Whether the verdict changed for every protocol, port and IP version. */
   readonly isAllTraffic: boolean;
+  /** The changed overlays, charts or directories in which it occurs, if they were compared separately. */
+  readonly deployments?: readonly string[];
 }
 
 /** The result of comparing two cluster states, as printed by `bulrushctl diff -o json`. */

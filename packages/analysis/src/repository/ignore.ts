@@ -18,6 +18,7 @@ interface IgnoreRules {
 
 /** Compiles patterns in gitignore syntax. They do not match a path that leaves their directory. */
 export function ignoreTest(patterns: string): IgnoreTest {
+  if (patterns === "") return () => false;
   const rules = ignore({ ignorecase: false }).add(patterns.split(/\r?\n/).filter((it) => !SLOW_PATTERN.test(it)));
   return (path) => ignore.isPathValid(path) && rules.ignores(path);
 }
@@ -60,7 +61,7 @@ export function ignoreRulesOfChange(baseline: readonly string[], proposed: reado
 }
 
 /** Returns the text of a configuration file, or "" if it is not a regular file of at most 1 MiB. */
-export function readOptional(file: string): string {
+function readOptional(file: string): string {
   try {
     const stat = statSync(file);
     return stat.isFile() && stat.size <= 1024 * 1024 ? readFileSync(file, "utf8") : "";

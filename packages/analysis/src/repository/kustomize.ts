@@ -1,15 +1,9 @@
 /** Finds what a kustomization includes, and builds it with the installed tool. */
-import { execFile } from "node:child_process";
-import { promises as fs, statSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, isAbsolute, join, relative, resolve } from "node:path";
-import { promisify } from "node:util";
-import { hasCode, messageOf } from "@bulrush/base";
-import { readYamlDocuments } from "@bulrush/kube/yaml";
-import { isObject, type JsonObject, plainDataIssue } from "@bulrush/model";
-import { readOptional } from "./ignore.ts";
-import { objectAt } from "./object-at.ts";
-import { isWithin, realPath } from "./tree.ts";
+import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
+import { isObject, type JsonObject } from "@bulrush/model";
+import { objectAt, stringAt } from "./object-at.ts";
+import { type Environment, OFFLINE, type Outcome, run, withFiles } from "./run.ts";
+import { isDirectory, realPath, type Tree } from "./tree.ts";
 
 /** The names that Kustomize accepts for its file. */
 export const KUSTOMIZATION_NAMES: readonly string[] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -20,12 +14,23 @@ const PATH_FIELD =
 const PLUGIN_FIELD = /^(?:generators|transformers|validators)$/iu;
 const REMOTE = /^(?:[\w+]+:(?::|\/\/)|[\w.-]+@[\w.-]+[:/]|github\.com[:/])\S*$/i;
 
-/** The inputs of a build. */
-export interface BuildInputs {
-  /** The absolute paths of the files, including every nested kustomization file. */
+/** One kustomization file. All paths are absolute. */
+export interface Layer {
+  readonly file: string;
+  /** Its fields without `omitted`. No path in them leads above the root of the file system. */
+  readonly fields: JsonObject;
+  /** The files that it names, and the kustomization files of the directories that it names. */
   readonly files: readonly string[];
-  /** Whether it also needs a remote file, a Helm chart, or a file that may be outside the boundary. */
-  readonly isExternal: boolean;
+  readonly bases: readonly string[];
+  /** The remote files, Helm charts and external generators, which are not built, and the files of their values. */
+  readonly omitted: readonly unknown[];
+  readonly valuesFiles: readonly string[];
+  /** Why it must not be built. */
+  readonly errors: readonly string[];
+}
+
+export function isKustomization(file: string): boolean {
+  return KUSTOMIZATION_NAMES.includes(basename(file));
 }
 
 /** Returns the kustomization file of a directory, if it has one. */
@@ -33,138 +38,118 @@ export function kustomizationIn(directory: string): string | undefined {
   return KUSTOMIZATION_NAMES.map((name) => join(directory, name)).find((file) => realPath(file) !== undefined);
 }
 
-/** Returns the fields of a kustomization file, or undefined if it is malformed. */
-export function readKustomization(file: string): JsonObject | undefined {
-  return documentsOf(readOptional(file))?.[0];
-}
-
-function documentsOf(text: string): readonly JsonObject[] | undefined {
-  const documents = readYamlDocuments(text);
-  const isValid = documents.every((it) => "value" in it && plainDataIssue(it.value, 100) === undefined);
-  return isValid ? documents.map((document) => objectAt(document, "value")) : undefined;
-}
-
 /** Returns whether an entry is a patch or a plugin configuration instead of a path. */
 function isInline(entry: string): boolean {
-  return /\n|^\s*\{|: /.test(entry) && !/(?:^|\/)\.\.\//.test(entry);
+  return /\n|^\s*\{|: /.test(entry) && !/^\/|(?:^|\/)\.\.\//.test(entry);
 }
 
-/** Returns a copy of a kustomization in which `replace` has replaced every path. It also receives inline patches. */
-function mapPaths(value: unknown, replace: (path: string, field: string) => string, field = ""): unknown {
+/** Returns a copy of a kustomization in which `replace` has replaced or removed every path and inline entry. */
+function mapPaths(value: unknown, replace: (path: string, field: string) => string | undefined, field = ""): unknown {
   if (typeof value === "string") {
     const key = /^files$/iu.test(field) ? value.slice(0, value.indexOf("=") + 1) : "";
-    return key + replace(value.slice(key.length), field);
+    const path = replace(value.slice(key.length), field);
+    return path === undefined ? undefined : key + path;
   }
-  if (Array.isArray(value)) return value.map((item) => mapPaths(item, replace, field));
+  if (Array.isArray(value)) return value.map((item) => mapPaths(item, replace, field)).filter((it) => it !== undefined);
   if (!isObject(value)) return value;
   return Object.fromEntries(
     Object.entries(value).map(([name, it]) => [name, PATH_FIELD.test(name) ? mapPaths(it, replace, name) : it]),
   );
 }
 
-/**
- * Finds the inputs of a kustomization without building it.
- *
- * @param boundary If set, the build is external unless all that it can read is known to be in this directory.
- */
-export function inputsOf(directory: string, fields: JsonObject | undefined, boundary?: string): BuildInputs {
-  const files = new Set<string>();
-  let isExternal = false;
-  const isBounded = boundary !== undefined;
-  const visit = (base: string, object: JsonObject | undefined, isPlugin = false): void => {
-    if (object === undefined ? isBounded : Object.keys(object).some((name) => /^helmChart/iu.test(name)))
-      isExternal = true;
-    mapPaths(object, (path, field) => {
-      const target = realPath(resolve(base, path));
-      const isOutside =
-        isBounded && (isAbsolute(path) || (isPlugin && path.includes("..")) || !isWithin(boundary, target ?? boundary));
-      const isDirectory = target !== undefined && statSync(target).isDirectory();
-      const file = isDirectory ? kustomizationIn(target) : target && resolve(base, path);
-      if (isOutside || REMOTE.test(path)) isExternal = true;
-      else if (PLUGIN_FIELD.test(field) && !isDirectory && !isPlugin) {
-        if (file !== undefined) files.add(file);
-        for (const plugin of documentsOf(file ? readOptional(file) : path) ?? [undefined]) visit(base, plugin, true);
-      } else if (file !== undefined) {
-        // The paths in a plugin configuration that is itself built are not known before the build.
-        if (isBounded && (PLUGIN_FIELD.test(field) || !isWithin(boundary, realPath(file) ?? ""))) isExternal = true;
-        else if (!files.has(file) && files.add(file) && isDirectory) visit(dirname(file), readKustomization(file));
-      }
-      return path;
-    });
+function readLayer(tree: Tree, file: string): Layer {
+  const base = dirname(file);
+  const [written] = tree.resolve(file, base) ? tree.documents(tree.text(file)) : [];
+  const { helmCharts, helmGlobals: _, ...own } = written ?? {};
+  const [files, bases, errors]: [string[], string[], string[]] = [[], [], []];
+  const omitted: unknown[] = [helmCharts ?? []].flat();
+  if (written === undefined) errors.push(`${tree.name(file)} is empty, malformed or outside the repository`);
+  const valuesFiles = omitted
+    .flatMap((chart) => [objectAt(chart)["valuesFile"], objectAt(chart)["additionalValuesFiles"]].flat())
+    .flatMap((path) => (typeof path === "string" && tree.resolve(resolve(base, path), base)) || []);
+  const visit = (path: string, field: string): string | undefined => {
+    if (REMOTE.test(path)) return void omitted.push(path);
+    const named = resolve(base, path);
+    const real = isInline(path) || isAbsolute(path) ? undefined : tree.resolve(named, base);
+    const nested = real !== undefined && isDirectory(real) ? (kustomizationIn(real) ?? "") : undefined;
+    if (real === undefined ? !isInline(path) : nested === "")
+      errors.push(`${tree.name(file)} names ${path}, which is missing or outside the repository`);
+    else if (real !== undefined) (nested ? bases : files).push(nested ?? named);
+    if (PLUGIN_FIELD.test(field) && nested === undefined) {
+      const plugins = tree.documents(real ? tree.text(real) : path);
+      if (
+        field === "generators" &&
+        plugins.some((it) => it["apiVersion"] !== "builtin" || String(it["kind"]).startsWith("Helm"))
+      )
+        return void omitted.push(plugins);
+      for (const plugin of plugins) mapPaths(plugin, (it) => visit(it, ""));
+    }
+    return isInline(path) ? path : relative(base, nested ? dirname(nested) : named);
   };
-  visit(directory, fields);
-  return { files: [...files], isExternal };
+  // A kustomization that had only charts must not become empty.
+  const fields = mapPaths({ ...(helmCharts !== undefined && { resources: [] }), ...own }, visit) as JsonObject;
+  return { file, fields, files, bases, omitted, valuesFiles, errors };
 }
 
-/** Adds fields to a kustomization as Flux and Argo CD do: lists and maps are extended, and other values are replaced. */
-export function editKustomization(fields: JsonObject, edits: JsonObject): JsonObject {
-  const merge = (old: unknown, added: unknown): unknown =>
-    Array.isArray(added) ? [old ?? [], added].flat() : isObject(added) ? { ...objectAt(old), ...added } : added;
-  return {
-    ...fields,
-    ...Object.fromEntries(Object.entries(edits).map(([name, it]) => [name, merge(fields[name], it)])),
-  };
+/** Returns a kustomization, followed by those that it includes directly or indirectly. */
+export function layersOf(tree: Tree, file: string): readonly Layer[] {
+  const queue = new Set([file]);
+  return Array.from(queue, (next) => {
+    const layer = tree.once(`layer ${tree.root} ${next}`, () => readLayer(tree, next));
+    for (const base of layer.bases) queue.add(base);
+    return layer;
+  });
 }
 
-const COMMANDS = [
-  ["kustomize", "build"],
-  ["kubectl", "kustomize"],
-] as const;
-const TIMEOUT_MS = 120_000;
-const MAX_OUTPUT_BYTES = 128 * 1024 * 1024;
-/**
- * Stops a download that {@link inputsOf} did not foresee. Kustomize passes the `ref` of a remote base to `git fetch`
- * unchecked, so `?ref=--upload-pack=COMMAND` would even run a command that the repository under review chooses.
- */
-const OFFLINE_ENV = {
-  GIT_ALLOW_PROTOCOL: "none",
-  HTTP_PROXY: "127.0.0.1:0",
-  HTTPS_PROXY: "127.0.0.1:0",
-  NO_PROXY: "",
-  no_proxy: "",
-};
+/** Returns whether a build lacks objects that its patches may name. A Component is built without what it is added to. */
+export function isPartial(layers: readonly Layer[]): boolean {
+  return layers[0]?.fields["kind"] === "Component" || layers.some(({ omitted }) => omitted.length > 0);
+}
 
-type Environment = Readonly<Record<string, string | undefined>>;
-type BuildResult = { readonly output: string } | { readonly error: string } | undefined;
+/** Returns the patches of a layer, each with its text and a target. Only a patch with a target may match nothing. */
+export function patchesOf(tree: Tree, { file, fields }: Layer): readonly JsonObject[] {
+  const legacy = [fields["patchesStrategicMerge"] ?? []].flat().map(String);
+  const entries = [legacy.map((it) => (isInline(it) ? { patch: it } : { path: it })), fields["patches"] ?? []].flat();
+  return entries.filter(isObject).flatMap(({ path, ...entry }) => {
+    const patch = typeof path === "string" ? tree.text(resolve(dirname(file), path)) : String(entry["patch"]);
+    if (entry["target"]) return { ...entry, patch };
+    return tree.documents(patch).map((it) => ({
+      patch: JSON.stringify(it),
+      target: { kind: it["kind"], name: stringAt(it, "metadata", "name") },
+    }));
+  });
+}
 
 /**
- * Builds an absolute directory. Returns undefined if neither `kustomize` nor `kubectl` is on the PATH of `env`.
- *
- * @param fields Used instead of the directory's kustomization, which is not modified. The build can then read any file,
- *   as in Flux, so the caller must first check {@link inputsOf} with a boundary.
+ * Builds the first layer without what is omitted. Kustomize gets a copy of the files that the layers name, so it reads
+ * nothing else, and no other file can change the result. Returns undefined if it is not installed.
  */
+export function buildLayers(tree: Tree, layers: readonly Layer[]): Promise<Outcome | undefined> {
+  const [error] = layers.flatMap(({ errors }) => errors);
+  if (error !== undefined) return Promise.resolve({ error });
+  const copy = new Map<string, string | { text: string }>(layers.flatMap(({ files }) => files.map((it) => [it, it])));
+  for (const layer of layers) {
+    const patches = isPartial(layers) && { patchesStrategicMerge: undefined, patches: patchesOf(tree, layer) };
+    copy.set(layer.file, { text: JSON.stringify({ ...layer.fields, ...patches }) });
+  }
+  // Flux lets a kustomization name a file in another directory. The paths in a plugin's configuration were not rewritten.
+  const hasPlugins = layers.some(({ fields }) =>
+    Object.entries(fields).some(([name, it]) => PLUGIN_FIELD.test(name) && [it ?? []].flat().length > 0),
+  );
+  const flags = hasPlugins ? [] : ["--load-restrictor=LoadRestrictionsNone"];
+  return withFiles(copy, (root) =>
+    buildKustomization(join(root, dirname(layers[0]?.file ?? "")), tree.options.env ?? process.env, flags),
+  );
+}
+
+/** Builds an absolute directory. Returns undefined if neither `kustomize` nor `kubectl` is on the PATH of `env`. */
 export async function buildKustomization(
   directory: string,
   env: Environment,
-  fields?: JsonObject,
-): Promise<BuildResult> {
-  if (fields === undefined) return runKustomize([directory], env);
-  const copy = await fs.realpath(await fs.mkdtemp(join(tmpdir(), "bulrush-kustomize-")));
-  try {
-    const rebase = (path: string): string => (isInline(path) ? path : relative(copy, join(directory, path)));
-    await fs.writeFile(join(copy, "kustomization.yaml"), JSON.stringify(mapPaths(fields, rebase)));
-    return await runKustomize([copy, "--load-restrictor=LoadRestrictionsNone"], env);
-  } finally {
-    await fs.rm(copy, { recursive: true, force: true });
-  }
-}
-
-async function runKustomize(argv: readonly string[], env: Environment): Promise<BuildResult> {
-  for (const [program, verb] of COMMANDS) {
-    try {
-      const options = { env: { ...env, ...OFFLINE_ENV }, timeout: TIMEOUT_MS, maxBuffer: MAX_OUTPUT_BYTES };
-      return { output: (await promisify(execFile)(program, [verb, ...argv], options)).stdout };
-    } catch (error) {
-      if (hasCode(error, "ENOENT")) continue;
-      const { stderr = "", killed } = error as { readonly stderr?: string; readonly killed?: boolean };
-      // Lines that start with "#" are deprecation warnings. Some builds of kubectl add a klog header.
-      const reason = stderr
-        .replace(/^#.*$|^error: |^[EIW]\d{4} .*?\] (?:"command failed" err=)?/gim, "")
-        .replace(/\s+/g, " ")
-        .trim();
-      const fallback = killed === true ? `no result after ${TIMEOUT_MS / 1000} s` : messageOf(error);
-      return { error: `${program} ${verb} failed: ${reason || fallback}` };
-    }
-  }
-  return undefined;
+  flags: readonly string[] = [],
+): Promise<Outcome | undefined> {
+  const result =
+    (await run(["kustomize", "build", directory, ...flags], "/", env, OFFLINE)) ??
+    (await run(["kubectl", "kustomize", directory, ...flags], "/", env, OFFLINE));
+  return result && "error" in result ? { error: `Kustomize failed: ${result.error}` } : result;
 }

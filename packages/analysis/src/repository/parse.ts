@@ -11,20 +11,21 @@ import {
   readObject,
   readSubmitted,
 } from "@bulrush/datastore/manifests";
-import { objectAt, stringAt } from "./object-at.ts";
+import { objectAt } from "./object-at.ts";
 import type { SkipReason } from "./repository.ts";
 import type { ForeignObject } from "./skipped.ts";
+import { substitute, UNSET, withPlaceholders } from "./variables.ts";
 import { isWorkload, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
 
 export interface ParseOptions {
-  /** The namespace of namespaced objects that have none. Such objects are skipped if it is null. */
-  readonly namespace: string | undefined | null;
+  /** The namespace of namespaced objects that have none. */
+  readonly namespace: string | undefined;
+  /** Whether `namespace` also replaces an object's own. */
+  readonly isForced?: boolean;
+  /** The values of `${NAME}` variables. */
+  readonly variables?: JsonObject;
   /** Whether the text was found in a directory, and may therefore be something other than a manifest. */
   readonly isDiscovered: boolean;
-  /** Changes an object as its deployer does. */
-  readonly transform?: (object: JsonObject) => JsonObject;
-  /** Whether `${NAME}` is a variable that `transform` could not substitute. */
-  readonly hasVariables?: boolean;
 }
 
 export interface ParsedFile extends ParsedManifest {
@@ -41,15 +42,23 @@ const POLICY_TEXT =
 /** Like `parseManifest`, but reads workloads as stand-in Pods and skips what belongs to other tools. Never throws. */
 export function parseRepositoryFile(text: string, file: string, options: ParseOptions): ParsedFile {
   const foreign: ForeignObject[] = [];
+  const mayHaveVariables = text.includes("${") || text.includes(UNSET);
   const read = (written: ManifestObject): ParsedManifest => {
     const value = objectAt(written.value);
     if (typeof value["apiVersion"] !== "string" || typeof value["kind"] !== "string")
       return !options.isDiscovered || [written.value].flat().some(resemblesResource)
         ? readObject(written)
         : EMPTY_MANIFEST;
-    const object = { ...written, value: options.transform?.(value) ?? value };
-    const result = readRepositoryObject(object, options);
-    if (typeof result === "object") return result;
+    const field = value["kind"] === "Namespace" ? "name" : "namespace";
+    const moved = options.isForced && { metadata: { ...objectAt(value, "metadata"), [field]: options.namespace } };
+    const object = { ...written, value: { ...value, ...moved } as JsonObject };
+    const filled = mayHaveVariables ? withPlaceholders(object.value) : undefined;
+    const result = readRepositoryObject({ ...object, value: filled?.value ?? object.value }, options.namespace);
+    if (typeof result === "object") {
+      const variables = result.resources.flatMap(({ resource }) => filled?.variablesIn(resource) ?? []);
+      if (variables.length > 0) foreign.push({ value: object.value, file, reason: "variable", variables });
+      return result;
+    }
     // The namespace is part of a skipped object, so that moving it is a change.
     const { metadata } = object.value;
     const placed =
@@ -57,7 +66,7 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
     foreign.push({ value: { ...object.value, ...placed }, file, ...(result && { reason: result }) });
     return EMPTY_MANIFEST;
   };
-  const { resources, problems } = parseManifest(text, file, read, kubectlItemsOf);
+  const { resources, problems } = parseManifest(substitute(text, options.variables), file, read, kubectlItemsOf);
   const isMalformed = problems.length > 0 && problems.every(({ path }) => path === undefined);
   if (isMalformed && options.isDiscovered && resources.length === 0 && !mayBeRelevant(text))
     return { ...EMPTY_MANIFEST, foreign, isUnreadable: mayDefineObjects(text) };
@@ -81,7 +90,7 @@ function mayBeRelevant(text: string): boolean {
 /** Reads an object that has a kind. Otherwise returns why it is skipped, or undefined if its kind is the reason. */
 function readRepositoryObject(
   object: ManifestObject & { readonly value: JsonObject },
-  { namespace, hasVariables }: ParseOptions,
+  namespace: string | undefined,
 ): ParsedManifest | SkipReason | undefined {
   const { value } = object;
   const [apiVersion, kind] = [String(value["apiVersion"]), String(value["kind"])];
@@ -92,15 +101,7 @@ function readRepositoryObject(
     const message = `Unknown kind "${kind}" of ${apiVersion}`;
     return { resources: [], problems: [{ severity: "error", message, path: ["kind"], source: object.position }] };
   }
-  const read = isWorkload(value) ? readWorkload : readSubmitted;
-  const parsed = read(object, namespace ?? undefined);
-  const { metadata, spec } = parsed.resources[0]?.resource ?? value;
-  // Annotations of other tools, and the fields of a workload that are not read, often have variables that do not matter.
-  const annotations = Object.entries(objectAt(metadata, "annotations")).filter(([name]) => name.includes("calico"));
-  const relevant = [objectAt(value, "metadata")["name"], { ...objectAt(metadata), annotations }, spec];
-  if (hasVariables && JSON.stringify(relevant).includes("${")) return "variable";
-  const isDefaulted = stringAt(metadata, "namespace") !== stringAt(value, "metadata", "namespace");
-  return namespace === null && isDefaulted ? "namespace" : parsed;
+  return (isWorkload(value) ? readWorkload : readSubmitted)(object, namespace);
 }
 
 /** Returns whether an unknown type in an API group of Kubernetes itself was meant as a kind that is read. */

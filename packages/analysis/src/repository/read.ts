@@ -1,66 +1,102 @@
-import { basename, dirname, join } from "node:path";
+import { availableParallelism } from "node:os";
 import { pluralize } from "@bulrush/base";
-import { DEFAULT_MAX_FILE_BYTES, EMPTY_MANIFEST, isDirectory, readStream } from "@bulrush/datastore/manifests";
+import pMap from "p-map";
 import { chooseDefinitions } from "./choose.ts";
-import { readDirectory } from "./directory.ts";
-import { isKustomization } from "./layout.ts";
-import { merge, type Rendered, renderText } from "./render.ts";
-import { formatNames, type Repository, type RepositoryOptions } from "./repository.ts";
-import { reasonOf, skipNotes, skipObject, skipValues } from "./skipped.ts";
-import { Tree } from "./tree.ts";
+import { listParts, NO_INPUTS } from "./parts.ts";
+import { type Rendered, unrendered } from "./render.ts";
+import { formatNames, type PolicyInputs, type Repository, type RepositoryOptions } from "./repository.ts";
+import { reasonOf, skipNotes, skipObject } from "./skipped.ts";
+import { digestOf } from "./tree.ts";
+
+export const RENDERING: { readonly concurrency: number } = { concurrency: Math.min(availableParallelism(), 8) };
 
 /**
- * Reads files, directories and standard input ("-") as a policy author keeps them. Builds Kustomize directories, follows
- * Flux Kustomizations and Argo CD Applications, and reads workloads as stand-in Pods that have no node, address or unique
- * name yet. Malformed manifests are reported in `problems`, and whatever else may affect traffic in `skipped`.
+ * Reads files, directories and standard input ("-") as a policy author keeps them. Builds kustomizations, renders charts
+ * with their default values, and reads workloads as stand-in Pods that have no node, address or unique name yet.
+ * Malformed manifests are reported in `problems`, and whatever else may affect traffic in `skipped`.
  *
  * @throws DatastoreError DATASTORE_NOT_FOUND if a path does not exist, or DATASTORE_FAILED if it cannot be accessed.
  */
 export async function readRepository(paths: readonly string[], options: RepositoryOptions = {}): Promise<Repository> {
-  const inputs: Rendered[] = [];
-  for (const [index, path] of paths.entries()) inputs.push(await readPath(path, index, options));
-  const chosen = chooseDefinitions(inputs.map(({ resources = [] }) => resources));
-  const all = merge(inputs);
-  const skipped = [
-    ...all.skipped,
-    ...all.foreign.flatMap((object) => {
-      const reason = reasonOf(object);
-      return reason === undefined ? skipValues(object) : skipObject(object, reason);
-    }),
-  ];
-  const kinds = all.foreign.flatMap((object) => (reasonOf(object) ? [] : String(object.value["kind"]))).sort();
+  const cache = new Map<string, unknown>();
+  const listings = await pMap(paths, (path, index) => listParts(path, index, options, cache), { concurrency: 1 });
+  const rendered = [];
+  for (const { parts } of listings)
+    rendered.push(
+      await pMap(
+        parts,
+        ({ tree, entry, files, environment, render }) => {
+          const values = environment && files.find((file) => file.endsWith(`/${environment}`));
+          return environment
+            ? { skipped: unrendered(tree, values ?? entry, [values ?? entry], "template").skipped ?? [] }
+            : render();
+        },
+        RENDERING,
+      ),
+    );
+  const { policyInputs } = options;
+  return repositoryOf(
+    rendered,
+    combineInputs(listings.map(({ inputs }) => (policyInputs ? [inputs, policyInputs] : [inputs]))),
+  );
+}
+
+/**
+ * Returns what the policies of several inputs depend on, given each input's copies. A path counts only if it has policies
+ * in every copy, because policies that are added or deleted with their deployer are evaluated.
+ */
+export function combineInputs(copies: readonly (readonly PolicyInputs[])[]): PolicyInputs {
+  const all = copies.flat();
+  return {
+    values: [...new Set(all.flatMap(({ values }) => values))].sort(),
+    variables: new Set(all.flatMap(({ variables }) => [...variables])),
+    references: all.map(({ references }) => references).join(),
+    hasPolicies: (path) => copies.some((sides) => sides.every((it) => it.hasPolicies(path))),
+  };
+}
+
+/**
+ * Merges the parts of each input. Later definitions win. A part's `scope` becomes part of its digests, so that an object
+ * that one overlay gains does not cancel one that another loses.
+ */
+export function repositoryOf(
+  inputs: readonly (readonly (Rendered & { readonly scope?: string })[])[],
+  policyInputs: PolicyInputs = NO_INPUTS,
+): Repository {
+  const chosen = chooseDefinitions(inputs.map((parts) => parts.flatMap(({ resources = [] }) => resources)));
+  const parts = inputs.flat();
+  const foreign = parts.flatMap((it) => it.foreign ?? []);
+  const sources = new Set([
+    ...parts.flatMap(({ resources = [] }) => resources.map((it) => it.source.file)),
+    ...foreign.map((it) => it.file),
+  ]);
+  const skipped = parts.flatMap(({ skipped = [], foreign = [], scope }) =>
+    [...skipped, ...foreign.flatMap((it) => skipObject(it, policyInputs))]
+      .filter(({ reason, path }) => reason !== "disabled" || !sources.has(path))
+      .map(({ policy, ...input }) => {
+        const contents = policy?.(policyInputs) ?? [];
+        return { ...input, ...(contents.length > 0 && { policyDigest: digestOf(scope, input.id, contents) }) };
+      }),
+  );
+  const kinds = foreign.flatMap((object) => (reasonOf(object) ? [] : String(object.value["kind"]))).sort();
+  const otherFiles = parts.filter(({ isOther }) => isOther).length;
   const harmless = [
     ...(kinds.length > 0 ? [`${pluralize(kinds.length, "object")} of other kinds (${formatNames(kinds)})`] : []),
-    ...(all.otherFiles.length > 0 ? [`${pluralize(all.otherFiles.length, "file")} without Kubernetes objects`] : []),
+    ...(otherFiles > 0 ? [`${pluralize(otherFiles, "file")} without Kubernetes objects`] : []),
   ];
+  const built = parts.flatMap((it) => it.built ?? []).sort();
   return {
     resources: chosen.resources,
     alternatives: chosen.alternatives,
-    problems: [...all.problems, ...chosen.problems],
+    problems: [...parts.flatMap((it) => it.problems ?? []), ...chosen.problems],
     notes: [
-      ...(all.built.length > 0 ? [`Built with Kustomize: ${formatNames(all.built.toSorted())}`] : []),
-      ...(all.deployers.length > 0 ? [`Followed ${formatNames(all.deployers.map(({ id }) => id))}`] : []),
+      ...(built.length > 0 ? [`Rendered ${formatNames(built)}`] : []),
       ...skipNotes(skipped),
       ...(harmless.length > 0 ? [`Skipped ${harmless.join(" and ")}`] : []),
       ...chosen.notes,
     ],
-    skippedPolicies: [...new Set(all.skippedPolicies)].sort(),
+    skippedPolicies: [...new Set(parts.flatMap((it) => it.skippedPolicies ?? []))].sort(),
     skipped,
-    deployers: all.deployers,
+    policyInputs,
   };
-}
-
-async function readPath(path: string, index: number, options: RepositoryOptions): Promise<Rendered> {
-  if (path === "-") {
-    const { stdin = process.stdin, maxFileBytes = DEFAULT_MAX_FILE_BYTES, namespace } = options;
-    let rendered: Rendered | undefined;
-    const { problems } = await readStream(stdin, maxFileBytes, (text) => {
-      rendered = renderText(text, path, path, { namespace, isDiscovered: false });
-      return EMPTY_MANIFEST;
-    });
-    return rendered ?? { problems, skipped: [{ id: path, path, reason: "unreadable" }] };
-  }
-  const isFile = !(await isDirectory(path));
-  const tree = new Tree(isFile ? dirname(path) : path, index, options);
-  return readDirectory(tree, options, isFile && !isKustomization(path) ? join(tree.root, basename(path)) : undefined);
 }

@@ -1,255 +1,231 @@
-/** Turns one file, one kustomization or one deployment into objects. */
-import { hash } from "node:crypto";
-import { basename, dirname, join, relative } from "node:path";
-import { type Problem, type SourcePosition, truncateProblem } from "@bulrush/convert";
-import { failedManifest, hasManifestExtension, mayDefineObjects, parseManifest } from "@bulrush/datastore/manifests";
-import { type JsonObject, sameValue } from "@bulrush/model";
-import { type Deployment, managedNamespaceOf, matchesArgoGlob } from "./deployers.ts";
-import { ancestorsOf, ignoreTest, readOptional } from "./ignore.ts";
-import { buildKustomization, editKustomization, inputsOf, kustomizationIn, readKustomization } from "./kustomize.ts";
-import { directoriesOf, isKustomization, outermost } from "./layout.ts";
+/** Turns one file, one kustomization or one chart into objects. */
+import { basename, dirname, join } from "node:path";
+import { type Problem, truncateProblem } from "@bulrush/convert";
+import { failedManifest, hasManifestExtension, mayDefineObjects } from "@bulrush/datastore/manifests";
+import { sameValue } from "@bulrush/model";
+import { type Chart, renderChart } from "./helm.ts";
+import { buildLayers, isPartial, type Layer, patchesOf } from "./kustomize.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import { type ParseOptions, parseRepositoryFile } from "./parse.ts";
-import type { RepositoryOptions, RepositoryResource, SkippedInput, SkipReason } from "./repository.ts";
-import type { ForeignObject } from "./skipped.ts";
-import { substitute, type Variables } from "./substitute.ts";
-import { isWithin, realPath, type Tree } from "./tree.ts";
+import type { RepositoryResource, SkipReason } from "./repository.ts";
+import { type ForeignObject, holdsPolicy, POLICY_NAME, policyValues, reasonOf, type Skip } from "./skipped.ts";
+import { digestOf, type Tree } from "./tree.ts";
 
-/** The result of reading part of the input. Results are merged by concatenating each field. */
+/** The result of reading one part of the input. */
 export interface Rendered {
   readonly resources?: readonly RepositoryResource[];
   readonly problems?: readonly Problem[];
   readonly foreign?: readonly ForeignObject[];
-  readonly skipped?: readonly SkippedInput[];
-  readonly deployers?: readonly SkippedInput[];
-  /** The absolute paths of the files that the other fields account for. */
-  readonly inputs?: readonly string[];
-  /** The names of the directories that Kustomize built. */
-  readonly built?: readonly string[];
-  /** The names of the files without Kubernetes objects. */
-  readonly otherFiles?: readonly string[];
-  /** The names of the skipped directories that contain policies. */
-  readonly skippedPolicies?: readonly string[];
-}
-
-export function merge(parts: readonly Rendered[]): Required<Rendered> {
-  const all = <T>(field: (part: Rendered) => readonly T[] | undefined): T[] => parts.flatMap((it) => field(it) ?? []);
-  return {
-    resources: all((it) => it.resources),
-    problems: all((it) => it.problems),
-    foreign: all((it) => it.foreign),
-    skipped: all((it) => it.skipped),
-    deployers: all((it) => it.deployers),
-    inputs: all((it) => it.inputs),
-    built: all((it) => it.built),
-    otherFiles: all((it) => it.otherFiles),
-    skippedPolicies: all((it) => it.skippedPolicies),
-  };
+  readonly skipped?: readonly Skip[];
+  /** The name of the directory, if it was built. */
+  readonly built?: string;
+  /** Whether it is a file without Kubernetes objects. */
+  readonly isOther?: boolean;
+  /** The name of the directory, if it contains policies and was not built. */
+  readonly skippedPolicies?: string;
+  /** Why it could not be rendered. */
+  readonly failure?: string;
+  /** Why it could be rendered only with placeholders for required values. */
+  readonly missing?: string;
 }
 
 /** Matches the names of the files from which other tools generate manifests. */
 export const TEMPLATE_NAME: RegExp =
-  /(?:values|helmfile)[^/]*(?:\/[^/]*)?\.(?:ya?ml|json)$|\.(?:jsonnet|libsonnet|cue|gotmpl|ya?ml\.(?:j2|tm?pl|erb))$|(?:^|\/)\.sourceignore$/;
-const POLICY_TEXT = /(?:^|[{,] ?)"?kind"?: *["']?\w*NetworkPolicy\b/m;
+  /(?:values|helmfile)[^/]*(?:\/[^/]*)?\.(?:ya?ml|json)$|\.(?:jsonnet|libsonnet|cue|gotmpl|ya?ml\.(?:j2|tm?pl|erb))$|(?:^|\/)\.(?:sourceignore$|argocd-source)/;
 const SOPS_TEXT = /\bENC\[AES256_GCM,/;
 
 /** Parses a text. Lists it as skipped if part of it cannot be read. */
-export function renderText(text: string, name: string, id: string, options: ParseOptions): Rendered {
-  const { isUnreadable, ...parsed } = parseRepositoryFile(text, name, options);
+export function renderText(text: string, path: string, id: string, options: ParseOptions): Rendered {
+  const { isUnreadable, ...parsed } = parseRepositoryFile(text, path, options);
   const isEmpty = parsed.resources.length + parsed.foreign.length + parsed.problems.length === 0;
   const reason = isUnreadable ? "unreadable" : isEmpty && SOPS_TEXT.test(text) ? "encrypted" : undefined;
-  const skipped = reason && [{ id, path: name, reason, digest: hash("sha256", id + text) } as const];
-  return { ...parsed, skipped: skipped ?? [], otherFiles: isEmpty && text.trim() !== "" ? [name] : [] };
+  // The templates of other tools are seldom valid YAML.
+  const mayBePolicy = isUnreadable && (holdsPolicy(text) || (!isEmpty && !/\{[{%]/.test(text)));
+  const skipped: Skip[] = reason
+    ? [{ id, path, reason, digest: digestOf(id, text), policy: () => (mayBePolicy ? [text] : []) }]
+    : [];
+  const failure = isUnreadable && (isEmpty ? "it is malformed" : parsed.problems.find((it) => !it.path)?.message);
+  return { ...parsed, skipped, isOther: isEmpty && text.trim() !== "", ...(failure && { failure }) };
 }
 
-/** Reads the files of a {@link Tree}. */
-export class Renderer {
-  readonly #tree: Tree;
-  readonly #env: NonNullable<RepositoryOptions["env"]>;
-
-  constructor(tree: Tree, { env = process.env }: RepositoryOptions) {
-    this.#tree = tree;
-    this.#env = env;
-  }
-
-  async file(file: string, options: ParseOptions): Promise<Rendered> {
-    const tree = this.#tree;
-    const { text, problems } = await tree.read(file);
-    const isToolFile = options.isDiscovered && tree.isToolFile(file);
-    if (problems.length > 0) {
-      const isEncrypted = readOptional(file).startsWith("\0GITCRYPT\0");
-      const skipped = [await tree.skip(file, isEncrypted ? "encrypted" : "unreadable")];
-      return { skipped, inputs: [file], ...(!isEncrypted && !isToolFile && { problems }) };
-    }
-    if (isToolFile && !mayDefineObjects(text)) return {};
-    const rendered = renderText(text, tree.name(file), relative(tree.root, file), options);
-    // A file without objects may still be the input of a template.
-    return rendered.otherFiles?.length ? rendered : { ...rendered, inputs: [file] };
-  }
-
-  /**
-   * Builds a directory.
-   *
-   * @param deployed The kustomization that a deployer builds in the directory, and the root of its repository.
-   */
-  async kustomization(
-    directory: string,
-    options: ParseOptions,
-    deployed?: { readonly fields: JsonObject | undefined; readonly root: string },
-  ): Promise<Rendered> {
-    const tree = this.#tree;
-    const own = kustomizationIn(directory);
-    const fields = deployed ? deployed.fields : readKustomization(own ?? "");
-    const { files, isExternal } = inputsOf(directory, fields, deployed?.root);
-    const inputs = own === undefined ? files : [own, ...files];
-    const result = isExternal ? undefined : await buildKustomization(directory, this.#env, deployed?.fields);
-    if (result === undefined) return this.skip(directory, isExternal ? "external" : "unbuilt", inputs);
-    const file = tree.name(own ?? directory);
-    if ("error" in result) {
-      const problems = failedManifest(file, result.error).problems.map(truncateProblem);
-      return { problems, inputs, skipped: [await tree.skip(directory, "unreadable", inputs)] };
-    }
-    const id = relative(tree.root, directory);
-    const output = merge([renderText(result.output, file, id, { ...options, isDiscovered: false })]);
-    const originals = (await this.#policyFiles(inputs)).flatMap(
-      ({ name, text }) => parseManifest(text, name).resources,
-    );
-    // Lines of the output are not lines of any file. A policy that Kustomize did not patch has its original position.
-    const sources = new Map<number, SourcePosition>();
-    for (const { resource, source } of output.resources) {
-      const { kind, metadata, spec } = resource;
-      const original = originals.find(
-        ({ resource: it }) => it.kind === kind && metadata.name.includes(it.metadata.name) && sameValue(it.spec, spec),
-      );
-      if (original !== undefined) sources.set(source.document, original.source);
-    }
-    const relocate = <T extends Pick<Problem, "source">>(item: T): T => {
-      const document = item.source?.document ?? 0;
-      return { ...item, source: { file, document, line: 0, ...sources.get(document) } };
+/**
+ * Reads a file that no kustomization or chart includes.
+ *
+ * @param isDeployed False if it can only be the input of another tool, or is left out by its directory's kustomization.
+ */
+export async function renderFile(
+  tree: Tree,
+  file: string,
+  options: ParseOptions,
+  isDeployed: boolean,
+): Promise<Rendered> {
+  const { text, problems } = await tree.read(file);
+  const isToolFile = options.isDiscovered && tree.isToolFile(file);
+  const opaque = (reason: SkipReason): Skip[] => [{ ...tree.skip(file, reason), policy: () => [tree.digest(file)] }];
+  if (problems[0] !== undefined) {
+    if (tree.text(file).startsWith("\0GITCRYPT\0")) return { skipped: [tree.skip(file, "encrypted")] };
+    return {
+      skipped: opaque("unreadable"),
+      failure: problems[0].message,
+      ...(isDeployed && !isToolFile && { problems }),
     };
-    const origin = tree.name(directory);
-    const resources = output.resources.map((entry) => ({ ...relocate(entry), origin }));
-    return { ...output, resources, problems: output.problems.map(relocate), inputs, built: [origin], otherFiles: [] };
   }
+  // It can remove any policy from what Flux deploys.
+  if (basename(file) === ".sourceignore") return { skipped: opaque("template") };
+  if (isToolFile && !mayDefineObjects(text) && !file.includes(".argocd-source")) return {};
+  const isManifest = hasManifestExtension(file) || !options.isDiscovered;
+  const rendered = isManifest ? renderText(text, tree.name(file), tree.id(file), options) : { isOther: true };
+  const isTemplate = rendered.isOther === true && TEMPLATE_NAME.test(tree.id(file));
+  if (isDeployed && !isTemplate) return rendered;
+  const mayBePolicy =
+    holdsPolicy(text) ||
+    rendered.foreign?.some((it) => reasonOf(it) === "policy") ||
+    (!isManifest && POLICY_NAME.test(text));
+  if (!isTemplate && !mayBePolicy && !rendered.resources?.length && !rendered.foreign?.some(reasonOf)) return {};
+  const policy: Skip["policy"] = (inputs) => (mayBePolicy ? [text] : policyValues(tree.documents(text), inputs));
+  return { isOther: isTemplate, skipped: [{ ...tree.skip(file, isTemplate ? "template" : "unused"), policy }] };
+}
 
-  /**
-   * Reads a directory as a Flux Kustomization or an Application does. Returns undefined if that needs Helm or Jsonnet.
-   *
-   * @param root The root of the repository.
-   */
-  async deployment(
-    deployer: JsonObject,
-    deployment: Deployment,
-    { directory, root }: { readonly directory: string; readonly root: string },
-    options: ParseOptions,
-    variables: Variables | undefined,
-  ): Promise<Rendered | undefined> {
-    const { tool, edits, namespace = options.namespace } = deployment;
-    const all = await this.#tree.list(directory);
-    const hasOptions = Object.keys(deployment.directory ?? {}).length > 0;
-    const own = hasOptions ? undefined : kustomizationIn(directory);
-    // The user ignores the directory.
-    if (own !== undefined && !all.includes(own)) return {};
-    const ignoreFiles = tool === "flux" ? sourceIgnoreFiles(directory, all, root) : [];
-    // They also remove files from a build, which is not evaluated.
-    for (const file of ignoreFiles) this.#tree.skipped.set(file, await this.#tree.skip(file, "template"));
-    const entries = own
+/** Describes a directory that was not rendered. What its policies depend on is estimated from the texts of its files. */
+export function unrendered(
+  tree: Tree,
+  path: string,
+  files: readonly string[],
+  reason: SkipReason,
+  detail?: string,
+): Rendered {
+  const policies = files.filter((file) => holdsPolicy(tree.text(file)));
+  const policy: Skip["policy"] = (inputs) =>
+    files.flatMap((file) => {
+      if (policies.includes(file) || (policies.length > 0 && file.endsWith(".tpl"))) return tree.digest(file);
+      const text = hasManifestExtension(file) ? tree.text(file) : "";
+      const { resources } = parseRepositoryFile(text, "", { namespace: undefined, isDiscovered: true });
+      const read = resources.map(({ resource: { metadata: it, spec } }) => [it.name, it.namespace, it.labels, spec]);
+      return [...read, ...policyValues(tree.documents(text), inputs)];
+    });
+  const skipped = [{ ...tree.skip(path, reason, files), policy, ...(detail && { detail }) }];
+  return {
+    skipped,
+    failure: detail ?? "it was not built",
+    ...(policies.length > 0 && { skippedPolicies: tree.name(path) }),
+  };
+}
+
+/**
+ * Parses the output of a renderer. Most documents are the same on both sides and in every overlay, and are parsed once.
+ *
+ * @param fileOf Names the file that a document comes from. The lines of the output are not lines of that file.
+ */
+export function renderOutput(
+  tree: Tree,
+  output: string,
+  built: string,
+  options: ParseOptions,
+  fileOf: (text: string) => string,
+): Required<Pick<Rendered, "built" | "resources" | "problems" | "foreign" | "skipped">> {
+  const documents = output.split(/^---(?=\s|$)/m).map((text, i) => {
+    const parse = { ...options, isDiscovered: false };
+    const parsed = tree.once(digestOf(parse, text), () => renderText(text, "", "", parse));
+    const file = fileOf(text);
+    const relocate = <T extends object>(item: T): T => ({ ...item, source: { file, document: i + 1, line: 0 } });
+    return {
+      resources: (parsed.resources ?? []).map((entry) => ({ ...relocate(entry), origin: built })),
+      problems: (parsed.problems ?? []).map(relocate),
+      foreign: (parsed.foreign ?? []).map((it) => ({ ...it, file })),
+      skipped: (parsed.skipped ?? []).map((it) => ({ ...it, path: file })),
+    };
+  });
+  return {
+    built,
+    resources: documents.flatMap((it) => it.resources),
+    problems: documents.flatMap((it) => it.problems),
+    foreign: documents.flatMap((it) => it.foreign),
+    skipped: documents.flatMap((it) => it.skipped),
+  };
+}
+
+/** Builds the kustomization `file`, given its layers and all of their files. */
+export async function renderKustomization(
+  tree: Tree,
+  file: string,
+  layers: readonly Layer[],
+  files: readonly string[],
+  options: ParseOptions,
+): Promise<Rendered> {
+  const directory = dirname(file);
+  const omitted = layers.flatMap((layer) => layer.omitted);
+  const result = await tree.once(`build ${tree.root} ${file}`, () => buildLayers(tree, layers));
+  if (result === undefined) return unrendered(tree, directory, files, "unbuilt");
+  if ("error" in result) {
+    // The build may have failed only because of what was omitted.
+    const problems = isPartial(layers)
       ? []
-      : tool === "flux"
-        ? fluxEntries(all, root, ignoreFiles)
-        : argoEntries(directory, all, deployment);
-    const isSpecial = (file: string): boolean =>
-      dirname(file) === directory && /^(?:Chart\.yaml|\.argocd-source.*\.yaml)$/.test(basename(file));
-    if (tool === "argo" && (all.some(isSpecial) || entries.some((file) => file.endsWith(".jsonnet")))) return undefined;
-    if ([own ?? [], entries].flat().some((file) => !isWithin(root, realPath(file) ?? root)))
-      return this.skip(directory, "external", [own ?? [], entries].flat());
-
-    const { namespace: target, ...otherEdits } = edits;
-    const needsBuild = own !== undefined || Object.keys(otherEdits).length > 0 || entries.some(isKustomization);
-    const transform = (written: JsonObject): JsonObject => {
-      const placed = needsBuild || typeof target !== "string" ? written : withNamespace(written, target);
-      const object = variables ? substitute(placed, variables) : placed;
-      return withMetadata(object, objectAt(deployer, "spec", "commonMetadata"));
-    };
-    const parse = { namespace, isDiscovered: true, transform, hasVariables: variables !== undefined };
-    const managed = managedNamespaceOf(deployer);
-    const parts = managed ? [renderText(JSON.stringify(managed), this.#tree.name(directory), "", options)] : [];
-    if (needsBuild) {
-      const resources = entries.map((file) => relative(directory, isKustomization(file) ? dirname(file) : file));
-      const fields = own ? readKustomization(own) : { resources };
-      parts.push(
-        await this.kustomization(directory, parse, { fields: fields && editKustomization(fields, edits), root }),
-      );
-    } else for (const file of entries) parts.push(await this.file(file, parse));
-    return merge([...parts, { inputs: ignoreFiles }]);
+      : failedManifest(tree.name(file), result.error).problems.map(truncateProblem);
+    return { ...unrendered(tree, directory, files, "failed", result.error), problems };
   }
-
-  /** Lists a directory as skipped. */
-  async skip(directory: string, reason: SkipReason, inputs: readonly string[]): Promise<Rendered> {
-    const skipped = await this.#tree.skip(directory, reason, inputs);
-    const hasPolicies = (await this.#policyFiles(inputs.filter(hasManifestExtension))).length > 0;
-    return { inputs, skipped: [skipped], skippedPolicies: hasPolicies ? [skipped.path] : [] };
-  }
-
-  /** Returns the files that define a network policy. They need not be valid YAML. */
-  async #policyFiles(files: readonly string[]): Promise<readonly { name: string; text: string }[]> {
-    const found = [];
-    for (const file of files) {
-      const { text } = await this.#tree.read(file);
-      if (POLICY_TEXT.test(text)) found.push({ name: this.#tree.name(file), text });
-    }
-    return found;
-  }
-}
-
-/** The files that Flux leaves out of every source. */
-const FLUX_IGNORED =
-  ".github/ .circleci/ .travis.yml .gitlab-ci.yml appveyor.yml .drone.yml cloudbuild.yaml .goreleaser.yml .sops.yaml .flux.yaml";
-
-/** Returns the `.sourceignore` files above and in a directory, given the files in it. */
-function sourceIgnoreFiles(directory: string, files: readonly string[], root: string): readonly string[] {
-  const above = ancestorsOf(directory).flatMap((it) => (isWithin(root, it) ? join(it, ".sourceignore") : []));
-  return [...new Set([...above, ...files])].filter((file) => basename(file) === ".sourceignore" && readOptional(file));
-}
-
-/** Returns the manifests and the nested kustomization files that Flux deploys from a directory without its own. */
-function fluxEntries(files: readonly string[], root: string, ignoreFiles: readonly string[]): readonly string[] {
-  const ignores = ignoreTest(`${FLUX_IGNORED.replaceAll(" ", "\n")}\n${readOptional(join(root, ".sourceignore"))}`);
-  const lower = ignoreFiles
-    .filter((file) => dirname(file) !== root)
-    .map((file) => ({ base: dirname(file), ignores: ignoreTest(readOptional(file)) }));
-  const kept = files.filter(
-    (file) => ![{ base: root, ignores }, ...lower].some((it) => it.ignores(relative(it.base, file))),
+  const output = renderOutput(tree, result.output, tree.name(directory), options, () => tree.name(file));
+  const originals = files.flatMap((it) =>
+    tree.once(`policies ${tree.name(it)} ${JSON.stringify(options.variables)}`, () =>
+      holdsPolicy(tree.text(it)) ? parseRepositoryFile(tree.text(it), tree.name(it), options).resources : [],
+    ),
   );
-  const nested = directoriesOf(kept.filter(isKustomization));
-  return kept.filter((file) => {
-    const parent = outermost(nested, file);
-    return parent === undefined ? /\.ya?ml$/.test(file) : isKustomization(file) && dirname(file) === parent;
+  // A policy that Kustomize did not patch has its original position.
+  const resources = output.resources.map((entry) => {
+    const { kind, metadata, spec } = entry.resource;
+    const original = originals.find(
+      ({ resource: it }) => it.kind === kind && metadata.name.includes(it.metadata.name) && sameValue(it.spec, spec),
+    );
+    return original ? { ...entry, source: { ...original.source } } : entry;
   });
+  const moved = new Map(output.resources.map(({ source }, i) => [source.document, resources[i]?.source]));
+  const problems = output.problems.map(
+    (it) => ({ ...it, source: moved.get(it.source?.document ?? 0) ?? it.source }) as Problem,
+  );
+  if (!isPartial(layers)) return { ...output, resources, problems };
+  const built = new Set([
+    ...resources.map(({ resource, workload }) => `${workload?.kind ?? resource.kind} ${resource.metadata.name}`),
+    ...output.foreign.map(({ value }) => `${String(value["kind"])} ${stringAt(value, "metadata", "name")}`),
+  ]);
+  const patches = layers
+    .flatMap((layer) => [patchesOf(tree, layer), layer.fields["patchesJson6902"] ?? []].flat())
+    .filter((it) => !built.has(`${stringAt(it, "target", "kind")} ${stringAt(it, "target", "name")}`));
+  const values = layers.flatMap(({ valuesFiles }) => valuesFiles).map((it) => tree.documents(tree.text(it)));
+  const left = [...omitted, ...patches, ...values];
+  return { ...output, resources, problems, skipped: [...output.skipped, ...external(tree, directory, left)] };
 }
 
-/** Returns the files that Argo CD deploys from a directory of plain manifests. */
-function argoEntries(directory: string, files: readonly string[], deployment: Deployment): readonly string[] {
-  const [include = "*", exclude] = ["include", "exclude"].map((field) => stringAt(deployment.directory, field));
-  return files.filter((file) => {
-    const path = relative(directory, file);
-    if (!/\.(?:ya?ml|json|jsonnet)$/.test(path) || isKustomization(file)) return false;
-    if (path.includes("/") && deployment.directory?.["recurse"] !== true) return false;
-    if (!matchesArgoGlob(path, include) || (exclude !== undefined && matchesArgoGlob(path, exclude))) return false;
-    return !readOptional(file).includes("+argocd:skip-file-rendering");
+/** Renders a chart, with the values file of an environment if `values` is its path in the chart. */
+export async function renderHelm(
+  tree: Tree,
+  directory: string,
+  chart: Chart,
+  values: string | undefined,
+  options: ParseOptions,
+): Promise<Rendered> {
+  const result = await renderChart(tree, chart, options.namespace ?? "default", values);
+  const path = join(directory, values ?? "");
+  if (result === undefined || "error" in result)
+    return unrendered(tree, path, [...chart.files.values()], result ? "failed" : "chart", result?.error);
+  const output = renderOutput(tree, result.output, tree.name(path), options, (text) => {
+    const template = /^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? "";
+    return tree.name(chart.files.get(template) ?? join(directory, template));
   });
+  // The values of a deployer may enable a policy that these values do not.
+  const disabled = [...chart.files].flatMap(([name, file]): Skip[] => {
+    if (!name.startsWith("templates/") || !/\.ya?ml$/.test(name) || !holdsPolicy(tree.text(file))) return [];
+    return [{ ...tree.skip(file, "disabled"), policy: () => [tree.digest(file)] }];
+  });
+  const settings = ["values.yaml", values].flatMap((it) => tree.documents(tree.text(chart.files.get(it ?? "") ?? "")));
+  const omitted = chart.omitted.map((it) => [
+    it,
+    settings.map((own) => objectAt(own, String(it["alias"] ?? it["name"]))),
+  ]);
+  const skipped = [...output.skipped, ...disabled, ...external(tree, directory, omitted)];
+  return { ...output, skipped, ...(result.missing && { missing: result.missing }) };
 }
 
-/** Moves an object as the `namespace` field of a kustomization does. Reading drops it from a cluster-scoped object. */
-function withNamespace(object: JsonObject, namespace: string): JsonObject {
-  const field = object["kind"] === "Namespace" && object["apiVersion"] === "v1" ? "name" : "namespace";
-  return { ...object, metadata: { ...objectAt(object, "metadata"), [field]: namespace } };
-}
-
-/** Adds the `commonMetadata` of a Flux Kustomization, which pod templates do not get. */
-function withMetadata(object: JsonObject, common: JsonObject): JsonObject {
-  const metadata = { ...objectAt(object, "metadata") };
-  for (const field of ["labels", "annotations"])
-    if (common[field]) metadata[field] = { ...objectAt(metadata, field), ...objectAt(common, field) };
-  return { ...object, metadata };
+/** Describes what a build left out, given everything that configures it. */
+function external(tree: Tree, directory: string, settings: readonly unknown[]): readonly Skip[] {
+  const policy: Skip["policy"] = (inputs) => policyValues(settings, inputs);
+  return settings.length > 0 ? [{ ...tree.skip(directory, "external", [], settings), policy }] : [];
 }

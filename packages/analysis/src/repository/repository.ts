@@ -22,10 +22,8 @@ export interface Workload {
 export interface RepositoryResource extends ManifestResource {
   /** Set on a stand-in: the Pod that stands for all pods of this workload. `source` is the workload's position. */
   readonly workload?: Workload;
-  /** Names the Kustomize build or the deployer that produced it. Absent if it is read directly from a file. */
+  /** Names the build that produced it. Absent if it is read directly from a file. */
   readonly origin?: string;
-  /** Set if a Flux Kustomization or an Argo CD Application deploys it. */
-  readonly isDeployed?: true;
   /** Set on a Pod whose address is assumed. */
   readonly hasAssumedAddress?: true;
   /** Set on a Namespace, ServiceAccount, Node or EndpointSlice that no manifest defines. `source` is its first reference. */
@@ -45,8 +43,19 @@ export interface Repository {
   readonly skippedPolicies: readonly string[];
   /** The inputs that may define policies or workloads but were not evaluated. */
   readonly skipped: readonly SkippedInput[];
-  /** The Flux Kustomizations and Argo CD Applications that were followed. Their digests cover what is not evaluated. */
-  readonly deployers: readonly SkippedInput[];
+  readonly policyInputs?: PolicyInputs;
+}
+
+/** What the policies of a repository take from outside their own files. */
+export interface PolicyInputs {
+  /** The Helm values that templates of policies read, as dotted paths. */
+  readonly values: readonly string[];
+  /** The names of the `${NAME}` variables in files with policies. */
+  readonly variables: ReadonlySet<string>;
+  /** The text of every `valuesFrom` and `substituteFrom` list. */
+  readonly references: string;
+  /** Returns whether there are policies at a path that a deployer names. */
+  hasPolicies(path: string): boolean;
 }
 
 /** For each reason to skip an input: what such inputs are and, if they get a note, what the user can do or must know. */
@@ -54,14 +63,14 @@ export const SKIP_REASONS = {
   policy: ["policies of other projects", "Verdicts do not reflect them"],
   object: ["objects that may create pods or policies", "Add their output with another -f"],
   unbuilt: ["Kustomize directories", "Install kustomize or kubectl, or pipe the built manifests to -f -"],
-  external: ["builds that need remote, Helm or outside files", "Pipe the built manifests to -f -"],
-  chart: ["Helm charts", "Pipe the output of helm template to -f -"],
+  chart: ["Helm charts", "Install helm, or pipe the output of helm template to -f -"],
+  failed: ["parts that fail to render", "Pipe their manifests to -f -"],
+  external: ["remote bases, remote charts and generators", "Pipe the complete build to -f -"],
+  disabled: ["policy templates that no values file enables"],
   template: ["values files and templates"],
   values: ["values of other objects"],
-  deployer: ["deployments from Helm, plugins, generators or other repositories", "Add their output with another -f"],
-  unused: ["files that no kustomization or deployment includes", "Pass their directory with -f to check them"],
-  variable: ["objects with unknown variables", "Add the ConfigMap or Secret that defines them to the directory"],
-  namespace: ["objects whose namespace an ApplicationSet sets", "Pass their directory with -f and -n"],
+  unused: ["files that no kustomization or chart includes", "Pass their directory with -f to check them"],
+  variable: ["variables whose values are unknown", "Placeholders stand for them"],
   encrypted: ["encrypted files", "Decrypt them, or list them in .bulrushignore"],
   unreadable: ["unreadable manifests"],
   link: ["links to directories", "Like kubectl, Bulrush does not follow them"],
@@ -81,19 +90,21 @@ export interface SkippedInput {
   readonly reason: SkipReason;
   /** A hash of its content. Absent if the content is unknown. */
   readonly digest?: string;
-  /** `Kind/name` of each ConfigMap and Secret from which it takes values. */
-  readonly uses?: readonly string[];
-  /** `Kind/name` of a ConfigMap or Secret, which matters only if another input `uses` it. */
-  readonly provides?: string;
+  /** A hash of those of its contents on which a policy depends, if it has any. */
+  readonly policyDigest?: string;
+  /** The error of its renderer. */
+  readonly detail?: string;
 }
 
 export interface RepositoryOptions extends LoadOptions {
-  /** The environment of Kustomize, whose PATH is searched for it. Defaults to that of this process. */
+  /** Has the PATH on which renderers are searched. Defaults to that of this process. */
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** Patterns of the files to leave out, in gitignore syntax and relative to each directory. */
   readonly exclude?: readonly string[];
   /** For each path, rules that replace its ignore file. A file that only `proposed` ignores is listed in `skipped`. */
   readonly ignore?: readonly IgnoreChange[];
+  /** Those of the repository to which this one is applied. */
+  readonly policyInputs?: PolicyInputs | undefined;
 }
 
 /** Formats the distinct names for a note. */

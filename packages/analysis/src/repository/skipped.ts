@@ -1,8 +1,14 @@
 /** Decides which of the inputs that are not evaluated can affect traffic, and describes them. */
-import { hash } from "node:crypto";
 import { isObject, type JsonObject, objectName } from "@bulrush/model";
+import { pathsNamedBy } from "./deployers.ts";
 import { objectAt, stringAt } from "./object-at.ts";
-import { formatNames, SKIP_REASONS, type SkippedInput, type SkipReason } from "./repository.ts";
+import { formatNames, type PolicyInputs, SKIP_REASONS, type SkippedInput, type SkipReason } from "./repository.ts";
+import { digestOf } from "./tree.ts";
+
+/** An input that is skipped. `policy` returns those of its contents on which a policy depends. */
+export interface Skip extends SkippedInput {
+  readonly policy?: (inputs: PolicyInputs) => readonly unknown[];
+}
 
 /** An object that is not read as a resource. */
 export interface ForeignObject {
@@ -11,6 +17,8 @@ export interface ForeignObject {
   readonly file: string;
   /** Set if the object is skipped whatever its kind is. */
   readonly reason?: SkipReason;
+  /** Set if the object is read, with placeholders for these texts. */
+  readonly variables?: readonly string[];
 }
 
 /** The kinds that create no pod and change no label, address or policy, by API group. "*" stands for every kind. */
@@ -47,15 +55,49 @@ const HARMLESS_KINDS: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** Matches the kinds with which other projects allow or deny traffic. It affects only the wording. */
+/** Matches the kinds with which other projects allow or deny traffic. */
 const POLICY_KIND = /NetworkPolicy$|^(?:AuthorizationPolicy|PeerAuthentication|EgressFirewall|SecurityGroupPolicy)$/;
 
-export function groupOf(object: JsonObject): string {
+/** Matches a text, which need not be valid YAML, that may define a policy. An escape sequence or a tag can spell a kind. */
+const POLICY_TEXT =
+  /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\bpolicyTypes["']?\s*:|apiVersion["']?\s*:.{0,100}projectcalico|\\(?:x|u00|U0{6})[4-7]|!!binary/;
+/** Matches the names that charts give to the values of their policies. */
+export const POLICY_NAME: RegExp = /network.?polic|netpol/i;
+/** The fields of a deployer that are evaluated, or that do not change the policies that it deploys. */
+const HARMLESS_FIELD =
+  /^(?:targetNamespace|substitute|(?:retryI|i)nterval|timeout|wait|dependsOn|healthCheck(?:Expr)?s|prune|force|images|replicas|version|install|upgrade|values(?:Object)?|parameters|syncPolicy|ignoreDifferences|project|info|metadata)$/;
+
+/** Returns whether a text may define a policy. */
+export function holdsPolicy(text: string): boolean {
+  return POLICY_TEXT.test(text);
+}
+
+/** Returns the parts of Helm values, patches or a custom resource that define or configure a policy. */
+export function policyValues(value: unknown, inputs: PolicyInputs): readonly unknown[] {
+  if (Array.isArray(value)) return value.flatMap((item) => policyValues(item, inputs));
+  // Values and manifests are often embedded as text.
+  if (typeof value === "string") return holdsPolicy(value) || /network.?polic\w*["']?:\s/i.test(value) ? [value] : [];
+  if (!isObject(value)) return [];
+  const parameter = "value" in value ? (stringAt(value, "name") ?? "") : "";
+  const kind = stringAt(value, "target", "kind") ?? stringAt(value, "kind") ?? "";
+  if (POLICY_KIND.test(kind) || POLICY_NAME.test(parameter) || inputs.values.includes(parameter)) return [value];
+  return [
+    ...inputs.values.flatMap((path) => {
+      const found = path.split(".").reduce<unknown>((parent, field) => objectAt(parent)[field], value);
+      return found === undefined ? [] : { [path]: found };
+    }),
+    ...Object.entries(value).flatMap(([name, it]) =>
+      POLICY_NAME.test(name) ? { [name]: it } : policyValues(it, inputs),
+    ),
+  ];
+}
+
+function groupOf(object: JsonObject): string {
   return stringAt(object, "apiVersion")?.match(/^(.*)\//)?.[1] ?? "";
 }
 
 /** Formats an object as `Kind namespace/name`. */
-export function nameOf(object: JsonObject): string {
+function nameOf(object: JsonObject): string {
   const [name = "", namespace] = ["name", "namespace"].map((field) => stringAt(object, "metadata", field));
   return objectName({ kind: String(object["kind"]), name, ...(namespace && { namespace }) });
 }
@@ -70,27 +112,30 @@ export function reasonOf({ value, reason }: ForeignObject): SkipReason | undefin
   return POLICY_KIND.test(kind) ? "policy" : "object";
 }
 
-/** Describes a skipped object, which changes if its content or `extra` does. */
-export function skipObject({ value, file }: ForeignObject, reason: SkipReason, extra = ""): SkippedInput {
+/** Describes an object that is not evaluated. Returns nothing if it cannot affect traffic. */
+export function skipObject(object: ForeignObject, inputs: PolicyInputs): readonly Skip[] {
+  const { value, file: path, variables } = object;
+  // Kustomize appends a hash to the name of a ConfigMap that it generates.
+  const id = nameOf(value).replace(/-[2-9bcdfghkmt]{10}$/, "");
+  const isSource = /^(?:ConfigMap|(?:External|Sealed)?Secret) /.test(id);
+  const isUsed = isSource && inputs.references.includes(id.replace(/.*[ /]/, ""));
+  const reason = isUsed ? "values" : reasonOf(object);
+  if (reason === undefined) return [];
   const sorted = (_: string, it: unknown): unknown =>
     isObject(it) ? Object.fromEntries(Object.entries(it).sort(([a], [b]) => (a < b ? -1 : 1))) : it;
-  const object = nameOf(value);
-  const digest = hash("sha256", JSON.stringify(value, sorted) + extra);
-  return { id: object, path: file, object, reason, digest, uses: valueSourcesOf(value) };
-}
-
-/** Describes a ConfigMap, a Secret or an object that creates a Secret. Returns nothing for another object. */
-export function skipValues(object: ForeignObject): readonly SkippedInput[] {
-  const kind = /^(?:External|Sealed)?(ConfigMap|Secret)$/.exec(String(object.value["kind"]))?.[1];
-  const name = stringAt(object.value, "spec", "target", "name") ?? stringAt(object.value, "metadata", "name");
-  return kind === undefined ? [] : [{ ...skipObject(object, "values"), provides: `${kind}/${name}` }];
-}
-
-/** Returns `Kind/name` of each ConfigMap and Secret from which an object takes Helm values or variables. */
-function valueSourcesOf(object: JsonObject): readonly string[] {
-  return [objectAt(object, "spec")["valuesFrom"], objectAt(object, "spec", "postBuild")["substituteFrom"]]
-    .flat()
-    .flatMap((source) => (isObject(source) ? `${stringAt(source, "kind")}/${stringAt(source, "name")}` : []));
+  const digest = digestOf(id, variables ?? JSON.stringify(value, sorted));
+  const policy = (): readonly unknown[] => {
+    if (variables || reason === "policy" || (reason === "encrypted" && !isSource && value["spec"])) return [digest];
+    // The version of a remote chart does not change the policies that another source of the Application has.
+    const relevant = (name: string, it: unknown): unknown =>
+      HARMLESS_FIELD.test(name) || (stringAt(it, "chart") && stringAt(it, "repoURL")) ? undefined : sorted(name, it);
+    const deploys = pathsNamedBy(value).some((it) => inputs.hasPolicies(it));
+    const settings = deploys ? [JSON.stringify(value["spec"], relevant)] : [];
+    const data = Object.entries({ ...objectAt(value, "data"), ...objectAt(value, "stringData") });
+    const used = data.filter(([name]) => isUsed && inputs.variables.has(name));
+    return [...settings, ...used, ...policyValues({ ...value, metadata: undefined }, inputs)];
+  };
+  return [{ id, path, object: nameOf(value), reason, digest, policy }];
 }
 
 /** Returns one note for each reason. */

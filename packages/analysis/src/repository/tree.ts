@@ -1,6 +1,6 @@
-import { createHash } from "node:crypto";
-import { createReadStream, promises as fs, realpathSync } from "node:fs";
-import { join, relative } from "node:path";
+import { hash } from "node:crypto";
+import { existsSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
 import { getOrInsert, pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import {
@@ -13,8 +13,12 @@ import {
   readManifestFile,
   walkDirectory,
 } from "@bulrush/datastore/manifests";
-import { type IgnoreTest, ignoreTest, readIgnoreRules } from "./ignore.ts";
-import type { RepositoryOptions, SkippedInput, SkipReason } from "./repository.ts";
+import { readYamlDocuments } from "@bulrush/kube/yaml";
+import { type JsonObject, plainDataIssue } from "@bulrush/model";
+import { ancestorsOf, type IgnoreTest, ignoreTest, readIgnoreRules } from "./ignore.ts";
+import { objectAt } from "./object-at.ts";
+import type { RepositoryOptions, SkipReason } from "./repository.ts";
+import type { Skip } from "./skipped.ts";
 
 /** Returns whether an absolute path is a directory or lies below it. */
 export function isWithin(directory: string, path: string): boolean {
@@ -30,61 +34,108 @@ export function realPath(path: string): string | undefined {
   }
 }
 
+/** Returns whether a path without links is a directory. */
+export function isDirectory(path: string): boolean {
+  return statSync(path).isDirectory();
+}
+
+/** Returns the nearest of the directories that are a path or contain it. */
+export function nearest(directories: { has(path: string): boolean }, path: string): string | undefined {
+  return directories.has(path) ? path : dirname(path) === path ? undefined : nearest(directories, dirname(path));
+}
+
+/** Hashes JSON data. */
+export function digestOf(...values: readonly unknown[]): string {
+  return hash("sha256", JSON.stringify(values));
+}
+
 /** The files in and around one directory of the input. Methods take and return absolute paths. */
 export class Tree {
   readonly root: string;
+  /** The root of the Git working tree, if there is one. */
+  readonly top: string | undefined;
+  readonly options: RepositoryOptions;
   /** The directories that could not be listed. */
   readonly problems: Problem[] = [];
   /** The entries that listing left out, by file. */
-  readonly skipped: Map<string, SkippedInput> = new Map();
+  readonly skipped: Map<string, Skip> = new Map();
+  /** The targets of the links to directories, by relative path. */
+  readonly links: Map<string, string> = new Map();
   readonly #input: string;
-  readonly #options: RepositoryOptions;
   readonly #excludes: IgnoreTest;
   readonly #ignores: IgnoreTest;
   readonly #wasIgnored: IgnoreTest;
-  readonly #listings = new Map<string, Promise<readonly string[]>>();
+  readonly #cache: Map<string, unknown>;
+  readonly #digests = new Map<string, string>();
 
   /**
    * @param input The directory as the user wrote it.
    * @param index Its position among the paths, which selects its entry of `options.ignore`.
+   * @param cache Shared by the two copies of a repository, so that equal texts are parsed once.
    */
-  constructor(input: string, index: number, options: RepositoryOptions) {
+  constructor(input: string, index: number, options: RepositoryOptions, cache: Map<string, unknown>) {
     this.root = realPath(input) ?? input;
+    this.top = ancestorsOf(this.root).find((it) => existsSync(join(it, ".git")));
+    this.options = options;
     this.#input = input;
-    this.#options = options;
+    this.#cache = cache;
     this.#excludes = ignoreTest(options.exclude?.join("\n") ?? "");
     this.#ignores = options.ignore?.[index]?.proposed ?? readIgnoreRules(input).ignores;
     this.#wasIgnored = options.ignore?.[index]?.baseline ?? this.#ignores;
   }
 
+  /** Computes a value once. `key` must cover everything that the value depends on. */
+  once<T>(key: string, compute: () => T): T {
+    return getOrInsert(this.#cache, key, compute) as T;
+  }
+
+  /** Returns a path relative to the root, which is the same in another copy of the repository. */
+  id(path: string): string {
+    return isWithin(this.root, path) && this.root !== "/"
+      ? path.slice(this.root.length + 1)
+      : relative(this.root, path);
+  }
+
+  /**
+   * Resolves the links in a path that a file in the directory `base` names. Returns undefined if it does not exist or a
+   * renderer must not read it. Without Git the extent of the repository is unknown, so a base or chart may be anywhere.
+   */
+  resolve(path: string, base: string): string | undefined {
+    const real = realPath(path);
+    if (real === undefined || /\/\.git(?:\/|$)/.test(real)) return undefined;
+    if (isWithin(this.top ?? this.root, real)) return real;
+    return this.top === undefined && real === path && (isWithin(base, real) || isDirectory(real)) ? real : undefined;
+  }
+
   /** Returns a path as the user would type it. */
   name(path: string): string {
-    return join(this.#input, relative(this.root, path));
+    return join(this.#input, this.id(path));
   }
 
   /** Returns whether a file is hidden or in `node_modules`. */
   isToolFile(file: string): boolean {
-    return isToolPath(relative(this.root, file));
+    return isToolPath(this.id(file));
   }
 
   /** Lists the files below a directory that are not ignored. Throws a DatastoreError if it cannot be listed. */
-  list(directory: string): Promise<readonly string[]> {
-    return getOrInsert(this.#listings, directory, () => this.#list(directory));
-  }
-
-  async #list(directory: string): Promise<readonly string[]> {
+  async list(directory: string): Promise<readonly string[]> {
     const walk = await walkDirectory(directory);
     const files: string[] = [];
     for (const file of walk.files) {
-      const path = relative(this.root, file);
+      const path = this.id(file);
       if (this.#isExcluded(path)) continue;
       if (!this.#ignores(path)) files.push(file);
-      else if (!this.#wasIgnored(path)) this.skipped.set(file, await this.skip(file, "ignored"));
+      else if (!this.#wasIgnored(path))
+        this.skipped.set(file, { ...this.skip(file, "ignored"), policy: () => [this.digest(file)] });
     }
+    for (const link of walk.links) this.links.set(this.id(link), readlinkSync(link));
     for (const link of walk.links)
       if (!this.isToolFile(link) && !isWithin(this.root, realPath(link) ?? "") && !this.#isHidden(link))
-        this.skipped.set(link, { ...(await this.skip(link, "link")), digest: await fs.readlink(link) });
-    const { maxFiles = DEFAULT_MAX_FILES } = this.#options;
+        this.skipped.set(link, {
+          ...this.skip(link, "link", [], readlinkSync(link)),
+          policy: () => [readlinkSync(link)],
+        });
+    const { maxFiles = DEFAULT_MAX_FILES } = this.options;
     const isTooLarge = files.filter((file) => hasManifestExtension(file) && !this.isToolFile(file)).length > maxFiles;
     const tooLarge = isTooLarge ? failedManifest(directory, `More than ${maxFiles} files`).problems : [];
     for (const { source, message } of [...walk.problems, ...tooLarge]) {
@@ -101,14 +152,14 @@ export class Tree {
   }
 
   #isHidden(directory: string): boolean {
-    const path = `${relative(this.root, directory)}/`;
+    const path = `${this.id(directory)}/`;
     return this.#isExcluded(path) || (this.#ignores(path) && this.#wasIgnored(path));
   }
 
   /** Returns the text of a file, or "" and the reason why it cannot be read. */
   async read(file: string): Promise<{ readonly text: string; readonly problems: readonly Problem[] }> {
     let text = "";
-    const { maxFileBytes = DEFAULT_MAX_FILE_BYTES } = this.#options;
+    const { maxFileBytes = DEFAULT_MAX_FILE_BYTES } = this.options;
     const { problems } = await readManifestFile(file, this.name(file), maxFileBytes, (read) => {
       text = read;
       return EMPTY_MANIFEST;
@@ -116,16 +167,41 @@ export class Tree {
     return { text, problems };
   }
 
-  /** Describes a skipped file or directory, which changes if the name or the content of one of `files` does. */
-  async skip(path: string, reason: SkipReason, files: readonly string[] = [path]): Promise<SkippedInput> {
-    const hash = createHash("sha256");
-    for (const file of files) {
-      const stat = await fs.stat(file).catch(() => undefined);
-      const size = stat?.isFile() ? stat.size : 0;
-      hash.update(`${relative(this.root, file)}\0${size}\0`);
-      const chunks = size > 0 ? createReadStream(file, { end: size - 1 }) : undefined;
-      await chunks?.forEach((chunk: Buffer) => void hash.update(chunk)).catch(() => hash.update("unreadable"));
+  /** Returns the text of a file to search in, or "" if it is too large or cannot be read. */
+  text(file: string): string {
+    let bytes = Buffer.alloc(0);
+    try {
+      // Devices, pipes and the files in /proc have no size, and reading them may never end.
+      if (statSync(file).size > 0) bytes = readFileSync(file);
+    } catch {
+      // Rendering reports the file.
     }
-    return { id: relative(this.root, path), path: this.name(path), reason, digest: hash.digest("hex") };
+    this.#digests.set(file, `${this.id(file)} ${hash("sha256", bytes, "base64")}`);
+    return bytes.length > DEFAULT_MAX_FILE_BYTES ? "" : bytes.toString();
+  }
+
+  /** Returns a string that changes if the name or the content of a file does. */
+  digest(file: string): string {
+    if (!this.#digests.has(file)) this.text(file);
+    return this.#digests.get(file) ?? "";
+  }
+
+  /** Parses YAML. Returns no document if one is malformed. */
+  documents(text: string): readonly JsonObject[] {
+    return this.once(`yaml ${hash("sha256", text)}`, () => {
+      const documents = readYamlDocuments(text);
+      const isValid = documents.every((it) => "value" in it && plainDataIssue(it.value, 100) === undefined);
+      return documents.map((it) => objectAt(it, "value")).filter((it) => isValid && Object.keys(it).length > 0);
+    });
+  }
+
+  /** Describes a skipped file or directory, which changes if `extra` or one of `files` does. */
+  skip(path: string, reason: SkipReason, files: readonly string[] = [path], extra?: unknown): Skip {
+    const digest = digestOf(
+      this.id(path),
+      extra,
+      files.map((file) => this.digest(file)),
+    );
+    return { id: this.id(path), path: this.name(path), reason, digest };
   }
 }

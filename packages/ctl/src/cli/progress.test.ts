@@ -14,9 +14,9 @@ for (const terminal of [true, false])
       style: (_, text) => text,
     };
     const result = withProgress(err, clock, () => "Reading", work.promise);
-    await clock.advance(7000);
+    await clock.advance(5000);
     work.resolve(1);
     assert.equal(await result, 1);
-    await clock.advance(7000);
-    assert.deepEqual(lines, terminal ? ["[3 s] Reading\n", "[6 s] Reading\n"] : []);
+    await clock.advance(5000);
+    assert.deepEqual(lines, terminal ? ["[2 s] Reading\n", "[4 s] Reading\n"] : []);
   });

@@ -30,15 +30,18 @@ interface Row {
  * workload. If rows must be omitted, opened connections are kept before closed ones.
  *
  * @param unevaluated The names of the policies that the comparison did not take into account.
+ * @param notRendered What else the change touches that was not evaluated.
  */
 export function comparisonMarkdown(
   comparison: Comparison,
   unevaluated: readonly string[] = [],
   replay?: Replay,
+  notRendered: readonly string[] = [],
 ): string {
   const rows = rowsOf(comparison);
   const caveat = unevaluated.length === 0 ? "" : `Policies that were not evaluated: ${formatNames(unevaluated)}\n\n`;
-  const head = summary(comparison, rows) + caveat + (replay ? replayMarkdown(replay) : "");
+  const skipped = notRendered.length === 0 ? "" : `**Not rendered:** ${formatNames(notRendered)}\n\n`;
+  const head = summary(comparison, rows) + skipped + caveat + (replay ? replayMarkdown(replay) : "");
   const titleOf = (subject: string): string => formatNames(memberNames(comparison.members[subject] ?? []));
   const section = (subject: string, shown: readonly Row[], all: readonly Row[]): string =>
     [
@@ -144,7 +147,9 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
       change.after === "absent"
         ? "removed"
         : deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
-    return { peer, cells: { subject, isOpened, direction, traffic: escapeText(changedTrafficText(change)), cause } };
+    const traffic =
+      escapeText(changedTrafficText(change)) + (change.deployments ? `<br>in ${formatNames(change.deployments)}` : "");
+    return { peer, cells: { subject, isOpened, direction, traffic, cause } };
   });
   return [...Map.groupBy(entries, ({ peer, cells }) => JSON.stringify([isPossible(peer), cells])).values()]
     .flatMap((group) => {

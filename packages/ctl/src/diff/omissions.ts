@@ -5,7 +5,7 @@ import {
   SKIP_REASONS,
   type SkippedInput,
 } from "@bulrush/analysis/repository";
-import { formatProblem, identityOf, type Problem } from "@bulrush/convert";
+import { formatProblem, type Problem } from "@bulrush/convert";
 import { policyKeyOf } from "@bulrush/model";
 
 const MAX_MESSAGES = 100;
@@ -27,8 +27,11 @@ export function omissions(
   change: ChangeInputs,
   invalid: { readonly baseline: readonly Problem[]; readonly applied: readonly Problem[] },
 ): string[] {
-  const unread = [...skippedChanges(change), ...deployerChanges(change), ...invalidChanges(change, invalid)];
-  const messages = [...unread, ...mergedDeployments(change, unread.length > 0)];
+  const unread = invalidChanges(change, invalid);
+  return bounded([...unread, ...mergedDeployments(change, unread.length > 0)]);
+}
+
+function bounded(messages: string[]): string[] {
   if (messages.length <= MAX_MESSAGES) return messages;
   return [...messages.slice(0, MAX_MESSAGES), `${messages.length - MAX_MESSAGES} more changes were not evaluated`];
 }
@@ -46,46 +49,25 @@ function changed<T>(
   ];
 }
 
-function skippedChanges(change: ChangeInputs): string[] {
-  const { baseline, applied, prune } = change;
-  // A deployer that the change does not contain was not read again with the new variables.
-  const notReread = prune ? [] : without(baseline.deployers, applied.deployers, ({ id }) => id);
-  const used = new Set([...baseline.skipped, ...applied.skipped, ...notReread].flatMap(({ uses = [] }) => uses));
-  const inputs = changed(
+/** Describes the skipped inputs that a change touches. It is incomplete if a policy depends on what changed in them. */
+export function skippedChanges(change: ChangeInputs): { incomplete: string[]; notRendered: string[] } {
+  const idOf = ({ id, reason }: SkippedInput): string => `${reason} ${id}`;
+  // An input without a digest could not be read at all.
+  const withPolicy = ({ skipped }: Repository) => skipped.filter((it) => it.policyDigest ?? !it.digest);
+  const blocking = changed(change, withPolicy, ({ policyDigest }) => policyDigest);
+  const ids = new Set(blocking.map(idOf));
+  const others = changed(
     change,
-    ({ skipped }) => skipped.filter(({ provides }) => provides === undefined || used.has(provides)),
+    ({ skipped }) => skipped,
     ({ digest }) => digest,
-  );
-  return Array.from(Map.groupBy(inputs, ({ id }) => id).values()).flatMap(([input]) =>
-    input
-      ? `a change in ${nameOf(input)} was not evaluated, because Bulrush skips ${SKIP_REASONS[input.reason][0]}`
-      : [],
-  );
-}
-
-function nameOf({ path, object }: SkippedInput): string {
-  return object === undefined ? path : `${path} (${object})`;
-}
-
-/** Finds changes to where a deployer gets its files, and to whether files that are read anyway are deployed. */
-function deployerChanges({ baseline, applied, prune }: ChangeInputs): string[] {
-  const versions = Map.groupBy(baseline.deployers, ({ id }) => id);
-  const moved = applied.deployers.filter(({ id, digest }) => {
-    const known = versions.get(id) ?? baseline.deployers;
-    return known.length > 0 && !known.some((it) => it.digest === digest);
-  });
-  const wasDeployed = new Map(baseline.resources.map((it) => [identityOf(it.resource), it.isDeployed]));
-  const adopted = applied.resources.filter(({ resource, isDeployed }) => {
-    const identity = identityOf(resource);
-    return prune && wasDeployed.has(identity) && wasDeployed.get(identity) !== isDeployed;
-  });
-  return [
-    ...moved.map((it) => `a change in ${nameOf(it)} to the source, revision, cluster or options was not evaluated`),
-    ...adopted.map(
-      (it) =>
-        `${describe(it)} in ${it.source.file} is ${it.isDeployed ? "now" : "no longer"} deployed by Flux or Argo CD, but was read in both states`,
-    ),
-  ];
+  ).filter((it) => !ids.has(idOf(it)));
+  const messagesOf = (inputs: readonly SkippedInput[]): string[] =>
+    Array.from(Map.groupBy(inputs, idOf).values(), ([input]) => {
+      const { path, object, reason, detail } = input as SkippedInput;
+      const cause = detail ?? `Bulrush skips ${SKIP_REASONS[reason][0]}`;
+      return `a change in ${object ? `${path} (${object})` : path} was not evaluated: ${cause}`;
+    });
+  return { incomplete: bounded(messagesOf(blocking)), notRendered: bounded(messagesOf(others)) };
 }
 
 /** Finds the invalid resources that the change adds, edits, repairs or deletes. */
@@ -132,7 +114,7 @@ function mergedDeployments(change: ChangeInputs, isIncomplete: boolean): string[
     const { resources } = applied.alternatives.includes(unused) ? applied : baseline;
     const later = resources.find((entry) => subjectOf(entry) === subjectOf(unused));
     messages.push(
-      `${describe(unused)} is defined again in ${later?.source.file} after ${unused.source.file}, so several deployments were merged: pass one directory`,
+      `${describe(unused)} is defined again in ${later?.source.file} after ${unused.source.file}, so several deployments were merged: pass one directory, or use --against and --prune`,
     );
   }
   return messages;

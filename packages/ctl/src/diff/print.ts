@@ -6,12 +6,12 @@ import type { Comparison, FlowChange, SideChange } from "@bulrush/analysis/diff"
 export const DNS_ADVICE = "allow egress to cluster DNS on UDP and TCP port 53";
 
 /** Formats a comparison as text: each changed flow with its deciding rules, followed by a summary. */
-export function comparisonText(comparison: Comparison, out: Output): string {
+export function comparisonText(comparison: Comparison, out: Output, notRendered: readonly string[] = []): string {
   const { changes, added, removed, incomplete, members, losesDns } = comparison;
   const lines: string[] = [];
   // Changes that differ only in their source are printed on one line. Peers outside the input get their own.
-  const groupKey = ({ from, to, sides, traffic }: FlowChange): string =>
-    JSON.stringify([members[from]?.[0]?.isPossible && from, to, sides, traffic]);
+  const groupKey = ({ from, to, sides, traffic, deployments }: FlowChange): string =>
+    JSON.stringify([members[from]?.[0]?.isPossible && from, to, sides, traffic, deployments]);
   for (const group of Map.groupBy(changes, groupKey).values()) pushAll(lines, [...changeLines(group, out), ""]);
   lines.push(formatSummary(comparison));
   if (losesDns.length > 0)
@@ -19,6 +19,7 @@ export function comparisonText(comparison: Comparison, out: Output): string {
   if (added.length > 0) lines.push(`added endpoints: ${formatList(added)}`);
   if (removed.length > 0) lines.push(`removed endpoints: ${formatList(removed)}`);
   for (const reason of incomplete) lines.push(out.style("yellow", `incomplete: ${printable(reason)}`));
+  for (const reason of notRendered) lines.push(`not rendered: ${printable(reason)}`);
   return `${lines.join("\n")}\n`;
 }
 
@@ -33,6 +34,7 @@ function changeLines(changes: readonly FlowChange[], out: Output): string[] {
   return [
     `${verdict}  ${from} -> ${formatClass(change.to, change.toCount)}  ${traffic}`,
     ...change.sides.map((side) => `    ${sideText(side)}`),
+    ...(change.deployments ? [`    in ${printable(formatList(change.deployments))}`] : []),
   ];
 }
 

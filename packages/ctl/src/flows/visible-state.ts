@@ -8,7 +8,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { affectsEnforcement, failUnlessUsable, reportProblems, NO_FILE } from "../input/manifests.ts";
-import { convertRepository, readRepositoryPaths, requireContent } from "../input/repository.ts";
+import { convertRepository, NO_REPOSITORY, readRepositoryPaths, requireContent } from "../input/repository.ts";
 import { listCollection } from "../preflight/read-cluster.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 import { listResources } from "../store/list-resources.ts";
@@ -20,7 +20,6 @@ const RELEVANT =
 /** Kubernetes has these only as another view of Namespaces and Pods. */
 const DERIVED = ["Profile", "WorkloadEndpoint"];
 const CONTROLLERS = { Deployment: "apps", StatefulSet: "apps", DaemonSet: "apps", CronJob: "batch", Job: "batch" };
-const EMPTY = { alternatives: [], problems: [], notes: [], skippedPolicies: [], skipped: [], deployers: [] };
 
 export interface VisibleState extends KnownState {
   /** Whether the user may not list some kinds. */
@@ -41,7 +40,7 @@ export async function readVisibleState(args: Arguments, io: CommandIo, namespace
   const forbidden = new Set<string>();
   const malformed = new Set<string>();
   const repository = isLive
-    ? { ...EMPTY, resources: await listVisible(io, namespace, forbidden, malformed) }
+    ? { ...NO_REPOSITORY, resources: await listVisible(io, namespace, forbidden, malformed) }
     : await readRepositoryPaths(args.all("file"), args, io);
   if (!isLive) requireContent(repository, "the input");
   const { standIns = [], others = [] } = Object.groupBy(repository.resources, ({ workload }) =>

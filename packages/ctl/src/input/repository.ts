@@ -32,11 +32,20 @@ export const EXCLUDE_OPTION: OptionSpec = {
 export const REPOSITORY_OPTIONS: readonly OptionSpec[] = [
   {
     ...FILE_OPTION,
-    doc: "A manifest file, a directory, or - for standard input. Workloads stand for their pods, Kustomize directories are built, Flux Kustomizations and Argo CD Applications are followed, and other kinds are skipped. Can be repeated.",
+    doc: "A manifest file, a directory, or - for standard input. Workloads stand for their pods, kustomizations and Helm charts are rendered, and other kinds are skipped. Can be repeated.",
   },
   NAMESPACE_OPTION,
   EXCLUDE_OPTION,
 ];
+
+export const NO_REPOSITORY: Repository = {
+  resources: [],
+  alternatives: [],
+  problems: [],
+  notes: [],
+  skippedPolicies: [],
+  skipped: [],
+};
 
 /** A repository with the v1 key-value pairs that Typha would send for it. */
 export interface ConvertedRepository extends Repository {
@@ -44,16 +53,11 @@ export interface ConvertedRepository extends Repository {
 }
 
 /** Reads paths, with -n as the default namespace. Throws a datastore error if a path cannot be read. */
-export function readRepositoryPaths(
-  paths: readonly string[],
-  args: Arguments,
-  io: CommandIo,
-  ignore: RepositoryOptions["ignore"] = [],
-): Promise<Repository> {
-  return readRepository(paths, { ...optionsOf(args, io), ignore });
+export function readRepositoryPaths(paths: readonly string[], args: Arguments, io: CommandIo): Promise<Repository> {
+  return readRepository(paths, repositoryOptions(args, io));
 }
 
-function optionsOf(args: Arguments, { stdin, env }: CommandIo) {
+export function repositoryOptions(args: Arguments, { stdin, env }: CommandIo): RepositoryOptions {
   return { stdin, env, namespace: args.get("namespace"), exclude: args.all("exclude") };
 }
 
@@ -108,7 +112,7 @@ export async function readAnalysisState(
   io: CommandIo,
   extend = (repository: Repository): Repository => repository,
 ): Promise<ConvertedRepository> {
-  const state = convertRepository(extend(await loadRepository(paths, optionsOf(args, io))), io);
+  const state = convertRepository(extend(await loadRepository(paths, repositoryOptions(args, io))), io);
   await reportNotes(state.notes, io);
   await failUnlessUsable(state.problems, io);
   requireContent(state, "the input");

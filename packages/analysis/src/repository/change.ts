@@ -1,0 +1,268 @@
+/**
+ * Reads two copies of a repository, and does only the work that their difference needs:
+ *
+ *     list the parts of both → render those that a changed file reaches → does a resource differ?
+ *                                        no: done ─┘   yes: render the others once, and choose the deployments
+ */
+import { dirname, join } from "node:path";
+import { compareCodePoints, getOrInsert } from "@bulrush/base";
+import pMap from "p-map";
+import { listRuns, type RenderCommand } from "./command.ts";
+import { deploymentsOf, isPolicy, redefinitions, type Unit } from "./deployments.ts";
+import { type Listing, listParts, NO_INPUTS, type Part } from "./parts.ts";
+import { combineInputs, RENDERING, repositoryOf } from "./read.ts";
+import { type Rendered, unrendered } from "./render.ts";
+import { formatNames, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
+import { holdsPolicy } from "./skipped.ts";
+import { isWithin, Tree } from "./tree.ts";
+
+/** The work, in plain files, up to which a change is evaluated with every other part. */
+const MAX_CONTEXT_FILES = 2_000;
+const FILES_PER_BUILD = 50;
+const CLUSTER_WIDE =
+  /(?:Global|Admin|Cluster)Network(?:Policy|Set)|\b(?:Tier|IPPool|HostEndpoint|FelixConfiguration)\b/;
+
+/** The baseline's version of something, and the proposed one. */
+type Both<T> = readonly [T, T];
+
+export interface ChangeOptions extends RepositoryOptions {
+  /** Replaces the reading of files, kustomizations and charts. The paths must then be pairs of directories. */
+  readonly render?: RenderCommand | undefined;
+  /** Returns whether two versions of a part can lead to different verdicts. */
+  differs(...versions: Both<readonly RepositoryResource[]>): boolean;
+  /** Whether to return a deployment even if nothing differs. */
+  readonly needsState: boolean;
+  onProgress(done: number, total: number): void;
+}
+
+export interface RepositoryChange {
+  /** The parts that a changed file reaches. */
+  readonly touched: Both<Repository>;
+  /** Whether neither copy has anything that could be compared. */
+  readonly isEmpty: boolean;
+  /** The reasons why the change cannot be evaluated, apart from the skipped inputs in `touched`. */
+  readonly incomplete: readonly string[];
+  /** The parts that have policies and could not be rendered, and the policies of other projects that were seen. */
+  readonly unrendered: readonly string[];
+  readonly foreignPolicies: readonly string[];
+  /** The number of parts that were left out, because they cannot hide a change. */
+  readonly left: number;
+  readonly changesPolicy: boolean;
+  /** The states to compare. Empty if no resource differs. See `Deployment` for `isOptional`. */
+  readonly deployments: Iterable<{ readonly name: string; readonly isOptional: boolean; read(): Both<Repository> }>;
+}
+
+/** The two versions of a part. `part` is the proposed one, unless the change deletes it. */
+interface Pair {
+  readonly input: number;
+  readonly part: Part;
+  readonly parts: Both<Part | undefined>;
+}
+
+/**
+ * Reads a change, given the paths of the baseline and of the proposed state, which are paired by position.
+ *
+ * @throws DatastoreError DATASTORE_NOT_FOUND if a path does not exist, or DATASTORE_FAILED if it cannot be accessed.
+ */
+export async function readChange(paths: Both<readonly string[]>, options: ChangeOptions): Promise<RepositoryChange> {
+  const cache = new Map<string, unknown>();
+  const listings: (readonly (Listing | undefined)[])[] = [];
+  for (let i = 0; i < Math.max(paths[0].length, paths[1].length); i++) {
+    const both = paths.map((side) => side[i]);
+    listings.push(
+      await (options.render
+        ? listRuns(
+            both.map((path = "") => new Tree(path, i, options, cache)),
+            options.render,
+          )
+        : pMap(both, (path) => (path === undefined ? path : listParts(path, i, options, cache)))),
+    );
+  }
+  const incomplete: string[] = [];
+  const pairs = listings.flatMap(([before, after], input) =>
+    pairParts(input, [before?.parts ?? [], after?.parts ?? []], incomplete),
+  );
+
+  const results = new Map<Pair, Both<Rendered>>();
+  const isSame = ({ parts: [before, after] }: Pair): boolean =>
+    before?.digest !== undefined && before.digest === after?.digest;
+  const render = (some: readonly Pair[]): Promise<unknown> => {
+    const total = results.size + some.length;
+    const renderPair = async (pair: Pair): Promise<void> => {
+      options.onProgress(results.size, total);
+      const after = await pair.parts[1]?.render();
+      results.set(
+        pair,
+        isSame(pair) ? [after ?? {}, after ?? {}] : reconcile(pair, await pair.parts[0]?.render(), after, incomplete),
+      );
+    };
+    return pMap(some, renderPair, RENDERING);
+  };
+  const resultOf = (pair: Pair): Both<Rendered> => results.get(pair) ?? [{}, {}];
+  const resourcesOf = (some: readonly Pair[], side: 0 | 1) => some.flatMap((it) => resultOf(it)[side].resources ?? []);
+  const both = <T>(of: (side: 0 | 1) => T): Both<T> => [of(0), of(1)];
+
+  const reached = pairs.filter((pair) => !isSame(pair));
+  await render(reached);
+  const inputs = combineInputs(listings.map((sides) => sides.map((it) => it?.inputs ?? NO_INPUTS)));
+  const touched = both((side) =>
+    repositoryOf(
+      reached.map((it) => [{ ...resultOf(it)[side], scope: unitOf(it) }]),
+      inputs,
+    ),
+  );
+  const changed = reached.filter((pair) => options.differs(...both((side) => resourcesOf([pair], side))));
+  const needsAll = changed.length > 0 || options.needsState;
+  const unchanged = pairs.filter((pair) => needsAll && isSame(pair) && pair.part.type !== "unused");
+  const others = options.needsState
+    ? unchanged
+    : context(unchanged, [...resourcesOf(changed, 0), ...resourcesOf(changed, 1)]);
+  await render(others);
+
+  const units = Array.from(Map.groupBy(pairs, unitOf), ([id, members]): Unit => {
+    const { input, part } = members[0] as Pair;
+    const directory = part.type === "command" ? part.entry : dirname(part.entry);
+    const [before, after] = both((side) => resourcesOf(members, side));
+    const name = part.tree.name(join(directory, part.environment ?? ""));
+    const isChanged = members.some((pair) => changed.includes(pair));
+    return {
+      id,
+      name,
+      input,
+      path: part.tree.id(directory).split("/"),
+      environment: part.environment,
+      before,
+      after,
+      isChanged,
+    };
+  }).filter(({ before, after }) => before.length + after.length > 0);
+  const foreign = repositoryOf([
+    [...results.values()].map(([, it]) => ({
+      foreign: it.foreign?.filter(({ value }) => /Policy$/.test(String(value["kind"]))) ?? [],
+    })),
+  ]);
+  return {
+    touched,
+    isEmpty: !pairs.some((pair) => mayHaveObjects(pair, results.get(pair))),
+    incomplete: [...incomplete.sort(), ...redefinitions(units)],
+    unrendered: [...results.keys()].flatMap((pair) => resultOf(pair)[1].skippedPolicies ?? []),
+    left: unchanged.length - others.length,
+    foreignPolicies: foreign.skipped.flatMap(({ id, reason }) => (reason === "policy" ? id : [])),
+    changesPolicy: options.differs(...both((side) => resourcesOf(changed, side).filter(isPolicy))),
+    deployments: Iterator.from(needsAll ? deploymentsOf(units) : []).map((it) => ({
+      name: formatNames(it.changed.map(({ name }) => name)),
+      isOptional: it.isOptional,
+      read: () =>
+        both((side) => repositoryOf(it.units.map(({ before, after }) => [{ resources: side ? after : before }]))),
+    })),
+  };
+}
+
+/**
+ * Returns the unchanged parts to evaluate with: all, unless that would take minutes. It then leaves out those that can
+ * neither be in a namespace of the change nor select what it edits. Their pods count as peers outside the input, and
+ * their policies could only block a connection that is reported.
+ */
+function context(pairs: readonly Pair[], edited: readonly RepositoryResource[]): readonly Pair[] {
+  const cost = pairs.reduce((sum, { part }) => sum + (part.type === "file" ? 1 : FILES_PER_BUILD), 0);
+  const scopes = edited.map(({ resource: { kind, metadata } }) =>
+    kind === "Namespace" ? metadata.name : metadata.namespace,
+  );
+  if (cost <= MAX_CONTEXT_FILES || scopes.includes(undefined)) return pairs;
+  const namespaces = [...new Set(scopes)].map(String);
+  const selects = edited.every(isPolicy)
+    ? CLUSTER_WIDE
+    : new RegExp(`${CLUSTER_WIDE.source}|namespaceSelector|services:`);
+  const matters = (text: string): boolean =>
+    namespaces.some((it) => text.includes(it)) ||
+    (selects.test(text) && (holdsPolicy(text) || CLUSTER_WIDE.test(text)));
+  const known = new Map<string, boolean>();
+  return pairs.filter(({ part: { tree, files, namespace = "default", environment } }) => {
+    if (namespaces.includes(namespace)) return true;
+    // A chart in another namespace is represented by its defaults.
+    return !environment && files.some((file) => getOrInsert(known, file, () => matters(tree.text(file))));
+  });
+}
+
+function unitOf({ input, part: { type, tree, entry, id, target } }: Pair): string {
+  return `${input} ${type === "file" && id !== "-" ? `${tree.id(dirname(entry))} ${target}` : id}`;
+}
+
+function mayHaveObjects({ part: { type, tree, entry } }: Pair, results: Both<Rendered> | undefined): boolean {
+  if (results)
+    return results.some(
+      (it) => it.built !== undefined || it.resources?.length || it.skipped?.length || it.foreign?.length,
+    );
+  return (type !== "file" && type !== "unused") || tree.text(entry).includes("apiVersion");
+}
+
+/** Pairs the parts of two copies. Adds to `incomplete` if it cannot tell whether a changed part is deployed. */
+function pairParts(input: number, sides: Both<readonly Part[]>, incomplete: string[]): readonly Pair[] {
+  const [before, after] = sides.map((parts) => new Map(parts.map((part) => [part.id, part])));
+  const users = sides.map(
+    (parts) =>
+      new Map(
+        parts.flatMap((part) =>
+          part.type === "unused" || part.type === "command"
+            ? []
+            : part.files.map((it) => [part.tree.id(it), part] as const),
+        ),
+      ),
+  );
+  // Later definitions win, so a file that only the baseline has must keep its place.
+  const order = ({ type, tree, entry }: Part): string => (type === "file" ? tree.id(entry) : "");
+  const all = [...new Map([...(before ?? []), ...(after ?? [])]).values()].sort((a, b) =>
+    compareCodePoints(order(a), order(b)),
+  );
+  return all.flatMap((part) => {
+    const parts = [before?.get(part.id), after?.get(part.id)] as const;
+    const { tree, entry, type } = part;
+    const user = parts[0] && parts[1] ? undefined : users[parts[0] ? 1 : 0]?.get(tree.id(entry));
+    if (user === undefined) return { input, part, parts };
+    // On the other side, a part includes this one. What an overlay drops must not stay deployed as a part of its own.
+    if (type === "unused") return [];
+    if (user.tree.id(user.entry) === tree.id(entry) || part.isNamed) return { input, part, parts };
+    const isEdited = part.files.some(
+      (file) =>
+        holdsPolicy(tree.text(file)) && tree.digest(file) !== user.tree.digest(join(user.tree.root, tree.id(file))),
+    );
+    if (isEdited && !(type === "file" && isWithin(dirname(join(tree.root, user.tree.id(user.entry))), entry)))
+      incomplete.push(
+        `the policies of ${tree.name(entry)} changed, and so did whether ${user.tree.name(user.entry)} includes them`,
+      );
+    return before?.has(user.id) && after?.has(user.id) ? [] : { input, part, parts };
+  });
+}
+
+/** If only one version of a part renders, uses its resources for both, so that they do not appear as added or deleted. */
+function reconcile(
+  { part }: Pair,
+  before: Rendered | undefined,
+  after: Rendered | undefined,
+  incomplete: string[],
+): Both<Rendered> {
+  // The defaults of a chart need not be complete if it has environments.
+  const isDefaults = part.environment === "";
+  if (isDefaults && [before, after].every((it) => it === undefined || it.failure)) return [{}, {}];
+  if (before === undefined || after === undefined) return [before ?? {}, after ?? {}];
+  const failure = after.failure ?? (isDefaults || before.missing ? undefined : after.missing);
+  if (failure && !before.failure && !before.isOther) {
+    incomplete.push(`${before.built ?? part.tree.name(part.entry)} no longer renders: ${failure}`);
+    return [before, { ...before, problems: after.problems ?? [] }];
+  }
+  if (!before.failure || after.built === undefined) return [before, after];
+  const { resources = [] } = after;
+  return [
+    { ...before, resources },
+    {
+      ...unrendered(
+        part.tree,
+        join(part.tree.root, before.skipped?.[0]?.id ?? ""),
+        part.files,
+        "failed",
+        `in the baseline, ${before.failure}`,
+      ),
+      resources,
+    },
+  ];
+}

@@ -1,0 +1,118 @@
+/** Finds the files of a Helm chart, and renders it with the installed tool. Nothing is downloaded. */
+import { readdirSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { isObject, type JsonObject, KINDS } from "@bulrush/model";
+import { stringAt } from "./object-at.ts";
+import { type Files, OFFLINE, type Outcome, run, withFiles } from "./run.ts";
+import { isDirectory, type Tree } from "./tree.ts";
+import { UNSET } from "./variables.ts";
+
+/** Links and dependencies can form a cycle or a maze. */
+const MAX_ENTRIES = 10_000;
+/** Matches the values files of a chart's environments, such as `values-prod.yaml`. */
+export const ENVIRONMENT_FILE: RegExp = /^(?:values[-_./][^/]+|[^/]+[-_.]values)\.ya?ml$/;
+/** What a chart can ask about the cluster. Charts leave a policy out if its API is missing. */
+const CAPABILITIES = [
+  "--kube-version=1.36.0",
+  ...new Set(KINDS.flatMap(({ apiVersion, kind }) => [apiVersion, `${apiVersion}/${kind}`].map((it) => `-a=${it}`))),
+];
+
+export interface Chart {
+  /** The fields of `Chart.yaml`. */
+  readonly fields: JsonObject;
+  /** The absolute path of each file by its path in the chart. `file://` dependencies are in `charts`. */
+  readonly files: ReadonlyMap<string, string>;
+  /** The dependencies that are not in the repository, and the files that list dependencies, rewritten without them. */
+  readonly omitted: readonly JsonObject[];
+  readonly edits: Files;
+  /** Why it must not be rendered. */
+  readonly errors: readonly string[];
+}
+
+export function readChart(tree: Tree, directory: string): Chart {
+  const files = new Map<string, string>();
+  const edits = new Map<string, { text: string }>();
+  const [omitted, errors]: [JsonObject[], string[]] = [[], []];
+  const fieldsOf = (path: string): JsonObject => tree.documents(tree.text(files.get(path) ?? ""))[0] ?? {};
+  let count = 0;
+  const add = (from: string, to: string, base: string): void => {
+    const real = tree.resolve(from, base);
+    if (real === undefined) return void errors.push(`${tree.name(from)} is missing or outside the repository`);
+    if (++count + files.size > MAX_ENTRIES || to.length > 500) return void errors.push("the chart has too many files");
+    if (!isDirectory(real)) return void files.set(to, real);
+    for (const entry of readdirSync(real, { withFileTypes: true })) {
+      if (entry.isFile()) files.set(join(to, entry.name), join(real, entry.name));
+      else if (entry.name !== ".git") add(join(real, entry.name), join(to, entry.name), real);
+    }
+    const isPresent = (dependency: JsonObject): boolean => {
+      const target = join(to, "charts", stringAt(dependency, "name")?.replace(/^\.|\//g, "_") ?? "_");
+      const local = stringAt(dependency, "repository")?.match(/^file:\/\/(.*)/)?.[1];
+      const archives = [...files.keys()].filter(
+        (it) => it.startsWith(target) && /^-v?\d.*\.tgz$/.test(it.slice(target.length)),
+      );
+      if (local === undefined) return archives.length > 0 || files.has(join(target, "Chart.yaml"));
+      // `helm dependency build` replaces the archive with the directory's current files.
+      for (const archive of archives) files.delete(archive);
+      add(resolve(real, local), target, real);
+      return true;
+    };
+    for (const path of [join(to, "Chart.yaml"), join(to, "requirements.yaml")].filter((it) => files.has(it))) {
+      const fields = fieldsOf(path);
+      const all = [fields["dependencies"]].flat().filter(isObject);
+      const dependencies = all.filter((it) => isPresent(it) || void omitted.push(it));
+      if (dependencies.length < all.length) edits.set(path, { text: JSON.stringify({ ...fields, dependencies }) });
+    }
+  };
+  add(directory, "", directory);
+  return { fields: fieldsOf("Chart.yaml"), files, omitted, edits, errors };
+}
+
+/**
+ * Renders a copy of a chart as a release that has the chart's name. Returns undefined if Helm is not installed.
+ * If a required value is missing, it gets a placeholder, and `missing` is Helm's error.
+ *
+ * @param values The path in the chart of a values file to add.
+ */
+export async function renderChart(
+  tree: Tree,
+  { fields, files, edits, errors: [error] }: Chart,
+  namespace: string,
+  values: string | undefined,
+): Promise<(Outcome & { readonly missing?: string }) | undefined> {
+  if (error !== undefined) return { error };
+  const release = stringAt(fields, "name")?.match(/^[a-z0-9][a-z0-9-]{0,52}$/)?.[0] ?? "release";
+  // A schema can refer to any file or URL.
+  const flags = ["--include-crds", "--skip-tests", "--skip-schema-validation", ...CAPABILITIES];
+  const argv = [
+    "helm",
+    "template",
+    release,
+    ".",
+    `--namespace=${namespace}`,
+    ...flags,
+    ...(values ? [`--values=./${values}`] : []),
+  ];
+  const render = (edit: (template: string) => string): Promise<Outcome | undefined> => {
+    const copy = new Map([...files, ...edits] as [string, string | { text: string }][]);
+    for (const [path, file] of files)
+      if (/(?:^|\/)templates\//.test(path)) copy.set(path, { text: edit(withoutRandomness(tree.text(file))) });
+    return withFiles(copy, (directory) => run(argv, directory, tree.options.env ?? process.env, OFFLINE));
+  };
+  const result = await render((template) => template);
+  if (result === undefined || "output" in result) return result;
+  const lenient = (template: string): string =>
+    template.replace(/\brequired\s+(?:"(?:[^"\\]|\\.)*"|`[^`]*`)/g, `default "${UNSET}"`);
+  const retried = result.error.includes("execution error") ? await render(lenient) : undefined;
+  return retried && "output" in retried
+    ? { ...retried, missing: result.error }
+    : { error: `Helm failed: ${result.error}` };
+}
+
+/** Makes two renders of a template agree on the names and labels that it generates. */
+function withoutRandomness(template: string): string {
+  return template
+    .replace(/\brand(?:AlphaNum|Alpha|Ascii) (\d+)/g, '(repeat $1 "x")')
+    .replace(/\brandNumeric (\d+)/g, '(repeat $1 "1")')
+    .replace(/(\{\{-? *|\()now\b/g, '$1(toDate "2006" "2000")')
+    .replace(/(\{\{-? *|\()uuidv4\b/g, '$1(repeat 36 "x")');
+}

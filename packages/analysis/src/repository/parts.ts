@@ -1,0 +1,233 @@
+/** Divides an input into the parts that are rendered separately, and finds the files of each without rendering it. */
+import { existsSync } from "node:fs";
+import { basename, dirname, join, relative } from "node:path";
+import { getOrInsert, pushAll } from "@bulrush/base";
+import {
+  DEFAULT_MAX_FILE_BYTES,
+  EMPTY_MANIFEST,
+  hasManifestExtension,
+  isDirectory,
+  readStream,
+} from "@bulrush/datastore/manifests";
+import type { JsonObject } from "@bulrush/model";
+import { deployersIn, expand, findRoot, type Placement, placementsOf } from "./deployers.ts";
+import { ENVIRONMENT_FILE, readChart } from "./helm.ts";
+import { isKustomization, type Layer, layersOf } from "./kustomize.ts";
+import { type Rendered, renderFile, renderHelm, renderKustomization, renderText, TEMPLATE_NAME } from "./render.ts";
+import type { PolicyInputs, RepositoryOptions } from "./repository.ts";
+import { holdsPolicy } from "./skipped.ts";
+import { isWithin, nearest, Tree } from "./tree.ts";
+
+/** A plain file, a kustomization, a chart with the values of one environment, or one run of a render command. */
+export interface Part {
+  /** An "unused" part is a file that is not deployed as it is. */
+  readonly type: "file" | "unused" | "kustomization" | "chart" | "command";
+  readonly tree: Tree;
+  /** The absolute path of the file that makes it a part, and of every file that it can reach. */
+  readonly entry: string;
+  readonly files: readonly string[];
+  /** Identifies it in another copy of the repository. */
+  readonly id: string;
+  /** Covers everything that the result depends on. Absent if that is unknown. */
+  readonly digest?: string;
+  readonly namespace?: string | undefined;
+  /** Identifies its namespace and variables. */
+  readonly target?: string;
+  /** Whether a deployer names its directory. */
+  readonly isNamed?: boolean;
+  /** The values file of a chart's environment, or "" for the defaults of a chart that has environments. */
+  readonly environment?: string | undefined;
+  readonly render: () => Promise<Rendered>;
+}
+
+/** The parts of one path of the input, in the order in which later definitions win. */
+export interface Listing {
+  readonly parts: readonly Part[];
+  readonly inputs: PolicyInputs;
+}
+
+export const NO_INPUTS: PolicyInputs = { values: [], variables: new Set(), references: "", hasPolicies: () => false };
+
+/** Lists the parts of a file, a directory or standard input ("-"). See {@link Tree} for the other parameters. */
+export async function listParts(
+  path: string,
+  index: number,
+  options: RepositoryOptions,
+  cache: Map<string, unknown>,
+): Promise<Listing> {
+  const isFile = path === "-" || !(await isDirectory(path));
+  const tree = new Tree(isFile ? dirname(path) : path, index, options, cache);
+  if (!isFile || isKustomization(path)) return listDirectory(tree);
+  const entry = join(tree.root, basename(path));
+  const parse = { namespace: options.namespace, isDiscovered: false };
+  const render = async (): Promise<Rendered> => {
+    if (path !== "-") return renderFile(tree, entry, parse, true);
+    const { stdin = process.stdin, maxFileBytes = DEFAULT_MAX_FILE_BYTES } = options;
+    let rendered: Rendered | undefined;
+    const { problems } = await readStream(stdin, maxFileBytes, (text) => {
+      rendered = renderText(text, path, path, parse);
+      return EMPTY_MANIFEST;
+    });
+    return rendered ?? { problems, skipped: [{ id: path, path, reason: "unreadable" }] };
+  };
+  return { parts: [{ type: "file", tree, entry, files: [], id: "-", render }], inputs: NO_INPUTS };
+}
+
+/** Returns the part that stands for the entries that listing a tree left out. */
+export function omittedEntries(tree: Tree): Part {
+  const rendered = { problems: tree.problems, skipped: [...tree.skipped.values()] };
+  return { type: "unused", tree, entry: tree.root, files: [], id: "", render: () => Promise.resolve(rendered) };
+}
+
+function filesOf(layers: readonly Layer[]): readonly string[] {
+  return [...new Set(layers.flatMap(({ file, files, valuesFiles }) => [file, ...files, ...valuesFiles]))];
+}
+
+/** Lists a tree and the directories that its deployers name, and searches the manifests without parsing them. */
+async function scan(tree: Tree) {
+  const files = new Set(await tree.list(tree.root));
+  const placements = new Map<string, Map<string, Placement>>();
+  const policies = new Map<string, string>();
+  const [listed, searched] = [new Set([tree.root]), new Set<string>()];
+  let references = "";
+  let root: string | undefined;
+  for (let queue: readonly string[] = [...files]; queue.length > 0; ) {
+    const deployers: JsonObject[] = [];
+    for (const file of [...queue, ...filesOf(queue.filter(isKustomization).flatMap((it) => layersOf(tree, it)))]) {
+      if (!hasManifestExtension(file) || searched.has(file)) continue;
+      searched.add(file);
+      const text = tree.text(file);
+      const found = tree.once(tree.digest(file), () => ({
+        isPolicy: holdsPolicy(text),
+        deployers: deployersIn(tree, text),
+        references: text.match(/\b(?:valuesFrom|substituteFrom)\b[^]{0,400}/g)?.join() ?? "",
+      }));
+      if (found.isPolicy) policies.set(file, text);
+      references += found.references;
+      pushAll(deployers, found.deployers);
+    }
+    const top = (root ??= findRoot(tree, deployers));
+    const added: string[] = [];
+    for (const [directory, placement] of deployers.flatMap((it) => placementsOf(it, top))) {
+      getOrInsert(placements, directory, () => new Map()).set(JSON.stringify(placement), placement);
+      if (nearest(listed, directory) === undefined && listed.add(directory)) pushAll(added, await tree.list(directory));
+    }
+    for (const file of (queue = added)) files.add(file);
+  }
+  return { files: [...files], placements, policies, references, root: root ?? tree.root };
+}
+
+async function listDirectory(tree: Tree): Promise<Listing> {
+  const { files, placements, policies, references, root } = await scan(tree);
+  const parts = new Map<string, Part>();
+  type Source = Pick<Part, "type" | "entry" | "files" | "environment">;
+  /** Adds a part for each namespace to which the nearest deployers put a source. */
+  const add = (
+    source: Source,
+    render: (options: Placement & { isDiscovered: true }) => Promise<Rendered>,
+    extra?: unknown,
+  ): void => {
+    const placed =
+      source.type === "unused" ? undefined : placements.get(nearest(placements, dirname(source.entry)) ?? "");
+    const digest = JSON.stringify([extra, source.files.map((file) => tree.digest(file))]);
+    const isNamed = placements.has(dirname(source.entry));
+    const hasVariables = (): boolean => source.files.some((file) => tree.text(file).includes("${"));
+    for (const placement of placed?.values() ?? [{} as Placement]) {
+      const { namespace = tree.options.namespace, isForced = false } = placement;
+      const variables =
+        Object.keys(placement.variables ?? {}).length > 0 && hasVariables() ? (placement.variables ?? {}) : {};
+      const target = JSON.stringify([namespace, variables]);
+      const id = `${source.type} ${tree.id(source.entry)} ${source.environment ?? ""} ${target}`;
+      const options = { namespace, isForced, variables, isDiscovered: true } as const;
+      parts.set(id, {
+        ...source,
+        tree,
+        id,
+        digest: digest + isForced,
+        namespace,
+        target,
+        isNamed,
+        render: () => render(options),
+      });
+    }
+  };
+
+  const kustomizations = files.filter(isKustomization).map((entry) => ({ entry, layers: layersOf(tree, entry) }));
+  const directories = new Set(kustomizations.map(({ entry }) => dirname(entry)));
+  // The members of a cycle are built, so that Kustomize reports the cycle.
+  const included = new Set(
+    kustomizations.flatMap(({ entry, layers }) =>
+      layers.some((it) => it.bases.includes(entry)) ? [] : layers[0]?.bases,
+    ),
+  );
+  for (const { entry, layers } of kustomizations) {
+    const isOutside = directories.has(tree.root) && nearest(placements, entry) === undefined;
+    const isBase = isOutside || included.has(entry) || layers[0]?.fields["kind"] === "Component";
+    if (isBase && dirname(entry) !== tree.root && !placements.has(dirname(entry))) continue;
+    const source = { type: "kustomization", entry, files: filesOf(layers) } as const;
+    add(
+      source,
+      (options) => renderKustomization(tree, entry, layers, source.files, options),
+      layers.map((it) => it.errors.length),
+    );
+  }
+
+  const parent = join(tree.root, "../Chart.yaml");
+  const entries = basename(tree.root) === "templates" && existsSync(parent) ? [parent] : files;
+  const charts = entries
+    .filter((it) => basename(it) === "Chart.yaml")
+    .map((entry) => ({ entry, ...readChart(tree, dirname(entry)) }));
+  const subcharts = new Set(
+    charts.flatMap((chart) => [...chart.files].flatMap(([path, file]) => (path.startsWith("charts/") ? file : []))),
+  );
+  for (const { entry, ...chart } of charts) {
+    if (chart.fields["type"] === "library" || (subcharts.has(entry) && !placements.has(dirname(entry)))) continue;
+    const environments = [...chart.files.keys()].filter((path) => ENVIRONMENT_FILE.test(path));
+    for (const environment of environments.length > 0 ? ["", ...environments] : [undefined]) {
+      const own = new Map([...chart.files].filter(([path]) => path === environment || !environments.includes(path)));
+      const render = (options: Placement): Promise<Rendered> =>
+        renderHelm(tree, dirname(entry), { ...chart, files: own }, environment || undefined, {
+          namespace: options.namespace,
+          isDiscovered: false,
+        });
+      add({ type: "chart", entry, files: [...own.values()], environment }, render, [
+        ...own.keys(),
+        chart.errors.length,
+      ]);
+    }
+  }
+
+  const reachedBy = (type: Part["type"]): Set<string> =>
+    new Set(parts.values().flatMap((it) => (it.type === type ? it.files : [])));
+  const [inBuild, inChart] = [reachedBy("kustomization"), reachedBy("chart")];
+  const chartDirectories = new Set(charts.map(({ entry }) => dirname(entry)));
+  const owners = new Set([...directories, ...chartDirectories, ...placements.keys()]);
+  for (const entry of files) {
+    if (inBuild.has(entry) || !(hasManifestExtension(entry) || TEMPLATE_NAME.test(tree.id(entry)))) continue;
+    const [owner = "", chart] = [nearest(owners, entry), nearest(chartDirectories, entry)];
+    // Helm ignores a manifest next to the templates, but kubectl would apply it.
+    const isStray =
+      chart !== undefined &&
+      policies.has(entry) &&
+      !/^(?:templates|charts|crds|ci|tests)\/|values/.test(relative(chart, entry));
+    if (inChart.has(entry) && !isStray) continue;
+    const isDeployed = hasManifestExtension(entry) && !directories.has(owner) && (chart === undefined || isStray);
+    add({ type: isDeployed ? "file" : "unused", entry, files: [entry] }, (options) =>
+      renderFile(tree, entry, options, isDeployed),
+    );
+  }
+
+  const matches = (texts: readonly string[], pattern: RegExp): Set<string> =>
+    new Set(texts.flatMap((text) => Array.from(text.matchAll(pattern), ([, name = ""]) => name)));
+  const documents = [...policies.values()].flatMap((text) => text.split(/^---/m).filter(holdsPolicy));
+  const withPolicies = [...parts.values()].filter(
+    (part) => part.type !== "unused" && part.files.some((file) => policies.has(file)),
+  );
+  const inputs: PolicyInputs = {
+    values: [...matches(documents, /\.Values\.([\w.]*\w)/g)],
+    variables: matches(documents, /\$\{(\w+)/g),
+    references,
+    hasPolicies: (path) => expand(root, path).some((it) => withPolicies.some(({ entry }) => isWithin(it, entry))),
+  };
+  return { parts: [...parts.values(), omittedEntries(tree)], inputs };
+}

@@ -1,0 +1,91 @@
+/** Runs the programs that render a repository. They read files that anyone may have written, so they get no credentials. */
+import { spawn } from "node:child_process";
+import { promises as fs } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, isAbsolute, join } from "node:path";
+import { hasCode, messageOf, readAtMost } from "@bulrush/base";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+/** What a program printed, or why it failed. */
+export type Outcome = { readonly output: string } | { readonly error: string };
+/** The files of a directory by relative path: the absolute path of a file to copy, or a text. */
+export type Files = ReadonlyMap<string, string | { readonly text: string }>;
+
+const TIMEOUT_MS = 120_000;
+const MAX_OUTPUT_BYTES = 128 * 1024 * 1024;
+const MAX_ERROR_LENGTH = 1_000;
+/**
+ * Stops a download that was not foreseen. Kustomize passes the `ref` of a remote base to `git fetch` unchecked, so
+ * `?ref=--upload-pack=COMMAND` would even run a command that the repository under review chooses.
+ */
+export const OFFLINE: Environment = {
+  GIT_ALLOW_PROTOCOL: "none",
+  HTTP_PROXY: "127.0.0.1:0",
+  HTTPS_PROXY: "127.0.0.1:0",
+};
+
+/** Calls `work` with a temporary directory that has only the given files, and no links. */
+export async function withFiles<T>(files: Files, work: (directory: string) => Promise<T>): Promise<T> {
+  const directory = await fs.realpath(await fs.mkdtemp(join(tmpdir(), "bulrush-render-")));
+  try {
+    for (const parent of new Set(files.keys().map(dirname)))
+      await fs.mkdir(join(directory, parent), { recursive: true });
+    for (const [path, source] of files) {
+      const file = join(directory, path);
+      await (typeof source === "string" ? fs.copyFile(source, file) : fs.writeFile(file, source.text));
+    }
+    return await work(directory);
+  } finally {
+    await fs.rm(directory, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Runs a program for at most two minutes. Returns undefined if it is not installed.
+ *
+ * @param env Supplies only PATH and the locale. HOME is empty, so no plugin, kubeconfig or registry login is found.
+ * @param added Further variables.
+ */
+export function run(
+  [program = "", ...argv]: readonly string[],
+  cwd: string,
+  env: Environment,
+  added: Environment,
+): Promise<Outcome | undefined> {
+  // A relative entry would find a program in the repository, and so would an empty PATH.
+  const PATH = (env["PATH"] ?? "").split(delimiter).filter(isAbsolute).join(delimiter) || "/nonexistent";
+  return withFiles(new Map(), async (HOME) => {
+    const own = { PATH, HOME, TMPDIR: HOME, XDG_CONFIG_HOME: HOME, XDG_CACHE_HOME: HOME, XDG_DATA_HOME: HOME };
+    const child = spawn(program, argv, {
+      cwd,
+      env: { LANG: env["LANG"], LC_ALL: env["LC_ALL"], ...own, ...added },
+      stdio: ["ignore", "pipe", "pipe"],
+      // Its own process group, so that a timeout also ends the programs that it started.
+      detached: true,
+    });
+    let [stderr, stopped] = ["", ""];
+    const stop = (reason: string): void => {
+      stopped ||= reason;
+      for (const stream of [child.stdout, child.stderr]) stream.destroy();
+      try {
+        if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
+      } catch {
+        // The group has already ended.
+      }
+    };
+    const timer = setTimeout(stop, TIMEOUT_MS, `no result after ${TIMEOUT_MS / 1000} s`);
+    child.stderr.on("data", (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-4 * MAX_ERROR_LENGTH)));
+    const ended = new Promise<unknown>((resolve) => void child.on("error", resolve).on("close", resolve));
+    const bytes = await readAtMost(child.stdout, MAX_OUTPUT_BYTES).catch(() => undefined);
+    if (bytes === undefined) stop(`more than ${MAX_OUTPUT_BYTES} bytes of output`);
+    const status = await ended;
+    clearTimeout(timer);
+    if (hasCode(status, "ENOENT")) return undefined;
+    if (status === 0 && stopped === "") return { output: new TextDecoder().decode(bytes) };
+    // Lines that start with "#" are deprecation warnings. Some builds of kubectl add a klog header.
+    const reason = stderr
+      .replace(/^#.*$|^error: |^Use --debug.*|^[EIW]\d{4} .*?\] (?:"command failed" err=)?/gim, "")
+      .replace(/\S*\/bulrush-render-\w+|\s+/g, " ");
+    return { error: stopped || reason.trim().slice(-MAX_ERROR_LENGTH) || `exit status ${messageOf(status)}` };
+  });
+}

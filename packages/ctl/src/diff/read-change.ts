@@ -1,0 +1,132 @@
+/** Reads the inputs of `diff`, and finds what the change touches that cannot be evaluated. */
+import { ignoreRulesOfChange, readChange, readRepository, type Repository } from "@bulrush/analysis/repository";
+import { formatList, pluralize } from "@bulrush/base";
+import { formatProblem } from "@bulrush/convert";
+import type { Arguments } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { reportNotes } from "../cli/report.ts";
+import { usageError } from "../errors.ts";
+import { readLiveState } from "../input/cluster-state.ts";
+import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
+import { NO_REPOSITORY, repositoryOptions, requireContent } from "../input/repository.ts";
+import { differsInEffect } from "./fields.ts";
+import { skippedChanges } from "./omissions.ts";
+import { readStates, type States } from "./read-states.ts";
+
+export interface Change {
+  /** The states to compare: one pair for each set of parts that is deployed together, or none if nothing differs. */
+  readonly deployments: Iterable<{ readonly name: string; readonly isOptional: boolean; read(): Promise<States> }>;
+  readonly incomplete: readonly string[];
+  /** What the change touches that was not rendered, and on which no policy is known to depend. */
+  readonly notRendered: readonly string[];
+  /** Describes the policies that could hide a changed connection, if there are any. */
+  readonly unseen?: { readonly message: string; readonly changesPolicy: boolean };
+  /** The names of the policies of other projects. */
+  readonly unevaluated: readonly string[];
+}
+
+/**
+ * Reads the change that the options of `diff` describe. Reading a deployment prints its notes and problems.
+ *
+ * @throws CtlError CTL_USAGE for conflicting options, or CTL_INPUT if there is nothing to compare.
+ */
+export async function readInputs(args: Arguments, io: CommandIo, onProgress: (text: string) => void): Promise<Change> {
+  checkUsage(args);
+  const prune = args.has("prune");
+  const options = repositoryOptions(args, io);
+  // Two copies of a repository are read with the same rules, so that ignoring a file does not appear to delete it.
+  const ignore = args.has("against") ? ignoreRulesOfChange(args.all("against"), args.all("file")) : [];
+  const printed = new Set<string>();
+  const isNew = (text: string): boolean => !printed.has(text) && Boolean(printed.add(text));
+  const report = async ({ notes, problems }: Pick<Repository, "notes" | "problems">): Promise<void> => {
+    await reportNotes(notes.filter(isNew), io);
+    await reportProblems(
+      problems.filter((it) => affectsEnforcement(it) && isNew(formatProblem(it))),
+      io,
+    );
+  };
+
+  if (!prune || args.has("live")) {
+    const live = args.has("live") ? await readLiveState(io) : undefined;
+    const baseline = await readRepository(args.all("against"), options);
+    const applied = await readRepository(args.all("file"), {
+      ...options,
+      ignore,
+      policyInputs: live ? undefined : baseline.policyInputs,
+    });
+    const removed = await readRepository(args.all("delete"), options);
+    const states = await readStates([baseline, applied, removed], live, args, io);
+    await report(states);
+    const skipped = skippedChanges({ baseline, applied, removed, prune });
+    for (const [option, input] of [
+      ["against", baseline],
+      ["file", applied],
+      ["delete", removed],
+    ] as const) {
+      // An incomplete result must reach the report, and a repository of HelmReleases is not a mistaken path.
+      const isExplained =
+        skipped.incomplete.length + states.incomplete.length > 0 ||
+        (input.resources.length === 0 && input.skipped.some(({ reason }) => reason === "object"));
+      if (args.has(option) && !isExplained) requireContent(input, option === "file" ? "-f" : `--${option}`);
+    }
+    const unevaluated = [...baseline.skipped, ...applied.skipped].flatMap((it) =>
+      it.reason === "policy" ? it.id : [],
+    );
+    return {
+      ...skipped,
+      unevaluated,
+      deployments: [{ name: "", isOptional: false, read: () => Promise.resolve(states) }],
+    };
+  }
+
+  const command = args.get("render");
+  const change = await readChange([args.all("against"), args.all("file")], {
+    ...options,
+    ignore,
+    render: command === undefined ? undefined : { command, each: args.get("render-each") },
+    differs: differsInEffect,
+    needsState: args.has("enforce-staged") || args.has("flows") || args.has("recorded-only"),
+    onProgress: (done, total) => onProgress(`Rendered ${done} of ${total} parts`),
+  });
+  const [baseline, applied] = change.touched;
+  const left = change.left > 0 ? [`Left out ${pluralize(change.left, "part")} that cannot hide the change`] : [];
+  await report({ ...applied, notes: [...applied.notes, ...left] });
+  const { incomplete, notRendered } = skippedChanges({ baseline, applied, removed: NO_REPOSITORY, prune });
+  // A directory is empty before its first commit and after its last, but empty standard input is a failed build.
+  if (args.all("against").join() === "-") requireContent(baseline, "--against");
+  if (args.all("file").join() === "-" || change.isEmpty) requireContent(applied, "-f");
+  const message = `the policies in ${formatList(change.unrendered)} were not rendered, and may hide a change`;
+  return {
+    incomplete: [...change.incomplete, ...incomplete],
+    notRendered,
+    ...(change.unrendered.length > 0 && { unseen: { message, changesPolicy: change.changesPolicy } }),
+    unevaluated: change.foreignPolicies,
+    deployments: Iterator.from(change.deployments).map((deployment) => ({
+      ...deployment,
+      async read() {
+        const states = await readStates([...deployment.read(), NO_REPOSITORY], undefined, args, io);
+        await report(states);
+        return states;
+      },
+    })),
+  };
+}
+
+function checkUsage(args: Arguments): void {
+  if (args.has("live") === args.has("against"))
+    throw usageError("Specify the baseline with exactly one of --against PATH and --live");
+  if (args.has("enforce-staged") && args.has("delete"))
+    throw usageError(
+      "--enforce-staged cannot be used with --delete; omit the resources from -f and use --prune instead",
+    );
+  if (!args.has("file") && !args.has("delete") && (args.has("prune") || !args.has("enforce-staged")))
+    throw usageError("No change specified: use -f PATH, --delete PATH or --enforce-staged");
+  if (args.has("prune") && args.has("delete"))
+    throw usageError("--prune already deletes resources that are not in -f; remove --delete");
+  if (args.has("render-each") && !args.has("render")) throw usageError("--render-each needs --render COMMAND");
+  if (args.has("render") && (!args.has("prune") || args.all("against").length !== args.all("file").length))
+    throw usageError("--render needs --prune, and one --against directory for each -f directory");
+  const paths = ["against", "file", "delete", "flows"].flatMap((option) => args.all(option));
+  if (paths.filter((path) => path === "-").length > 1)
+    throw usageError("Only one of --against, -f, --delete and --flows can read standard input");
+}
