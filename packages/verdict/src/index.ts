@@ -31,3 +31,4 @@ export { podOwner } from "./flow/pod-owner.ts";
 export { allowingRule } from "./flow/missing-rule.ts";
 export { NAMESPACE_NAME_LABEL, podsText } from "./flow/selector-text.ts";
 export { VERDICT_SETTINGS } from "./flow/node-settings.ts";
+export { translations } from "./service/kube-proxy.ts";

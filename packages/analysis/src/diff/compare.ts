@@ -1,13 +1,13 @@
-import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { allNodeAddresses, nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
 import { netsOf } from "../classes/policy-chain.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Explorer } from "../peers/explore.ts";
-import { HOST_STAGES, type OpenState } from "../peers/open-state.ts";
+import type { OpenState } from "../peers/open-state.ts";
 import { knownParties, type Party } from "../peers/parties.ts";
 import { PossibleParties } from "../peers/possible-parties.ts";
 import { LimitReached, Search } from "../peers/search.ts";
+import { changedServices } from "../peers/services.ts";
 import { ChangeTable } from "./change-table.ts";
 import type { Comparison } from "./comparison.ts";
 
@@ -18,7 +18,9 @@ const DIRECTIONS = ["egress", "ingress"] as const;
  * but may lack any pod, Namespace, ServiceAccount, Service, network set, Node or host endpoint.
  *
  * If the result has no changes and is complete, no cluster that contains the inputs has a flow whose verdict differs.
- * For an endpoint that exists in only one state, the flows that this state allows are the changes.
+ * For an endpoint that exists in only one state, the flows that this state allows are the changes. The same
+ * holds for the load balancer, node ports and external IPs of a Service. Flows through a Service use the backends and
+ * nodes that the inputs have.
  *
  * @param maxFlows Bounds the time. Reaching it makes the result incomplete.
  */
@@ -30,7 +32,13 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
   const search = new Search(cluster, maxFlows);
   const parties = [...known.workloads, ...known.hosts, ...known.addresses];
   const table = new ChangeTable(cluster, parties);
-  const subjects = [...known.workloads, ...known.hosts, ...possible.subjects(known.hosts)];
+  const hostPods = [onlyOnHosts(before, after), onlyOnHosts(after, before)];
+  const subjects = [
+    ...known.workloads,
+    ...known.hosts,
+    ...possible.subjects(known.hosts),
+    ...hostPods.flatMap((names, index) => names.map((name) => possible.hostPod(name, index))),
+  ];
   const hasNewSettings = cluster.settingsNodes.some((node) => {
     const [old, next] = cluster.states.map(({ explainer }) => explainer.settingsOf(node));
     return !sameValue(old, next);
@@ -72,6 +80,13 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
         known.hosts,
         isRearranged ? subjects : [...known.hosts, ...known.workloads.filter(isMoved)],
       );
+      for (const [service, use] of changedServices(cluster, known.hosts, family)) {
+        // Nodes translate an external IP for their pods too, whoever else has that address.
+        const inside = use === "clusterIps" || use === "externalIps" ? subjects : [];
+        for (const client of [...inside, ...(use === "clusterIps" ? [] : [...known.addresses, possible.networkSet])])
+          if (client.ends[0].versions.every(Boolean)) explorer.pair(client, "egress", service);
+        if (inside.length > 0) explorer.possiblePeers(service, "ingress");
+      }
       // A name may matter only in some network. Tried earlier, each name would repeat the differences of the networks.
       for (const subject of table.isEmpty ? subjects : []) explorer.domains(subject, true);
       // The labels that a changed pod inherits rarely decide, and trying them with every subject is slow.
@@ -81,11 +96,16 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
       // Every policy that isolates pods would also be listed for these hosts.
       const openHosts = table.isEmpty ? possible.openHosts() : [];
       compareSubjects(explorer, openHosts);
-      for (const [pod, node] of table.isEmpty ? possible.movedPods(known.workloads) : [])
-        for (const direction of DIRECTIONS) explorer.pair(pod, direction, node);
+      for (const [pod, host] of table.isEmpty ? possible.movedPods(known.workloads) : []) {
+        compareSubjects(explorer, [pod]);
+        compareWith(explorer, [host], [pod]);
+      }
     }
-    if (table.isEmpty && before.hasAllNodes !== true)
-      pushAll(incomplete, dependsOnOtherNodes(cluster, hasNewNetwork, possible.movedPods(known.workloads).length > 0));
+    // This holds without any policy too: a host endpoint denies by default, and a tunnel goes past it.
+    if (table.isEmpty && hasNewNetwork && before.hasAllNodes !== true)
+      incomplete.push(
+        "an IP pool, a tunnel or a Node changed, so nodes may send from other addresses: compare with --live",
+      );
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;
     incomplete.push(`stopped at the limit of ${maxFlows} evaluated flows: raise --max-flows`);
@@ -97,8 +117,8 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
     incomplete: [...search.classifier.incomplete, ...incomplete],
     endpointClasses: parties.length,
     trafficClasses: search.trafficClasses,
-    added,
-    removed,
+    added: [...added, ...(hostPods[1] ?? [])],
+    removed: [...removed, ...(hostPods[0] ?? [])],
   };
 }
 
@@ -118,6 +138,7 @@ function isSame(before: Input, after: Input): boolean {
   const values = new Map(before.updates.map(({ path, value }) => [path, value]));
   return (
     values.size === after.updates.length &&
+    [...onlyOnHosts(before, after), ...onlyOnHosts(after, before)].length === 0 &&
     after.updates.every(({ path, value }) => sameValue(values.get(path), value)) &&
     sameValue([...(before.assumedProfiles ?? [])].sort(), [...(after.assumedProfiles ?? [])].sort())
   );
@@ -135,18 +156,9 @@ function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
   );
 }
 
-/** Returns the changes whose effect depends on the addresses or host endpoints of nodes that the input may lack. */
-function dependsOnOtherNodes({ states }: Cluster, hasNewNetwork: boolean, hasMovedPods: boolean): string[] {
-  const hasHostPolicies = states.some(({ everyPolicy }) =>
-    HOST_STAGES.some((stage) => stage !== "tiers" && everyPolicy[stage].length > 0),
-  );
-  const advice = "compare with --live";
-  // This holds without any policy too: a host endpoint denies by default, and a tunnel goes past it.
-  if (hasNewNetwork)
-    return [`an IP pool, a tunnel or a Node changed, so nodes may send from other addresses: ${advice}`];
-  if (hasMovedPods && hasHostPolicies)
-    return [`a pod moves to another node, whose host endpoints may filter its traffic differently: ${advice}`];
-  return [];
+/** Returns the names of the pods on the host network that `other` lacks. */
+function onlyOnHosts({ hostPods = new Set() }: Input, other: Input): string[] {
+  return [...hostPods].flatMap((name) => (other.hostPods?.has(name) ? [] : `${name} (host network)`));
 }
 
 /** Returns whether a member of a party is not on the same node, with the same addresses, in both states. */

@@ -19,6 +19,8 @@ export interface Input {
   readonly assumedProfiles?: ReadonlySet<string>;
   /** Set if the input is known to have every Node, as a datastore does. */
   readonly hasAllNodes?: boolean;
+  /** The pods on the host network, as `namespace/name`. They have no key. */
+  readonly hostPods?: ReadonlySet<string>;
 }
 
 /** The facts that the analysis needs about all compared states of a cluster. */

@@ -4,7 +4,8 @@ import type { StateWorkload } from "@bulrush/calc";
 import { parseProfileName } from "@bulrush/convert";
 import type { Address } from "@bulrush/ip";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
-import { type FlowEnd, hostEndpointsOf, type ResolvedEnd } from "@bulrush/verdict";
+import { type Flow, type FlowEnd, hostEndpointsOf, type ResolvedEnd } from "@bulrush/verdict";
+import type { Traffic } from "../classes/traffic-set.ts";
 import { type Assignment, type Condition, holds, WILDCARD } from "./conditions.ts";
 import { filterTiers, HOST_STAGES, type OpenState } from "./open-state.ts";
 import type { Possible } from "./possible.ts";
@@ -15,6 +16,16 @@ export interface Chain {
   readonly profiles: readonly string[];
   /** Set if the tiers also list policies that may not select the endpoint. */
   readonly selects?: (id: PolicyID) => Condition;
+}
+
+/** The way from a Service to one of its backends. */
+export interface Route {
+  /** The backend's port, unless it is the one that the client uses. */
+  readonly port: number | undefined;
+  /** Set if only the clients on these nodes are served. */
+  readonly nodes: readonly (string | undefined)[] | undefined;
+  /** Adds the translation to a flow that goes directly to the backend. */
+  apply(flow: Flow, client: Version): Flow;
 }
 
 /** One end of a flow in one state. */
@@ -29,6 +40,8 @@ export interface Version {
   /** The policies of the host endpoints that the end's traffic may traverse. */
   readonly hosts: readonly Chain[];
   readonly isHost?: boolean;
+  /** Set if the end is reached through a Service. */
+  readonly route?: Route;
   /** Returns the end for `Explainer.explain`. Only a possible end uses the arguments. */
   resolve(assignment: Assignment, assumed: Pick<ResolvedEnd, "address" | "isMember">): FlowEnd;
 }
@@ -44,6 +57,8 @@ export interface End {
   readonly suffix?: string;
   /** Set if the labels of its host endpoint are not known. */
   readonly possibleHost?: Possible | undefined;
+  /** The protocol and port of a Service. */
+  readonly traffic?: Traffic;
 }
 
 /** Returns the host endpoint policies of a node. A workload's traffic does not traverse the normal stage. */
@@ -96,7 +111,7 @@ export function possibleEnd(states: readonly OpenState[], possible: Possible, no
   return { name, versions, possible };
 }
 
-/** Returns a possible host endpoint or, with `behind`, an unprotected pod whose traffic that host forwards. */
+/** Returns a possible host endpoint or, with `behind`, a pod whose traffic that host forwards. Only a pod with facts has policies. */
 export function possibleHostEnd(states: readonly OpenState[], node: string, host: Possible, behind?: Possible): End {
   const profiles = host.spec.profile === undefined ? [] : [host.spec.profile];
   const versions = states.map((open, index): Version => {
@@ -106,8 +121,10 @@ export function possibleHostEnd(states: readonly OpenState[], node: string, host
       profiles: stage === "tiers" ? profiles : [],
       selects,
     }));
-    const pod = unprotected(open, [], node);
+    const pod =
+      (behind?.spec.facts && possibleEnd(states, behind, node).versions[index]) ?? unprotected(open, [], node);
     return {
+      own: pod.own,
       addresses: [],
       node,
       hosts,

@@ -50,6 +50,7 @@ class OpenExplainer extends Explainer {
 export class OpenState {
   readonly explainer: Explainer = new OpenExplainer();
   readonly state: DataplaneState = this.explainer.state;
+  readonly updates: readonly Update[];
   /** The labels that endpoints inherit, by profile name. */
   readonly profileLabels: Map<string, ReadonlyMap<string, string>> = new Map();
   /** Services by `namespace/name`. */
@@ -66,6 +67,7 @@ export class OpenState {
 
   /** @param scoped The result of {@link scopedSettings} for every state. */
   constructor(updates: readonly Update[], scoped: ReadonlySet<string>) {
+    this.updates = updates;
     const allow = [{ action: "allow" }] as const;
     this.#order.update([hostEndpointWith([])]);
     this.explainer.update([

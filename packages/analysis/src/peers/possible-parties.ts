@@ -85,19 +85,38 @@ export class PossibleParties {
     });
   }
 
-  /** Returns each known pod that changes its node with both nodes. A pod and its own node are exempt from some policy. */
-  movedPods(workloads: readonly Party[]): (readonly [pod: Party, node: Party])[] {
-    const { states, pods } = this.#cluster;
+  /**
+   * Returns each known pod that changes its node, with a possible host endpoint on the node that it leaves, and then on
+   * the one that it joins. That endpoint can filter the pod's traffic, and a pod and its own node skip some policy.
+   */
+  movedPods(workloads: readonly Party[]): (readonly [pod: Party, host: Party])[] {
+    const cluster = this.#cluster;
+    const { states, pods } = cluster;
+    const node = possibleHostName("host", ANY_NODE);
     return workloads
       .flatMap(({ ends }) => ends)
       .filter(({ name, versions: [a, b] }) => a?.node !== b?.node && pods.every((all) => all.has(name)))
-      .flatMap((end) =>
-        end.versions.map((version) => {
-          const possible = this.#cluster.possible({ kind: "node" });
-          const node = possibleEnd(states, possible, version?.node, `node:${version?.node}`);
-          return [partyOf([end], 0), partyOf([node], 0)] as const;
+      .flatMap(({ name }) =>
+        ["that it leaves", "that it moves to"].map((suffix, index) => {
+          const facts = pods.map((all) => all.get(name));
+          const pod = cluster.possible({ kind: "pod", namespace: name.replace(/\/.*/, ""), facts });
+          const host = cluster.possible({ kind: "host endpoint" });
+          const behind = possibleHostEnd(states, node, host, pod);
+          const versions = possibleEnd(states, pod, ANY_NODE).versions.with(index, behind.versions[index]);
+          return [
+            partyOf([{ ...behind, name, versions, suffix }], 0),
+            partyOf([possibleHostEnd(states, node, host)], 1),
+          ] as const;
         }),
       );
+  }
+
+  /** Returns a pod on the host network that only the state with this index has. It sends and receives as its node. */
+  hostPod(name: string, index: number): Party {
+    const { states } = this.#cluster;
+    const facts = states.map((_, i) => (i === index ? { labels: new Map() } : undefined));
+    const possible = this.#cluster.possible({ kind: "node", facts });
+    return partyOf([possibleEnd(states, possible, possibleHostName("node", ANY_NODE), name)], 0);
   }
 
   #hostEndpoints(spec: PossibleSpec): readonly Party[] {

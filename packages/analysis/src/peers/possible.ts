@@ -41,6 +41,8 @@ export interface PossibleSpec {
   readonly profile?: string;
   /** The pod's labels and ports in each state, if the input has them. Only what it inherits is then unknown. */
   readonly facts?: readonly (PodFacts | undefined)[];
+  /** Set if the pod may have other labels than those of `facts`, and any address. */
+  readonly isPartial?: boolean;
 }
 
 /** The states that possible peers live in, and what the input says about their namespaces and service accounts. */
@@ -140,7 +142,7 @@ export class Possible {
   }
 
   #read(index: number, label: string, valueOf: (variable: Variable) => Reading): Reading {
-    const { kind, namespace, profile, facts } = this.spec;
+    const { kind, namespace, profile, facts, isPartial } = this.spec;
     const { states, definedProfiles, changed } = this.#surroundings;
     const variable = (...preferred: Variable["preferred"]): Reading => {
       const known = getOrInsert(this.#variables, label, () => ({ id: this.#id + label, preferred }));
@@ -159,7 +161,7 @@ export class Possible {
         : undefined;
     const isOfAccount = label.startsWith(SERVICE_ACCOUNT_LABEL_PREFIX);
     if (!isOfAccount && !label.startsWith(NAMESPACE_LABEL_PREFIX)) {
-      if (facts !== undefined) return facts[index]?.labels.get(label);
+      if (facts !== undefined) return facts[index]?.labels.get(label) ?? (isPartial ? variable(undefined) : undefined);
       const own = variable(undefined);
       return own ?? (profile === undefined ? undefined : inherited(profile));
     }

@@ -110,7 +110,7 @@ export class Search {
       const toDestination = this.#rulesAt(destination, "dst", rules, family);
       for (const source of sources) {
         const reachable = this.#rulesAt(source, "src", toDestination, family);
-        const classes = this.classifier.classify([...reachable, ...ports], addresses);
+        const classes = atPortOf(to, this.classifier.classify([...reachable, ...ports], addresses));
         this.trafficClasses = Math.max(this.trafficClasses, classes.length);
         for (const traffic of classes)
           if (this.#compare({ source, destination, family, traffic }, direction, visit)) return true;
@@ -141,7 +141,8 @@ export class Search {
   }
 
   #placements(end: End, role: Role, rules: readonly DataplaneRule[], family: Family, inPools: boolean): PlacedEnd[] {
-    if (end.possible === undefined) return [{ end }];
+    const isBackend = end.versions.some((it) => it?.route) && !end.possible?.spec.isPartial;
+    if (end.possible === undefined || isBackend) return [{ end }];
     const networks = this.#cluster.networksFor(new Distinctions(rules, role), family);
     // A node chooses its source address by the pool of the destination.
     const pools = inPools ? this.#cluster.states.flatMap(({ state }) => [...state.ipamPools.values()]) : [];
@@ -182,8 +183,8 @@ export class Search {
   #flowIn(index: number, { source, destination, family, traffic }: Omit<Difference, "verdicts" | "assignments">) {
     const open = must(this.#cluster.states[index], "state");
     const [from, to] = [source.end.versions[index], destination.end.versions[index]];
-    if (from === undefined || to === undefined) return undefined;
-    const header = { ...samplePacket(traffic), ipVersion: family };
+    if (from === undefined || to === undefined || to.route?.nodes?.includes(from.node) === false) return undefined;
+    const header = { ...samplePacket(traffic), ipVersion: family, ...(to.route?.port && { port: to.route.port }) };
     const [fromAddress, toAddress] = [addressOf(source, from, family), addressOf(destination, to, family)];
     const membership = (setId: string, address: Address | undefined): Condition => {
       const [{ end }, port] = address === toAddress ? [destination, header.port] : [source, header.sourcePort];
@@ -196,11 +197,8 @@ export class Search {
           address,
           isMember: end.possible && ((setId) => holds(membership(setId, address), assignment)),
         });
-      return {
-        source: resolve(source, from, fromAddress),
-        destination: resolve(destination, to, toAddress),
-        ...header,
-      };
+      const ends = { source: resolve(source, from, fromAddress), destination: resolve(destination, to, toAddress) };
+      return to.route?.apply({ ...ends, ...header }, from) ?? { ...ends, ...header };
     };
     const explain = (assignment: Assignment): FlowVerdict => open.explainer.explain(flowFor(assignment));
     const branches = (side: Direction): Branches[] => {
@@ -221,6 +219,13 @@ export class Search {
       if (attempts-- < 0 || (this.#steps += steps) > this.#maxFlows * STEPS_PER_FLOW) throw new LimitReached();
     });
   }
+}
+
+/** Restricts traffic classes to the port of a Service. Only their source ports remain to tell them apart. */
+function atPortOf({ traffic }: End, classes: readonly Traffic[]): readonly Traffic[] {
+  if (traffic === undefined) return classes;
+  const own = classes.filter(({ protocol }) => protocol === traffic.protocol);
+  return [...new Map(own.map((it) => [JSON.stringify(it.sourcePorts), { ...it, ...traffic }])).values()];
 }
 
 /** Returns an end's chains with the direction in which each applies. A host that forwards traffic applies both. */

@@ -70,7 +70,9 @@ export function withUpdatedBackends(before: readonly Update[], after: readonly U
   const put = (slice: EndpointSliceResource): void => void result.set(updateOf(slice).path, updateOf(slice));
   for (const name of new Set([...old.services.keys(), ...next.services.keys()])) {
     const [slices, oldSlices] = [next.slices.get(name) ?? [], old.slices.get(name) ?? []];
-    const isWritten = slices.some((slice) => !oldSlices.some((other) => sameValue(slice, other)));
+    const isWritten = slices.some(
+      (slice) => !isAssumedSlice(slice) && !oldSlices.some((other) => sameValue(slice, other)),
+    );
     if (isWritten) for (const slice of slices.filter(isAssumedSlice)) result.delete(updateOf(slice).path);
     const selected = next.selectedBy(name);
     const [oldSelector, selector] = [old, next].map(({ services }) => services.get(name)?.spec?.selector ?? {});

@@ -25,9 +25,11 @@ export function chooseDefinitions(
     resources.push(chosen.entry);
     for (const { entry, input } of group.slice(0, -1)) {
       const isSameDeployment = input === chosen.input && originOf(entry) === originOf(chosen.entry);
-      if (input === chosen.input && !isSameDeployment) alternatives.push(entry);
       const { resource, source, workload } = entry;
-      if (sameValue(resource, chosen.entry.resource)) continue;
+      const isSame = sameValue(resource, chosen.entry.resource);
+      // Even within one directory, a deployer may apply the files in another order.
+      if (input === chosen.input && !(isSameDeployment && isSame)) alternatives.push(entry);
+      if (isSame) continue;
       const found = validateResource(resource).map((it) => problemOf(resourceIdOf(resource), it, source, "ignored"));
       if (input === chosen.input) found.push(replacedProblem(entry, chosen.entry));
       if (!isSameDeployment && conflicting.at(-1) !== chosen.entry) conflicting.push(chosen.entry);

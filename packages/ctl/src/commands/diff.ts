@@ -33,7 +33,7 @@ export const diff: Command = withOutputFormat({
   ],
   description: [
     "Compare connection verdicts before and after a change, using the agents' calculation graph. The baseline is the --against manifests or, with --live, the configured datastore. The proposed state is the baseline with -f applied and --delete removed. With --prune, the proposed state contains only the -f manifests.",
-    "Pods, host endpoints, addresses, protocols and ports are grouped into classes that no rule can distinguish. A result such as `shop/web (and 3 like it)` covers the whole class. For an added or removed workload, its allowed connections are the change. Services are compared through their backends. The output reports any limit that made the comparison incomplete.",
+    "Pods, host endpoints, addresses, protocols and ports are grouped into classes that no rule can distinguish. A result such as `shop/web (and 3 like it)` covers the whole class. For an added or removed workload, its allowed connections are the change. Flows to a changed Service follow its selector, target ports, type and traffic policies. The output reports any limit that made the comparison incomplete.",
     "The input need not be the whole cluster. Every pod, host endpoint, network set and node that a selector could match is compared too, and is named in words, as in `any pod in a namespace with team=ops`. Cluster DNS is assumed, and a change that breaks it is called out. Policies that are not in the input are not considered.",
     "A workload such as a Deployment stands for its pods. If the baseline has running pods of a workload in -f, they take the labels, ports and service account of its pod template.",
     "With --against and --prune, only the files, kustomizations and charts that a changed file reaches are rendered, unless they differ in a field that matters. Overlays that define the same objects are compared separately. What the change touches but Bulrush cannot render, such as the version of a remote chart, is listed as not rendered, unless a policy depends on it.",
@@ -179,5 +179,5 @@ async function withStagedEnforced(cluster: ClusterState, args: Arguments, io: Co
     : [];
   const staged = [...stored.map(({ resource, source = NO_FILE }) => ({ resource, source })), ...cluster.resources];
   const change = enforceStaged(staged);
-  return { ...cluster, updates: applyChange(cluster.updates, change) };
+  return applyChange(cluster, change, isLive, io);
 }

@@ -60,7 +60,8 @@ export function isOutsideState({ apiVersion, kind }: Pick<Resource, "apiVersion"
 /**
  * Returns whether two lists of resources, as `readRepository` returns them, differ in anything that can affect a
  * connection in some cluster. If not, replacing one by the other needs no comparison. Images, resource limits, replicas,
- * most annotations, and the files and order of different objects do not count.
+ * most annotations, and the files and order of different objects do not count. Include the `alternatives`, because a
+ * discarded definition matters too.
  */
 export function differsInEffect(before: readonly RepositoryResource[], after: readonly RepositoryResource[]): boolean {
   const idOf = ({ resource, workload }: RepositoryResource): string => `${workload?.kind} ${identityOf(resource)}`;

@@ -66,8 +66,6 @@ const template = (spec: object, annotations: object = {}): object =>
       template: { metadata: { labels: { app: "web" }, annotations }, spec },
     },
   });
-const service = (targetPort: number, ...more: object[]): object =>
-  custom("v1", "Service", { selector: { app: "web" }, ports: [{ name: "a", port: 80, targetPort }, ...more] });
 const calico = (kind: string, spec: object): object => object("projectcalico.org/v3", kind, "default", { spec });
 const VALUES_FROM = release({ valuesFrom: [{ kind: "ConfigMap", name: "values" }] });
 const variable = (expression: string): string => `\${${expression}}`;
@@ -117,13 +115,6 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
   ["a malformed file of another kind", {}, { "x.yaml": "apiVersion: a/v1\nkind: Other\nspec: [" }, 2, /x\.yaml/],
   ["a malformed policy", { "x.yaml": "kind: NetworkPolicy\nspec: [" }, { "x.yaml": "kind: NetworkPolicy\nspec: {" }, 2],
   ["an invalid policy", { "p.yaml": fromBlock("a") }, { "p.yaml": fromBlock("b") }, 2, /failed validation/],
-  [
-    "a workload that moves to the host network",
-    {},
-    { "shop/web.yaml": template({ hostNetwork: true }) },
-    1,
-    /hostNetwork of Deployment web/,
-  ],
   ["a default value for hostNetwork", {}, { "shop/web.yaml": template({ hostNetwork: false }) }, 0],
   [
     "a pod's permission to spoof",
@@ -144,15 +135,6 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
     2,
     /hook of NetworkPolicy deny/,
   ],
-  [
-    "the prefix of workload interfaces",
-    {},
-    { "f.yaml": calico("FelixConfiguration", { interfacePrefix: "x" }) },
-    2,
-    /interfacePrefix/,
-  ],
-  ["a Service's target port", { "s.yaml": service(8080) }, { "s.yaml": service(9090) }, 2, /target ports of Service x/],
-  ["a new port of a Service", { "s.yaml": service(8080) }, { "s.yaml": service(8080, { name: "b", port: 81 }) }, 0],
   [
     "a glob that expands without end",
     {},
@@ -301,14 +283,6 @@ test("diff --delete names the resources that the baseline does not have", async 
     write({ "p.yaml": policy("deny"), "o.yaml": OPEN }),
   );
   assert.deepEqual(err.match(/Cannot delete [^:]*/g), ["Cannot delete NetworkPolicy default/open"]);
-});
-
-test("diff --live is incomplete if a running pod moves to the host network", async () => {
-  const pod = (spec: object): object =>
-    object("v1", "Pod", "p", { spec: { nodeName: "n", ...spec }, status: { podIP: "10.0.0.1" } });
-  const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: write({ "p.yaml": pod({}) }) };
-  const { out } = await runCli(["diff", "--live", "-f", write({ "p.yaml": pod({ hostNetwork: true }) })], "", env);
-  assert.match(out, /^incomplete: a change to hostNetwork of Pod p/m);
 });
 
 test("--exclude leaves files out of both states", async () => {

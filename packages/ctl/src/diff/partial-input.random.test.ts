@@ -6,9 +6,9 @@ import type { Comparison } from "@bulrush/analysis/diff";
 import { withAssumedBackends } from "@bulrush/analysis/repository";
 import { type Random, seededRandom } from "@bulrush/base";
 import { convertResources, withOwnedAddresses } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
+import type { Resource, ServiceResource, Update } from "@bulrush/model";
 import { IS_LONG, SEED, tempDirectory } from "@bulrush/testkit";
-import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
+import { Explainer, type Flow, type FlowEnd, type FlowText, knownEnds, parseFlow, Services } from "@bulrush/verdict";
 import { clusterGenerators, NODES, PEER_KINDS, withOnePartOf } from "../testing/random-cluster.ts";
 import { runCli } from "../testing/run-cli.ts";
 
@@ -32,18 +32,20 @@ const TRAFFIC = [
   { protocol: "udp", port: 4789 },
   { protocol: "icmp" },
 ];
-const LAYOUT_KINDS = /^(IPPool|Node|Pod|HostEndpoint|Service)$/;
+const LAYOUT_KINDS = /^(IPPool|Node|HostEndpoint)$/;
 const root = tempDirectory();
 
+type State = Explainer & { readonly updates: readonly Update[] };
+
 /** Returns undefined if a resource is invalid. */
-function explainerOf(resources: readonly Resource[]): Explainer | undefined {
+function explainerOf(resources: readonly Resource[]): State | undefined {
   const source = { file: "", document: 0, line: 0 };
   const { updates, problems } = convertResources(
     withAssumedBackends(resources.map((resource) => ({ resource, source }))),
   );
   if (problems.some(({ severity }) => severity === "error")) return undefined;
-  const explainer = new Explainer();
-  explainer.update(withOwnedAddresses(updates).updates);
+  const explainer = Object.assign(new Explainer(), { updates: withOwnedAddresses(updates).updates });
+  explainer.update(explainer.updates);
   return explainer;
 }
 
@@ -67,6 +69,37 @@ function changedFlow(before: Explainer, after: Explainer, random: Random): Flow 
         const flow = { source, destination, ...traffic };
         if (before.explain(flow).verdict !== after.explain(flow).verdict) return flow;
       }
+  return undefined;
+}
+
+/** Tries the flows to a Service as `explain` does. Returns one for which all, some or none of the paths are allowed in only one state. */
+function changedServiceFlow(states: readonly State[], versions: readonly (ServiceResource | undefined)[]) {
+  const { metadata, status } = versions.find(Boolean) ?? assert.fail();
+  const pods = [...(states[0]?.state.workloadEndpoints.values() ?? [])].map(({ id }) => id.workload);
+  const flows: FlowText[] = [
+    // Adding or deleting a cluster IP changes no verdict.
+    ...(versions.every(Boolean) ? pods : []).map((from) => ({ from, to: `service:${metadata.namespace}/svc` })),
+    ...ADDRESSES.map((from) => ({ from, to: status?.loadBalancer?.ingress?.[0]?.ip })),
+  ].map((ends) => ({ ...ends, protocol: "tcp", port: 80 }));
+  const resolvers = states.map(({ state, updates }) => {
+    const ends = knownEnds(state, updates);
+    return { ends, services: new Services(state, ends, updates) };
+  });
+  for (const flow of flows) {
+    const results = resolvers.map(({ ends, services }, i) => {
+      const exists = pods.includes(String(flow.from)) || versions[i]?.spec?.type === "LoadBalancer";
+      const targets = services.targetsOf(flow);
+      return (exists && "flows" in targets ? targets.flows : []).map((text) => {
+        const parsed = parseFlow(text, ends);
+        const backend = states[i]?.state.endpointsWithAddress(String(text.to))[0]?.id.workload;
+        return { backend, isAllowed: "flow" in parsed && states[i]?.explain(parsed.flow).verdict === "allow" };
+      });
+    });
+    // A pod can always reach itself, which says nothing about its replicas.
+    if (results.flat().some(({ backend }) => backend === flow.from)) continue;
+    const [a, b] = results.map((all) => (all.some((it) => it.isAllowed) ? all.every((it) => it.isAllowed) : "none"));
+    if (a !== b) return flow;
+  }
   return undefined;
 }
 
@@ -96,11 +129,24 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
     const versions = [[original], isDeleted ? [] : [withOnePartOf(original, valid(mutated), random) as Resource]];
     if (random() < 0.5) versions.reverse();
     const [before, after] = versions.map((version) => explainerOf([...others, ...version]));
-    const flow = before && after && changedFlow(before, after, random);
+    if (before === undefined || after === undefined) continue;
+    const direct = changedFlow(before, after, random);
+    const services = versions.map(([it]) => it as ServiceResource | undefined);
+    const flow = direct ?? (original.kind === "Service" ? changedServiceFlow([before, after], services) : undefined);
     if (flow === undefined) continue;
+    // Flows through a Service use the backends and nodes of the input. Its clients may be missing.
+    const isOnPath = ({ kind, metadata: { namespace, labels } }: Resource): boolean =>
+      direct === undefined &&
+      (/^(Node|HostEndpoint)$/.test(kind) ||
+        (kind === "Pod" &&
+          services.some(
+            (it) => it?.metadata.namespace === namespace && it?.spec?.selector?.["app"] === labels?.["app"],
+          )));
 
     const share = [0, 0.3, 0.7][Math.floor(random() * 3)] ?? 0;
-    const kept = others.filter((resource) => !PEER_KINDS.includes(resource.kind) || random() < share);
+    const kept = others.filter(
+      (resource) => !PEER_KINDS.includes(resource.kind) || random() < share || isOnPath(resource),
+    );
     const [old = "", next = ""] = versions.map((version, i) => {
       const path = join(root, `${i}.json`);
       writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items: [...kept, ...version] }));
@@ -109,7 +155,7 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
     const { code, out, err } = await runCli(["diff", "--against", old, "--prune", "-f", next, "-o", "json"]);
     const context = JSON.stringify({
       flow,
-      verdicts: [before, after].map((it) => it?.explain(flow).verdict),
+      verdicts: direct && [before, after].map((it) => it.explain(direct).verdict),
       versions,
     });
     assert.ok(code !== 0 && out !== "", `BULRUSH_SEED=${seed}: ${context}\n${out}${err}`);

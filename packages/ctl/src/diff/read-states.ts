@@ -1,6 +1,6 @@
-import { assumeCluster, planAddresses, type Repository } from "@bulrush/analysis/repository";
+import { assumeCluster, planAddresses, type Repository, withUpdatedBackends } from "@bulrush/analysis/repository";
 import type { Problem } from "@bulrush/convert";
-import { objectName, type Policy, rollbackOf, sameValue, stateInEffect } from "@bulrush/model";
+import { objectName, type Policy, rollbackOf, sameValue } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
@@ -8,7 +8,7 @@ import { convertRepository, rollbackNotes } from "../input/repository.ts";
 import { fieldChanges } from "./fields.ts";
 import { omissions } from "./omissions.ts";
 import { withRunningPods } from "./running-pods.ts";
-import { applyChange, missingFrom } from "./state-change.ts";
+import { applyChange, missingFrom, withStoredVersions } from "./state-change.ts";
 
 /** Two states to compare, with the notes and problems of their manifests. */
 export interface States extends Pick<Repository, "notes" | "problems"> {
@@ -31,7 +31,7 @@ export async function readStates(
     ...(live?.updates ?? []).map(({ key, value }) => ({ kind: key.type, spec: value })),
   ]);
   const against = convertRepository(assumeCluster(inputs[0], { addresses }), io);
-  const before = live ?? against;
+  const before = live ? await withStoredVersions(live, [...inputs[1].resources, ...inputs[2].resources], io) : against;
   const change = (input: Repository): Repository => withRunningPods(assumeCluster(input, { addresses }), before);
   const applied = convertRepository(change(inputs[1]), io);
   const removed = change(inputs[2]);
@@ -50,15 +50,8 @@ export async function readStates(
     { baseline: converted(against, inputs[0]), applied: converted(applied, inputs[1]) },
   );
   const after: ClusterState = prune
-    ? applied
-    : {
-        updates: stateInEffect(
-          applyChange(before.updates, { apply: applied.resources, remove: removed.resources }),
-          Date.now(),
-        ),
-        resources: [...before.resources, ...applied.resources],
-        problems,
-      };
+    ? { ...applied, updates: withUpdatedBackends(before.updates, applied.updates) }
+    : applyChange(before, { apply: applied.resources, remove: removed.resources }, live !== undefined, io);
   const fields = fieldChanges(before, after, { hasManifests: !live, followsServices: !args.has("recorded-only") });
   return { before, after, incomplete: [...incomplete, ...fields, ...unseenRollbacks(before, after)], notes, problems };
 }

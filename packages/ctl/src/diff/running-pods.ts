@@ -1,7 +1,7 @@
 /** Matches the workloads of a proposed change with the pods that the baseline already has. */
 import { isPodOf, type Repository, type RepositoryResource, withAssumedBackends } from "@bulrush/analysis/repository";
 import { isPendingEndpoint, type PodResource, type ResourceMetadata, type WorkloadEndpoint } from "@bulrush/model";
-import type { ClusterState } from "../input/cluster-state.ts";
+import { type ClusterState, isHostPod } from "../input/cluster-state.ts";
 
 interface RunningPod {
   readonly metadata: ResourceMetadata;
@@ -21,10 +21,15 @@ const CONTROLLER_LABEL =
  */
 export function withRunningPods(change: Repository, baseline: ClusterState): Repository {
   const running = Map.groupBy(runningPods(baseline), ({ metadata }) => metadata.namespace);
+  const onHosts = baseline.resources.filter((entry) => isHostPod(entry) && !entry.workload);
   const resources = change.resources.flatMap((entry): readonly RepositoryResource[] => {
     const { hasAssumedAddress, ...rest } = entry;
-    if (!hasAssumedAddress) return [entry];
     const pod = entry.resource as PodResource;
+    const own = (isHostPod(entry) ? onHosts : []).filter(
+      ({ resource: { metadata } }) =>
+        metadata.namespace === pod.metadata.namespace && standsFor(entry, { metadata, workload: undefined }),
+    );
+    if (!hasAssumedAddress) return own.length > 0 ? own : [entry];
     const candidates = running.get(pod.metadata.namespace) ?? [];
     const matches = candidates.filter((candidate) => standsFor(entry, candidate));
     if (matches.length > 0) return matches.map((match) => ({ ...rest, resource: inPlaceOf(match, pod) }));
@@ -35,17 +40,10 @@ export function withRunningPods(change: Repository, baseline: ClusterState): Rep
   return { ...change, resources: withAssumedBackends(resources) };
 }
 
-/** Returns the pods and workloads of a change that would move running pods of the baseline to the host network. */
-export function movedToHostNetwork({ resources }: Repository, baseline: ClusterState): RepositoryResource[] {
-  const running = [...runningPods(baseline)];
-  return resources.filter((entry) => {
-    const { kind, metadata, spec } = entry.resource as PodResource;
-    if (kind !== "Pod" || spec?.hostNetwork !== true) return false;
-    return running.some((pod) => pod.metadata.namespace === metadata.namespace && standsFor(entry, pod));
-  });
-}
-
-function standsFor({ resource, workload }: RepositoryResource, pod: RunningPod): boolean {
+function standsFor(
+  { resource, workload }: RepositoryResource,
+  pod: Pick<RunningPod, "metadata" | "workload">,
+): boolean {
   if (pod.workload !== undefined) return workload?.kind === pod.workload.kind && workload.name === pod.workload.name;
   return workload === undefined ? resource.metadata.name === pod.metadata.name : isPodOf(workload, pod.metadata);
 }

@@ -1,13 +1,21 @@
-import { builtInResources, convertResources } from "@bulrush/convert";
+import { builtInResources, convertResources, identityOf } from "@bulrush/convert";
 import { type RepositoryResource, withUpdatedBackends } from "@bulrush/analysis/repository";
+import { listStored } from "@bulrush/datastore";
 import {
   isPendingEndpoint,
+  lookupKind,
   sameValue,
   type Key,
   type Resource,
+  stateInEffect,
   type Update,
   type WorkloadEndpoint,
 } from "@bulrush/model";
+import type { CommandIo } from "../cli/io.ts";
+import { type ClusterState, isHostPod } from "../input/cluster-state.ts";
+import { asDatastore, convertManifests, NO_FILE } from "../input/manifests.ts";
+import { withWriter } from "../store/with-writer.ts";
+import { isOutsideState } from "./fields.ts";
 
 /** Resources to apply to and delete from a cluster state. */
 export interface StateChange {
@@ -16,13 +24,42 @@ export interface StateChange {
 }
 
 /**
- * Returns the key-value pairs after a change. Keys that the change does not mention are preserved, except that
- * EndpointSlices follow the pods and selectors.
+ * Returns a state after a change, except that its EndpointSlices follow the pods and selectors. It merges the resources
+ * and converts the result as the baseline was converted, so a change that repeats the baseline has no effect.
+ *
+ * @param isLive Set if the state comes from a datastore. It then has only keys, which are merged instead.
  */
-export function applyChange(before: readonly Update[], change: StateChange): readonly Update[] {
+export function applyChange(before: ClusterState, change: StateChange, isLive: boolean, io: CommandIo): ClusterState {
+  const removed = change.remove.flatMap(({ resource, isAssumed }) => (isAssumed ? [] : resource));
+  const deleted = new Set(removed.map(identityOf));
+  const namespaces = new Set<unknown>(
+    removed.flatMap(({ kind, metadata }) => (kind === "Namespace" ? metadata.name : [])),
+  );
+  // The first definition wins, here and if two kinds convert to the same key.
+  const definitions = [
+    ...change.apply.filter(({ isAssumed }) => !isAssumed),
+    ...before.resources.filter(
+      ({ resource }) => !deleted.has(identityOf(resource)) && !namespaces.has(resource.metadata.namespace),
+    ),
+    ...change.apply.filter(({ isAssumed, resource }) => isAssumed && resource.kind !== "EndpointSlice"),
+  ];
+  const resources = [...Map.groupBy(definitions, ({ resource }) => identityOf(resource)).values()].flatMap((all) =>
+    all.slice(0, 1),
+  );
+  const updates = isLive
+    ? mergeKeys(before.updates, change, namespaces)
+    : asDatastore(convertManifests({ resources, problems: [] }, io)).updates;
+  return { ...before, resources, updates: withUpdatedBackends(before.updates, stateInEffect(updates, Date.now())) };
+}
+
+/** Applies a change to key-value pairs. `namespaces` are those that it deletes. */
+function mergeKeys(
+  before: readonly Update[],
+  change: StateChange,
+  namespaces: ReadonlySet<unknown>,
+): readonly Update[] {
   const replaced = new Set([...change.apply, ...change.remove].map(({ resource }) => idOf(resource)));
-  const deleted = new Set(change.remove.flatMap(({ resource, isAssumed }) => (isAssumed ? [] : idOf(resource))));
-  const kept = before.filter(({ key }) => !replaced.has(ownerOf(key)) && !deleted.has(`Namespace/${namespaceOf(key)}`));
+  const kept = before.filter(({ key }) => !replaced.has(ownerOf(key)) && !namespaces.has(namespaceOf(key)));
   const after = new Map(kept.map((update) => [update.path, update]));
   for (const { path } of convertWritten(change.remove)) after.delete(path);
   for (const update of convertWritten(change.apply)) after.set(update.path, update);
@@ -37,7 +74,25 @@ export function applyChange(before: readonly Update[], change: StateChange): rea
   for (const update of convertResources(change.apply.filter(({ isAssumed }) => isAssumed)).updates)
     if (isProfile(update.key) && !after.has(update.path) && !profilesInUse.has(update.key.name))
       after.set(update.path, update);
-  return withUpdatedBackends(before, [...after.values()]);
+  return [...after.values()];
+}
+
+/** Adds to a live state the stored resources that have no keys, if a change has any of their kind. */
+export async function withStoredVersions(
+  live: ClusterState,
+  change: readonly RepositoryResource[],
+  io: CommandIo,
+): Promise<ClusterState> {
+  const lacksKeys = (entry: Pick<RepositoryResource, "resource">): boolean =>
+    isHostPod(entry) || isOutsideState(entry.resource);
+  const kinds = new Set(
+    change.filter(lacksKeys).flatMap(({ resource }) => lookupKind(resource.apiVersion, resource.kind) ?? []),
+  );
+  if (kinds.size === 0) return live;
+  const stored = await withWriter(io, (writer, signal) =>
+    listStored(writer, [...kinds], undefined, signal, true, new Set()),
+  );
+  return { ...live, resources: stored.filter(lacksKeys).map(({ resource }) => ({ resource, source: NO_FILE })) };
 }
 
 /** Returns the resources that a cluster state does not have. */
@@ -55,7 +110,8 @@ function idOf({ kind, metadata }: Resource): string {
 
 /** Returns the resource that a key comes from if a new version of that resource may lack the key, and otherwise "". */
 function ownerOf(key: Key): string {
-  if (key.type === "GlobalConfig") return "FelixConfiguration/default";
+  if (key.type === "GlobalConfig")
+    return /^(?:ClusterGUID|ClusterType|CalicoVersion|Variant)$/.test(key.name) ? "" : "FelixConfiguration/default";
   if (key.type === "HostConfig") return `FelixConfiguration/node.${key.hostname}`;
   return key.type === "HostEndpoint" ? `HostEndpoint/${key.endpoint}` : "";
 }

@@ -2,8 +2,8 @@ import { setOrDelete, systemClock } from "@bulrush/base";
 import { createSyncer, openDatastore } from "@bulrush/datastore";
 import type { Input } from "@bulrush/analysis/diff";
 import { type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
-import { type Problem, profileName } from "@bulrush/convert";
-import { stateInEffect, type Update } from "@bulrush/model";
+import { isFinishedPod, type Problem, profileName } from "@bulrush/convert";
+import { type PodResource, stateInEffect, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
@@ -35,7 +35,20 @@ export function analysisInput({ updates, resources }: ClusterState): Input {
     (flag) =>
       new Set(owners.filter(({ isAssumed }) => isAssumed === flag).map(({ resource }) => profileName(resource))),
   );
-  return { updates, assumedProfiles: assumed?.difference(written ?? new Set()) ?? new Set() };
+  const hostPods = resources
+    .filter(isHostPod)
+    .map(({ resource: { metadata } }) => `${metadata.namespace}/${metadata.name}`);
+  return {
+    updates,
+    assumedProfiles: assumed?.difference(written ?? new Set()) ?? new Set(),
+    hostPods: new Set(hostPods),
+  };
+}
+
+/** Returns whether a resource is a pod that runs on the host network. */
+export function isHostPod({ resource }: Pick<RepositoryResource, "resource">): boolean {
+  const pod = resource as PodResource;
+  return pod.kind === "Pod" && pod.spec?.hostNetwork === true && !isFinishedPod(pod);
 }
 
 const TIMEOUT_MS = 600_000;

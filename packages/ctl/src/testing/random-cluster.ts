@@ -135,7 +135,14 @@ export function clusterGenerators(random: Random): readonly (() => Resource)[] {
     ]),
     ...["a", "b"].flatMap((namespace) => [
       object("v1", "Service", `${namespace}/svc`, () => ({
-        spec: { selector: { app: app() }, ports: [{ port: 80, targetPort: pick<number | string>(80, 8080, "http") }] },
+        spec: {
+          selector: { app: app() },
+          ports: [{ port: 80, targetPort: pick<number | string>(80, 8080, "http") }],
+          type: pick("ClusterIP", "LoadBalancer", "LoadBalancer"),
+          externalTrafficPolicy: pick("Cluster", "Local"),
+          internalTrafficPolicy: pick("Cluster", "Cluster", "Cluster", "Local"),
+        },
+        status: { loadBalancer: { ingress: [{ ip: `198.18.0.${NAMESPACES.indexOf(namespace) + 1}` }] } },
       })),
       ...["k0", "k1"].map((name) =>
         object("networking.k8s.io/v1", "NetworkPolicy", `${namespace}/${name}`, () => ({

@@ -53,6 +53,15 @@ export function readCrd(resource: Resource): Resource {
   return withStoredTypes(withDeletedAsBoolean(read));
 }
 
+/**
+ * Like {@link readCrd}, but keeps the stored name, which identifies the object in a cluster. A policy's original name is
+ * whatever its author annotates, and need not be unique.
+ */
+export function readStored(resource: Resource): Resource {
+  const read = readCrd(resource);
+  return read === resource ? read : { ...read, metadata: { ...read.metadata, name: resource.metadata.name } };
+}
+
 /** Converts a v3 resource to its `crd.projectcalico.org/v1` storage form. The inverse of {@link readCrd}. */
 export function writeCrd(resource: Resource): Resource {
   // A copy of a change's deadline in the metadata annotation would outlive its removal by kubectl.

@@ -103,12 +103,17 @@ function* objectsOf(object: ManifestObject, listItems: ListItems, isItem = false
  * Checks that an object can be stored, and applies its defaults. Returns at most one resource.
  *
  * @param namespace Used instead of `default` if the object has no namespace.
+ * @param decode Converts a custom resource to its v3 form.
  */
-export function readObject({ value: written, position, lineOf }: ManifestObject, namespace?: string): ParsedManifest {
+export function readObject(
+  { value: written, position, lineOf }: ManifestObject,
+  namespace?: string,
+  decode = readCrd,
+): ParsedManifest {
   const value = namespace === undefined ? written : withNamespace(written, namespace);
   const issues = validateEnvelope(value);
   const sanitized = issues.length === 0 ? (value as JsonObject) : salvagePolicy(value);
-  const resource = sanitized === undefined ? undefined : applyDefaults(readCrd(toResource(sanitized)));
+  const resource = sanitized === undefined ? undefined : applyDefaults(decode(toResource(sanitized)));
   return {
     resources: resource ? [{ resource, source: position, ...(issues.length > 0 && { isSalvaged: true }) }] : [],
     problems: issues.map((issue) => problemOf(issue, resource ?? value, { ...position, line: lineOf(issue.path) })),

@@ -19,6 +19,7 @@ import {
   warningAt,
 } from "@bulrush/model";
 import { admittedFields, type FieldTree } from "@bulrush/model/crd";
+import { readStored } from "./crd-codec.ts";
 import { type ManifestObject, type ParsedManifest, readObject } from "./parse.ts";
 
 type FieldType = readonly [expects: string, test: (value: unknown) => boolean];
@@ -71,7 +72,7 @@ export function readSubmitted(object: ManifestObject, namespace: string | undefi
       );
   const isKubernetes = written["apiVersion"] === "networking.k8s.io/v1";
   const value = isKubernetes ? decode(written, [], issues) : written;
-  const { resources, problems } = readObject({ ...object, value }, namespace);
+  const { resources, problems } = readObject({ ...object, value }, namespace, readStored);
   const resource = resources[0]?.resource;
   if (resource === undefined || issues.length === 0) return { resources, problems };
   const reported = new Set([...problems, ...validateResource(resource)].map(({ path = [] }) => formatPath(path)));

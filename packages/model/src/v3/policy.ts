@@ -47,11 +47,11 @@ const POLICY_NAME = `(?:${LABEL}\\.)?${LABEL}`;
  * @param alternatives Additional accepted patterns, each followed by `|`.
  */
 function policyName(alternatives = ""): Check<string> {
-  const regex = new RegExp(`^(?:${alternatives}${POLICY_NAME})$`);
+  // Calico may store a policy of the default tier with a "default." prefix.
+  const pattern = `^(?:${alternatives}(?:default\\.)?${POLICY_NAME})$`;
   return {
-    ...matching("a name of lower-case letters, digits and -, with at most one dot", regex, 253),
-    // Calico may store a policy of the default tier with a "default." prefix.
-    openApi: { pattern: `^(?:${alternatives}(?:default\\.)?${POLICY_NAME})$` },
+    ...matching("a name of lower-case letters, digits and -, with at most one dot", new RegExp(pattern), 253),
+    openApi: { pattern },
   };
 }
 

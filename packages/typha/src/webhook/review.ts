@@ -45,7 +45,7 @@ function findProblems(
   const ofManager = reviewRestore(request, resourceOf, nowMs);
   if (ofManager) return { problems: ofManager };
   if (!object || isUnchanged(request)) return { problems: [] };
-  const { name, deletionTimestamp } = object.metadata;
+  const { deletionTimestamp } = object.metadata;
   const { entry, item, problems: found } = validateSubmitted(object, budget);
   if (entry === undefined) return { problems: found };
   const rollback = checkRollback(resourceOf(oldObject), entry.resource, nowMs);
@@ -54,8 +54,7 @@ function findProblems(
   if (found.some(isError) && isExempt && validateSubmitted(oldObject, budget).problems.some(isError))
     return { problems: [...rollback, ...found.map(asWarning)] };
   const problems = [...found, ...rollback, ...droppedFields(object, oldObject)];
-  // Typha knows an object by its stored name, which may differ from the name in Calico's metadata annotation.
-  return { problems, demand: item && !problems.some(isError) ? demandOf({ ...item, name }) : undefined };
+  return { problems, demand: item && !problems.some(isError) ? demandOf(item) : undefined };
 }
 
 function contentOf({ metadata: _metadata, status: _status, ...content }: Submitted): JsonObject {

@@ -9,7 +9,7 @@ import {
   type Resource,
 } from "@bulrush/model";
 import type { Item } from "../../../api/driver.ts";
-import { readCrd } from "../../../manifest/crd-codec.ts";
+import { readStored } from "../../../manifest/crd-codec.ts";
 import type { Source } from "./source.ts";
 import { withoutNulls } from "../../../api/without-nulls.ts";
 
@@ -53,7 +53,7 @@ export function readObject(raw: unknown, source: Source, options: ConversionOpti
     return { type: "malformed", message: `Object is missing a resourceVersion: ${formatName(name)}`, revision: "" };
   if (typeof name !== "string" || name === "" || (source.namespaced && typeof namespace !== "string"))
     return { type: "malformed", message: `Object is missing a name or namespace: ${formatName(name)}`, revision };
-  const converted = convert(raw, metadata, name, source, options);
+  const converted = convert(raw, metadata, source, options);
   if (converted === undefined) return { type: "hidden", revision };
   return { type: "item", item: { ...converted, revision } };
 }
@@ -61,7 +61,6 @@ export function readObject(raw: unknown, source: Source, options: ConversionOpti
 function convert(
   raw: JsonObject,
   metadata: JsonObject,
-  name: string,
   source: Source,
   options: ConversionOptions,
 ): ConvertedItem | undefined {
@@ -74,11 +73,8 @@ function convert(
   const resource = withoutNulls({ ...raw, metadata: withoutNulls(usedMetadata) });
   const issue = plainDataIssue(resource, MAX_RESOURCE_NESTING);
   const sanitized = issue === undefined ? resource : { ...resource, spec: {}, status: undefined };
-  const item = toItem(applyDefaults(readCrd(sanitized as unknown as Resource)), options);
-  if (item === undefined) return undefined;
-  // Key the item by its stored name, because a policy's original name may not be unique.
-  if (issue === undefined) return { ...item, name };
-  return { ...item, name, value: undefined, issues: [errorAt(issue.path, issue.message)] };
+  const item = toItem(applyDefaults(readStored(sanitized as unknown as Resource)), options);
+  return item && issue ? { ...item, value: undefined, issues: [errorAt(issue.path, issue.message)] } : item;
 }
 
 function formatName(name: unknown): string {

@@ -303,7 +303,7 @@ export function driverCompliance(
       assert.deepEqual(items.map(nameOf), ["default.web"]);
       const { metadata, spec, apiVersion } = items[0]?.value ?? { metadata: { name: "" } };
       assert.equal(apiVersion, "projectcalico.org/v3");
-      assert.deepEqual([metadata.name, metadata.labels], ["web", { own: "yes" }]);
+      assert.deepEqual([metadata.name, metadata.labels], ["default.web", { own: "yes" }]);
       assert.deepEqual((spec as { readonly types: unknown }).types, ["Ingress", "Egress"]);
       await server.remove(stored);
     });
