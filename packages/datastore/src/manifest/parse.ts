@@ -108,7 +108,7 @@ function* objectsOf(object: ManifestObject, listItems: ListItems, isItem = false
 export function readObject(
   { value: written, position, lineOf }: ManifestObject,
   namespace?: string,
-  decode = readCrd,
+  decode: typeof readCrd = readCrd,
 ): ParsedManifest {
   const value = namespace === undefined ? written : withNamespace(written, namespace);
   const issues = validateEnvelope(value);
