@@ -194,7 +194,10 @@ test("of several definitions, the last wins with a warning, and all are validate
   assert.deepEqual([same.notes, same.problems], [[], []]);
   const oneFile = await load(policy(), invalid);
   assert.match(JSON.stringify(oneFile.resources), /Sideways/);
-  assert.deepEqual([oneFile.alternatives, oneFile.problems.map(({ code }) => code)], [[], ["duplicate-definition"]]);
+  assert.deepEqual(
+    [oneFile.alternatives.length, oneFile.problems.map(({ code }) => code)],
+    [1, ["duplicate-definition"]],
+  );
 });
 
 test("a maze of links to directories is read once", async () => {
