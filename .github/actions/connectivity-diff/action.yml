@@ -7,6 +7,15 @@ inputs:
   namespace:
     description: The namespace of objects that name none.
     default: default
+  render:
+    description: A shell command that prints the manifests. It runs before and after the change, without credentials.
+    default: ""
+  render-each:
+    description: A glob. The command in `render` runs once for each matching path, which it gets as $1.
+    default: ""
+  strict:
+    description: If true, a change to something that is not rendered makes the comparison incomplete.
+    default: "false"
   flows:
     description: A file with the output of `bulrushctl flows -o json`. A relative path is read from the base branch.
     default: ""
@@ -22,20 +31,33 @@ inputs:
 outputs:
   result:
     description: One of unchanged, changed, broken, incomplete and error.
-    value: ${{ steps.diff.outputs.result }}
+    value: ${{ steps.report.outputs.result }}
 runs:
   using: composite
   steps:
-    - id: diff
+    # Values reach the script only through the environment, so the shell never parses them.
+    # A renderer can be made to read /proc/PID/environ. This step therefore has no token, and `exec` leaves no parent
+    # with the job's variables.
+    - id: compare
       shell: bash
-      # Values reach the script only through the environment, so the shell never parses them.
-      run: bash "$GITHUB_ACTION_PATH/comment.sh"
+      run: exec "$BASH" "$GITHUB_ACTION_PATH/step.sh" compare
       env:
         INPUT_PATH: ${{ inputs.path }}
         INPUT_NAMESPACE: ${{ inputs.namespace }}
+        INPUT_RENDER: ${{ inputs.render }}
+        INPUT_RENDER_EACH: ${{ inputs.render-each }}
+        INPUT_STRICT: ${{ inputs.strict }}
         INPUT_FLOWS: ${{ inputs.flows }}
         INPUT_FAIL_ON: ${{ inputs.fail-on }}
         INPUT_VERSION: ${{ inputs.version }}
         INPUT_DOWNLOAD_URL: ${{ inputs.download-url }}
         ACTION_REPOSITORY: ${{ github.action_repository }}
+    - id: report
+      if: ${{ !cancelled() && steps.compare.outputs.work }}
+      shell: bash
+      run: exec "$BASH" "$GITHUB_ACTION_PATH/step.sh" report
+      env:
+        COMPARISON: ${{ steps.compare.outputs.work }}
+        INPUT_FAIL_ON: ${{ inputs.fail-on }}
+        INPUT_STRICT: ${{ inputs.strict }}
         GITHUB_TOKEN: ${{ github.token }}

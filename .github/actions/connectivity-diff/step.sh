@@ -1,11 +1,16 @@
 #!/usr/bin/env bash
-# Compares a pull request's merge commit with its base, and writes the report to the job summary and to one comment.
+# `step.sh compare` compares a pull request's merge commit with its base. `step.sh report` then writes the report to the
+# job summary and to one comment. Only the second has the token, and only the first runs programs on the author's files.
 # action.yml describes the inputs. Needs git, curl and jq. Must run on macOS's Bash 3.2.
 set -euo pipefail
 
-# bulrushctl reads the author's files, so it must not inherit the token.
-token=$GITHUB_TOKEN
-unset GITHUB_TOKEN
+# The author could add a program to a directory of PATH that is relative or in the checkout.
+IFS=: read -ra directories <<<"$PATH"
+trusted=
+for directory in "${directories[@]}"; do
+  [[ $directory != /* || $directory/ = "$GITHUB_WORKSPACE"/* ]] || trusted+=:$directory
+done
+PATH=${trusted#:}
 
 fail() {
   echo "::error::$*"
@@ -49,8 +54,26 @@ extract() {
   git -C "$2" remote add origin "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
 }
 
-# Writes the report to $work/report, and exits with bulrushctl's exit code.
+# Refuses a render command that could expose the checkout's credentials, or that would run the author's code.
+check_render() {
+  # Helm follows links, and Flux reads any path that a kustomization names.
+  if git config --local --includes --get-regexp '^(http\..*extraheader|core\.sshcommand)$' >/dev/null; then
+    fail "The render command could read the checkout's credentials. Run actions/checkout with persist-credentials: false."
+  fi
+  local word
+  while read -r word; do
+    if [ -f "$base/$word" ] && [[ $word = *.sh || $(head -c 2 "$base/$word") = '#!' ]] && ! cmp -s {"$base","$head"}/"$word"; then
+      fail "The render command names the script $word, which the pull request changes. Run the base branch's copy."
+    fi
+  done < <(grep -oE '[[:alnum:]_./-]+' <<<"$INPUT_RENDER")
+}
+
+# Writes the report to $work/report and bulrushctl's exit code to $work/code. Does not return.
 compare() {
+  work=$(mktemp -d "$RUNNER_TEMP/bulrush.XXXXXXXX")
+  echo "work=$work" >>"$GITHUB_OUTPUT"
+  # Steps with different inputs keep separate comments.
+  echo "$INPUT_NAMESPACE $INPUT_PATH$INPUT_RENDER$INPUT_RENDER_EACH" | git hash-object --stdin >"$work/id"
   # A checkout of anything else could hide the change.
   if [ "$(git rev-parse --quiet --verify 'HEAD^2')" != "$(event head.sha)" ]; then
     fail "HEAD is not the pull request's merge commit with its parents. Run actions/checkout with fetch-depth: 2 and no ref."
@@ -78,25 +101,28 @@ compare() {
     # The author could remove a connection from the pull request's copy.
     *) args+=("--flows=$base/$INPUT_FLOWS") ;;
   esac
-  git diff-tree -r 'HEAD^1' HEAD -- "${paths[@]}" >"$work/changes"
-  if grep -qE '^:([0-9]+ )?160000 ' "$work/changes"; then
-    fail "The change updates a submodule, whose manifests cannot be compared. Review them by hand."
-  fi
+  [ -z "$INPUT_RENDER" ] || check_render
+  [ -z "$INPUT_RENDER" ] || args+=("--render=$INPUT_RENDER")
+  [ -z "$INPUT_RENDER_EACH" ] || args+=("--render-each=$INPUT_RENDER_EACH")
+  [ "$INPUT_STRICT" = false ] || args+=(--strict)
+  git diff-tree -r 'HEAD^1' HEAD -- "${paths[@]}" | sed -nE '/^:([0-9]+ )?160000 /p' | cut -f 2 >"$work/submodules"
 
+  # `unset` would leave the job's variables in /proc/PID/environ, so replace the process.
   # The messages quote the author's files, which the runner must not take for workflow commands.
-  local resume code=0
-  resume=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
-  echo "::stop-commands::$resume"
-  (cd "$head" && "$work/ctl/bin/bulrushctl" diff --prune "${args[@]}" --namespace="$INPUT_NAMESPACE" -o markdown \
-    >"$work/report") 2>&1 || code=$?
-  echo "::$resume::"
-  exit $code
+  cd "$head"
+  # shellcheck disable=SC2016
+  exec env -i PATH="$PATH" HOME="$HOME" TMPDIR="$work" /bin/sh -c '
+    resume=$(od -An -N16 -tx1 /dev/urandom | tr -d " \n")
+    echo "::stop-commands::$resume"
+    "$@" 2>&1 >"$TMPDIR/report"
+    echo $? >"$TMPDIR/code"
+    echo "::$resume::"' sh "$work/ctl/bin/bulrushctl" diff --prune "${args[@]}" --namespace="$INPUT_NAMESPACE" -o markdown
 }
 
 # api METHOD PATH [CURL_OPTION...] writes the response to $work/response, and prints the HTTP status.
 api() {
   curl --silent --show-error --max-time 60 --request "$1" --output "$work/response" --write-out '%{http_code}' \
-    --header @<(echo "Authorization: Bearer $token") --header 'Accept: application/vnd.github+json' \
+    --header @<(echo "Authorization: Bearer $GITHUB_TOKEN") --header 'Accept: application/vnd.github+json' \
     --header 'Content-Type: application/json' "${@:3}" "$GITHUB_API_URL/repos/$GITHUB_REPOSITORY/issues/$2" || true
 }
 
@@ -111,12 +137,11 @@ refused() {
   finish
 }
 
-# Updates this action's comment, or creates it unless nothing changes.
+# Updates this action's comment, or creates it if there is a change or a note.
 comment() {
   local number marker page status id=
   number=$(event number)
-  # Steps with different inputs keep separate comments.
-  marker="<!-- bulrush-connectivity-diff $(echo "$INPUT_NAMESPACE $INPUT_PATH" | git hash-object --stdin) -->"
+  marker="<!-- bulrush-connectivity-diff $(cat "$work/id") -->"
   for page in {1..50}; do
     status=$(api GET "$number/comments?per_page=100&page=$page")
     [ "$status" = 200 ] || refused "$status"
@@ -125,7 +150,7 @@ comment() {
       'first(.[] | select(.user.login == "github-actions[bot]" and (.body | startswith($marker))) | .id)' "$work/response")
     if [ -n "$id" ] || [ "$(jq length "$work/response")" -lt 100 ]; then break; fi
   done
-  if [ -z "$id" ] && [ "$result" = unchanged ]; then return; fi
+  if [ -z "$id" ] && [ "$result" = unchanged ] && ! grep -q '^\*\*Not rendered' "$work/report"; then return; fi
   jq --raw-input --slurp --arg marker "$marker" '{body: ($marker + "\n" + .)}' "$work/report" >"$work/request"
   if [ -n "$id" ]; then
     status=$(api PATCH "comments/$id" --data-binary "@$work/request")
@@ -149,33 +174,35 @@ case $INPUT_FAIL_ON in
   error) failing=error ;;
   *) fail "The input fail-on must be changed, broken, incomplete or error." ;;
 esac
-work=$(mktemp -d "$RUNNER_TEMP/bulrush.XXXXXXXX")
-trap 'rm -rf "$work"' EXIT
+[[ $INPUT_STRICT = true || $INPUT_STRICT = false ]] || fail "The input strict must be true or false."
+[ "$1" = report ] || compare
 
-# Testing the subshell's status with || would turn off -e inside it.
-set +e
-(
-  set -e
-  compare
-)
-code=$?
-set -e
+work=$COMPARISON
+trap 'rm -rf "$work"' EXIT
+code=$(cat "$work/code" 2>/dev/null || echo 3)
+# bulrushctl sees a submodule as an empty directory.
+if [ -s "$work/report" ] && [ -s "$work/submodules" ]; then
+  title="**Not rendered"
+  [ "$INPUT_STRICT" = false ] || title="> **The comparison is incomplete"
+  names=$(head -c 1000 "$work/submodules" | tr -c 'A-Za-z0-9._/\n-' '?' | paste -sd ' ' -)
+  printf '\n%s:** the change updates a submodule: %s\n' "$title" "\`$names\`" >>"$work/report"
+fi
 
 # diff exits with 1 if it found a change, even if the comparison is incomplete, and with 2 on errors too.
-if [ $code -gt 2 ] || [ ! -s "$work/report" ]; then
+if [ "$code" -gt 2 ] || [ ! -s "$work/report" ]; then
   result=error
   # Replace the previous report, which no longer describes the pull request.
   printf '### Network connectivity: unknown\n\nThe comparison failed. The log of the run has the reason.\n' >"$work/report"
-elif [ $code = 2 ] || grep -q '^> \*\*The comparison is incomplete' "$work/report"; then
+elif [ "$code" = 2 ] || grep -q '^> \*\*The comparison is incomplete' "$work/report"; then
   result=incomplete
 elif grep -qE '^\*\*This change breaks ([1-9]|.*may break)' "$work/report"; then
   result=broken
-elif [ $code = 1 ]; then
+elif [ "$code" = 1 ]; then
   result=changed
 else
   result=unchanged
 fi
-# bulrushctl limits the report to 60,000 bytes, which leaves room for this line in a comment of 65,536 characters.
+# bulrushctl limits the report to 60,000 bytes, which leaves room for these lines in a comment of 65,536 characters.
 printf '\nFor commit %s, from [this run](%s).\n' "$(event head.sha)" \
   "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/actions/runs/$GITHUB_RUN_ID" >>"$work/report"
 echo "result=$result" >>"$GITHUB_OUTPUT"
