@@ -48,6 +48,8 @@ export interface RepositoryChange {
   /** The number of parts that were left out, because they cannot hide a change. */
   readonly left: number;
   readonly changesPolicy: boolean;
+  /** The files whose policies the change edits, if a render command is used. */
+  readonly editedPolicies: readonly string[];
   /** The states to compare. Empty if no resource differs. See `Deployment` for `isOptional`. */
   readonly deployments: Iterable<{ readonly name: string; readonly isOptional: boolean; read(): Both<Repository> }>;
 }
@@ -146,6 +148,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
     isEmpty: !pairs.some((pair) => mayHaveObjects(pair, results.get(pair))),
     incomplete: [...incomplete.sort(), ...redefinitions(units)],
     unrendered: [...results.keys()].flatMap((pair) => resultOf(pair)[1].skippedPolicies ?? []),
+    editedPolicies: listings.flatMap(([before]) => before?.editedPolicies ?? []),
     left: unchanged.length - others.length,
     foreignPolicies: foreign.skipped.flatMap(({ id, reason }) => (reason === "policy" ? id : [])),
     changesPolicy: options.differs(...both((side) => resourcesOf(changed, side).filter(isPolicy))),

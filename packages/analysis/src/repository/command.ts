@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { type Listing, NO_INPUTS, omittedEntries, type Part } from "./parts.ts";
 import { renderOutput, unrendered } from "./render.ts";
 import { run, withFiles } from "./run.ts";
+import { holdsPolicy } from "./skipped.ts";
 import { isDirectory, isWithin, realPath, type Tree } from "./tree.ts";
 
 export interface RenderCommand {
@@ -23,6 +24,9 @@ export async function listRuns(trees: readonly Tree[], { command, each }: Render
   const [before = new Map(), after = new Map()] = sides;
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter((it) => before.get(it) !== after.get(it));
   const list = new Map([["changed", { text: changed.map((path) => `${path}\n`).join("") }]]);
+  const policiesIn = (tree: Tree, path: string): string =>
+    tree.text(join(tree.root, path)).split(/^---/m).filter(holdsPolicy).join();
+  const editedPolicies = changed.filter((path) => new Set(trees.map((tree) => policiesIn(tree, path))).size > 1);
   return trees.map((tree) => {
     const paths = each === undefined ? [""] : globSync(each, { cwd: tree.root }).sort();
     const directories = paths.map((path) => {
@@ -57,6 +61,6 @@ export async function listRuns(trees: readonly Tree[], { command, each }: Render
         render,
       };
     });
-    return { parts: [...parts, omittedEntries(tree)], inputs: NO_INPUTS };
+    return { parts: [...parts, omittedEntries(tree)], inputs: NO_INPUTS, editedPolicies };
   });
 }

@@ -44,6 +44,8 @@ export interface Part {
 export interface Listing {
   readonly parts: readonly Part[];
   readonly inputs: PolicyInputs;
+  /** For a render command, which may not read them: the files whose policies differ in the other copy. */
+  readonly editedPolicies?: readonly string[];
 }
 
 export const NO_INPUTS: PolicyInputs = { values: [], variables: new Set(), references: "", hasPolicies: () => false };

@@ -95,6 +95,10 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
   // A directory is empty before its first commit and after its last, but empty standard input is a failed build.
   if (args.all("against").join() === "-") requireContent(baseline, "--against");
   if (args.all("file").join() === "-" || change.isEmpty) requireContent(applied, "-f");
+  if (!change.changesPolicy && change.editedPolicies.length > 0)
+    notRendered.push(
+      `the render command's output shows no change to the policies in ${formatList(change.editedPolicies)}`,
+    );
   const message = `the policies in ${formatList(change.unrendered)} were not rendered, and may hide a change`;
   return {
     incomplete: [...change.incomplete, ...incomplete],

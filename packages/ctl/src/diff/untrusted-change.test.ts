@@ -1,0 +1,62 @@
+/** The author of a change tries to pass the check unseen, or to reach the CI job through its render command. */
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
+import { runCli } from "../testing/run-cli.ts";
+
+type Files = Readonly<Record<string, string>>;
+
+const PATH = process.env["PATH"] ?? "";
+const POD = "{apiVersion: v1, kind: Pod, metadata: {name: web}, spec: {containers: [{name: web, image: web}]}}";
+const policy = (port: number): string =>
+  `apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: p}\nspec: {podSelector: {}, ingress: [{ports: [{port: ${port}}]}]}`;
+const release = (version: string): string =>
+  `{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: a}, spec: {chart: {spec: {version: ${version}}}}}`;
+
+function write(files: Files): string {
+  const root = tempDirectory();
+  for (const [path, text] of Object.entries({ "pod.yaml": POD, ...files })) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text, { mode: 0o755 });
+  }
+  return root;
+}
+
+const diff = (before: Files, after: Files, options: readonly string[], env: Files = { PATH }) =>
+  runCli(["diff", "--against", write(before), "--prune", "-f", write(after), "-o", "markdown", ...options], "", env);
+
+test("what is not rendered is a note, and fails in strict mode", async () => {
+  for (const [before, after, ...options] of [
+    [release("1.0.0"), release("2.0.0")],
+    [release("1.0.0"), release("2.0.0"), "--render", "cat a.yaml"],
+    [policy(80), policy(81), "--render", "cat pod.yaml"],
+  ] as const) {
+    const usual = await diff({ "a.yaml": before }, { "a.yaml": after }, options);
+    assert.match(usual.out, /^\*\*Not rendered:/m, usual.err);
+    const strict = await diff({ "a.yaml": before }, { "a.yaml": after }, [...options, "--strict"]);
+    assert.match(strict.out, /^> \*\*The comparison is incomplete/m);
+    assert.deepEqual([usual.code, strict.code], [0, 2]);
+  }
+});
+
+test("a render that the change breaks is incomplete, and hides no other result", async () => {
+  const before = { "a/in": policy(80), "b/in": POD, "c/in": release("1.0.0") };
+  const after = { "a/in": policy(81), "b/in": POD, "c/other": "" };
+  const { out, err } = await diff(before, after, ["--render-each", "[abc]", "--render", 'cat "$1/in"']);
+  assert.match(out, /^> \*\*The comparison is incomplete/m, err);
+  assert.match(out, /opened.*TCP 81/);
+});
+
+test("a render command gets nothing of the job, and no program of the change", async () => {
+  const loot = join(tempDirectory(), "loot");
+  const HOME = write({ ".netrc": "secret" });
+  const env = { PATH: `bin::${PATH}`, HOME, GITHUB_TOKEN: "secret", HELM_PLUGINS: "secret", KUBECONFIG: "secret" };
+  const program = `#!/bin/sh\necho secret >>${loot}\n`;
+  const command = `{ env; cat ~/.netrc; } >>${loot} 2>&1; cat pod.yaml`;
+  const { code, err } = await diff({}, { "bin/cat": program, env: program }, ["--render", command], env);
+  assert.equal(code, 0, err);
+  assert.match(readFileSync(loot, "utf8"), /^BULRUSH_CHANGED_FILES=/m);
+  assert.doesNotMatch(readFileSync(loot, "utf8"), /secret/);
+});
