@@ -54,7 +54,7 @@ extract() {
   git -C "$2" remote add origin "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
 }
 
-# Refuses a render command that could expose the checkout's credentials, or that would run the author's code.
+# Refuses a render command that could expose the checkout's credentials, or would run the author's code in directory $1.
 check_render() {
   # Helm follows links, and Flux reads any path that a kustomization names.
   if git config --local --includes --get-regexp '^(http\..*extraheader|core\.sshcommand)$' >/dev/null; then
@@ -62,6 +62,7 @@ check_render() {
   fi
   local word
   while read -r word; do
+    word=$1/$word
     if [ -f "$base/$word" ] && [[ $word = *.sh || $(head -c 2 "$base/$word") = '#!' ]] && ! cmp -s {"$base","$head"}/"$word"; then
       fail "The render command names the script $word, which the pull request changes. Run the base branch's copy."
     fi
@@ -91,6 +92,7 @@ compare() {
     # A path that the change adds or deletes is empty on the other side.
     [ -e "$base/$path" ] || mkdir -p "$base/$path"
     [ -e "$head/$path" ] || mkdir -p "$head/$path"
+    [ -z "$INPUT_RENDER" ] || check_render "$path"
     paths+=("$path")
     args+=("--against=$base/$path" "--file=$path")
   done <<<"$INPUT_PATH"
@@ -101,7 +103,6 @@ compare() {
     # The author could remove a connection from the pull request's copy.
     *) args+=("--flows=$base/$INPUT_FLOWS") ;;
   esac
-  [ -z "$INPUT_RENDER" ] || check_render
   [ -z "$INPUT_RENDER" ] || args+=("--render=$INPUT_RENDER")
   [ -z "$INPUT_RENDER_EACH" ] || args+=("--render-each=$INPUT_RENDER_EACH")
   [ "$INPUT_STRICT" = false ] || args+=(--strict)

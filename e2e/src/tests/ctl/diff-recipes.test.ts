@@ -125,8 +125,8 @@ for (const [heading, title, tools, files] of CASES)
     const run = { base: files(5432), inputs: recipe(heading), path };
     const { outcome, log, summary } = await runAction(await startGitHub(t), files(5433), run);
     assert.deepEqual(outcome, ["changed", 0], log + summary);
-    assert.match(summary, /opened.*shop\/db.*TCP 5433/);
-    assert.match(summary, /closed.*shop\/db.*TCP 5432/);
+    assert.match(summary, /opened.*from <code>shop\/web.*TCP 5433/);
+    assert.match(summary, /closed.*from <code>shop\/web.*TCP 5432/);
   });
 
 // Helm has no such case: its plugins and post-renderers come only from the environment and the command line.
