@@ -28,7 +28,8 @@ export function chooseDefinitions(
       const { resource, source, workload } = entry;
       const isSame = sameValue(resource, chosen.entry.resource);
       // Even within one directory, a deployer may apply the files in another order.
-      if (input === chosen.input && !(isSameDeployment && isSame)) alternatives.push(entry);
+      if (input === chosen.input && isSameDeployment && !isSame) alternatives.push({ ...entry, isReplaced: true });
+      if (input === chosen.input && !isSameDeployment) alternatives.push(entry);
       if (isSame) continue;
       const found = validateResource(resource).map((it) => problemOf(resourceIdOf(resource), it, source, "ignored"));
       if (input === chosen.input) found.push(replacedProblem(entry, chosen.entry));

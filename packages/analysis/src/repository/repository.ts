@@ -24,6 +24,8 @@ export interface RepositoryResource extends ManifestResource {
   readonly workload?: Workload;
   /** Names the build that produced it. Absent if it is read directly from a file. */
   readonly origin?: string;
+  /** Set on one of the `alternatives` if its own deployment has a different, later definition. */
+  readonly isReplaced?: true;
   /** Set on a Pod whose address is assumed. */
   readonly hasAssumedAddress?: true;
   /** Set on a Namespace, ServiceAccount, Node or EndpointSlice that no manifest defines. `source` is its first reference. */

@@ -212,6 +212,7 @@ const CASES: readonly Case[] = [
     2,
     /defined again/,
   ],
+  ["a new Service beside an old duplicate", [stored("a", "Allow"), stored("a", "Deny")], [], [service()], 0],
   ["automatic host endpoints", BLUE, [], [AUTOMATIC], 2, /hostEndpoint\.autoCreate/],
   [
     "a deleted interface prefix",

@@ -107,9 +107,12 @@ function mergedDeployments(change: ChangeInputs, isIncomplete: boolean): string[
       `the policies in ${unread} were skipped: pass the output of helm template or kustomize build instead`,
     );
   const alternatives = new Set(inputs.flatMap((input) => input.alternatives));
-  const isCopy = ({ resource }: RepositoryResource): boolean =>
-    resource.kind === "Pod" || policyKeyOf(resource) !== undefined;
-  const unused = definitions.find((entry) => alternatives.has(entry)) ?? [...alternatives].find(isCopy);
+  const isCopy = ({ resource, isReplaced }: RepositoryResource): boolean =>
+    !isReplaced && (resource.kind === "Pod" || policyKeyOf(resource) !== undefined);
+  const edited = new Set(definitions.map(subjectOf));
+  const unused =
+    definitions.find((entry) => alternatives.has(entry)) ??
+    [...alternatives].find((entry) => isCopy(entry) || (entry.isReplaced && edited.has(subjectOf(entry))));
   if (unused !== undefined) {
     const { resources } = applied.alternatives.includes(unused) ? applied : baseline;
     const later = resources.find((entry) => subjectOf(entry) === subjectOf(unused));
