@@ -87,50 +87,16 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     ]);
   });
 
-  /** Returns a tree with a base and one deployer. */
-  function withDeployer(apiVersion: string, kind: string, spec: object, overlays = {}): string {
-    const root = withOverlays(overlays);
-    writeFileSync(join(root, "deployer.yaml"), JSON.stringify({ apiVersion, kind, metadata: { name: "d" }, spec }));
-    return root;
-  }
-
-  function withFlux(spec: object, overlays = {}): string {
-    const sourceRef = { kind: "GitRepository", name: "flux-system" };
-    return withDeployer("kustomize.toolkit.fluxcd.io/v1", "Kustomization", { sourceRef, ...spec }, overlays);
-  }
-
-  test("a Flux Kustomization edits the kustomization, and may include a file of another directory", async () => {
-    const patches = [
-      { target: { kind: "StatefulSet" }, patch: "{$patch: delete, kind: StatefulSet, metadata: {name: _}}" },
-    ];
-    const root = withFlux(
-      { path: "./prod", targetNamespace: "shop", namePrefix: "flux-", components: ["../extra"], patches },
-      {
-        prod: "{namespace: prod, namePrefix: prod-, resources: [../base/cache.yaml]}",
-        extra: "{kind: Component, apiVersion: kustomize.config.k8s.io/v1alpha1, resources: [../base/deny-all.yaml]}",
-      },
-    );
+  test("a kustomization is built without its remote parts, and may include a file of another directory", async () => {
+    const remote = { resources: ["https://example.com/a.yaml", "../base/deny-all.yaml"], helmCharts: [{ name: "c" }] };
+    const patches = [{ patch: "{apiVersion: apps/v1, kind: Deployment, metadata: {name: remote}}" }];
+    const root = withOverlays({ prod: JSON.stringify({ namespace: "shop", ...remote, patches }) });
     rmSync(join(root, "base/kustomization.yaml"));
-    assert.deepEqual(await validated(root), ["NetworkPolicy shop/flux-deny-all base/deny-all.yaml"]);
+    rmSync(join(root, "base/cache.yaml"));
+    assert.deepEqual(await validated(root), ["NetworkPolicy shop/deny-all base/deny-all.yaml"]);
   });
 
-  test("Flux generates a kustomization that includes the nested ones", async () => {
-    assert.deepEqual(await validated(withFlux({ path: "./", targetNamespace: "shop" })), [
-      "StatefulSet shop/cache ",
-      "NetworkPolicy shop/deny-all base/deny-all.yaml",
-    ]);
-  });
-
-  test("an Application passes its options to Kustomize", async () => {
-    const source = { repoURL: "https://example.com/r", path: "base", kustomize: { namespace: "a", nameSuffix: "-x" } };
-    const root = withDeployer("argoproj.io/v1alpha1", "Application", { source, destination: { namespace: "b" } });
-    assert.deepEqual(await validated(root), [
-      "StatefulSet a/cache-x base/kustomization.yaml",
-      "NetworkPolicy a/deny-all-x base/deny-all.yaml",
-    ]);
-  });
-
-  test("a Flux build cannot read a file outside the repository", async () => {
+  test("a build cannot read a file outside the repository", async () => {
     const outside = join(EXAMPLE, "overlay/deny-all.yaml");
     const upward = "../".repeat(20) + outside;
     const plugin = { apiVersion: "builtin", kind: "ConfigMapGenerator", metadata: { name: "c" }, files: [upward] };
@@ -141,18 +107,57 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
       { configMapGenerator: [{ name: "c", files: [`key=${upward}`] }] },
       { generators: [JSON.stringify(plugin)] },
     ]) {
-      const root = withFlux({ path: "prod" }, { prod: JSON.stringify(fields) });
+      const root = withOverlays({ prod: JSON.stringify(fields) });
       symlinkSync(outside, join(root, "prod/link.yaml"));
-      const { resources, skipped } = await readRepository([join(root, "deployer.yaml")], { env });
-      assert.deepEqual([resources, skipped[0]?.reason], [[], "external"], JSON.stringify(fields));
+      const { resources, skipped } = await readRepository([join(root, "prod")], { env });
+      assert.deepEqual([resources, skipped[0]?.reason], [[], "failed"], JSON.stringify(fields));
     }
   });
 
-  test("a failed build is an error with Kustomize's reason", async () => {
+  const POLICY =
+    "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p}, spec: {podSelector: {}, ingress: [{ports: [{port: PORT}]}]}}";
+  const FILES = {
+    "policies/kustomization.yaml": "resources: [p.yaml]",
+    "policies/p.yaml": POLICY.replace("PORT", "80"),
+    "dev/kustomization.yaml": "{namespace: shop, resources: [../base, ../policies]}",
+    "prod/kustomization.yaml": "{namespace: shop, resources: [../base, ../policies]}",
+    "chart/Chart.yaml":
+      "{apiVersion: v2, name: c, version: 1.0.0, dependencies: [{name: lib, version: 1.0.0, repository: 'file://../lib'}, {name: db, version: 1.0.0, repository: 'oci://example.com'}]}",
+    "chart/values.yaml": "{port: 80, isolate: false}",
+    "chart/values-prod.yaml": "isolate: true",
+    "chart/templates/p.yaml": `{{ if .Values.isolate }}\n${POLICY.replace("PORT", '{{ include "port" . }} ')}\n{{ end }}`,
+    "chart/templates/c.yaml": `{apiVersion: v1, kind: Pod, metadata: {name: "p-{{ randAlpha 5 }}", annotations: {a: '{{ required "Set it" .Values.host }}'}}, spec: {}}`,
+    "lib/Chart.yaml": "{apiVersion: v2, name: lib, version: 1.0.0, type: library}",
+    "lib/templates/_port.tpl": '{{ define "port" }}{{ .Values.port }}{{ end }}',
+  };
+  for (const [title, path, from, to, code, output] of [
+    ["an overlay drops a base", "prod/kustomization.yaml", ", ../policies", "", 1, /allow -> deny.*TCP 80/],
+    ["an overlay breaks", "prod/kustomization.yaml", "../policies", "absent", 2, /^no flow.*\n.*no longer renders/],
+    ["an environment's values change", "chart/values-prod.yaml", "true", "false", 1, /deny -> allow/],
+    ["a local dependency changes", "lib/templates/_port.tpl", "{{ .Values.port }}", "81", 1, /TCP 81/],
+    ["a remote dependency changes", "chart/Chart.yaml", "db, version: 1", "db, version: 2", 0, /not rendered/],
+    ["a chart breaks", "chart/templates/p.yaml", "{{ end }}", "", 2, /^no flow.*\n.*no longer renders/],
+  ] as const)
+    test(`diff exits with ${code} if ${title}`, async () => {
+      const [before = "", after = ""] = [FILES, { ...FILES, [path]: FILES[path].replace(from, to) }].map((files) => {
+        const root = withOverlays({});
+        for (const [name, text] of Object.entries(files)) {
+          mkdirSync(dirname(join(root, name)), { recursive: true });
+          writeFileSync(join(root, name), text);
+        }
+        return root;
+      });
+      const result = await runCli(["diff", "--against", before, "--prune", "-f", after], "", env);
+      assert.match(result.out, output, result.out + result.err);
+      assert.equal(result.out.includes("incomplete"), code === 2, result.out);
+      assert.equal(result.code, code);
+    });
+
+  test("a failed build is an error with its reason", async () => {
     const root = withOverlays({ dev: "resources: [../base, absent.yaml]" });
     const { code, err } = await runCli(["validate", "-f", root], "", env);
     assert.equal(code, 1);
-    assert.match(err, /^error: \S+dev\/kustomization\.yaml: .* failed: .*absent\.yaml/m);
+    assert.match(err, /^error: \S+dev\/kustomization\.yaml: .*absent\.yaml/m);
   });
 
   test("a repository cannot run a command through a plugin or a remote base", async () => {
@@ -167,10 +172,10 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     });
     const { err } = await runCli(["validate", "-f", root], "", env);
     assert.equal(existsSync(marker), false);
-    assert.match(err, /^note: Skipped builds that need remote.*remote\. [^]*^error: \S+plugin\/kustomization\.yaml: /m);
+    assert.match(err, /^note: Skipped remote bases.*plugin.*remote\. /m);
   });
 
-  test("diff compares a changed kustomization, and is incomplete if one that it did not build changes", async () => {
+  test("diff compares a changed kustomization, and names one that it did not build", async () => {
     const tree = (own: string, prod: string): string => {
       const root = withOverlays({ prod: `{namespace: ${prod}, resources: [../base]}` });
       writeFileSync(join(root, "kustomization.yaml"), `{commonAnnotations: {note: ${own}}, resources: [base]}`);
@@ -179,8 +184,8 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     const diff = (root: string) => runCli(["diff", "--against", tree("a", "a"), "--prune", "-f", root], "", env);
     assert.equal((await diff(tree("b", "a"))).code, 0);
     const { code, out } = await diff(tree("a", "b"));
-    assert.match(out, /incomplete: a change in \S+prod\/kustomization\.yaml/);
-    assert.equal(code, 2);
+    assert.match(out, /not rendered: a change in \S+prod\/kustomization\.yaml/);
+    assert.equal(code, 0);
   });
 
   test("the Kustomize and Helm commands of the how-to guide print the documented output", () => {

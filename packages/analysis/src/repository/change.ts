@@ -4,12 +4,14 @@
  *     list the parts of both → render those that a changed file reaches → does a resource differ?
  *                                        no: done ─┘   yes: render the others once, and choose the deployments
  */
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { compareCodePoints, getOrInsert } from "@bulrush/base";
+import { isDirectory } from "@bulrush/datastore/manifests";
 import pMap from "p-map";
 import { listRuns, type RenderCommand } from "./command.ts";
 import { deploymentsOf, isPolicy, redefinitions, type Unit } from "./deployments.ts";
-import { type Listing, listParts, NO_INPUTS, type Part } from "./parts.ts";
+import { haveSameInputs, type Listing, listParts, NO_INPUTS, type Part } from "./parts.ts";
 import { combineInputs, RENDERING, repositoryOf } from "./read.ts";
 import { type Rendered, unrendered } from "./render.ts";
 import { formatNames, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
@@ -69,8 +71,22 @@ interface Pair {
 export async function readChange(paths: Both<readonly string[]>, options: ChangeOptions): Promise<RepositoryChange> {
   const cache = new Map<string, unknown>();
   const listings: (readonly (Listing | undefined)[])[] = [];
-  for (let i = 0; i < Math.max(paths[0].length, paths[1].length); i++) {
+  const count = Math.max(paths[0].length, paths[1].length);
+  for (let i = 0; i < count; i++) {
     const both = paths.map((side) => side[i]);
+    const [before, after] = await pMap(
+      both,
+      async (path = "-") => path !== "-" && (await isDirectory(path)) && Tree.of(path, i, options, cache),
+    );
+    if (
+      before &&
+      after &&
+      !options.render &&
+      !options.needsState &&
+      count === 1 &&
+      (await haveSameInputs(before, after))
+    )
+      break;
     listings.push(
       await (options.render
         ? listRuns(
@@ -107,9 +123,20 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   const reached = pairs.filter((pair) => !isSame(pair));
   await render(reached);
   const inputs = combineInputs(listings.map((sides) => sides.map((it) => it?.inputs ?? NO_INPUTS)));
+  const touchedPart = (pair: Pair, side: 0 | 1) => {
+    const rendered = resultOf(pair)[side];
+    const [old, next] = both((it) => listings[pair.input]?.[it]?.parts[0]?.tree);
+    // Enabling or disabling a policy is evaluated. Editing or deleting a template that stays disabled is not.
+    const isEdited = (id: string): boolean =>
+      side === 0
+        ? !next || !existsSync(join(next.root, id))
+        : old?.digest(join(old.root, id)) !== next?.digest(join(next.root, id));
+    const skipped = rendered.skipped?.filter(({ reason, id }) => reason !== "disabled" || isEdited(id)) ?? [];
+    return [{ ...rendered, skipped, scope: unitOf(pair) }];
+  };
   const touched = both((side) =>
     repositoryOf(
-      reached.map((it) => [{ ...resultOf(it)[side], scope: unitOf(it) }]),
+      reached.map((pair) => touchedPart(pair, side)),
       inputs,
     ),
   );
@@ -145,7 +172,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   ]);
   return {
     touched,
-    isEmpty: !pairs.some((pair) => mayHaveObjects(pair, results.get(pair))),
+    isEmpty: listings.length > 0 && !pairs.some((pair) => mayHaveObjects(pair, results.get(pair))),
     incomplete: [...incomplete.sort(), ...redefinitions(units)],
     unrendered: [...results.keys()].flatMap((pair) => resultOf(pair)[1].skippedPolicies ?? []),
     editedPolicies: listings.flatMap(([before]) => before?.editedPolicies ?? []),
@@ -173,12 +200,16 @@ function context(pairs: readonly Pair[], edited: readonly RepositoryResource[]):
   );
   if (cost <= MAX_CONTEXT_FILES || scopes.includes(undefined)) return pairs;
   const namespaces = [...new Set(scopes)].map(String);
-  const selects = edited.every(isPolicy)
-    ? CLUSTER_WIDE
-    : new RegExp(`${CLUSTER_WIDE.source}|namespaceSelector|services:`);
+  const selected = edited.filter((it) => !isPolicy(it)).map(({ resource }) => resource);
+  // A policy in another namespace selects a Namespace by its name or its labels.
+  const labels = selected.flatMap(({ kind, metadata }) =>
+    kind === "Namespace" ? Object.keys(metadata.labels ?? {}) : "",
+  );
+  const selects = (text: string): boolean =>
+    /namespaceSelector|services"?:/.test(text) &&
+    labels.some((key) => key !== "kubernetes.io/metadata.name" && text.includes(key));
   const matters = (text: string): boolean =>
-    namespaces.some((it) => text.includes(it)) ||
-    (selects.test(text) && (holdsPolicy(text) || CLUSTER_WIDE.test(text)));
+    namespaces.some((it) => text.includes(it)) || CLUSTER_WIDE.test(text) || (holdsPolicy(text) && selects(text));
   const known = new Map<string, boolean>();
   return pairs.filter(({ part: { tree, files, namespace = "default", environment } }) => {
     if (namespaces.includes(namespace)) return true;

@@ -115,7 +115,11 @@ export function patchesOf(tree: Tree, { file, fields }: Layer): readonly JsonObj
     if (entry["target"]) return { ...entry, patch };
     return tree.documents(patch).map((it) => ({
       patch: JSON.stringify(it),
-      target: { kind: it["kind"], name: stringAt(it, "metadata", "name") },
+      target: {
+        kind: it["kind"],
+        name: stringAt(it, "metadata", "name"),
+        namespace: stringAt(it, "metadata", "namespace"),
+      },
     }));
   });
 }

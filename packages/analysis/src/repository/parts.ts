@@ -58,7 +58,7 @@ export async function listParts(
   cache: Map<string, unknown>,
 ): Promise<Listing> {
   const isFile = path === "-" || !(await isDirectory(path));
-  const tree = new Tree(isFile ? dirname(path) : path, index, options, cache);
+  const tree = Tree.of(isFile ? dirname(path) : path, index, options, cache);
   if (!isFile || isKustomization(path)) return listDirectory(tree);
   const entry = join(tree.root, basename(path));
   const parse = { namespace: options.namespace, isDiscovered: false };
@@ -73,6 +73,31 @@ export async function listParts(
     return rendered ?? { problems, skipped: [{ id: path, path, reason: "unreadable" }] };
   };
   return { parts: [{ type: "file", tree, entry, files: [], id: "-", render }], inputs: NO_INPUTS };
+}
+
+/**
+ * Returns true if two directories have the same manifests, and no renderer can read a file in which they differ. This
+ * is much cheaper than listing their parts, and most changes to a large repository are of this kind.
+ */
+export async function haveSameInputs(before: Tree, after: Tree): Promise<boolean> {
+  const walks = [await before.walk(before.root), await after.walk(after.root)] as const;
+  const hasBuilds = walks[1].files.some((file) => /\/(?:kustomization\.ya?ml|Kustomization|Chart\.yaml)$/.test(file));
+  const isInput = (file: string): boolean =>
+    hasBuilds || hasManifestExtension(file) || TEMPLATE_NAME.test(file) || file.endsWith("ignore");
+  const [old = [], next = []] = walks.map(({ files }) => files.filter(isInput));
+  // Builds and deployers can reach outside a directory that is not the root of its repository.
+  const isClosed = (): boolean =>
+    after.root === after.top ||
+    (!hasBuilds &&
+      basename(after.root) !== "templates" &&
+      !next.some((it) => /GitRepository|repoURL/.test(after.text(it))));
+  if (old.length !== next.length || walks.some(({ links, problems }) => links.length + problems.length > 0))
+    return false;
+  return (
+    old.every((file, i) => before.digest(file) === after.digest(next[i] ?? "")) &&
+    isClosed() &&
+    next.some((it) => after.text(it).includes("apiVersion"))
+  );
 }
 
 /** Returns the part that stands for the entries that listing a tree left out. */

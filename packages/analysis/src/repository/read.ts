@@ -5,7 +5,7 @@ import { chooseDefinitions } from "./choose.ts";
 import { listParts, NO_INPUTS } from "./parts.ts";
 import { type Rendered, unrendered } from "./render.ts";
 import { formatNames, type PolicyInputs, type Repository, type RepositoryOptions } from "./repository.ts";
-import { reasonOf, skipNotes, skipObject } from "./skipped.ts";
+import { holdsPolicy, reasonOf, skipNotes, skipObject } from "./skipped.ts";
 import { digestOf } from "./tree.ts";
 
 export const RENDERING: { readonly concurrency: number } = { concurrency: Math.min(availableParallelism(), 8) };
@@ -66,13 +66,14 @@ export function repositoryOf(
   const chosen = chooseDefinitions(inputs.map((parts) => parts.flatMap(({ resources = [] }) => resources)));
   const parts = inputs.flat();
   const foreign = parts.flatMap((it) => it.foreign ?? []);
-  const sources = new Set([
-    ...parts.flatMap(({ resources = [] }) => resources.map((it) => it.source.file)),
-    ...foreign.map((it) => it.file),
-  ]);
+  /** Returns whether a template yields a policy with the values of some part. */
+  const isEnabled = (path: string): boolean =>
+    parts.some(({ resources = [] }) =>
+      resources.some((it) => it.source.file === path && holdsPolicy(JSON.stringify(it.resource))),
+    ) || foreign.some((it) => it.file === path && holdsPolicy(JSON.stringify(it.value)));
   const skipped = parts.flatMap(({ skipped = [], foreign = [], scope }) =>
     [...skipped, ...foreign.flatMap((it) => skipObject(it, policyInputs))]
-      .filter(({ reason, path }) => reason !== "disabled" || !sources.has(path))
+      .filter(({ reason, path }) => reason !== "disabled" || !isEnabled(path))
       .map(({ policy, ...input }) => {
         const contents = policy?.(policyInputs) ?? [];
         return { ...input, ...(contents.length > 0 && { policyDigest: digestOf(scope, input.id, contents) }) };

@@ -4,7 +4,7 @@ import { type Problem, truncateProblem } from "@bulrush/convert";
 import { failedManifest, hasManifestExtension, mayDefineObjects } from "@bulrush/datastore/manifests";
 import { sameValue } from "@bulrush/model";
 import { type Chart, renderChart } from "./helm.ts";
-import { buildLayers, isPartial, type Layer, patchesOf } from "./kustomize.ts";
+import { buildLayers, isKustomization, isPartial, type Layer, patchesOf } from "./kustomize.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import { type ParseOptions, parseRepositoryFile } from "./parse.ts";
 import type { RepositoryResource, SkipReason } from "./repository.ts";
@@ -81,7 +81,14 @@ export async function renderFile(
     holdsPolicy(text) ||
     rendered.foreign?.some((it) => reasonOf(it) === "policy") ||
     (!isManifest && POLICY_NAME.test(text));
-  if (!isTemplate && !mayBePolicy && !rendered.resources?.length && !rendered.foreign?.some(reasonOf)) return {};
+  if (
+    !isTemplate &&
+    !mayBePolicy &&
+    !isKustomization(file) &&
+    !rendered.resources?.length &&
+    !rendered.foreign?.some(reasonOf)
+  )
+    return {};
   const policy: Skip["policy"] = (inputs) => (mayBePolicy ? [text] : policyValues(tree.documents(text), inputs));
   return { isOther: isTemplate, skipped: [{ ...tree.skip(file, isTemplate ? "template" : "unused"), policy }] };
 }
@@ -207,12 +214,15 @@ export async function renderHelm(
   if (result === undefined || "error" in result)
     return unrendered(tree, path, [...chart.files.values()], result ? "failed" : "chart", result?.error);
   const output = renderOutput(tree, result.output, tree.name(path), options, (text) => {
-    const template = /^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? "";
+    const template = (/^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? "").replace(/(?<=^charts\/)[^/]*/, (alias) => {
+      const dependency = [chart.fields["dependencies"]].flat().find((it) => stringAt(it, "alias") === alias);
+      return stringAt(dependency, "name") ?? alias;
+    });
     return tree.name(chart.files.get(template) ?? join(directory, template));
   });
   // The values of a deployer may enable a policy that these values do not.
   const disabled = [...chart.files].flatMap(([name, file]): Skip[] => {
-    if (!name.startsWith("templates/") || !/\.ya?ml$/.test(name) || !holdsPolicy(tree.text(file))) return [];
+    if (!/^(?:charts\/[^/]*\/)?templates\/(?:.*\/)?[^_/][^/]*$/.test(name) || !holdsPolicy(tree.text(file))) return [];
     return [{ ...tree.skip(file, "disabled"), policy: () => [tree.digest(file)] }];
   });
   const settings = ["values.yaml", values].flatMap((it) => tree.documents(tree.text(chart.files.get(it ?? "") ?? "")));

@@ -176,7 +176,7 @@ test("charts, and Kustomize directories without the tool, are skipped with advic
   });
   const { resources, problems, notes, skippedPolicies } = await loadRepository([root], { env: { PATH: root } });
   assert.deepEqual([resources, problems, skippedPolicies], [[], [], [join(root, "chart"), join(root, "k")]]);
-  assert.match(notes.join("\n"), /^Skipped Kustomize .* Install kustomize.*\nSkipped Helm .* helm template to -f -$/);
+  assert.match(notes.join("\n"), /^Skipped Kustomize .* Install kustomize.*\nSkipped Helm .* Install helm/);
 });
 
 test("of several definitions, the last wins with a warning, and all are validated", async () => {

@@ -1,6 +1,18 @@
 import { hash } from "node:crypto";
-import { existsSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  readSync,
+  realpathSync,
+  statSync,
+} from "node:fs";
+import { basename, dirname, join, relative } from "node:path";
 import { getOrInsert, pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import {
@@ -19,6 +31,9 @@ import { ancestorsOf, type IgnoreTest, ignoreTest, readIgnoreRules } from "./ign
 import { objectAt } from "./object-at.ts";
 import type { RepositoryOptions, SkipReason } from "./repository.ts";
 import type { Skip } from "./skipped.ts";
+
+/** Most files fit into this buffer, and are read with three system calls. */
+const SMALL_FILE = Buffer.alloc(64 * 1024);
 
 /** Returns whether an absolute path is a directory or lies below it. */
 export function isWithin(directory: string, path: string): boolean {
@@ -66,6 +81,8 @@ export class Tree {
   readonly #ignores: IgnoreTest;
   readonly #wasIgnored: IgnoreTest;
   readonly #cache: Map<string, unknown>;
+  readonly #texts = new Map<string, string>();
+  readonly #realPaths = new Map<string, string | undefined>();
   readonly #digests = new Map<string, string>();
 
   /**
@@ -82,6 +99,11 @@ export class Tree {
     this.#excludes = ignoreTest(options.exclude?.join("\n") ?? "");
     this.#ignores = options.ignore?.[index]?.proposed ?? readIgnoreRules(input).ignores;
     this.#wasIgnored = options.ignore?.[index]?.baseline ?? this.#ignores;
+  }
+
+  /** Returns the tree of a directory, which is created once for each cache. */
+  static of(input: string, index: number, options: RepositoryOptions, cache: Map<string, unknown>): Tree {
+    return getOrInsert(cache, `tree ${index} ${input}`, () => new Tree(input, index, options, cache)) as Tree;
   }
 
   /** Computes a value once. `key` must cover everything that the value depends on. */
@@ -101,10 +123,29 @@ export class Tree {
    * renderer must not read it. Without Git the extent of the repository is unknown, so a base or chart may be anywhere.
    */
   resolve(path: string, base: string): string | undefined {
-    const real = realPath(path);
+    const real = this.#realPath(path);
     if (real === undefined || /\/\.git(?:\/|$)/.test(real)) return undefined;
     if (isWithin(this.top ?? this.root, real)) return real;
     return this.top === undefined && real === path && (isWithin(base, real) || isDirectory(real)) ? real : undefined;
+  }
+
+  /** Like {@link realPath}, but examines each directory once. */
+  #realPath(path: string): string | undefined {
+    return getOrInsert(this.#realPaths, path, () => {
+      const parent =
+        isWithin(this.root, dirname(path)) && path.length < 1024 && path !== "/" && this.#realPath(dirname(path));
+      try {
+        if (parent && !lstatSync(path).isSymbolicLink()) return join(parent, basename(path));
+      } catch {
+        return undefined;
+      }
+      return realPath(path);
+    });
+  }
+
+  /** Lists all entries below a directory. */
+  walk(directory: string): ReturnType<typeof walkDirectory> {
+    return this.once(`walk ${directory}`, () => walkDirectory(directory));
   }
 
   /** Returns a path as the user would type it. */
@@ -119,7 +160,7 @@ export class Tree {
 
   /** Lists the files below a directory that are not ignored. Throws a DatastoreError if it cannot be listed. */
   async list(directory: string): Promise<readonly string[]> {
-    const walk = await walkDirectory(directory);
+    const walk = await this.walk(directory);
     const files: string[] = [];
     for (const file of walk.files) {
       const path = this.id(file);
@@ -169,15 +210,23 @@ export class Tree {
 
   /** Returns the text of a file to search in, or "" if it is too large or cannot be read. */
   text(file: string): string {
-    let bytes = Buffer.alloc(0);
+    const known = this.#texts.get(file);
+    if (known !== undefined) return known;
+    let bytes = SMALL_FILE.subarray(0, 0);
+    let fd: number | undefined;
     try {
-      // Devices, pipes and the files in /proc have no size, and reading them may never end.
-      if (statSync(file).size > 0) bytes = readFileSync(file);
+      // Reading a device or a pipe may never end.
+      fd = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);
+      bytes = SMALL_FILE.subarray(0, readSync(fd, SMALL_FILE, 0, SMALL_FILE.length, 0));
+      if (bytes.length === SMALL_FILE.length && fstatSync(fd).size > 0) bytes = readFileSync(fd);
     } catch {
       // Rendering reports the file.
     }
+    if (fd !== undefined) closeSync(fd);
     this.#digests.set(file, `${this.id(file)} ${hash("sha256", bytes, "base64")}`);
-    return bytes.length > DEFAULT_MAX_FILE_BYTES ? "" : bytes.toString();
+    const text = bytes.length > DEFAULT_MAX_FILE_BYTES ? "" : bytes.toString();
+    if (bytes.length < SMALL_FILE.length) this.#texts.set(file, text);
+    return text;
   }
 
   /** Returns a string that changes if the name or the content of a file does. */

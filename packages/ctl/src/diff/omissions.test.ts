@@ -68,6 +68,20 @@ const template = (spec: object, annotations: object = {}): object =>
   });
 const calico = (kind: string, spec: object): object => object("projectcalico.org/v3", kind, "default", { spec });
 const VALUES_FROM = release({ valuesFrom: [{ kind: "ConfigMap", name: "values" }] });
+const CHART: Files = {
+  "c/Chart.yaml": "name: c",
+  "c/values.yaml": "{tag: a, from: a}",
+  "c/templates/p.yaml": "kind: NetworkPolicy\nspec: {{ .Values.from }}",
+};
+/** Two clusters with the same workload. Only dev allows everything. */
+const CLUSTERS: Files = {
+  "shop/deny.yaml": undefined,
+  "dev/apps/a.yaml": workload("a"),
+  "dev/policies/p.yaml": policy("p"),
+  "dev/policies/open.yaml": OPEN,
+  "prod/apps/a.yaml": workload("a"),
+  "prod/policies/p.yaml": policy("p"),
+};
 const variable = (expression: string): string => `\${${expression}}`;
 
 /** Each case has the files that are added to {@link APP}, and then the change. */
@@ -93,26 +107,77 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
   ],
   ["a deleted Cilium policy", { "c.yaml": cilium }, { "c.yaml": undefined }, 2, /c\.yaml \(CiliumNetworkPolicy x\)/],
   ["a moved Cilium policy", { "c.yaml": cilium }, { "c.yaml": undefined, "d.yaml": cilium }, 0],
-  ["a HelmRelease", { "r.yaml": release({ values: { on: true } }) }, { "r.yaml": release({}) }, 2, /HelmRelease x/],
+  [
+    "a HelmRelease",
+    { "r.yaml": release({ values: { on: true } }) },
+    { "r.yaml": release({}) },
+    0,
+    /not rendered.*HelmRelease x/,
+  ],
+  [
+    "a HelmRelease's policy",
+    { "r.yaml": release({ values: { networkPolicy: { enabled: true } } }) },
+    { "r.yaml": release({}) },
+    2,
+  ],
   [
     "the ConfigMap of a HelmRelease",
     { "r.yaml": VALUES_FROM, "c.yaml": configMap("values", { a: "1" }) },
     { "c.yaml": configMap("values", { a: "2" }) },
-    2,
-    /ConfigMap values/,
+    0,
+    /not rendered.*ConfigMap values/,
   ],
   [
     "two skipped objects",
     {},
     { "a.yaml": custom("example.com/v1", "Database", {}), "b.yaml": cilium },
     2,
-    /Database x[^]*CiliumNetworkPolicy x/,
+    /incomplete.*CiliumNetworkPolicy x.*\nnot rendered.*Database x/,
   ],
-  ["a values file", { "prod-values.yaml": "a: 1" }, { "prod-values.yaml": "a: 2" }, 2, /prod-values\.yaml/],
-  ["any file of a chart", { "c/Chart.yaml": "name: c" }, { "c/templates/p.txt": "x" }, 2, /Helm charts/],
-  ["a git-crypt file", { "s.yaml": gitCrypt(1) }, { "s.yaml": gitCrypt(2) }, 2, /s\.yaml.*encrypted/],
-  ["a SOPS file", { "s.yaml": sops("a") }, { "s.yaml": sops("b") }, 2, /s\.yaml.*encrypted/],
-  ["a malformed file of another kind", {}, { "x.yaml": "apiVersion: a/v1\nkind: Other\nspec: [" }, 2, /x\.yaml/],
+  ["a values file", { "prod-values.yaml": "a: 1" }, { "prod-values.yaml": "a: 2" }, 0, /not rendered.*prod-values/],
+  [
+    "an image in a chart, without Helm",
+    CHART,
+    { "c/values.yaml": "{tag: b, from: a}" },
+    0,
+    /not rendered.*Helm charts/,
+  ],
+  ["a value that a chart's policy reads", CHART, { "c/values.yaml": "{tag: a, from: b}" }, 2, /Helm charts/],
+  ["a policy next to a chart's templates", CHART, { "c/open.yaml": OPEN }, 1],
+  [
+    "a policy that becomes a chart's template",
+    { "c/templates/p.yaml": OPEN },
+    { "c/Chart.yaml": "name: c" },
+    1,
+    /incomplete/,
+  ],
+  ["a git-crypt file", { "s.yaml": gitCrypt(1) }, { "s.yaml": gitCrypt(2) }, 0, /not rendered.*s\.yaml.*encrypted/],
+  ["a SOPS file", { "s.yaml": sops("a") }, { "s.yaml": sops("b") }, 0, /not rendered.*s\.yaml.*encrypted/],
+  [
+    "a malformed file of another kind",
+    {},
+    { "x.yaml": "apiVersion: a/v1\nkind: Other\nspec: [" },
+    0,
+    /not rendered.*x\.yaml/,
+  ],
+  [
+    "a file that no longer parses",
+    {},
+    { "shop/deny.yaml": "apiVersion: [" },
+    2,
+    /^no flow changes found.*\n.*no longer renders/,
+  ],
+  ["a policy in one of two clusters", CLUSTERS, { "prod/policies/p.yaml": policy("p", {}) }, 1],
+  ["a policy that only the other cluster had", CLUSTERS, { "prod/policies/open.yaml": OPEN }, 1],
+  ["a policy that both clusters share", CLUSTERS, { "shared/all.yaml": policy("all", {}) }, 1],
+  [
+    "a policy that moves between clusters",
+    CLUSTERS,
+    { "dev/policies/open.yaml": undefined, "prod/policies/open.yaml": OPEN },
+    1,
+    /in \S+dev[^]*in \S+prod/,
+  ],
+  ["a second definition in another directory", {}, { "z/deny.yaml": policy("deny", {}) }, 2, /may replace/],
   ["a malformed policy", { "x.yaml": "kind: NetworkPolicy\nspec: [" }, { "x.yaml": "kind: NetworkPolicy\nspec: {" }, 2],
   ["an invalid policy", { "p.yaml": fromBlock("a") }, { "p.yaml": fromBlock("b") }, 2, /failed validation/],
   ["a default value for hostNetwork", {}, { "shop/web.yaml": template({ hostNetwork: false }) }, 0],
@@ -135,15 +200,8 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
     2,
     /hook of NetworkPolicy deny/,
   ],
-  [
-    "a glob that expands without end",
-    {},
-    { "a.yaml": argo("a", { directory: { include: "{1..99999999}" } }) },
-    1,
-    /incomplete.*Application a/,
-  ],
   ["an ignore pattern that backtracks", {}, { ".bulrushignore": `${"*a".repeat(30)}b`, ["a".repeat(100)]: "" }, 0],
-  ["a remote base", {}, { "k/kustomization.yaml": "resources: [https://example.com/p.yaml]" }, 2, /remote/],
+  ["a remote base", {}, { "k/kustomization.yaml": "resources: [https://example.com/p.yaml]" }, 0, /not rendered/],
   ["an ignored file", { ".bulrushignore": "old/" }, { "old/open.yaml": OPEN }, 0],
   ["a new rule that ignores an unchanged file", {}, { ".bulrushignore": "deny.yaml" }, 0],
   ["a new rule that ignores a new policy", {}, { ".bulrushignore": "o*", "o.yaml": OPEN }, 2, /o\.yaml.*bulrushignore/],
@@ -156,25 +214,28 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
       "v.yaml": configMap("v", { NET: "192.0.2.0/25" }),
     },
     { "v.yaml": configMap("v", { NET: "192.0.2.0/24" }) },
+    2,
+    /ConfigMap v/,
+  ],
+  [
+    "a variable in a policy",
+    { "shop/p.yaml": fromBlock(variable("A")) },
+    { "shop/p.yaml": fromBlock(variable("A:=0.0.0.0/0")) },
     1,
-    /192\.0\.2\./,
+    /incomplete.*variables/,
   ],
   [
-    "a policy with an encrypted variable",
-    { "k.yaml": flux("k", variablesFrom("Secret", "x")), "s.yaml": sops("a") },
-    { "shop/p.yaml": fromBlock(variable("NET:=192.0.2.0/24")) },
-    2,
-    /p\.yaml \(NetworkPolicy block\).*unknown variables/,
+    "a variable in a field that does not matter",
+    {},
+    { "shop/web.yaml": template({ priorityClassName: variable("A") }) },
+    0,
   ],
   [
-    "the ExternalSecret from which Flux takes variables",
-    {
-      "k.yaml": flux("k", variablesFrom("Secret", "x")),
-      "e.yaml": custom("external-secrets.io/v1", "ExternalSecret", { a: 1 }),
-    },
-    { "e.yaml": custom("external-secrets.io/v1", "ExternalSecret", { a: 2 }) },
-    2,
-    /ExternalSecret x/,
+    "a rule next to a variable",
+    { "shop/p.yaml": fromBlock(variable("A")) },
+    { "shop/p.yaml": policy("block", { from: [{ ipBlock: { cidr: variable("A") } }] }, { ports: [{ port: 80 }] }) },
+    1,
+    /^(?![^]*incomplete)[^]*TCP 80/,
   ],
   [
     "a policy next to a deployer whose source is an artifact",
@@ -186,40 +247,33 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
     "a Flux source's revision",
     { "k.yaml": flux("k"), "g.yaml": custom("source.toolkit.fluxcd.io/v1", "GitRepository", { ref: { tag: "a" } }) },
     { "g.yaml": custom("source.toolkit.fluxcd.io/v1", "GitRepository", { ref: { tag: "b" } }) },
-    2,
+    0,
+    /not rendered/,
   ],
   ["a Kustomization's interval", { "k.yaml": flux("k") }, { "k.yaml": flux("k", { interval: "1h" }) }, 0],
   ["a suspended Kustomization", { "k.yaml": flux("k") }, { "k.yaml": flux("k", { suspend: true }) }, 2],
-  ["a deleted Kustomization", { "k.yaml": flux("k") }, { "k.yaml": undefined }, 2, /no longer deployed/],
+  ["a deleted Kustomization", { "k.yaml": flux("k") }, { "k.yaml": undefined }, 2, /Kustomization k/],
   ["an Application's revision", { "a.yaml": argo("a") }, { "a.yaml": argo("a", { targetRevision: "v2" }) }, 2],
   ["an Application's repository", { "a.yaml": argo("a") }, { "a.yaml": argo("a", { repoURL: "https://x/y" }) }, 2],
   [
     "a policy that an Application excludes",
     { "a.yaml": argo("a") },
     { "a.yaml": argo("a", { directory: { exclude: "de*" } }) },
-    1,
-  ],
-  [
-    "a file that a Helm Application names",
-    {
-      "a.yaml": argo("a", { path: undefined, chart: "c", helm: { valueFiles: ["$v/env/prod.yaml"] } }),
-      "env/prod.yaml": "a: 1",
-    },
-    { "env/prod.yaml": "a: 2" },
     2,
-    /Application a/,
   ],
   [
     "a policy whose namespace an ApplicationSet sets",
     {
       "s.yaml": custom("argoproj.io/v1alpha1", "ApplicationSet", {
         generators: [{ git: { directories: [{ path: "apps/*" }] } }],
+        template: { spec: { source: { repoURL: "r" }, destination: { namespace: "{{path.basename}}" } } },
       }),
-      "apps/a/c.yaml": configMap("c", {}),
+      "apps/a/deny.yaml": policy("deny"),
+      "apps/b/all.yaml": policy("all", {}),
     },
     { "apps/a/open.yaml": OPEN },
-    2,
-    /NetworkPolicy open.*ApplicationSet/,
+    1,
+    /NetworkPolicy a\/open/,
   ],
 ];
 
@@ -237,16 +291,24 @@ for (const [title, files, change, code, output = /./] of CASES) {
 test("the Markdown comment names a changed HelmRelease, even in a repository without workloads", async () => {
   const [before = "", after = ""] = [1, 2].map((a) => write({ "r.yaml": release({ values: { a } }) }));
   const { code, out } = await diff(before, after, "-o", "markdown");
-  assert.match(out, /incomplete[^]*r\.yaml \(HelmRelease x\)/);
-  assert.equal(code, 2);
+  assert.match(out, /Not rendered.*r\.yaml \(HelmRelease x\)/);
+  assert.equal(code, 0);
+  const strict = await diff(before, after, "-o", "markdown", "--strict");
+  assert.match(strict.out, /^> \*\*The comparison is incomplete.*HelmRelease x/m);
+  assert.equal(strict.code, 2);
   assert.equal((await diff(before, before)).code, 0);
 });
 
 test("without --prune, diff is incomplete if it hides a policy or changes the values of the baseline", async () => {
-  const before = write({ ...APP, "r.yaml": VALUES_FROM, "k.yaml": flux("k", variablesFrom("ConfigMap", "v")) });
+  const before = write({
+    ...APP,
+    "p.yaml": fromBlock(variable("NET")),
+    "r.yaml": VALUES_FROM,
+    "k.yaml": flux("k", variablesFrom("ConfigMap", "v")),
+  });
   for (const files of [
-    { "c.yaml": configMap("values", {}) },
-    { "c.yaml": configMap("v", {}) },
+    { "c.yaml": configMap("values", { "values.yaml": "networkPolicy: {}" }) },
+    { "c.yaml": configMap("v", { NET: "::/0" }) },
     { ".bulrushignore": "o*", "o.yaml": OPEN },
   ])
     assert.match((await run("diff", "--against", before, "-f", write(files))).out, /incomplete: a change in/);
@@ -262,16 +324,27 @@ test("a baseline inside the working tree of the change does not use that tree's 
   assert.equal((await compare()).code, 2);
 });
 
-test("diff reads the .sourceignore files that are outside the directory of a cluster", async () => {
+test("diff is incomplete if a .sourceignore file changes in a directory that a cluster deploys", async () => {
   const files = { ...APP, ".git/HEAD": "", "cluster/k.yaml": flux("k") };
-  for (const [change, code] of [
-    [{ "shop/.sourceignore": "deny.yaml" }, 1],
-    [{ ".sourceignore": "patch.yaml" }, 2],
-  ] as const)
-    assert.equal(
-      (await diff(join(write(files), "cluster"), join(write({ ...files, ...change }), "cluster"))).code,
-      code,
-    );
+  const [before, after] = [write(files), write({ ...files, "shop/.sourceignore": "deny.yaml" })];
+  assert.equal((await diff(join(before, "cluster"), join(after, "cluster"))).code, 2);
+});
+
+test("a render command runs without the job's variables, and one failed run hides no other", async () => {
+  const files = {
+    "a/all.json": { apiVersion: "v1", kind: "List", items: Object.values(APP) },
+    "b/all.json": configMap("c", {}),
+  };
+  const command = 'test -z "$TOKEN" && grep -qx a/all.json "$BULRUSH_CHANGED_FILES" && cat "$1/all.json"';
+  const after = write({
+    "a/all.json": { ...files["a/all.json"], items: [...Object.values(APP), OPEN] },
+    "b/other": "",
+  });
+  const argv = ["diff", "--against", write(files), "--prune", "-f", after, "--render", command, "--render-each", "*"];
+  const { code, out } = await runCli(argv, "", { PATH: "/usr/bin:/bin", TOKEN: "secret" });
+  assert.match(out, /deny -> allow[^]*incomplete: \S+b no longer renders/);
+  assert.equal(code, 1);
+  assert.equal((await diff(after, after, "--render", "exit 1", "--strict")).code, 0);
 });
 
 test("diff --delete names the resources that the baseline does not have", async () => {
@@ -291,7 +364,10 @@ test("--exclude leaves files out of both states", async () => {
 
 test("commands that give verdicts name the policies that they did not evaluate", async () => {
   const root = write({ ...APP, "c.yaml": cilium });
-  assert.match((await diff(root, root, "-o", "markdown")).out, /not evaluated: <code>CiliumNetworkPolicy x/);
+  assert.match(
+    (await diff(root, write({ ...APP, "c.yaml": cilium, "o.yaml": OPEN }), "-o", "markdown")).out,
+    /not evaluated: <code>CiliumNetworkPolicy x/,
+  );
   const { err } = await run("connectivity", "-f", root);
   assert.match(err, /^note: Skipped policies of other projects: CiliumNetworkPolicy x\. Verdicts do not reflect/m);
 });
@@ -318,63 +394,14 @@ for (const [title, files, expected] of [
     ["a/p", "a/q", "b/p", "b/q"],
   ],
   [
-    "a Kustomization that deploys itself passes variables to a nested one",
-    {
-      ...P,
-      "root/self.yaml": flux("self", { path: "root" }),
-      "root/apps.yaml": flux("apps", { path: "apps", postBuild: { substitute: { NS: "a" } } }),
-      "apps/k.yaml": flux("k", { targetNamespace: `${variable("NS")}-${variable("OTHER:=b")}` }),
-    },
-    ["a-b/p"],
-  ],
-  [
     "two Kustomizations deploy each other",
     { "a/k.yaml": flux("b", { path: "b" }), "b/k.yaml": flux("a", { path: "a" }), "b/p.yaml": policy("p") },
     ["default/p"],
   ],
   [
-    "a Kustomization takes its variables from a ConfigMap that a later one deploys",
-    {
-      "shop/p.yaml": policy(variable("NAME")),
-      "a.yaml": flux("a", variablesFrom("ConfigMap", "v")),
-      "b.yaml": flux("b", { path: "vars" }),
-      "vars/v.yaml": configMap("v", { NAME: "p" }),
-    },
-    ["default/p"],
-  ],
-  [
-    "an app of apps sets the namespace of objects that have none",
-    {
-      ...P,
-      "shop/q.yaml": nested,
-      "shop/sub/r.yaml": policy("r"),
-      "apps/root.yaml": argo("root", { path: "apps" }),
-      "apps/a.yaml": argo("a", { repoURL: "git@example.com:r" }),
-      "apps/b.yaml": argo("b", { directory: { recurse: true, include: "{*r.yaml,x.yaml}" } }),
-    },
-    ["a/p", "b/r", "own/q"],
-  ],
-  [
-    "an Application of another repository names a directory that also exists in this one",
-    {
-      ...P,
-      ".git/config": '[remote "origin"]\n\turl = git@example.com:r.git\n',
-      "a.yaml": argo("a"),
-      "b.yaml": argo("b", { repoURL: "https://example.com/other" }),
-    },
-    ["a/p"],
-  ],
-  [
-    "only the main working tree knows the repository's URL",
-    {
-      ...P,
-      ".git": "gitdir: .main/worktrees/this\n",
-      ".main/worktrees/this/commondir": "../..\n",
-      ".main/config": '[remote "origin"]\n\turl = git@example.com:r.git\n',
-      "a.yaml": argo("a"),
-      "b.yaml": argo("b", { repoURL: "https://example.com/other" }),
-    },
-    ["a/p"],
+    "an Application sets the namespace of objects that have none",
+    { ...P, "shop/q.yaml": nested, "apps/a.yaml": argo("a") },
+    ["a/p", "own/q"],
   ],
 ] as const) {
   test(`validate reads what is deployed if ${title}`, async () => {
@@ -383,29 +410,23 @@ for (const [title, files, expected] of [
   });
 }
 
-test("Flux substitutes a number, and leaves an object alone that disables substitution", async () => {
-  const disabled = { "kustomize.toolkit.fluxcd.io/substitute": "disabled" };
-  const ports = policy("p", { ports: [{ port: variable("PORT") }] });
-  const files = { ...APP, "k.yaml": flux("k", { postBuild: { substitute: { PORT: "5432" } } }) };
-  const flow = ["--from", "default/web", "--to", "default/db", "--port", "5432"];
-  for (const [annotations, verdict] of [
-    [{}, /^allow/],
-    [disabled, /^deny/],
-  ] as const) {
-    const root = write({ ...files, "shop/p.yaml": { ...ports, metadata: { name: "p", annotations } } });
-    assert.match((await run("explain", "-f", root, ...flow)).out, verdict);
-  }
+test("a Flux Kustomization's own variables are substituted, and can be numbers", async () => {
+  const root = write({
+    ...APP,
+    "k.yaml": flux("k", { postBuild: { substitute: { PORT: "5432" } } }),
+    "shop/p.yaml": JSON.stringify(policy("p", { ports: [{ port: 0 }] })).replace(":0", `: ${variable("PORT")}`),
+  });
+  const { out } = await run("explain", "-f", root, "--from", "default/web", "--to", "default/db", "--port", "5432");
+  assert.match(out, /^allow/);
 });
 
 test("a deployer reads nothing outside the repository", async () => {
   const outside = write({ "secret/p.yaml": policy("secret"), "repo/.git/HEAD": "", "repo/own.yaml": policy("own") });
-  const paths = ["../secret", join(outside, "secret"), "link", "files"];
+  const paths = ["../secret", join(outside, "secret"), "link"];
   const root = write(
     Object.fromEntries(paths.map((path, i) => [`${i}.yaml`, flux(`k${i}`, { path })])),
     join(outside, "repo"),
   );
-  mkdirSync(join(root, "files"));
   symlinkSync("../secret", join(root, "link"));
-  symlinkSync("../../secret/p.yaml", join(root, "files/p.yaml"));
   assert.deepEqual((await read(root)).names, ["default/own"]);
 });

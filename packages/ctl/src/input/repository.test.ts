@@ -131,7 +131,7 @@ test("diff gives a pod one address, outside the blocks of both sides", async () 
   );
 });
 
-test("diff is incomplete if only a definition that was not chosen changes", async () => {
+test("diff evaluates a definition that another directory repeats", async () => {
   const [before, after] = ["a", "b"].map((app) => {
     const directory = cluster(deployment("web"), deployment("db"));
     mkdirSync(join(directory, "base"));
@@ -140,8 +140,8 @@ test("diff is incomplete if only a definition that was not chosen changes", asyn
   });
   assert.equal((await run(`diff --against ${before} --prune -f ${before}`)).code, 0);
   const { code, out } = await run(`diff --against ${before} --prune -f ${after}`);
-  assert.match(out, /incomplete: NetworkPolicy db is defined again in \S+ after \S+base\/db\.json/);
-  assert.equal(code, 2);
+  assert.doesNotMatch(out, /incomplete/);
+  assert.equal(code, 1);
 });
 
 /** Returns a {@link cluster} of web and db with further files. */
@@ -170,22 +170,10 @@ for (const [title, before, after, reason] of [
     /policies in \S+chart/,
   ],
   [
-    "a Kustomize directory that is not built",
+    "a policy in a Kustomize directory that is not built",
     {},
-    { "k/kustomization.yaml": "resources: [../../x]" },
+    { "k/kustomization.yaml": "resources: [p.json]", "k/p.json": OPEN },
     /change in \S+k /,
-  ],
-  [
-    "a policy that only one of two overlays loses",
-    { "dev/p.json": OPEN, "prod/p.json": OPEN },
-    { "dev/p.json": OPEN },
-    /defined again in \S+prod/,
-  ],
-  [
-    "a policy that another overlay hides",
-    { "dev/p.json": list(deployment("db"), dbPolicy("open")) },
-    { "dev/p.json": list(deployment("db"), dbPolicy("open")), "p.json": list(dbPolicy("wide")) },
-    /Deployment db is defined again/,
   ],
 ] as const) {
   test(`diff is incomplete if the change is ${title}`, async () => {

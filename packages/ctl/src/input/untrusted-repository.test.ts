@@ -19,20 +19,6 @@ test("a directory yields the objects that kubectl finds in it, and the last defi
   }
 });
 
-/** Returns a deployer that builds the directory `prod` with the given components. */
-const DEPLOYERS = {
-  Flux: (components: readonly string[]) => ({
-    apiVersion: "kustomize.toolkit.fluxcd.io/v1",
-    kind: "Kustomization",
-    spec: { path: "prod", sourceRef: { kind: "GitRepository", name: "flux-system" }, components },
-  }),
-  "Argo CD": (components: readonly string[]) => ({
-    apiVersion: "argoproj.io/v1alpha1",
-    kind: "Application",
-    spec: { source: { repoURL: "https://example.com/r", path: "prod", kustomize: { components } } },
-  }),
-};
-
 const generator = (path: string): object => ({ name: "c", files: [`key=${path}`] });
 const plugin = (path: string): string =>
   JSON.stringify({ apiVersion: "builtin", kind: "ConfigMapGenerator", ...generator(path) });
@@ -49,47 +35,50 @@ const REFERENCES: readonly ((path: string) => object)[] = [
   ...["generators", "transformers", "validators"].map((field) => (path: string) => ({ [field]: [plugin(path)] })),
 ];
 
-for (const [name, deployer] of Object.entries(DEPLOYERS))
-  test(`no build starts that could read a file outside the repository, with ${name}`, async () => {
-    const parent = tempDirectory();
-    const write = (path: string, value: object): void => {
-      mkdirSync(dirname(join(parent, path)), { recursive: true });
-      writeFileSync(join(parent, path), JSON.stringify(value));
-    };
-    // The name of the other directory starts with that of the repository.
-    for (const path of [
-      "repo/.git/HEAD",
-      "repo/prod/own.env",
-      "repo/base/own.env",
-      "repo2/secret.env",
-      "repo2/kustomization.yaml",
-    ])
-      write(path, {});
-    write("repo/inside/kustomization.yaml", { resources: ["../base/own.env"] });
-    write("repo/leaky/kustomization.yaml", { resources: ["../../repo2/secret.env"] });
-    symlinkSync("../base/own.env", join(parent, "repo/prod/inner.env"));
-    symlinkSync("../../repo2/secret.env", join(parent, "repo/prod/outer.env"));
-    /** Kustomize is not on the PATH, so a build that was attempted is reported as unbuilt. */
-    const reasonFor = async (fields: object, components: readonly string[] = []): Promise<unknown> => {
-      write("repo/prod/kustomization.yaml", fields);
-      write("repo/deployer.yaml", { metadata: { name: "d" }, ...deployer(components) });
-      const { skipped } = await readRepository([join(parent, "repo/deployer.yaml")], { env: { PATH: "/nonexistent" } });
-      return skipped[0]?.reason;
-    };
-    for (const reference of REFERENCES) {
-      for (const path of ["own.env", "inner.env"])
-        assert.equal(await reasonFor(reference(path)), "unbuilt", JSON.stringify(reference(path)));
-      for (const path of ["../../repo2/secret.env", join(parent, "repo2/secret.env"), "outer.env"])
-        assert.equal(await reasonFor(reference(path)), "external", JSON.stringify(reference(path)));
-    }
-    for (const [path, expected] of [
-      ["../inside", "unbuilt"],
-      ["../leaky", "external"],
-      ["../../repo2", "external"],
-    ] as const)
-      assert.deepEqual(
-        [await reasonFor({ resources: [path] }), await reasonFor({}, [path])],
-        [expected, expected],
-        path,
-      );
-  });
+test("no build starts that could read a file outside the repository", async () => {
+  const parent = tempDirectory();
+  const write = (path: string, value: object): void => {
+    mkdirSync(dirname(join(parent, path)), { recursive: true });
+    writeFileSync(join(parent, path), JSON.stringify(value));
+  };
+  // The name of the other directory starts with that of the repository.
+  for (const path of [
+    "repo/.git/HEAD",
+    "repo/prod/own.env",
+    "repo/base/own.env",
+    "repo2/secret.env",
+    "repo2/kustomization.yaml",
+  ])
+    write(path, {});
+  write("repo/inside/kustomization.yaml", { resources: ["../base/own.env"] });
+  write("repo/leaky/kustomization.yaml", { resources: ["../../repo2/secret.env"] });
+  symlinkSync("../base/own.env", join(parent, "repo/prod/inner.env"));
+  symlinkSync("../../repo2/secret.env", join(parent, "repo/prod/outer.env"));
+  /** Kustomize is not on the PATH, so a build that was attempted is reported as unbuilt. */
+  const reasonFor = async (fields: object): Promise<unknown> => {
+    write("repo/prod/kustomization.yaml", fields);
+    const { skipped } = await readRepository([join(parent, "repo/prod")], { env: { PATH: "/nonexistent" } });
+    return skipped[0]?.reason;
+  };
+  for (const reference of REFERENCES) {
+    for (const path of ["own.env", "inner.env"])
+      assert.equal(await reasonFor(reference(path)), "unbuilt", JSON.stringify(reference(path)));
+    for (const path of ["../../repo2/secret.env", join(parent, "repo2/secret.env"), "outer.env", "../.git/HEAD"])
+      assert.equal(await reasonFor(reference(path)), "failed", JSON.stringify(reference(path)));
+  }
+  for (const [path, expected] of [
+    ["../inside", "unbuilt"],
+    ["../leaky", "failed"],
+    ["../../repo2", "failed"],
+  ] as const)
+    assert.equal(await reasonFor({ resources: [path] }), expected, path);
+  write("repo/chart/Chart.yaml", { name: "c" });
+  const chartReason = async (): Promise<unknown> =>
+    (await readRepository([join(parent, "repo/chart")], { env: { PATH: "/nonexistent" } })).skipped[0]?.reason;
+  assert.equal(await chartReason(), "chart");
+  write("repo/chart/Chart.yaml", { name: "c", dependencies: [{ name: "d", repository: "file://../../repo2" }] });
+  assert.equal(await chartReason(), "failed");
+  write("repo/chart/Chart.yaml", { name: "c" });
+  symlinkSync("../../repo2/secret.env", join(parent, "repo/chart/secret"));
+  assert.equal(await chartReason(), "failed");
+});
