@@ -209,11 +209,13 @@ function context(pairs: readonly Pair[], edited: readonly RepositoryResource[]):
     /namespaceSelector|services"?:/.test(text) &&
     labels.some((key) => key !== "kubernetes.io/metadata.name" && text.includes(key));
   const matters = (text: string): boolean =>
-    namespaces.some((it) => text.includes(it)) || CLUSTER_WIDE.test(text) || (holdsPolicy(text) && selects(text));
+    namespaces.some((it) => text.includes(it === "default" ? "namespace: default" : it)) ||
+    CLUSTER_WIDE.test(text) ||
+    (holdsPolicy(text) && selects(text));
   const known = new Map<string, boolean>();
-  return pairs.filter(({ part: { tree, files, namespace = "default", environment } }) => {
-    if (namespaces.includes(namespace)) return true;
-    // A chart in another namespace is represented by its defaults.
+  return pairs.filter(({ part: { tree, files, namespace = "default", environment, isNamed } }) => {
+    if (namespaces.includes(namespace) && (isNamed || !environment)) return true;
+    // A chart that is not known to be in such a namespace is represented by its defaults.
     return !environment && files.some((file) => getOrInsert(known, file, () => matters(tree.text(file))));
   });
 }

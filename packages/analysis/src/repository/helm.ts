@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { isObject, type JsonObject, KINDS } from "@bulrush/model";
 import { stringAt } from "./object-at.ts";
 import { type Files, OFFLINE, type Outcome, run, withFiles } from "./run.ts";
+import { holdsPolicy } from "./skipped.ts";
 import { isDirectory, type Tree } from "./tree.ts";
 import { UNSET } from "./variables.ts";
 
@@ -98,10 +99,16 @@ export async function renderChart(
       if (/(?:^|\/)templates\//.test(path)) copy.set(path, { text: edit(withoutRandomness(tree.text(file))) });
     return withFiles(copy, (directory) => run(argv, directory, tree.options.env ?? process.env, OFFLINE));
   };
-  const result = await render((template) => template);
-  if (result === undefined || "output" in result) return result;
   const lenient = (template: string): string =>
     template.replace(/\brequired\s+(?:"(?:[^"\\]|\\.)*"|`[^`]*`)/g, `default "${UNSET}"`);
+  // A chart can have dozens of environments that all lack a value, so these are not tried without placeholders first.
+  // Templates of policies are, because `default` also replaces false.
+  const result = await render((template) =>
+    values === undefined || holdsPolicy(template) ? template : lenient(template),
+  );
+  if (result === undefined) return result;
+  if ("output" in result)
+    return { ...result, ...(result.output.includes(UNSET) && { missing: "a required value is not set" }) };
   const retried = result.error.includes("execution error") ? await render(lenient) : undefined;
   return retried && "output" in retried
     ? { ...retried, missing: result.error }
