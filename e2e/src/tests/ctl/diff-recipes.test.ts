@@ -147,3 +147,14 @@ for (const [heading, , tools, files] of CASES.filter((_, index) => [1, 2, 4].inc
     const { outcome, log, summary } = await runAction(await startGitHub(t), change, run);
     assert.deepEqual([outcome, existsSync(ran)], [["incomplete", 1], false], log + summary);
   });
+
+// The recipe lets Git use the file protocol, which must not extend to Kustomize.
+for (const [heading, , tools, files] of CASES.slice(-1))
+  test(`the ${heading} recipe runs no command from the address of a base`, { timeout: 600_000 }, async (t) => {
+    const directory = tempDirectory();
+    const base = `file://${directory}//base?ref=--upload-pack=touch%20${directory}/ran`;
+    const change = { "apps/shop/base/kustomization.yaml": JSON.stringify({ resources: ["shop.yaml", base] }) };
+    const run = { base: files(5432), inputs: recipe(heading), path: await Promise.all(tools.map((tool) => tool())) };
+    const { outcome, log, summary } = await runAction(await startGitHub(t), change, run);
+    assert.deepEqual([outcome, existsSync(join(directory, "ran"))], [["incomplete", 1], false], log + summary);
+  });
