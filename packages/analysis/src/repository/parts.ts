@@ -1,5 +1,5 @@
 /** Divides an input into the parts that are rendered separately, and finds the files of each without rendering it. */
-import { existsSync } from "node:fs";
+import { existsSync, readlinkSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { getOrInsert, pushAll } from "@bulrush/base";
 import {
@@ -9,7 +9,7 @@ import {
   isDirectory,
   readStream,
 } from "@bulrush/datastore/manifests";
-import type { JsonObject } from "@bulrush/model";
+import { type JsonObject, sameValue } from "@bulrush/model";
 import { deployersIn, expand, findRoot, type Placement, placementsOf } from "./deployers.ts";
 import { ENVIRONMENT_FILE, readChart } from "./helm.ts";
 import { isKustomization, type Layer, layersOf } from "./kustomize.ts";
@@ -80,23 +80,29 @@ export async function listParts(
  * is much cheaper than listing their parts, and most changes to a large repository are of this kind.
  */
 export async function haveSameInputs(before: Tree, after: Tree): Promise<boolean> {
-  const walks = [await before.walk(before.root), await after.walk(after.root)] as const;
-  const hasBuilds = walks[1].files.some((file) => /\/(?:kustomization\.ya?ml|Kustomization|Chart\.yaml)$/.test(file));
-  const isInput = (file: string): boolean =>
-    hasBuilds || hasManifestExtension(file) || TEMPLATE_NAME.test(file) || file.endsWith("ignore");
-  const [old = [], next = []] = walks.map(({ files }) => files.filter(isInput));
-  // Builds and deployers can reach outside a directory that is not the root of its repository.
-  const isClosed = (): boolean =>
-    after.root === after.top ||
-    (!hasBuilds &&
-      basename(after.root) !== "templates" &&
-      !next.some((it) => /GitRepository|repoURL/.test(after.text(it))));
-  if (old.length !== next.length || walks.some(({ links, problems }) => links.length + problems.length > 0))
+  const [old, next] = [await before.walk(before.root), await after.walk(after.root)];
+  const isListed = (file: string): boolean =>
+    hasManifestExtension(file) || isKustomization(file) || TEMPLATE_NAME.test(basename(file));
+  const [oldFiles = [], files = []] = [old, next].map((walk) => walk.files.filter(isListed));
+  if (oldFiles.length !== files.length || old.problems.length + next.problems.length > 0) return false;
+  if (oldFiles.some((file, i) => before.digest(file) !== after.digest(files[i] ?? ""))) return false;
+  // Deployers and charts can reach outside a directory that is not the root of its repository.
+  if (
+    after.root !== after.top &&
+    files.some((it) => basename(after.root) === "templates" || /GitRepository|repoURL/.test(after.text(it)))
+  )
     return false;
+  const reach = (tree: Tree, entries: readonly string[], links: readonly string[]): unknown[] => [
+    links.map((link) => [tree.id(link), readlinkSync(link)]),
+    filesOf(entries.filter(isKustomization).flatMap((it) => layersOf(tree, it))).map((it) => tree.digest(it)),
+    entries
+      .filter((it) => basename(it) === "Chart.yaml")
+      .map((it) => readChart(tree, dirname(it)))
+      .map((chart) => [chart.errors.length, Array.from(chart.files, ([path, file]) => path + tree.digest(file))]),
+  ];
   return (
-    old.every((file, i) => before.digest(file) === after.digest(next[i] ?? "")) &&
-    isClosed() &&
-    next.some((it) => after.text(it).includes("apiVersion"))
+    sameValue(reach(before, oldFiles, old.links), reach(after, files, next.links)) &&
+    files.some((it) => after.text(it).includes("apiVersion"))
   );
 }
 

@@ -56,7 +56,8 @@ export function isDirectory(path: string): boolean {
 
 /** Returns the nearest of the directories that are a path or contain it. */
 export function nearest(directories: { has(path: string): boolean }, path: string): string | undefined {
-  return directories.has(path) ? path : dirname(path) === path ? undefined : nearest(directories, dirname(path));
+  if (directories.has(path)) return path;
+  return path.length > 1 ? nearest(directories, path.slice(0, Math.max(1, path.lastIndexOf("/")))) : undefined;
 }
 
 /** Hashes JSON data. */
