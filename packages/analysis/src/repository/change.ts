@@ -167,7 +167,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   }).filter(({ before, after }) => before.length + after.length > 0);
   const foreign = repositoryOf([
     [...results.values()].map(([, it]) => ({
-      foreign: it.foreign?.filter(({ value }) => /Policy$/.test(String(value["kind"]))) ?? [],
+      foreign: it.foreign?.filter(({ value }) => String(value["kind"]).endsWith("Policy")) ?? [],
     })),
   ]);
   return {

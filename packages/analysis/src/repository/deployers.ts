@@ -53,7 +53,9 @@ export function placementsOf(object: JsonObject, root: string): readonly (readon
   const written = target ?? stringAt(isRelease ? object["metadata"] : spec["destination"], "namespace") ?? "";
   const variables = objectAt(spec, "postBuild", "substitute");
   const paths = pathsNamedBy(object);
-  const components = paths.flatMap((path) => [spec["components"] ?? []].flat().map((it) => join(path, String(it))));
+  const components = paths.flatMap((path) =>
+    [spec["components"] ?? []].flat().flatMap((it) => (typeof it === "string" ? join(path, it) : [])),
+  );
   return [...paths, ...components.filter((it) => !it.startsWith(".."))].flatMap((path) =>
     expand(root, path).map((directory) => {
       // A generator usually names the namespace after the directory. If not, this still keeps its applications apart.

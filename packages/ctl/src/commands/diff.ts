@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { type Comparison, compareStates } from "@bulrush/analysis/diff";
-import { maxOf, systemClock } from "@bulrush/base";
+import { maxOf, pushAll, systemClock } from "@bulrush/base";
 import { listStoredPolicies } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -136,7 +136,7 @@ async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: strin
       incomplete.push(
         "recorded connections were checked in only one of several deployments: pass the directory of one cluster",
       );
-    incomplete.push(...omitted, ...(replay && "incomplete" in replay ? replay.incomplete : []));
+    pushAll(incomplete, [...omitted, ...(replay && "incomplete" in replay ? replay.incomplete : [])]);
     if (replay && args.has("recorded-only")) continue;
     // The comparison does not yield, so progress is printed before it.
     await setImmediate();
@@ -145,7 +145,7 @@ async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: strin
   }
   if (change.unseen && count > 0)
     (change.unseen.changesPolicy && !isChanged() ? incomplete : notRendered).push(change.unseen.message);
-  if (args.has("strict")) incomplete.push(...notRendered.splice(0));
+  if (args.has("strict")) pushAll(incomplete, notRendered.splice(0));
   const all = (field: "incomplete" | "added" | "removed" | "losesDns"): string[] => [
     ...new Set(results.flatMap((it) => it[field])),
   ];
