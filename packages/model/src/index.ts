@@ -19,10 +19,11 @@ export type {
   ResourceKind,
   WorkloadEndpointKey,
 } from "./v1/key.ts";
+export { POLICY_KINDS } from "./v1/key.ts";
 export { objectName } from "./object-name.ts";
 export { namespaceTerm } from "./v1/namespace-term.ts";
 export { isWireguardKey, parseAsNumber } from "./v1/node-fields.ts";
-export { formatKey, parseKey, POLICY_KINDS } from "./v1/path.ts";
+export { formatKey, parseKey } from "./v1/path.ts";
 export {
   hasPorts,
   isNumericPort,

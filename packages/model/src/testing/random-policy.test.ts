@@ -4,7 +4,7 @@ import { seededRandom } from "@bulrush/base";
 import { Choices, SEED } from "@bulrush/testkit";
 import { validate } from "../schema/validate.ts";
 import type { PolicyKind } from "../v1/key.ts";
-import { POLICY_KINDS } from "../v1/path.ts";
+import { POLICY_KINDS } from "../v1/key.ts";
 import { isObject } from "../v3/json-object.ts";
 import { KIND_BY_KEY } from "../v3/kind.ts";
 import { leafPaths, randomRule, randomSpec, randomV1Rule } from "./random-policy.ts";

@@ -48,16 +48,19 @@ export interface HostEndpointKey {
 }
 
 /** The resource kinds that convert to v1 policies. Staged policies are not enforced. */
-export type PolicyKind =
-  | "NetworkPolicy"
-  | "GlobalNetworkPolicy"
-  | "KubernetesNetworkPolicy"
-  | "KubernetesClusterNetworkPolicy"
-  | "KubernetesAdminNetworkPolicy"
-  | "KubernetesBaselineAdminNetworkPolicy"
-  | "StagedNetworkPolicy"
-  | "StagedGlobalNetworkPolicy"
-  | "StagedKubernetesNetworkPolicy";
+export const POLICY_KINDS = {
+  NetworkPolicy: { namespaced: true, staged: false },
+  GlobalNetworkPolicy: { namespaced: false, staged: false },
+  KubernetesNetworkPolicy: { namespaced: true, staged: false },
+  KubernetesClusterNetworkPolicy: { namespaced: false, staged: false },
+  KubernetesAdminNetworkPolicy: { namespaced: false, staged: false },
+  KubernetesBaselineAdminNetworkPolicy: { namespaced: false, staged: false },
+  StagedNetworkPolicy: { namespaced: true, staged: true },
+  StagedGlobalNetworkPolicy: { namespaced: false, staged: true },
+  StagedKubernetesNetworkPolicy: { namespaced: true, staged: true },
+};
+
+export type PolicyKind = keyof typeof POLICY_KINDS;
 
 /** Identifies a policy. Policy names are unique only within a kind and namespace. */
 export interface PolicyKey {
@@ -146,17 +149,20 @@ export interface WireguardKey {
   readonly hostname: string;
 }
 
-/** The resource kinds that are sent to clients unconverted, under a {@link ResourceKey}. */
-export type ResourceKind =
-  | "Node"
-  | "Profile"
-  | "BGPPeer"
-  | "BGPConfiguration"
-  | "BGPFilter"
-  | "FelixConfiguration"
-  | "CalicoNodeStatus"
-  | "KubernetesService"
-  | "KubernetesEndpointSlice";
+/** The resource kinds that are sent to clients unconverted, under a {@link ResourceKey}, and their names in paths. */
+export const RESOURCE_PLURALS = {
+  Node: "nodes",
+  Profile: "profiles",
+  BGPPeer: "bgppeers",
+  BGPConfiguration: "bgpconfigurations",
+  BGPFilter: "bgpfilters",
+  FelixConfiguration: "felixconfigurations",
+  CalicoNodeStatus: "caliconodestatuses",
+  KubernetesService: "kubernetesservices",
+  KubernetesEndpointSlice: "kubernetesendpointslices",
+};
+
+export type ResourceKind = keyof typeof RESOURCE_PLURALS;
 
 /** Identifies a resource that is sent to clients in its v3 or Kubernetes format. */
 export interface ResourceKey {

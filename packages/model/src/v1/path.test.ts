@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import type { Key } from "./key.ts";
-import { formatKey, legacyTierOf, parseKey, POLICY_KINDS, RESOURCE_PLURALS } from "./path.ts";
+import { type Key, POLICY_KINDS, RESOURCE_PLURALS } from "./key.ts";
+import { formatKey, legacyTierOf, parseKey } from "./path.ts";
 
 const policy = (kind: keyof typeof POLICY_KINDS, namespace: string, name: string): Key => ({
   type: "Policy",

@@ -1,36 +1,10 @@
 import { unreachable } from "@bulrush/base";
 import { familyOf, parseCidr } from "@bulrush/ip";
-import type { Key, PolicyKind, ResourceKind } from "./key.ts";
-
-/** The plural name that each resource kind has in key paths. */
-export const RESOURCE_PLURALS: Readonly<Record<ResourceKind, string>> = {
-  Node: "nodes",
-  Profile: "profiles",
-  BGPPeer: "bgppeers",
-  BGPConfiguration: "bgpconfigurations",
-  BGPFilter: "bgpfilters",
-  FelixConfiguration: "felixconfigurations",
-  CalicoNodeStatus: "caliconodestatuses",
-  KubernetesService: "kubernetesservices",
-  KubernetesEndpointSlice: "kubernetesendpointslices",
-};
+import { type Key, POLICY_KINDS, type PolicyKind, RESOURCE_PLURALS, type ResourceKind } from "./key.ts";
 
 const RESOURCE_KINDS: ReadonlyMap<string, ResourceKind> = new Map(
   Object.entries(RESOURCE_PLURALS).map(([kind, plural]) => [plural, kind as ResourceKind]),
 );
-
-/** Records whether each policy kind is namespaced and whether it is staged. */
-export const POLICY_KINDS: Readonly<Record<PolicyKind, { readonly namespaced: boolean; readonly staged: boolean }>> = {
-  NetworkPolicy: { namespaced: true, staged: false },
-  GlobalNetworkPolicy: { namespaced: false, staged: false },
-  KubernetesNetworkPolicy: { namespaced: true, staged: false },
-  KubernetesClusterNetworkPolicy: { namespaced: false, staged: false },
-  KubernetesAdminNetworkPolicy: { namespaced: false, staged: false },
-  KubernetesBaselineAdminNetworkPolicy: { namespaced: false, staged: false },
-  StagedNetworkPolicy: { namespaced: true, staged: true },
-  StagedGlobalNetworkPolicy: { namespaced: false, staged: true },
-  StagedKubernetesNetworkPolicy: { namespaced: true, staged: true },
-};
 
 /** Escapes only `%` and `/` in a path segment, as Calico does. */
 function escape(segment: string): string {

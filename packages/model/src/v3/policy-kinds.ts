@@ -1,5 +1,4 @@
-import type { PolicyKey, PolicyKind } from "../v1/key.ts";
-import { POLICY_KINDS } from "../v1/path.ts";
+import { POLICY_KINDS, type PolicyKey, type PolicyKind } from "../v1/key.ts";
 import { lookupKind } from "./kind.ts";
 import type { Resource } from "./resource.ts";
 
