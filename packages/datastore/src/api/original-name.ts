@@ -1,18 +1,11 @@
-import { isObject, type Resource } from "@bulrush/model";
+import { isCalicoKind, isObject, isPolicyKind, type Resource } from "@bulrush/model";
 
 /** The annotation in which Calico stores a resource's original metadata as JSON. */
 export const METADATA_ANNOTATION = "projectcalico.org/metadata";
 
-const POLICY_KINDS: ReadonlySet<string> = new Set([
-  "NetworkPolicy",
-  "GlobalNetworkPolicy",
-  "StagedNetworkPolicy",
-  "StagedGlobalNetworkPolicy",
-]);
-
 /** Returns true for the policy kinds, whose stored name may differ from the name that the user chose. */
 export function hasOriginalName(kind: string): boolean {
-  return POLICY_KINDS.has(kind);
+  return isPolicyKind(kind) && isCalicoKind(kind);
 }
 
 /**

@@ -91,7 +91,7 @@ interface Declaration {
   /** Validates `metadata.name`. By default, the name must be a DNS subdomain. */
   readonly name?: Check<string>;
   readonly spec?: Schema;
-  /** The schema of the status. Setting it also adds a status subresource to the CRD. */
+  /** The schema of the status. Set for the kinds that have a status subresource in Kubernetes. */
   readonly status?: Schema;
   /** Schemas for top-level fields other than metadata, spec and status. */
   readonly fields?: Fields;
@@ -425,6 +425,7 @@ const DECLARATIONS = declare({
     apiVersion: "policy.networking.k8s.io/v1alpha1",
     strict: true,
     spec: required(adminNetworkPolicySpec),
+    status: CONTROLLER_STATUS,
   },
   KubernetesBaselineAdminNetworkPolicy: {
     plural: "baselineadminnetworkpolicies",
@@ -434,6 +435,7 @@ const DECLARATIONS = declare({
     strict: true,
     name: baselinePolicyName,
     spec: required(baselineAdminNetworkPolicySpec),
+    status: CONTROLLER_STATUS,
   },
 });
 

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { type Clock, pushAll } from "@bulrush/base";
 import { type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
-import { CALICO_V3, DATASTORE_KINDS, type DatastoreKind, lookupKind, objectName, type Resource } from "@bulrush/model";
+import { CALICO_V3, type DatastoreKind, lookupKind, objectName, type Resource } from "@bulrush/model";
 import type { DatastoreContext } from "../../api/context.ts";
 import { hasOriginalName } from "../../api/original-name.ts";
 import { withWriteDefaults } from "../../api/write-defaults.ts";
@@ -25,8 +25,6 @@ import { readStored, describeMalformed } from "./read-item.ts";
 import { writeValue } from "./write-value.ts";
 
 const PAGE_ITEMS = 500;
-
-const KINDS: ReadonlySet<string> = new Set(DATASTORE_KINDS);
 
 /** Writes Calico's resources to etcd. Each write is one compare-and-swap transaction. */
 export class EtcdWriter implements DatastoreWriter {
@@ -171,10 +169,9 @@ export class EtcdWriter implements DatastoreWriter {
 }
 
 function kindOf(type: ResourceType): DatastoreKind {
-  const kind = type.kind === "IPAMConfiguration" ? "IPAMConfig" : type.kind;
-  if (type.apiVersion === CALICO_V3 && KINDS.has(kind) && lookupKind(CALICO_V3, kind) !== undefined)
-    return kind as DatastoreKind;
-  throw notSupported(type);
+  const facts = lookupKind(CALICO_V3, type.kind);
+  if (type.apiVersion !== CALICO_V3 || facts === undefined) throw notSupported(type);
+  return facts.listedAs;
 }
 
 function notSupported({ apiVersion, kind }: ResourceType): DatastoreError {

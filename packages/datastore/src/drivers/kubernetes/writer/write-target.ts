@@ -1,5 +1,5 @@
 import type { ResourceType } from "@bulrush/convert";
-import { CALICO_V3, lookupKind } from "@bulrush/model";
+import { CALICO_V3, KINDS, lookupKind } from "@bulrush/model";
 import { DatastoreError } from "../../../api/errors.ts";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 
@@ -19,17 +19,6 @@ export interface WriteTarget {
 /** Kinds that derive from other resources. They can be watched but not written. */
 const DERIVED: ReadonlySet<string> = new Set(["WorkloadEndpoint", "Profile"]);
 
-/** Kinds with a status subresource, as "<apiVersion> <kind>" with the apiVersion used in manifests. */
-const WITH_STATUS: ReadonlySet<string> = new Set([
-  ...["CalicoNodeStatus", "IPPool", "KubeControllersConfiguration", "Tier"].map((kind) => `${CALICO_V3} ${kind}`),
-  "v1 Node",
-  "v1 Pod",
-  "v1 Service",
-  "policy.networking.k8s.io/v1alpha2 ClusterNetworkPolicy",
-  "policy.networking.k8s.io/v1alpha1 AdminNetworkPolicy",
-  "policy.networking.k8s.io/v1alpha1 BaselineAdminNetworkPolicy",
-]);
-
 /** Returns true for the Calico v3 Node, which is a view of the Kubernetes Node. */
 export function isCalicoNode({ apiVersion, kind }: ResourceType): boolean {
   return apiVersion === CALICO_V3 && kind === "Node";
@@ -43,25 +32,13 @@ export function writeTargetOf(type: ResourceType, group: CalicoGroupVersion): Wr
   const { namespaced } = facts;
   if (isCalicoNode(type))
     return { apiVersion: "v1", kind, plural: "nodes", namespaced, isCrd: false, hasStatus: false };
-  const hasStatus = WITH_STATUS.has(`${facts.apiVersion} ${kind}`);
+  const hasStatus = facts.status !== undefined;
   if (facts.apiVersion !== CALICO_V3)
     return { apiVersion, kind, plural: facts.plural, namespaced, isCrd: false, hasStatus };
+  // The IPAM configuration has a different name in each API group.
+  const stored = KINDS.find(({ listedAs, crd }) => listedAs === facts.listedAs && crd?.only === group) ?? facts;
   const isCrd = group !== CALICO_V3;
-  const stored = storedKind(kind, isCrd);
-  return {
-    apiVersion: group,
-    kind: stored,
-    plural: lookupKind(CALICO_V3, stored)?.plural ?? facts.plural,
-    namespaced,
-    isCrd,
-    hasStatus,
-  };
-}
-
-/** Returns the kind's name in the target API group. Only the IPAM configuration kind differs between groups. */
-function storedKind(kind: string, isCrd: boolean): string {
-  if (kind !== "IPAMConfig" && kind !== "IPAMConfiguration") return kind;
-  return isCrd ? "IPAMConfig" : "IPAMConfiguration";
+  return { apiVersion: group, kind: stored.kind, plural: stored.plural, namespaced, isCrd, hasStatus };
 }
 
 export function notSupported({ apiVersion, kind }: ResourceType, action = "written or read by name"): DatastoreError {
