@@ -1,39 +1,34 @@
+import { abortable } from "@bulrush/base";
+
 /** A counting semaphore that grants permits in FIFO order. */
 export class Semaphore {
   #free: number;
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting = new Set<() => void>();
 
   constructor(count: number) {
     this.#free = count;
   }
 
-  /** Waits for a permit and returns an idempotent release function. Rejects if `signal` aborts first. */
-  async acquire(signal: AbortSignal): Promise<() => void> {
+  /** Waits for a permit, which the caller holds with `using`. Rejects if `signal` aborts first. */
+  async acquire(signal: AbortSignal): Promise<Disposable> {
     signal.throwIfAborted();
     if (this.#free > 0) this.#free--;
-    else await this.#waitForPermit(signal);
-    let isHeld = true;
-    return () => {
-      if (!isHeld) return;
-      isHeld = false;
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free++;
-      else next();
-    };
+    else {
+      const { promise, resolve: grant } = Promise.withResolvers<void>();
+      this.#waiting.add(grant);
+      await abortable(promise, signal).catch((error: unknown) => {
+        // A permit that was granted at the moment of the abort goes to the next caller.
+        if (!this.#waiting.delete(grant)) this.#release();
+        throw error;
+      });
+    }
+    return { [Symbol.dispose]: () => this.#release() };
   }
 
-  #waitForPermit(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const grant = (): void => {
-        signal.removeEventListener("abort", onAbort);
-        resolve();
-      };
-      const onAbort = (): void => {
-        this.#waiting.splice(this.#waiting.indexOf(grant), 1);
-        reject(signal.reason as Error);
-      };
-      this.#waiting.push(grant);
-      signal.addEventListener("abort", onAbort, { once: true });
-    });
+  #release(): void {
+    const [grant] = this.#waiting;
+    if (grant === undefined) return void this.#free++;
+    this.#waiting.delete(grant);
+    grant();
   }
 }

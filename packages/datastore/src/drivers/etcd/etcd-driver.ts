@@ -65,7 +65,7 @@ export class EtcdDriver implements DatastoreDriver {
     const range = this.#rangeOf(request);
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
-    const release = name === undefined ? await this.#listSemaphore.acquire(signal) : undefined;
+    using _permit = name === undefined ? await this.#listSemaphore.acquire(signal) : undefined;
     this.#skipped.startList(kind);
     try {
       let revision = "";
@@ -83,8 +83,6 @@ export class EtcdDriver implements DatastoreDriver {
     } catch (error) {
       if (!signal.aborted) pacer.failed(error);
       throw error;
-    } finally {
-      release?.();
     }
   }
 

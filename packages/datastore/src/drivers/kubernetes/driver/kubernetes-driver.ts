@@ -80,10 +80,9 @@ export class KubernetesDriver implements DatastoreDriver {
     const { kind, name, signal } = request;
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
-    let release: (() => void) | undefined;
     try {
       const selections = await this.#selectionsOf(kind, name, signal);
-      if (name === undefined) release = await this.#listSemaphore.acquire(signal);
+      using _permit = name === undefined ? await this.#listSemaphore.acquire(signal) : undefined;
       yield* this.#pages(request, selections);
       pacer.succeeded();
     } catch (error) {
@@ -93,8 +92,6 @@ export class KubernetesDriver implements DatastoreDriver {
       // time.
       if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND" || !isCalicoKind(kind)) throw error;
       yield { items: [], revision: "", missing: messageOf(error) };
-    } finally {
-      release?.();
     }
   }
 
@@ -148,8 +145,8 @@ export class KubernetesDriver implements DatastoreDriver {
         skipRateLimit: true,
         signal,
       };
-      const release = await this.#probeSemaphore.acquire(signal);
-      const list = await this.#transport.fetch(request).catch(throwAsDatastoreError).finally(release);
+      using _permit = await this.#probeSemaphore.acquire(signal);
+      const list = await this.#transport.fetch(request).catch(throwAsDatastoreError);
       const revision = isObject(list) && isObject(list["metadata"]) ? list["metadata"]["resourceVersion"] : "";
       revisions.push(typeof revision === "string" ? revision : "");
     }
