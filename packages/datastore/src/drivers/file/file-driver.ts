@@ -18,7 +18,6 @@ import pMap from "p-map";
 import type { FileDatastoreConfig } from "./file-config.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import type { DatastoreDriver, ListPage, ListRequest, WatchRequest, WatchStream } from "../../api/driver.ts";
-import { omitUndefined } from "../../api/environment.ts";
 import { DatastoreError } from "../../api/errors.ts";
 import {
   FILE_CONCURRENCY,
@@ -294,11 +293,8 @@ export class FileDriver implements DatastoreDriver {
 
   /** Converts a resource, caching by object identity because unchanged files return the same objects. */
   #itemOf(resource: Resource): ConvertedItem | undefined {
-    if (this.#items.has(resource)) return this.#items.get(resource);
-    const { interfacePrefix } = this.#config;
-    const item = toItem(resource, omitUndefined({ usePodCIDR: this.usePodCIDR, interfacePrefix }));
-    this.#items.set(resource, item);
-    return item;
+    if (!this.#items.has(resource)) this.#items.set(resource, toItem(resource, this.#config));
+    return this.#items.get(resource);
   }
 
   #setProblems(problems: readonly Problem[]): void {

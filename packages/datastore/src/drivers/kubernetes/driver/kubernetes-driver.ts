@@ -54,16 +54,11 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #skipped: SkippedObjects;
 
   private constructor(transport: KubeTransport, config: KubernetesDatastoreConfig, context: DatastoreContext) {
-    const { ignoreEarlyAddresses = false, interfacePrefix } = config;
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#transport = transport;
     this.#clock = context.clock;
     this.#random = context.random ?? Math.random;
-    this.#conversion = {
-      ignoreEarlyAddresses,
-      usePodCIDR: this.usePodCIDR,
-      ...(interfacePrefix !== undefined && { interfacePrefix }),
-    };
+    this.#conversion = config;
     this.#watchIdleMs = config.watchIdleTimeoutMs ?? DEFAULT_WATCH_IDLE_MS;
     this.#discovery = new Discovery(new KubeClient(transport), context.clock, config.apiGroup);
     this.#reader = new ListReader(transport, this.#discovery);
