@@ -1,4 +1,4 @@
-import { type BoundedQueue, type Clock, setOrDelete } from "@bulrush/base";
+import { type BoundedQueue, type Clock, pushAll, setOrDelete } from "@bulrush/base";
 import {
   type BudgetLedger,
   type Converter,
@@ -98,7 +98,7 @@ export class KindOutput {
   delete(item: ItemKey, revision: string): number {
     this.#options.emitted.cost = 0;
     this.problems.delete(item);
-    this.#add(this.#tracker.delete(item, revision));
+    pushAll(this.#batch, this.#tracker.delete(item, revision));
     this.#charge(item, 0);
     return this.#options.emitted.cost;
   }
@@ -122,7 +122,7 @@ export class KindOutput {
   /** Deletes the keys of the items that the list did not contain. Returns true if there were any. */
   finishResync(revision: string): boolean {
     const deletions = this.#tracker.finishResync(revision);
-    this.#add(deletions);
+    pushAll(this.#batch, deletions);
     this.problems.retain((key) => this.#tracker.keysOf(key) !== undefined);
     for (const [id, key] of this.#costs) if (this.#tracker.keysOf(key) === undefined) this.#costs.delete(id);
     return deletions.length > 0;
@@ -158,7 +158,7 @@ export class KindOutput {
     this.problems.set(item, change);
     const bytes = this.#tracker.takeEmittedBytes();
     this.#unqueuedBytes += bytes;
-    this.#add(change.updates);
+    pushAll(this.#batch, change.updates);
     if (change.updates.length > 0) this.#charge(item, agentCost(change.sent, bytes, this.#options.ledger));
   }
 
@@ -168,10 +168,6 @@ export class KindOutput {
     const id = itemId(item);
     this.#options.emitted.cost += Math.max(cost, this.#costs.get(id)?.cost ?? 0);
     setOrDelete(this.#costs, id, cost < MIN_RECORDED_COST ? undefined : { kind, namespace, name, cost });
-  }
-
-  #add(updates: readonly Update[]): void {
-    for (const update of updates) this.#batch.push(update);
   }
 
   async #drain(first: Result): Promise<void> {

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { getOrInsert } from "@bulrush/base";
-import type { ConvertedItem, ItemKey, SourcedItem } from "@bulrush/convert";
+import { type ConvertedItem, itemId, type ItemKey, type SourcedItem } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
 import type { Item, WatchEvent } from "../../api/driver.ts";
 import type { Packed } from "./packed-item.ts";
@@ -63,7 +63,7 @@ export class FileStore {
     const next = new Map<DatastoreKind, Map<string, StoredItem>>();
     const startRevision = this.#revision;
     for (const { item, source } of items) {
-      const id = idOf(item);
+      const id = itemId(item);
       const itemsById = getOrInsert(next, item.kind, () => new Map());
       const existing = this.#items.get(item.kind)?.get(id);
       const digest = this.#digestOf(item);
@@ -127,8 +127,4 @@ export class FileStore {
       return { hash: hash("sha256", text, "base64"), bytes: text.length };
     });
   }
-}
-
-function idOf({ namespace, name }: ConvertedItem): string {
-  return `${namespace}/${name}`;
 }

@@ -7,8 +7,7 @@ import { datastoreCodeOf } from "../../api/errors.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../api/writer.ts";
 import { DEFAULT_MAX_FILE_BYTES, DEFAULT_MAX_FILES } from "../../manifest/read-file.ts";
 import { DirectoryIndex } from "./write/directory-index.ts";
-import { acquireLock, type FileLock } from "./write/file-lock.ts";
-import { removeLeftovers } from "./write/remove-leftovers.ts";
+import { acquireLock, type FileLock, removeLeftovers } from "./write/file-lock.ts";
 import { asWriteError } from "./write/stored.ts";
 import { WriteSession } from "./write/write-session.ts";
 

@@ -5,9 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { tempDirectory } from "@bulrush/testkit";
-import { acquireLock, LOCK_NAME } from "./file-lock.ts";
+import { acquireLock, LOCK_NAME, removeLeftovers } from "./file-lock.ts";
 import { type LockOwner, currentOwner } from "./lock-owner.ts";
-import { removeLeftovers } from "./remove-leftovers.ts";
 
 const root = tempDirectory();
 const clock = systemClock({ keepAlive: true });

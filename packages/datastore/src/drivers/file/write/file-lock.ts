@@ -3,7 +3,7 @@ import { promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
 import { Backoff, type Clock, hasCode, ignoreMissing, sleep } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
-import { LOCK_CANDIDATE_PREFIX } from "./atomic-write.ts";
+import { isTemporary, LOCK_CANDIDATE_PREFIX } from "./atomic-write.ts";
 import { isStaleLock, type LockOwner, parseOwner, currentOwner } from "./lock-owner.ts";
 
 /** The name of the lock file in the manifest directory. */
@@ -61,6 +61,20 @@ export async function acquireLock(directory: string, { clock, timeoutMs }: LockO
       if (await isHeld()) await fs.rm(path, { force: true });
     },
   };
+}
+
+/** Removes the temporary files left by a killed writer. The caller must hold the directory lock. */
+export async function removeLeftovers(directory: string, nowMs: number): Promise<void> {
+  for (const entry of await fs.readdir(directory, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile() || !isTemporary(entry.name)) continue;
+    const path = join(entry.parentPath, entry.name);
+    if (entry.name.startsWith(LOCK_CANDIDATE_PREFIX)) {
+      // A live process may be waiting for the lock with this file.
+      const holder = await readHolder(path).catch(() => undefined);
+      if (holder === undefined || !isStaleLock(holder.owner, currentOwner(""), nowMs - holder.sinceMs)) continue;
+    }
+    await fs.rm(path, { force: true });
+  }
 }
 
 interface Holder {
