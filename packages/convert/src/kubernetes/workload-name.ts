@@ -26,34 +26,20 @@ export function formatWorkloadName({ node, orchestrator, workload, endpoint }: W
   return `${escapePart(node, "node")}-${escapePart(orchestrator, "orchestrator")}-${escapePart(workload, partName)}-${escapePart(endpoint, "endpoint")}`;
 }
 
+const PART = "((?:[^-]|--)*)";
+/** "-" is a separator and "--" an escaped dash. No part starts or ends with a dash, so the syntax is unambiguous. */
+const NAME = new RegExp(`^${[PART, PART, PART, PART].join("-(?!-)")}$`);
+
 /**
  * Parses a workload endpoint name. Returns undefined unless it has exactly four parts. The endpoint part may be empty,
  * as in the name prefix that all endpoints of a pod share.
  */
 export function parseWorkloadName(name: string): WorkloadName | undefined {
-  // "-" is a separator and "--" an escaped dash. No part starts or ends with a dash, so the syntax is unambiguous.
-  const parts: string[] = [];
-  let start = 0;
-  let hasDash = false;
-  for (let index = name.indexOf("-"); ; index = name.indexOf("-", index)) {
-    if (index >= 0 && name.charCodeAt(index + 1) === DASH) {
-      hasDash = true;
-      index += 2;
-      continue;
-    }
-    const part = name.slice(start, index < 0 ? undefined : index);
-    // join() creates a flat string, whereas the result of replaceAll() would keep the whole name in memory.
-    parts.push(hasDash ? part.split("--").join("-") : part);
-    if (index < 0) break;
-    start = ++index;
-    hasDash = false;
-  }
-  const [node = "", orchestrator = "", workload = "", endpoint = ""] = parts;
-  if (parts.length !== 4 || node === "" || orchestrator === "" || workload === "") return undefined;
-  return { node, orchestrator, workload, endpoint };
+  const parts = NAME.exec(name)?.slice(1) ?? [];
+  // join() creates a flat string, whereas the result of replaceAll() would keep the whole name in memory.
+  const [node, orchestrator, workload, endpoint = ""] = parts.map((part) => part.split("--").join("-"));
+  return node && orchestrator && workload ? { node, orchestrator, workload, endpoint } : undefined;
 }
-
-const DASH = 45;
 
 /**
  * Returns the host-side interface name of a pod: a prefix and 11 hex digits of the SHA-1 of `namespace.pod`.
