@@ -63,8 +63,8 @@ export class CanonicalWriter {
         else if (Array.isArray(value)) {
           this.#writeHeader(LIST, value.length);
           for (const item of value) this.#writeValue(item);
-        } else if (value instanceof Map) this.#writeMap(value as ReadonlyMap<string, unknown>);
-        else this.#writeRecord(value as Readonly<Record<string, unknown>>);
+        } else if (value instanceof Map) this.#writeFields([...value.keys()], value);
+        else this.#writeFields(Object.keys(value), value);
         return;
       default:
         // Encode values that a datastore cannot contain, such as undefined in a list, as nil.
@@ -72,21 +72,10 @@ export class CanonicalWriter {
     }
   }
 
-  #writeMap(map: ReadonlyMap<string, unknown>): void {
+  #writeFields(keys: readonly string[], source: object): void {
     this.#writeTag(MAP);
-    for (const key of this.#sortKeys([...map.keys()])) {
-      const field = map.get(key);
-      if (field === undefined) continue;
-      this.#writeString(key);
-      this.#writeValue(field);
-    }
-    this.#writeTag(END);
-  }
-
-  #writeRecord(record: Readonly<Record<string, unknown>>): void {
-    this.#writeTag(MAP);
-    for (const key of this.#sortKeys(Object.keys(record))) {
-      const field = record[key];
+    for (const key of this.#sortKeys(keys)) {
+      const field: unknown = source instanceof Map ? source.get(key) : (source as Record<string, unknown>)[key];
       if (field === undefined) continue;
       this.#writeString(key);
       this.#writeValue(field);
