@@ -124,7 +124,6 @@ export { isObject, type JsonObject } from "./v3/json-object.ts";
 export {
   CALICO_CRD_V1,
   CALICO_V3,
-  DATASTORE_KINDS,
   type DatastoreKind,
   KIND_BY_KEY,
   lookupKind,

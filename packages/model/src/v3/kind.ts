@@ -483,8 +483,6 @@ export const KIND_BY_KEY = Object.fromEntries(
 /** Every kind that Bulrush reads, Calico's first. */
 export const KINDS: readonly KindInfo[] = Object.values(KIND_BY_KEY);
 
-export const DATASTORE_KINDS: readonly DatastoreKind[] = [...new Set(KINDS.map(({ listedAs }) => listedAs))];
-
 const BY_KIND = Map.groupBy(KINDS, ({ kind }) => kind);
 
 /** Looks up a kind by the `apiVersion` and `kind` of a manifest. Calico's kinds are found under both API groups. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DATASTORE_KINDS, type DatastoreKind } from "@bulrush/model";
+import type { DatastoreKind } from "@bulrush/model";
+import { DATASTORE_KINDS } from "@bulrush/model/testing";
 import { keyOf, type NamespacedName, parseResourceKey, rangeOf } from "./key-layout.ts";
 
 const V3 = "/calico/resources/v3/projectcalico.org";

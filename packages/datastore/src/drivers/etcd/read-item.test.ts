@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DATASTORE_KINDS, type DatastoreKind, type Resource } from "@bulrush/model";
+import type { DatastoreKind, Resource } from "@bulrush/model";
+import { DATASTORE_KINDS } from "@bulrush/model/testing";
 import fc from "fast-check";
 import type { KeyValue } from "./client/messages.ts";
 import { keyOf, rangeOf } from "./key-layout.ts";
