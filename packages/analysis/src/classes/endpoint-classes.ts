@@ -1,10 +1,10 @@
 import { addCount, compareStrings } from "@bulrush/base";
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import type { Address } from "@bulrush/ip";
-import type { DataplaneHostEndpoint, TierInfo } from "@bulrush/proto";
+import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import { endAddresses, type Explainer, type FlowEnd, hostEndpointNode, type ResolvedEnd } from "@bulrush/verdict";
 import type { AddressTraits } from "./address-traits.ts";
-import type { PolicyChain } from "./policy-chain.ts";
+import { hostChains, type PolicyChain } from "./policy-chain.ts";
 
 /** A workload endpoint or host endpoint in one state. */
 export interface Endpoint {
@@ -15,8 +15,8 @@ export interface Endpoint {
   /** The first IPv4 and IPv6 addresses, which flow evaluation uses. */
   readonly addresses: readonly Address[];
   readonly chain: PolicyChain;
-  /** The doNotTrack, preDNAT and applyOnForward tiers of a workload's node, which its traffic also traverses. */
-  readonly hostTiers: readonly TierInfo[];
+  /** The policies of the host endpoints that the endpoint's traffic may traverse. */
+  readonly hosts: readonly PolicyChain[];
 }
 
 /** One endpoint in each of the classified states, or undefined where it does not exist. */
@@ -34,11 +34,8 @@ export function classifyEndpoints(
   traits: AddressTraits,
   nodeKeyOf: (endpoint: Endpoint, index: number) => unknown,
 ): readonly (readonly EndpointVersions[])[] {
-  const hostTiers = explainers.map(({ state }) => hostTiersByNode(state));
-  const workloads = versionsOf(explainers, (state, i) =>
-    [...state.workloadEndpoints].map(([id, workload]) =>
-      workloadEndpoint(state, id, workload, hostTiers[i]?.get(workload.id.hostname ?? "") ?? []),
-    ),
+  const workloads = versionsOf(explainers, (state) =>
+    [...state.workloadEndpoints].map(([id, workload]) => workloadEndpoint(state, id, workload)),
   );
   const hosts = versionsOf(explainers, (state) =>
     [...state.hostEndpoints].map(([id, host]) => hostEndpoint(state, id, host)),
@@ -53,9 +50,9 @@ export function classifyEndpoints(
 
 function versionsOf(
   explainers: readonly Explainer[],
-  list: (state: DataplaneState, index: number) => readonly Endpoint[],
+  list: (state: DataplaneState) => readonly Endpoint[],
 ): EndpointVersions[] {
-  const byState = explainers.map(({ state }, i) => new Map(list(state, i).map((endpoint) => [endpoint.id, endpoint])));
+  const byState = explainers.map(({ state }) => new Map(list(state).map((endpoint) => [endpoint.id, endpoint])));
   const rows = new Map<string, (Endpoint | undefined)[]>();
   for (const [i, explainer] of explainers.entries()) {
     const ordinals = new Map<string, number>();
@@ -73,22 +70,7 @@ function versionsOf(
   return [...rows.values()];
 }
 
-/** Returns an entry for each node that has a host endpoint. */
-function hostTiersByNode(state: DataplaneState): ReadonlyMap<string, readonly TierInfo[]> {
-  const byNode = new Map<string, readonly TierInfo[]>();
-  for (const [id, { untracked_tiers, pre_dnat_tiers, forward_tiers }] of state.hostEndpoints) {
-    const node = hostEndpointNode(id);
-    byNode.set(node, [...(byNode.get(node) ?? []), ...untracked_tiers, ...pre_dnat_tiers, ...forward_tiers]);
-  }
-  return byNode;
-}
-
-function workloadEndpoint(
-  state: DataplaneState,
-  id: string,
-  workload: StateWorkload,
-  hostTiers: readonly TierInfo[],
-): Endpoint {
+function workloadEndpoint(state: DataplaneState, id: string, workload: StateWorkload): Endpoint {
   const resolved = { workload, host: undefined, address: undefined };
   const { tiers, profile_ids, state: attributes } = workload.endpoint;
   // A profile without rules, such as that of a ServiceAccount, decides nothing and must not separate endpoints.
@@ -97,7 +79,8 @@ function workloadEndpoint(
     return profile !== undefined && profile.inbound_rules.length + profile.outbound_rules.length > 0;
   });
   const chain = { tiers, profiles, attributes };
-  return { id, end: { endpoint: workload.id }, resolved, addresses: addressesOf(state, resolved), chain, hostTiers };
+  const hosts = hostChains(state, workload.id.hostname, false);
+  return { id, end: { endpoint: workload.id }, resolved, addresses: addressesOf(state, resolved), chain, hosts };
 }
 
 function hostEndpoint(state: DataplaneState, id: string, endpoint: DataplaneHostEndpoint): Endpoint {
@@ -115,7 +98,7 @@ function hostEndpoint(state: DataplaneState, id: string, endpoint: DataplaneHost
       // Once the lists are concatenated, only their lengths show which stage, such as pre-DNAT, a policy belongs to.
       attributes: JSON.stringify([untracked_tiers.length, pre_dnat_tiers.length, tiers.length, forward_tiers.length]),
     },
-    hostTiers: [],
+    hosts: hostChains(state, host.name, true),
   };
 }
 

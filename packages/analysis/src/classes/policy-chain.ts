@@ -1,6 +1,13 @@
 import { type DataplaneState, policyIdText } from "@bulrush/calc";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
-import { builtInMatches, type Direction, type Explainer, hostEndpointNode, ruleListOf } from "@bulrush/verdict";
+import {
+  builtInMatches,
+  type Direction,
+  type Explainer,
+  hostEndpointNode,
+  hostEndpointsOf,
+  ruleListOf,
+} from "@bulrush/verdict";
 
 /** The tiers and profiles that apply to one endpoint, in evaluation order. */
 export interface PolicyChain {
@@ -10,13 +17,26 @@ export interface PolicyChain {
    * Serialized endpoint attributes, other than policies and profiles, that affect verdicts. A change to them affects
    * both ingress and egress.
    */
-  readonly attributes: string;
+  readonly attributes?: string;
+}
+
+/** The tier lists of a host endpoint. */
+export const HOST_STAGES = ["untracked_tiers", "pre_dnat_tiers", "forward_tiers", "tiers"] as const;
+
+/** Returns the host endpoint policies of a node. A workload's traffic does not traverse the normal stage. */
+export function hostChains(state: DataplaneState, node: string | undefined, isHost: boolean): PolicyChain[] {
+  return (node === undefined ? [] : hostEndpointsOf(state, node)).flatMap(({ endpoint }) =>
+    HOST_STAGES.filter((stage) => (stage === "tiers" ? isHost : endpoint[stage].length > 0)).map((stage) => ({
+      tiers: endpoint[stage],
+      profiles: stage === "tiers" ? endpoint.profile_ids : [],
+    })),
+  );
 }
 
 /** Returns the rules of a chain's policies and profiles for one direction, including those of staged policies. */
 export function chainRules(
   state: DataplaneState,
-  { tiers, profiles }: Omit<PolicyChain, "attributes">,
+  { tiers, profiles }: PolicyChain,
   direction: Direction,
 ): readonly DataplaneRule[] {
   const ids = tiers.flatMap((tier) => tier[`${direction}_policies`]);

@@ -2,13 +2,14 @@ import { compareStrings, getOrInsert, must } from "@bulrush/base";
 import { type Family, isHostCidr, parseCidr } from "@bulrush/ip";
 import { canonicalDomain, matchesDomain } from "@bulrush/model";
 import { AddressTraits } from "../classes/address-traits.ts";
-import type { Endpoint } from "../classes/endpoint-classes.ts";
 import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
 import { allRules } from "../classes/policy-chain.ts";
+import { TrafficClassifier } from "../classes/traffic-classes.ts";
+import { LimitReached } from "../peers/search.ts";
 import { builtInMatches, type Explainer, FlowError, isDomainName } from "@bulrush/verdict";
 import { ConnectionTable, type Target } from "./connection-table.ts";
 import type { Connectivity, ConnectivityOptions, Peer } from "./connectivity.ts";
-import { allNodeAddresses, classifyMembers } from "./members.ts";
+import { allNodeAddresses, classifyMembers, type Member, sourceAddresses } from "./members.ts";
 import { isShareNamed, overlaps, type Share, sharesOf } from "./peers.ts";
 import { type Party, Reachability } from "./reachability.ts";
 
@@ -19,6 +20,8 @@ export const CONNECTIVITY_LIMITS = { maxSteps: 5_000_000, maxConnections: 100_00
 interface Group {
   readonly party: Party;
   readonly targets: readonly Target[];
+  /** The traits of every address from which the party may send. Defaults to those of `party`. */
+  readonly sends?: Party["traits"];
 }
 
 /**
@@ -34,7 +37,8 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
   const { hostNetworkPods = [] } = options;
   const settings = hostNetworkPods.map(({ spec }) => explainer.settingsOf(spec?.nodeName ?? ""));
   const traits = new AddressTraits(states, [...allRules(explainer), ...builtInMatches(explainer.state, settings)]);
-  const external = classifyExternal(states, traits, allNodeAddresses(explainer));
+  const nodeAddresses = allNodeAddresses(explainer);
+  const external = classifyExternal(states, traits, nodeAddresses);
   const classes = classifyMembers(explainer, traits, external, hostNetworkPods);
   const shares = sharesOf(explainer, classes, options);
   const namespaces = options.namespaces && new Set(options.namespaces);
@@ -43,33 +47,42 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
   const isDestination = targetFilter(shares.flat(), options, "to");
   const isInside = (target: Target): boolean => "peer" in target && isInScope(target.peer);
   const table = new ConnectionTable();
+  const classifier = new TrafficClassifier(states);
   const incomplete = new Set<string>();
+  const tooMany = `the limit of ${maxConnections} connections was reached`;
   let steps = 0;
-  for (const family of [4, 6] as const) {
-    const groups = groupsOf(family, traits, classes, shares, external);
-    const reachability = new Reachability(explainer, traits, family);
-    const inside = narrow(groups, (target) => isSource(target) && isInside(target));
-    const outside = narrow(groups, (target) => isSource(target) && !isInside(target));
-    const insideDestinations = narrow(groups, (target) => isDestination(target) && isInside(target));
-    const pairs = [
-      domainPairs(reachability, inside, isDestination),
-      candidatePairs(reachability, inside, narrow(groups, isDestination)),
-      candidatePairs(reachability, outside, insideDestinations),
-    ];
-    const takeStep = (): boolean => {
-      if (++steps + reachability.evaluations > maxSteps) incomplete.add(`the limit of ${maxSteps} steps was reached`);
-      else if (table.size > maxConnections) incomplete.add(`the limit of ${maxConnections} connections was reached`);
-      else return true;
-      return false;
-    };
-    const allPairs = pairs.values().flatMap((list) => list);
-    fillTable(table, reachability, family, allPairs, takeStep);
-    steps += reachability.evaluations;
-    for (const reason of reachability.classifier.incomplete) incomplete.add(reason);
+  const spend = (count: number): void => {
+    if ((steps += count) > maxSteps) throw new LimitReached(`the limit of ${maxSteps} steps was reached`);
+    if (table.size > maxConnections) throw new LimitReached(tooMany);
+  };
+  try {
+    for (const family of [4, 6] as const) {
+      const groups = groupsOf(family, explainer, traits, classes, shares, external);
+      const reachability = new Reachability({ explainer, traits, classifier, nodeAddresses, spend }, family);
+      const inside = narrow(groups, (target) => isSource(target) && isInside(target));
+      const outside = narrow(groups, (target) => isSource(target) && !isInside(target));
+      const insideDestinations = narrow(groups, (target) => isDestination(target) && isInside(target));
+      const connect = (source: Group, destination: Group): void => {
+        spend(1);
+        const traffic = reachability.between(source.party, destination.party);
+        for (const from of traffic.length === 0 ? [] : source.targets)
+          for (const to of destination.targets) {
+            spend(1);
+            table.add(from, to, family, traffic);
+          }
+      };
+      for (const source of inside)
+        for (const domain of narrow(domainsOf(reachability, source), isDestination)) connect(source, domain);
+      for (const pair of candidatePairs(reachability, inside, narrow(groups, isDestination))) connect(...pair);
+      for (const pair of candidatePairs(reachability, outside, insideDestinations)) connect(...pair);
+    }
+  } catch (error) {
+    if (!(error instanceof LimitReached)) throw error;
+    incomplete.add(error.message);
   }
   const peers = new Map(shares.flat().flatMap(({ peer }) => (isInScope(peer) ? [[peer.id, peer]] : [])));
   const rows = [...table.rows().take(maxConnections + 1)];
-  if (rows.length > maxConnections) incomplete.add(`the limit of ${maxConnections} connections was reached`);
+  if (rows.length > maxConnections) incomplete.add(tooMany);
   const connections = rows.slice(0, maxConnections).map(({ from, to, ...connection }) => {
     peers.set(from.id, from).set(to.id, to);
     return { from: from.id, to: to.id, ...connection };
@@ -77,49 +90,27 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
   return {
     peers: [...peers.values()].sort((a, b) => compareStrings(a.id, b.id)),
     connections: connections.sort((a, b) => compareStrings(a.from, b.from) || compareStrings(a.to, b.to)),
-    incomplete: [...incomplete],
+    incomplete: [...incomplete, ...classifier.incomplete],
   };
-}
-
-/** A source and a destination. An empty pair counts as a step, so that the limit also bounds the search. */
-type Pair = readonly [source?: Group, destination?: Group];
-
-/** Adds the allowed traffic of `pairs` to `table`. Stops when `takeStep` reports that a limit is reached. */
-function fillTable(
-  table: ConnectionTable,
-  reachability: Reachability,
-  family: Family,
-  pairs: Iterable<Pair>,
-  takeStep: () => boolean,
-): void {
-  for (const [source, destination] of pairs) {
-    if (!takeStep()) return;
-    if (source === undefined || destination === undefined) continue;
-    const traffic = reachability.between(source.party, destination.party);
-    if (traffic.length === 0) continue;
-    for (const from of source.targets)
-      for (const to of destination.targets) {
-        if (!takeStep()) return;
-        table.add(from, to, family, traffic);
-      }
-  }
 }
 
 /** Returns the classes that have an address of `family`, or nothing if no endpoint has one. */
 function groupsOf(
   family: Family,
+  explainer: Explainer,
   traits: AddressTraits,
-  classes: readonly (readonly Endpoint[])[],
+  classes: readonly (readonly Member[])[],
   shares: readonly (readonly Share[])[],
   external: readonly ExternalClass[],
 ): readonly Group[] {
-  const nodeOf = ({ resolved }: Endpoint): string | undefined => resolved.workload?.id.hostname;
+  const nodeOf = ({ resolved }: Member): string | undefined => resolved.workload?.id.hostname;
   const internal = classes.flatMap((members, i) => {
     const endpoint = must(members[0], "endpoint");
     const address = endpoint.addresses.find((candidate) => candidate.family === family);
     if (address === undefined) return [];
     const remote = members.find((member) => nodeOf(member) !== nodeOf(endpoint));
-    return { party: { address, traits: traits.of(address), endpoint, remote }, targets: shares[i] ?? [] };
+    const sends = sourceAddresses(explainer, endpoint).flatMap((each) => traits.of(each));
+    return { party: { address, traits: traits.of(address), endpoint, remote }, targets: shares[i] ?? [], sends };
   });
   if (internal.length === 0) return [];
   return [
@@ -133,7 +124,7 @@ function groupsOf(
 /** Keeps the matching targets of each group, and drops the groups that have none. */
 function narrow(groups: readonly Group[], isKept: (target: Target) => boolean): readonly Group[] {
   return groups
-    .map(({ party, targets }) => ({ party, targets: targets.filter(isKept) }))
+    .map((group) => ({ ...group, targets: group.targets.filter(isKept) }))
     .filter(({ targets }) => targets.length > 0);
 }
 
@@ -146,51 +137,31 @@ function* candidatePairs(
   reachability: Reachability,
   sources: readonly Group[],
   destinations: readonly Group[],
-): Generator<Pair> {
+): Generator<readonly [source: Group, destination: Group]> {
+  if (sources.length === 0) return;
   const members = indexBy(destinations, ({ party }) => party.traits.map(({ reference }) => reference));
-  const referrers = indexBy(destinations, ({ party }) => reachability.references(party, "ingress"));
-  const open: Group[] = [];
-  for (const destination of sources.length === 0 ? [] : destinations) {
-    yield [];
-    if (reachability.isOpen(destination.party, "ingress")) open.push(destination);
-  }
+  const referrers = indexBy(destinations, ({ party }) => reachability.side(party, "ingress").distinctions.references);
+  const open = destinations.filter(({ party }) => reachability.isOpen(party, "ingress"));
   const sizeOf = (lists: readonly (readonly Group[])[]): number => lists.reduce((sum, { length }) => sum + length, 0);
   for (const source of sources) {
-    yield [];
-    let lists = [
-      open,
-      ...reachability.sourceReferences(source.party).map((reference) => referrers.get(reference) ?? []),
-    ];
-    if (!reachability.isOpen(source.party, "egress")) {
-      const referred = [...reachability.references(source.party, "egress")].map(
-        (reference) => members.get(reference) ?? [],
-      );
-      if (sizeOf(referred) < sizeOf(lists)) lists = referred;
-    }
+    const { party, sends = party.traits } = source;
+    const admitting = [open, ...sends.map(({ reference }) => referrers.get(reference) ?? [])];
+    const referred = reachability.side(party, "egress").distinctions.references.map((it) => members.get(it) ?? []);
+    const lists = !reachability.isOpen(party, "egress") && sizeOf(referred) < sizeOf(admitting) ? referred : admitting;
     for (const destination of new Set(lists.flat())) yield [source, destination];
   }
 }
 
-/** Yields each source with each selected domain name pattern in its egress rules. */
-function* domainPairs(
-  reachability: Reachability,
-  sources: readonly Group[],
-  isDestination: (target: Target) => boolean,
-): Generator<Pair> {
-  const groups = new Map<string, Group>();
-  for (const source of sources)
-    for (const domain of reachability.domains(source.party)) {
-      // A wildcard pattern, used as a name, matches the same patterns as the names that only it covers.
-      const group = getOrInsert(
-        groups,
-        domain,
-        (): Group => ({
-          party: { address: undefined, traits: [], domain },
-          targets: [{ peer: { id: domain, kind: "domain" }, endpoints: [] }],
-        }),
-      );
-      if (group.targets.every(isDestination)) yield [source, group];
-    }
+/**
+ * Returns the domain name patterns in the egress rules of a source. A wildcard pattern, used as a name, matches the
+ * same patterns as the names that only it covers.
+ */
+function domainsOf(reachability: Reachability, { party }: Group): readonly Group[] {
+  const domains = new Set(reachability.side(party, "egress").rules.flatMap((rule) => rule.dst_domains ?? []));
+  return [...domains].map((domain) => ({
+    party: { address: undefined, traits: [], domain },
+    targets: [{ peer: { id: domain, kind: "domain" }, endpoints: [] }],
+  }));
 }
 
 function indexBy(groups: readonly Group[], keysOf: (group: Group) => Iterable<string>): ReadonlyMap<string, Group[]> {

@@ -29,7 +29,6 @@ interface Cell {
 /** Accumulates allowed traffic by peer, and merges external addresses and IP versions with the same traffic. */
 export class ConnectionTable {
   readonly #cells = new Map<string, Cell>();
-  readonly #numbers = new Map<Peer | ExternalClass, number>();
 
   /** The number of entries, before merging. */
   get size(): number {
@@ -40,7 +39,7 @@ export class ConnectionTable {
   add(from: Target, to: Target, family: Family, traffic: TrafficSet): void {
     const pairs = countOf(from) * (countOf(to) - (from === to ? 1 : 0));
     if (pairs === 0 || (podsOf(from) === undefined && podsOf(to) === undefined)) return;
-    const key = `${this.#numberOf(from)} ${this.#numberOf(to)} ${family}`;
+    const key = `${keyOf(from)}\n${keyOf(to)}\n${family}`;
     const cell = getOrInsert(this.#cells, key, () => ({ from, to, family, sets: new Set<TrafficSet>(), pairs: 0 }));
     cell.sets.add(traffic);
     cell.pairs += pairs;
@@ -50,7 +49,7 @@ export class ConnectionTable {
   *rows(): Generator<Row> {
     const summaries = [...this.#cells.values()].map((cell) => ({ cell, summary: summarize(cell) }));
     const groups = Map.groupBy(summaries, ({ cell, summary }) => {
-      const ends = [cell.from, cell.to].map((end) => ("peer" in end ? this.#numberOf(end) : `IPv${cell.family}`));
+      const ends = [cell.from, cell.to].map((end) => ("peer" in end ? keyOf(end) : `IPv${cell.family}`));
       return JSON.stringify([ends, summary]);
     });
     for (const group of groups.values()) {
@@ -72,11 +71,10 @@ export class ConnectionTable {
         };
     }
   }
+}
 
-  #numberOf(target: Target): number {
-    const key = "peer" in target ? target.peer : target;
-    return getOrInsert(this.#numbers, key, () => this.#numbers.size);
-  }
+function keyOf(target: Target): string {
+  return "peer" in target ? `${target.peer.kind} ${target.peer.id}` : formatAddress(target.address);
 }
 
 function countOf(target: Target): number {

@@ -119,6 +119,18 @@ test("filters by namespace, workload, pod, address and domain name", () => {
   assert.throws(() => lines({ to: "data/bd" }), { code: "FLOW_ENDPOINT_UNKNOWN" });
 });
 
+test("lists a domain name once for a workload with both IP versions", () => {
+  const web = pod("shop/web", "10.0.0.1", {});
+  const explainer = explainerOf([
+    update(web.key, { ...(web.value as object), ipv6_nets: ["fd00::1/128"] }),
+    policy("all", "all()", [], [{ ...tcp(443), dst_domains: ["example.com"] }]),
+  ]);
+  assert.deepEqual(
+    computeConnectivity(explainer).connections.map(({ to, ipVersions }) => [to, ipVersions]),
+    [["example.com", [4, 6]]],
+  );
+});
+
 test("reports an incomplete result when a limit is reached", () => {
   assert.deepEqual(computeConnectivity(SHOP, { maxConnections: 4 }).incomplete, []);
   const few = computeConnectivity(SHOP, { maxConnections: 2 });

@@ -4,10 +4,13 @@ import type { PodResource } from "@bulrush/model";
 import type { AddressTraits } from "../classes/address-traits.ts";
 import { classifyEndpoints, type Endpoint } from "../classes/endpoint-classes.ts";
 import type { ExternalClass } from "../classes/external-addresses.ts";
+import { hostChains, type PolicyChain } from "../classes/policy-chain.ts";
 import { dropSettingsKey, type Explainer, podOwner } from "@bulrush/verdict";
 
 /** A workload endpoint, a host endpoint, or a pod that uses the host network. */
-export interface Member extends Endpoint {
+export interface Member extends Omit<Endpoint, "chain"> {
+  /** Absent for a pod that uses the host network. */
+  readonly chain?: PolicyChain;
   /** The pod and its workload, each as `namespace/name`. Absent for a host endpoint. */
   readonly pod?: { readonly name: string; readonly owner: string };
   /** The node whose addresses a host endpoint or a pod in the host network sends from. */
@@ -35,9 +38,9 @@ export function classifyMembers(
   external: readonly ExternalClass[],
   hostNetworkPods: readonly PodResource[],
 ): readonly (readonly Member[])[] {
-  const nodeKeyOf = ({ hostTiers, resolved }: Endpoint): unknown => {
+  const nodeKeyOf = ({ hosts, resolved }: Endpoint): unknown => {
     const node = resolved.workload?.id.hostname ?? "";
-    return hostTiers.length > 0 ? node : dropSettingsKey(explainer.settingsOf(node));
+    return hosts.length > 0 ? node : dropSettingsKey(explainer.settingsOf(node));
   };
   const classes = classifyEndpoints([explainer], traits, nodeKeyOf).map((members) =>
     members.map(([only]): Member => {
@@ -48,11 +51,10 @@ export function classifyMembers(
         : { ...endpoint, pod: { name: id.workload, owner: explainer.ownerOf(id) } };
     }),
   );
-  const hostEndpoints = Map.groupBy(classes.flat(), ({ resolved }) => resolved.host?.name);
   const pods = hostNetworkPods.map(({ metadata, spec, status }): Member => {
     const name = `${metadata.namespace ?? "default"}/${metadata.name}`;
     const node = spec?.nodeName ?? "";
-    const hosts = hostEndpoints.get(node) ?? [];
+    const hosts = hostChains(explainer.state, node, true);
     const known = (status?.podIPs?.map(({ ip }) => ip) ?? [status?.podIP]).flatMap(
       (ip) => parseAddress(ip ?? "") ?? [],
     );
@@ -65,12 +67,7 @@ export function classifyMembers(
       end: host === undefined ? { address: formatAddress(must(addresses[0], "address")) } : { host: node },
       resolved: { workload: undefined, host, address: undefined },
       addresses,
-      chain: {
-        tiers: hosts.flatMap(({ chain }) => chain.tiers),
-        profiles: hosts.flatMap(({ chain }) => chain.profiles),
-        attributes: "",
-      },
-      hostTiers: [],
+      hosts,
       pod: { name, owner: podOwner(name, metadata.generateName, new Map(Object.entries(metadata.labels ?? {}))) },
     };
   });

@@ -20,8 +20,7 @@ import type { Connectivity, ConnectivityOptions, Listing, Peer } from "./connect
  */
 export function withPossiblePeers(known: Connectivity, input: Input, options: ConnectivityOptions): Listing {
   const { maxSteps = CONNECTIVITY_LIMITS.maxSteps, namespaces, groupBy } = options;
-  // A workload's allowed flows are the differences from a state without it.
-  const cluster = new Cluster([input, input]);
+  const cluster = new Cluster([input]);
   const parties = {
     cluster,
     search: new Search(cluster, maxSteps),
@@ -47,8 +46,8 @@ export function withPossiblePeers(known: Connectivity, input: Input, options: Co
   const reportFor =
     (subjects: readonly Peer[], direction: Direction): Report =>
     (found, source, destination) => {
-      const side = found.verdicts[1]?.[direction];
-      const rules = cluster.states[1]?.state.policies.get(side?.policy ?? "")?.policy;
+      const side = found.verdicts[0]?.[direction];
+      const rules = cluster.states[0]?.state.policies.get(side?.policy ?? "")?.policy;
       const rule = rules?.[ruleListOf(direction)][side?.rule ?? 0];
       if (!rule || new Distinctions([rule], direction === "egress" ? "dst" : "src").sets.size === 0) return;
       const [party, end] = direction === "egress" ? [destination, found.destination] : [source, found.source];
@@ -67,11 +66,9 @@ export function withPossiblePeers(known: Connectivity, input: Input, options: Co
       for (const direction of ["egress", "ingress"] as const) {
         const subjects = listedAs(workload, direction);
         if (subjects.length === 0) continue;
-        const [end] = workload.ends;
-        const added: Party = { ...workload, ends: [{ ...end, versions: end.versions.with(0, undefined) }] };
         const explorer = new Explorer(parties, workload.families[0] ?? 4, reportFor(subjects, direction));
-        explorer.possiblePeers(added, direction);
-        if (direction === "egress" && parties.possible.dns) explorer.pair(added, direction, parties.possible.dns);
+        explorer.possiblePeers(workload, direction);
+        if (direction === "egress" && parties.possible.dns) explorer.pair(workload, direction, parties.possible.dns);
       }
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;

@@ -1,10 +1,9 @@
 import { getOrInsert } from "@bulrush/base";
-import { ipSetsOfRule } from "@bulrush/calc/references";
 import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { AddressTraits, Trait } from "../classes/address-traits.ts";
-import { chainRules, netsOf } from "../classes/policy-chain.ts";
-import { TrafficClassifier } from "../classes/traffic-classes.ts";
+import { chainRules } from "../classes/policy-chain.ts";
+import type { TrafficClassifier } from "../classes/traffic-classes.ts";
 import {
   ALL_TRAFFIC,
   intersectionOf,
@@ -26,7 +25,8 @@ import {
   type ResolvedEnd,
   sourceToRemotePod,
 } from "@bulrush/verdict";
-import { allNodeAddresses, type Member, sourceAddresses } from "./members.ts";
+import { Distinctions } from "../peers/distinctions.ts";
+import type { Member } from "./members.ts";
 
 /** A class of endpoints or external addresses, or a domain name, in one IP version. */
 export interface Party {
@@ -42,10 +42,19 @@ export interface Party {
 /** The egress or ingress policy of a class of workloads, or the built-in rules of a node. */
 interface Side {
   readonly rules: readonly DataplaneRule[];
-  /** The CIDRs and IP set IDs in `rules`. Peers that agree on these are treated alike. */
-  readonly references: ReadonlySet<string>;
-  /** The allowed traffic, by the peer's traits among `references`. */
+  readonly distinctions: Distinctions;
+  /** The allowed traffic, by what `distinctions` can tell about the peer. */
   readonly allowed: Map<string, TrafficSet>;
+}
+
+/** What the computations for both IP versions share. */
+interface Context {
+  readonly explainer: Explainer;
+  readonly traits: AddressTraits;
+  readonly classifier: TrafficClassifier;
+  readonly nodeAddresses: ReadonlySet<string>;
+  /** Counts steps, and throws at a limit. */
+  readonly spend: (steps: number) => void;
 }
 
 /** A peer that no CIDR or IP set contains. */
@@ -59,25 +68,17 @@ const EXTERNAL_END: ResolvedEnd = { workload: undefined, host: undefined, addres
  * Invariant: equal sets that this class returns are the same object.
  */
 export class Reachability {
-  /** The number of packet evaluations so far. */
-  evaluations = 0;
-  readonly classifier: TrafficClassifier;
-  readonly #explainer: Explainer;
-  readonly #traits: AddressTraits;
+  readonly #context: Context;
   readonly #family: Family;
   readonly #sides = { egress: new Map<Party, Side>(), ingress: new Map<Party, Side>() };
   readonly #sets = new Map<string, TrafficSet>([[JSON.stringify(ALL_TRAFFIC), ALL_TRAFFIC]]);
   readonly #intersections = new Map<TrafficSet, Map<TrafficSet, TrafficSet>>();
   /** The built-in rules, by direction and `dropSettingsKey`. */
   readonly #builtInSides = new Map<string, Side>();
-  readonly #nodeAddresses: ReadonlySet<string>;
 
-  constructor(explainer: Explainer, traits: AddressTraits, family: Family) {
-    this.#traits = traits;
-    this.#explainer = explainer;
+  constructor(context: Context, family: Family) {
+    this.#context = context;
     this.#family = family;
-    this.#nodeAddresses = allNodeAddresses(explainer);
-    this.classifier = new TrafficClassifier([explainer.state]);
   }
 
   /** Returns the traffic that a member of `source` may send to a different member of `destination`. */
@@ -86,19 +87,13 @@ export class Reachability {
     const egress = this.#withoutBuiltInDrops(this.#allowed(source, "egress", destination), source, destination);
     if (egress.length === 0) return egress;
     const allowed = this.#intersect(egress, this.#allowed(destination, "ingress", source));
-    if (allowed.length === 0 || !(hasHostPolicy(source) || hasHostPolicy(destination))) return allowed;
+    if (allowed.length === 0 || !(source.endpoint?.hosts.length || destination.endpoint?.hosts.length)) return allowed;
     return this.#intersect(allowed, this.#allowedByHosts(source, destination));
-  }
-
-  /** Returns the CIDRs and IP set IDs that contain an address from which `party` may send. */
-  sourceReferences({ endpoint, traits }: Party): readonly string[] {
-    const addresses = endpoint?.node === undefined ? [] : sourceAddresses(this.#explainer, endpoint);
-    return [...traits, ...addresses.flatMap((address) => this.#traits.of(address))].map(({ reference }) => reference);
   }
 
   /** Gives a party in the host network the address from which its node reaches the pods of `destination`. */
   #withSourceAddress(source: Party, destination: Party): Party {
-    const explainer = this.#explainer;
+    const { explainer, traits } = this.#context;
     const name = source.endpoint?.node;
     if (name === undefined) return source;
     const { resolved, addresses = [] } = representative(destination, source) ?? {};
@@ -106,7 +101,7 @@ export class Reachability {
     const pod = addresses.find(({ family }) => family === this.#family);
     if (node === undefined || peer === undefined || pod === undefined) return source;
     const { address } = sourceToRemotePod(explainer.state, node, explainer.nodeOf(peer), pod);
-    return address === undefined ? source : { ...source, address, traits: this.#traits.of(address) };
+    return address === undefined ? source : { ...source, address, traits: traits.of(address) };
   }
 
   /** Returns whether `party` allows any traffic with peers that none of its `references` contains. */
@@ -114,27 +109,18 @@ export class Reachability {
     return this.#allowed(party, direction, UNMATCHED_PEER).length > 0;
   }
 
-  /** Returns the CIDRs and IP set IDs in the rules of `party`. */
-  references(party: Party, direction: Direction): ReadonlySet<string> {
-    return this.#side(party, direction).references;
-  }
-
-  /** Returns the domain name patterns in the egress rules of `party`. */
-  domains(party: Party): ReadonlySet<string> {
-    return new Set(this.#side(party, "egress").rules.flatMap((rule) => rule.dst_domains ?? []));
-  }
-
-  #side(party: Party, direction: Direction): Side {
-    const { endpoint } = party;
-    return getOrInsert(this.#sides[direction], party, () =>
-      sideOf(endpoint?.resolved.workload ? chainRules(this.#explainer.state, endpoint.chain, direction) : []),
-    );
+  /** Returns the policy of a workload in one direction. Any other party has no rules. */
+  side(party: Party, direction: Direction): Side {
+    return getOrInsert(this.#sides[direction], party, () => {
+      const chain = party.endpoint?.resolved.workload && party.endpoint.chain;
+      return sideOf(chain ? chainRules(this.#context.explainer.state, chain, direction) : [], direction);
+    });
   }
 
   #allowed(party: Party, direction: Direction, peer: Party): TrafficSet {
     const workload = party.endpoint?.resolved.workload;
     if (workload === undefined) return ALL_TRAFFIC;
-    const side = this.#side(party, direction);
+    const side = this.side(party, direction);
     return getOrInsert(side.allowed, peerKey(side, peer), () => {
       const [source, destination] = direction === "egress" ? [party, peer] : [peer, party];
       const isAllowed = (context: MatchContext) => evaluateWorkload(context, workload, direction).verdict === "allow";
@@ -149,11 +135,11 @@ export class Reachability {
       ? ([source.endpoint.resolved.workload?.id.hostname, "workload", "network", destination] as const)
       : ([destination.endpoint?.node, "network", "host", source] as const);
     if (node === undefined) return traffic;
-    const { state } = this.#explainer;
-    const settings = this.#explainer.settingsOf(node);
+    const { explainer, nodeAddresses } = this.#context;
+    const [state, settings] = [explainer.state, explainer.settingsOf(node)];
     const sideKey = `${from} ${dropSettingsKey(settings)}`;
-    const side = getOrInsert(this.#builtInSides, sideKey, () => sideOf(builtInMatches(state, [settings])));
-    const key = peer.address ? `${this.#nodeAddresses.has(formatAddress(peer.address))}${peerKey(side, peer)}` : "";
+    const side = getOrInsert(this.#builtInSides, sideKey, () => sideOf(builtInMatches(state, [settings]), "egress"));
+    const key = peer.address ? `${nodeAddresses.has(formatAddress(peer.address))}${peerKey(side, peer)}` : "";
     const allowed = getOrInsert(side.allowed, key, () =>
       this.#select(side.rules, source, destination, ({ packet }) => {
         const hop = { node, settings, from, to, arriving: packet, packet, translates: false };
@@ -164,26 +150,19 @@ export class Reachability {
   }
 
   #allowedByHosts(from: Party, to: Party): TrafficSet {
-    const { state } = this.#explainer;
-    const chains = [from, to].flatMap(({ endpoint }) => {
-      if (endpoint === undefined) return [];
-      return endpoint.resolved.host === undefined ? { tiers: endpoint.hostTiers, profiles: [] } : endpoint.chain;
-    });
-    const rules = chains.flatMap((chain) => [
-      ...chainRules(state, chain, "egress"),
-      ...chainRules(state, chain, "ingress"),
-    ]);
+    const { explainer, spend } = this.#context;
+    const { state } = explainer;
+    const rules = [from, to]
+      .flatMap(({ endpoint }) => endpoint?.hosts ?? [])
+      .flatMap((chain) => [...chainRules(state, chain, "egress"), ...chainRules(state, chain, "ingress")]);
     const source = representative(from, to)?.resolved ?? EXTERNAL_END;
     const destination = representative(to, from)?.resolved ?? EXTERNAL_END;
     const nodes = [source, destination].flatMap(({ workload, host }) => workload?.id.hostname ?? host?.name ?? []);
-    const builtIn = builtInMatches(
-      state,
-      nodes.map((node) => this.#explainer.settingsOf(node)),
-    );
-    return this.#select([...rules, ...builtIn], from, to, (context) => {
+    const settings = nodes.map((node) => explainer.settingsOf(node));
+    return this.#select([...rules, ...builtInMatches(state, settings)], from, to, (context) => {
       // Finding a node's host endpoints scans those of all nodes, so every 16 of them count as one evaluation.
-      this.evaluations += state.hostEndpoints.size >> 4;
-      const { verdicts } = evaluateHosts(context, { packet: context.packet, source, destination }, this.#explainer);
+      spend(state.hostEndpoints.size >> 4);
+      const { verdicts } = evaluateHosts(context, { packet: context.packet, source, destination }, explainer);
       return verdicts.every(({ verdict }) => verdict !== "deny");
     });
   }
@@ -195,6 +174,7 @@ export class Reachability {
     { address: destination, domain }: Party,
     isAllowed: (context: MatchContext) => boolean,
   ): TrafficSet {
+    const { explainer, classifier, spend } = this.#context;
     const ipVersion = this.#family;
     const contextOf = (traffic: Traffic): MatchContext => {
       const { protocol, port, sourcePort, icmp } = samplePacket(traffic);
@@ -206,10 +186,10 @@ export class Reachability {
         ...headers,
         ...(domain !== undefined && { domain }),
       };
-      return { state: this.#explainer.state, packet };
+      return { state: explainer.state, packet };
     };
-    const classes = this.classifier.classify(rules);
-    this.evaluations += classes.length;
+    const classes = classifier.classify(rules);
+    spend(classes.length);
     return this.#intern(unionOf(classes.filter((traffic) => isAllowed(contextOf(traffic)))));
   }
 
@@ -223,20 +203,13 @@ export class Reachability {
   }
 }
 
-function sideOf(rules: readonly DataplaneRule[]): Side {
-  const references = new Set(rules.flatMap((rule) => [...netsOf(rule), ...ipSetsOfRule(rule)]));
-  return { rules, references, allowed: new Map() };
+function sideOf(rules: readonly DataplaneRule[], direction: Direction): Side {
+  return { rules, distinctions: new Distinctions(rules, direction === "egress" ? "dst" : "src"), allowed: new Map() };
 }
 
 /** Returns a key that is equal for peers that the rules of `side` treat alike. */
-function peerKey(side: Side, peer: Party): string {
-  let key = peer.domain ?? "";
-  for (const { reference, id } of peer.traits) if (side.references.has(reference)) key += ` ${id}`;
-  return key;
-}
-
-function hasHostPolicy({ endpoint }: Party): boolean {
-  return endpoint !== undefined && (endpoint.resolved.host !== undefined || endpoint.hostTiers.length > 0);
+function peerKey({ distinctions }: Side, { domain, traits }: Party): string {
+  return domain ?? distinctions.of(traits).join();
 }
 
 /** Prefers a pod that is not on the host endpoint's node, because traffic within a node bypasses the host endpoint. */

@@ -4,16 +4,15 @@ import type { StateWorkload } from "@bulrush/calc";
 import { parseProfileName } from "@bulrush/convert";
 import type { Address } from "@bulrush/ip";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
-import { type Flow, type FlowEnd, hostEndpointsOf, type ResolvedEnd } from "@bulrush/verdict";
+import { type Flow, type FlowEnd, type ResolvedEnd } from "@bulrush/verdict";
+import { HOST_STAGES, hostChains, type PolicyChain } from "../classes/policy-chain.ts";
 import type { Traffic } from "../classes/traffic-set.ts";
 import { type Assignment, type Condition, holds, WILDCARD } from "./conditions.ts";
-import { filterTiers, HOST_STAGES, type OpenState } from "./open-state.ts";
+import { filterTiers, type OpenState } from "./open-state.ts";
 import type { Possible } from "./possible.ts";
 
 /** Tiers, and then profiles, in which the first rule that allows or denies a packet ends the evaluation. */
-export interface Chain {
-  readonly tiers: readonly TierInfo[];
-  readonly profiles: readonly string[];
+export interface Chain extends PolicyChain {
   /** Set if the tiers also list policies that may not select the endpoint. */
   readonly selects?: (id: PolicyID) => Condition;
 }
@@ -61,23 +60,13 @@ export interface End {
   readonly traffic?: Traffic;
 }
 
-/** Returns the host endpoint policies of a node. A workload's traffic does not traverse the normal stage. */
-export function hostChains({ state }: OpenState, node: string | undefined, isHost: boolean): Chain[] {
-  return (node === undefined ? [] : hostEndpointsOf(state, node)).flatMap(({ endpoint }) =>
-    HOST_STAGES.filter((stage) => (stage === "tiers" ? isHost : endpoint[stage].length > 0)).map((stage) => ({
-      tiers: endpoint[stage],
-      profiles: stage === "tiers" ? endpoint.profile_ids : [],
-    })),
-  );
-}
-
 /** Returns a version without policies of its own: a workload if it has a node, and otherwise an address. */
 export function unprotected(open: OpenState, addresses: readonly Address[], node?: string): Version {
   const workload = node === undefined ? undefined : workloadOf(node, "k8s", [], [open.profileOf(WILDCARD)]);
   return {
     addresses,
     node,
-    hosts: hostChains(open, node, false),
+    hosts: hostChains(open.state, node, false),
     resolve: (_, assumed) => ({ assumed: { ...assumed, workload, host: undefined } }),
   };
 }
@@ -100,7 +89,7 @@ export function possibleEnd(states: readonly OpenState[], possible: Possible, no
       addresses: [],
       node,
       own,
-      hosts: hostChains(open, node, false),
+      hosts: hostChains(open.state, node, false),
       resolve(assignment, assumed) {
         const tiers = filterTiers(own.tiers, (id) => holds(selects(id), assignment));
         const workload = workloadOf(node, kind === "pod" ? "k8s" : WILDCARD, tiers, own.profiles);

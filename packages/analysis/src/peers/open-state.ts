@@ -17,6 +17,7 @@ import {
 import type { DataplaneHostEndpoint, PolicyID, TierInfo } from "@bulrush/proto";
 import { parseSelector, type Selector } from "@bulrush/selector";
 import { Explainer } from "@bulrush/verdict";
+import { HOST_STAGES } from "../classes/policy-chain.ts";
 import { WILDCARD } from "./conditions.ts";
 
 /** The node of the endpoints that are not in the input. No valid node has this name. */
@@ -25,8 +26,6 @@ const POSSIBLE_HOST = /^\*(?:host|node) /;
 type ScopedConfiguration = Resource & { readonly spec?: { readonly nodeSelector?: string } };
 
 const SCOPE_LABEL = "bulrush.io/settings-scope";
-/** The tier lists of a host endpoint. */
-export const HOST_STAGES = ["untracked_tiers", "pre_dnat_tiers", "forward_tiers", "tiers"] as const;
 /** The profile of a namespace that is not in the input. */
 const ANY_NAMESPACE_PROFILE = NAMESPACE_PROFILE_PREFIX + WILDCARD;
 

@@ -5,10 +5,11 @@ import { allNodeAddresses, nodeAddresses } from "@bulrush/model";
 import { endAddresses, type FlowEnd, hostEndpointsOf } from "@bulrush/verdict";
 import { classifyEndpoints, type Endpoint, type EndpointVersions } from "../classes/endpoint-classes.ts";
 import type { ExternalClass } from "../classes/external-addresses.ts";
+import { hostChains } from "../classes/policy-chain.ts";
 import type { Peer } from "../connectivity/connectivity.ts";
 import { networkPeers } from "../connectivity/peers.ts";
 import type { Cluster } from "./cluster.ts";
-import { type End, hostChains, unprotected, type Version, versionOf } from "./ends.ts";
+import { type End, unprotected, type Version, versionOf } from "./ends.ts";
 import { ANY_NODE, isPossibleHost, possibleHostName, type OpenState } from "./open-state.ts";
 
 /** A workload, a host endpoint, an address range, which has `cidr`, or a description of peers outside the input. */
@@ -43,8 +44,8 @@ export function knownParties(cluster: Cluster): KnownParties {
   const { states, traits } = cluster;
   const explainers = states.map(({ explainer }) => explainer);
   const nodeKeyOf = nodeKeys(states);
-  const classes = classifyEndpoints(explainers, traits, ({ resolved, hostTiers }, index) =>
-    nodeKeyOf(index, resolved.workload?.id.hostname ?? "", hostTiers.length > 0),
+  const classes = classifyEndpoints(explainers, traits, ({ resolved, hosts }, index) =>
+    nodeKeyOf(index, resolved.workload?.id.hostname ?? "", hosts.length > 0),
   ).filter(([versions]) => !versions?.some((endpoint) => isPossibleHost(endpoint?.resolved.host?.name ?? "")));
   const isWorkload = ([versions]: readonly EndpointVersions[]): boolean =>
     versions?.some((endpoint) => endpoint?.resolved.workload) === true;
@@ -211,11 +212,11 @@ function endpointEnd(states: readonly OpenState[], endpoints: EndpointVersions):
     const endpoint = endpoints[index];
     // A host exists, and is reachable, without its host endpoint.
     if (endpoint === undefined) return last.resolved.host && hostVersion(open, last.resolved.host.name, last.addresses);
-    const { addresses, chain, end, resolved } = endpoint;
+    const { addresses, chain, hosts, end, resolved } = endpoint;
     if (resolved.host) return hostVersion(open, resolved.host.name, addresses, end);
     const node = resolved.workload?.id.hostname;
     const namespace = /^([^/]+)\//.exec(resolved.workload?.id.workload ?? "")?.[1];
-    return { addresses, node, namespace, own: chain, hosts: hostChains(open, node, false), resolve: () => end };
+    return { addresses, node, namespace, own: chain, hosts, resolve: () => end };
   });
   return { name: nameOf(states, endpoints), versions };
 }
@@ -225,7 +226,7 @@ function hostVersion(open: OpenState, node: string, addresses: readonly Address[
   return {
     addresses,
     node,
-    hosts: hostChains(open, node, true),
+    hosts: hostChains(open.state, node, true),
     isHost: true,
     resolve: (_, { address }) => end ?? { assumed: { address, workload: undefined, host: { name: node } } },
   };

@@ -53,6 +53,7 @@ export interface Difference {
 /**
  * Finds the flows between two ends whose verdict differs between the states. Every verdict comes from
  * `Explainer.explain`; this class only chooses flows so that each class of packets and labels has one.
+ * In a cluster with one state, the differences are the flows that it allows.
  */
 export class Search {
   /** The number of flows that were evaluated in both states. */

@@ -3,7 +3,7 @@ import type { DataplaneProfile, DataplaneRule, TierInfo } from "@bulrush/proto";
 import { policyIdText } from "./id-text.ts";
 
 /** Returns the IDs of all IP sets that a rule references. */
-export function ipSetsOfRule(rule: DataplaneRule): string[] {
+function ipSetsOfRule(rule: DataplaneRule): string[] {
   const out: string[] = [];
   for (const ids of [
     rule.src_ip_set_ids,

@@ -1,5 +1,4 @@
 import { spellingHint } from "@bulrush/base";
-import { isFinishedPod } from "@bulrush/convert";
 import { computeConnectivity, type Listing, CONNECTIVITY_LIMITS, type ConnectivityOptions } from "@bulrush/analysis";
 import { withPossiblePeers } from "@bulrush/analysis/diff";
 import type { Explainer } from "@bulrush/verdict";
@@ -10,7 +9,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { parseChoice, wholeNumber } from "../cli/option-values.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
-import { analysisInput, readSelectedState, STATE_OPTIONS } from "../input/cluster-state.ts";
+import { analysisInput, isHostPod, readSelectedState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
@@ -66,10 +65,8 @@ export const connectivity: Command = withOutputFormat({
     const cluster = await readSelectedState(args, io);
     const { core } = explainerFor(cluster);
     const hostNetworkPods = cluster.resources
-      .flatMap(({ resource }) => (resource.kind === "Pod" ? (resource as PodResource) : []))
-      .filter(
-        (pod) => pod.spec?.hostNetwork === true && !isFinishedPod(pod) && !validateResource(pod).some(isBlocking),
-      );
+      .filter((it) => isHostPod(it) && !validateResource(it.resource).some(isBlocking))
+      .map(({ resource }) => resource as PodResource);
     requireWorkloads(core, hostNetworkPods, options.namespaces ?? []);
     const known = computeConnectivity(core, { ...options, hostNetworkPods });
     const computed = args.has("live") ? known : withPossiblePeers(known, analysisInput(cluster), options);
