@@ -7,6 +7,7 @@ import {
   type NamedPortProtocol,
   type NamedPortSetSpec,
   nodeSet,
+  portProtocol,
   type SelectorSetSpec,
 } from "../sets/ip-set-spec.ts";
 import type { SpecCache } from "./spec-cache.ts";
@@ -56,8 +57,10 @@ export function scanRule(rule: InputRule, cache: SpecCache, localSide?: "src" | 
   const notIcmp = icmpMatch(rule["!icmp_type"], rule["!icmp_code"]);
   if (notIcmp !== undefined) draft.not_icmp = notIcmp;
 
-  const protocol = namedPortProtocol(rule.protocol);
-  const source = scanSide(cache, sets, protocol, {
+  // With a protocol that has no ports, named ports resolve as for TCP.
+  const protocol = rule.protocol === undefined ? "any" : (portProtocol(rule.protocol) ?? "tcp");
+  scanSide(draft, sets, cache, protocol, {
+    name: "src",
     isLocal: localSide === "src" && draft.action === "allow",
     nets: withSingle(rule.src_nets, rule.src_net),
     selector: rule.src_selector,
@@ -69,20 +72,13 @@ export function scanRule(rule: InputRule, cache: SpecCache, localSide?: "src" | 
   if (rule.src_service) {
     const spec = cache.serviceSet(`${rule.src_service_ns ?? ""}/${rule.src_service}`, false);
     sets.push(spec);
-    source.setIds = [...(source.setIds ?? []), spec.id];
+    draft.src_ip_set_ids = [...(draft.src_ip_set_ids ?? []), spec.id];
     draft.original_src_service = rule.src_service;
     if (rule.src_service_ns) draft.original_src_service_namespace = rule.src_service_ns;
   }
-  if (source.nets) draft.src_net = source.nets;
-  if (source.ranges) draft.src_ports = source.ranges;
-  if (source.setIds) draft.src_ip_set_ids = source.setIds;
-  if (source.namedIds) draft.src_named_port_ip_set_ids = source.namedIds;
-  if (source.notNets) draft.not_src_net = source.notNets;
-  if (source.notRanges) draft.not_src_ports = source.notRanges;
-  if (source.notSetIds) draft.not_src_ip_set_ids = source.notSetIds;
-  if (source.notNamedIds) draft.not_src_named_port_ip_set_ids = source.notNamedIds;
 
-  const destination = scanSide(cache, sets, protocol, {
+  scanSide(draft, sets, cache, protocol, {
+    name: "dst",
     isLocal: localSide === "dst" && draft.action === "allow",
     nets: withSingle(rule.dst_nets, rule.dst_net),
     selector: rule.dst_selector,
@@ -101,22 +97,15 @@ export function scanRule(rule: InputRule, cache: SpecCache, localSide?: "src" | 
   if (rule.dst_node_selector) {
     const spec = nodeSet(cache.selector(rule.dst_node_selector));
     sets.push(spec);
-    destination.setIds = [...(destination.setIds ?? []), spec.id];
+    draft.dst_ip_set_ids = [...(draft.dst_ip_set_ids ?? []), spec.id];
   }
-  if (destination.nets) draft.dst_net = destination.nets;
   if (rule.dst_domains?.length) draft.dst_domains = rule.dst_domains;
-  if (destination.ranges) draft.dst_ports = destination.ranges;
-  if (destination.setIds) draft.dst_ip_set_ids = destination.setIds;
-  if (destination.namedIds) draft.dst_named_port_ip_set_ids = destination.namedIds;
-  if (destination.notNets) draft.not_dst_net = destination.notNets;
-  if (destination.notRanges) draft.not_dst_ports = destination.notRanges;
-  if (destination.notSetIds) draft.not_dst_ip_set_ids = destination.notSetIds;
-  if (destination.notNamedIds) draft.not_dst_named_port_ip_set_ids = destination.notNamedIds;
   addOriginals(draft, rule);
   return { rule: draft, sets };
 }
 
 interface Side {
+  readonly name: "src" | "dst";
   readonly isLocal: boolean;
   readonly nets: readonly string[] | undefined;
   readonly selector: string | undefined;
@@ -126,18 +115,8 @@ interface Side {
   readonly notPorts: readonly Port[] | undefined;
 }
 
-interface ScannedSide {
-  nets: readonly string[] | undefined;
-  ranges: readonly PortRange[] | undefined;
-  setIds: readonly string[] | undefined;
-  namedIds: readonly string[] | undefined;
-  notNets: readonly string[] | undefined;
-  notRanges: readonly PortRange[] | undefined;
-  notSetIds: readonly string[] | undefined;
-  notNamedIds: readonly string[] | undefined;
-}
-
-function scanSide(cache: SpecCache, sets: IpSetSpec[], protocol: NamedPortProtocol, side: Side): ScannedSide {
+/** Adds the matches on the source or destination to `draft`, and the IP sets that they use to `sets`. */
+function scanSide(draft: Draft, sets: IpSetSpec[], cache: SpecCache, protocol: NamedPortProtocol, side: Side): void {
   const { selector: positive, notSelector: negative } = side;
   const ports = splitPorts(side.ports);
   const notPorts = splitPorts(side.notPorts);
@@ -153,21 +132,23 @@ function scanSide(cache: SpecCache, sets: IpSetSpec[], protocol: NamedPortProtoc
     (names.length > MAX_SEPARATE_NAMES ? [names] : names.map((name) => [name])).map((group) =>
       use(cache.namedPortSet(portSelector, protocol, group), isLocal),
     );
-  const named = ports && useNames(ports.names, side.isLocal);
-  const notNamed = notPorts && useNames(notPorts.names, false);
+  const put = <Field extends keyof Draft>(
+    field: Field,
+    list: (Draft[Field] & readonly unknown[]) | undefined,
+  ): void => {
+    if (list?.length) draft[field] = list;
+  };
+  put(`${side.name}_net`, side.nets);
+  put(`not_${side.name}_net`, side.notNets);
+  put(`${side.name}_ports`, ports?.ranges);
+  put(`not_${side.name}_ports`, notPorts?.ranges);
+  put(`${side.name}_named_port_ip_set_ids`, ports && useNames(ports.names, side.isLocal));
+  put(`not_${side.name}_named_port_ip_set_ids`, notPorts && useNames(notPorts.names, false));
   // Named port sets already contain only the selected endpoints, which makes the selector's IP set redundant.
   const impliedByPorts = ports !== undefined && ports.names.length > 0 && ports.ranges.length === 0;
-  return {
-    nets: nonEmpty(side.nets),
-    ranges: nonEmpty(ports?.ranges),
-    setIds:
-      selectorText === undefined || impliedByPorts ? undefined : [use(cache.selectorSet(selectorText), side.isLocal)],
-    namedIds: nonEmpty(named),
-    notNets: nonEmpty(side.notNets),
-    notRanges: nonEmpty(notPorts?.ranges),
-    notSetIds: negative && selectorText === undefined ? [use(cache.selectorSet(negative), false)] : undefined,
-    notNamedIds: nonEmpty(notNamed),
-  };
+  if (selectorText !== undefined && !impliedByPorts)
+    put(`${side.name}_ip_set_ids`, [use(cache.selectorSet(selectorText), side.isLocal)]);
+  if (negative && !positive) put(`not_${side.name}_ip_set_ids`, [use(cache.selectorSet(negative), false)]);
 }
 
 function addOriginals(draft: Draft, rule: Rule): void {
@@ -223,22 +204,6 @@ function icmpMatch(type: number | undefined, code: number | undefined): IcmpMatc
   return code === undefined ? { type } : { type, code };
 }
 
-/** Returns the protocol for resolving named ports: "any" if the rule has none, and TCP unless it is UDP or SCTP. */
-function namedPortProtocol(protocol: Protocol | undefined): NamedPortProtocol {
-  switch (typeof protocol === "string" ? protocol.toLowerCase() : protocol) {
-    case undefined:
-      return "any";
-    case "udp":
-    case 17:
-      return "udp";
-    case "sctp":
-    case 132:
-      return "sctp";
-    default:
-      return "tcp";
-  }
-}
-
 interface SplitPorts {
   readonly ranges: readonly PortRange[];
   readonly names: readonly string[];
@@ -266,8 +231,4 @@ function splitPorts(ports: readonly Port[] | undefined): SplitPorts | undefined 
 function withSingle(nets: readonly string[] | undefined, single: string | undefined): readonly string[] | undefined {
   if (!single) return nets;
   return nets === undefined ? [single] : [...nets, single];
-}
-
-function nonEmpty<T>(list: readonly T[] | undefined): readonly T[] | undefined {
-  return list === undefined || list.length === 0 ? undefined : list;
 }

@@ -1,4 +1,5 @@
 import { base64Url, sha224 } from "@bulrush/base";
+import type { Protocol } from "@bulrush/model";
 import { type IPSetType, NODE_SET_PREFIX } from "@bulrush/proto";
 import { parseSelector, type Selector } from "@bulrush/selector";
 
@@ -84,3 +85,11 @@ export function ipSetType(spec: IpSetSpec): IPSetType {
 
 /** The shared parsed form of the `all()` selector. */
 export const ALL_SELECTOR: Selector = parseSelector("");
+
+/** Returns "tcp", "udp" or "sctp", or `undefined` for a protocol that does not support named ports. */
+export function portProtocol(protocol: Protocol): Exclude<NamedPortProtocol, "any"> | undefined {
+  const name = typeof protocol === "string" ? protocol.toLowerCase() : protocol;
+  if (name === "tcp" || name === 6) return "tcp";
+  if (name === "udp" || name === 17) return "udp";
+  return name === "sctp" || name === 132 ? "sctp" : undefined;
+}

@@ -7,7 +7,7 @@ import { LabelIndex } from "../labels/label-index.ts";
 import { type LabelSet, mergeLabelSets } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import type { ActiveIpSet } from "./active-ip-set.ts";
-import type { IpSetSpec, NamedPortSetSpec, ServiceSetSpec } from "./ip-set-spec.ts";
+import { type IpSetSpec, type NamedPortSetSpec, portProtocol, type ServiceSetSpec } from "./ip-set-spec.ts";
 import { addressOf, NO_NETS } from "./nets.ts";
 
 export const NO_PORTS: readonly EndpointPort[] = [];
@@ -366,14 +366,6 @@ function portMembers(
     for (const net of nets) out.add(`${addressOf(net)},${protocol}:${port.port}`);
   }
   return out;
-}
-
-/** Returns "tcp", "udp" or "sctp", or `undefined` for a protocol that does not support named ports. */
-function portProtocol(protocol: EndpointPort["protocol"]): string | undefined {
-  const name = typeof protocol === "string" ? protocol.toLowerCase() : protocol;
-  if (name === "tcp" || name === 6) return "tcp";
-  if (name === "udp" || name === 17) return "udp";
-  return name === "sctp" || name === 132 ? "sctp" : undefined;
 }
 
 function hashPorts(ports: readonly EndpointPort[]): number {
