@@ -75,7 +75,7 @@ export {
   stateInEffect,
   updateInEffect,
 } from "./v1/rollback.ts";
-export { serviceOfSlice, ServiceReferences, servicesNamedBy } from "./v1/service-references.ts";
+export { serviceOfSlice, servicesNamedBy } from "./v1/service-references.ts";
 export {
   NAME_LABEL,
   LAST_TIER,

@@ -1,12 +1,7 @@
 import { addMember, assert, removeMember, setOrDelete } from "@bulrush/base";
 import { cidrOf, formatAddress, formatCidr, parseAddress } from "@bulrush/ip";
-import {
-  type EndpointSliceResource,
-  type ProfileRules,
-  serviceOfSlice,
-  ServiceReferences,
-  servicesNamedBy,
-} from "@bulrush/model";
+import { type EndpointSliceResource, type ProfileRules, serviceOfSlice, servicesNamedBy } from "@bulrush/model";
+import { ReferenceCounts } from "../state/references.ts";
 import type { ActiveIpSet } from "./active-ip-set.ts";
 
 interface Slice {
@@ -39,7 +34,7 @@ export class ServiceIndex {
    */
   readonly oversized: Set<string> = new Set();
   readonly #maxMembers: number;
-  readonly #references = new ServiceReferences();
+  readonly #references = new ReferenceCounts();
   readonly #slices = new Map<string, Slice>();
   readonly #namespaces = new Map<string, Namespace>();
   /** For each Service that a policy rule references: its IP sets, and the EndpointSlices that populate each set. */
@@ -63,11 +58,11 @@ export class ServiceIndex {
 
   /** Sets the rules of a policy or profile that this host needs. The version that a rollback restores does not count. */
   setRules(id: string, { inbound_rules = [], outbound_rules = [] }: Partial<ProfileRules> = {}): void {
-    const { added, removed } = this.#references.set(id, servicesNamedBy({ inbound_rules, outbound_rules }));
-    for (const name of [...added, ...removed].map(namespaceOf)) {
+    this.#references.set(id, new Set(servicesNamedBy({ inbound_rules, outbound_rules })), (service) => {
+      const name = namespaceOf(service);
       const namespace = this.#namespaces.get(name);
       if (namespace !== undefined) this.#dirtyNamespaces.set(name, namespace);
-    }
+    });
   }
 
   /** Returns the addresses in each EndpointSlice of the Service `namespace/name`, as written. */

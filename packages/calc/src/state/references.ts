@@ -1,4 +1,4 @@
-import { addCount, memoize, pushAll } from "@bulrush/base";
+import { addCount, memoize, pushAll, setOrDelete } from "@bulrush/base";
 import type { DataplaneProfile, DataplaneRule, TierInfo } from "@bulrush/proto";
 import { policyIdText } from "./id-text.ts";
 
@@ -51,13 +51,14 @@ export class ReferenceCounts {
   readonly #counts = new Map<string, number>();
   readonly #byOwner = new Map<string, ReadonlySet<string>>();
 
-  /** Replaces the set of names that `owner` references. */
-  set(owner: string, names: ReadonlySet<string>): void {
-    const old = this.#byOwner.get(owner);
-    for (const name of names) addCount(this.#counts, name, 1);
-    if (names.size === 0) this.#byOwner.delete(owner);
-    else this.#byOwner.set(owner, names);
-    if (old !== undefined) for (const name of old) addCount(this.#counts, name, -1);
+  /**
+   * Replaces the set of names that `owner` references. Calls `onToggled` with each name that gains its first reference
+   * or loses its last.
+   */
+  set(owner: string, names: ReadonlySet<string>, onToggled?: (name: string) => void): void {
+    for (const name of names) if (addCount(this.#counts, name, 1) === 1) onToggled?.(name);
+    for (const name of this.#byOwner.get(owner) ?? []) if (addCount(this.#counts, name, -1) === 0) onToggled?.(name);
+    setOrDelete(this.#byOwner, owner, names.size > 0 ? names : undefined);
   }
 
   has(name: string): boolean {

@@ -1,4 +1,3 @@
-import { addCount } from "@bulrush/base";
 import type { EndpointSliceResource } from "../v3/kubernetes-core.ts";
 import type { Policy } from "./value.ts";
 import { SERVICE_NAME_LABEL } from "./well-known.ts";
@@ -19,31 +18,4 @@ export function servicesNamedBy(rules: Partial<Policy> | undefined): readonly st
       if (rule.dst_service) (services ??= new Set()).add(`${rule.dst_service_ns ?? ""}/${rule.dst_service}`);
     }
   return [...(services ?? [])];
-}
-
-/** Tracks the Services that a collection of policies and profiles names. */
-export class ServiceReferences {
-  readonly #byPath = new Map<string, readonly string[]>();
-  readonly #counts = new Map<string, number>();
-
-  has(service: string): boolean {
-    return this.#counts.has(service);
-  }
-
-  /** Returns the Services that the policy or profile with this key path names. */
-  of(path: string): readonly string[] {
-    return this.#byPath.get(path) ?? [];
-  }
-
-  /**
-   * Replaces the Services that the policy or profile with this key path names. Returns the Services that gained their
-   * first reference, and those that lost their last.
-   */
-  set(path: string, services: readonly string[]): { readonly added: string[]; readonly removed: string[] } {
-    const added = services.filter((service) => addCount(this.#counts, service, 1) === 1);
-    const removed = this.of(path).filter((service) => addCount(this.#counts, service, -1) === 0);
-    if (services.length === 0) this.#byPath.delete(path);
-    else this.#byPath.set(path, services);
-    return { added, removed };
-  }
 }
