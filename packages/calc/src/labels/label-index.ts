@@ -87,9 +87,9 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     if (!isNew && sameOwnLabels && sameParents) return;
     item.indexed = true;
     if (!sameOwnLabels) {
-      this.#indexOwnLabels(item, false);
+      this.#updateKeyIndexes(item, removeFromBag);
       item.labels = labels;
-      this.#indexOwnLabels(item, true);
+      this.#updateKeyIndexes(item, addToBag);
     }
     if (!sameParents) this.#setParents(item, parentNames);
     this.#rematch(item);
@@ -98,7 +98,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   removeItem(item: I): void {
     if (!item.indexed) return;
     item.indexed = false;
-    this.#indexOwnLabels(item, false);
+    this.#updateKeyIndexes(item, removeFromBag);
     item.labels = NO_LABELS;
     this.#setParents(item, []);
     const old = item.matches;
@@ -120,9 +120,9 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     if (parent === undefined) return;
     const labels = this.#profiles.get(name);
     if (sameLabels(parent.labels, labels)) return;
-    this.#indexParent(parent, false);
+    this.#updateKeyIndexes(parent, removeFromBag);
     parent.labels = labels;
-    this.#indexParent(parent, true);
+    this.#updateKeyIndexes(parent, addToBag);
     this.#changingParent = parent;
     forEachIn(parent.children, (child) => {
       this.#rematch(child as I);
@@ -199,14 +199,14 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
       parent = new LabelParent(name);
       parent.labels = this.#profiles.get(name);
       this.#parents.set(name, parent);
-      this.#indexParent(parent, true);
+      this.#updateKeyIndexes(parent, addToBag);
     }
     parent.children = withElement(parent.children, item);
     return parent;
   }
 
   #dropParent(parent: LabelParent): void {
-    this.#indexParent(parent, false);
+    this.#updateKeyIndexes(parent, removeFromBag);
     this.#parents.delete(parent.name);
   }
 
@@ -420,40 +420,19 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
       this.#keyIndexes.set(key, new KeyIndex());
       this.#idleKeys.add(key);
     }
-    for (const item of this.#items.values()) {
-      const { labels } = item;
-      for (let i = 0; i < labels.length; i += 2) {
-        const key = labels[i] as LabelKey;
-        if (keys.has(key)) addToBag((this.#keyIndexes.get(key) as KeyIndex<I>).items, labels[i + 1] as string, item);
-      }
-    }
-    for (const parent of this.#parents.values()) {
-      const { labels } = parent;
-      for (let i = 0; i < labels.length; i += 2) {
-        const key = labels[i] as LabelKey;
-        if (keys.has(key))
-          addToBag((this.#keyIndexes.get(key) as KeyIndex<I>).parents, labels[i + 1] as string, parent);
-      }
-    }
+    for (const item of this.#items.values()) this.#updateKeyIndexes(item, addToBag, keys);
+    for (const parent of this.#parents.values()) this.#updateKeyIndexes(parent, addToBag, keys);
   }
 
-  #indexOwnLabels(item: I, add: boolean): void {
-    const { labels } = item;
+  /** Adds an item or parent to the indexes of its own labels, or removes it. `keys` limits this to some labels. */
+  #updateKeyIndexes(owner: I | LabelParent, update: typeof addToBag, keys?: ReadonlySet<LabelKey>): void {
+    const { labels } = owner;
     for (let i = 0; i < labels.length; i += 2) {
-      const index = this.#keyIndexes.get(labels[i] as LabelKey);
+      const key = labels[i] as LabelKey;
+      const index = keys?.has(key) === false ? undefined : this.#keyIndexes.get(key);
       if (index === undefined) continue;
-      if (add) addToBag(index.items, labels[i + 1] as string, item);
-      else removeFromBag(index.items, labels[i + 1] as string, item);
-    }
-  }
-
-  #indexParent(parent: LabelParent, add: boolean): void {
-    const { labels } = parent;
-    for (let i = 0; i < labels.length; i += 2) {
-      const index = this.#keyIndexes.get(labels[i] as LabelKey);
-      if (index === undefined) continue;
-      if (add) addToBag(index.parents, labels[i + 1] as string, parent);
-      else removeFromBag(index.parents, labels[i + 1] as string, parent);
+      if (owner instanceof LabelParent) update(index.parents, labels[i + 1] as string, owner);
+      else update(index.items, labels[i + 1] as string, owner);
     }
   }
 }

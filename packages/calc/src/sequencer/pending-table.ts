@@ -1,5 +1,3 @@
-import { compareStrings } from "@bulrush/base";
-
 /**
  * Buffers and coalesces the updates and removals for one kind of object. The last update wins, an unsent object needs
  * no removal, and a recreated object is only updated. Messages are flushed in ID order for deterministic output.
@@ -53,7 +51,5 @@ export class PendingTable<U, R> {
 }
 
 export function sortedKeys(map: ReadonlyMap<string, unknown>): string[] {
-  const keys = [...map.keys()];
-  if (keys.length > 1) keys.sort(compareStrings);
-  return keys;
+  return [...map.keys()].sort();
 }
