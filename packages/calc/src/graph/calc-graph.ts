@@ -159,7 +159,7 @@ export class CalcGraph {
     this.#releases = new AddressReleases(options.hostname, (path) => this.#members.items.get(path));
     this.#services = new ServiceIndex(config.limits.serviceMembers);
     const indexes = { members: this.#members, local: this.#local, nodes: this.#nodes, services: this.#services };
-    this.#sets = new IpSetRegistry(this.#sequencer.ipSets, indexes, config.suppressOverlaps);
+    this.#sets = new IpSetRegistry(this.#sequencer.ipSets, indexes);
     this.#resolver = new PolicyResolver(this.#sequencer, options.hostname === "*");
     this.#rules = new ActiveRules(
       this.#profileLabels,

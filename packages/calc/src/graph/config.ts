@@ -14,8 +14,6 @@ export interface GuardLimits {
 
 /** The host settings that the calculation graph depends on. Changing any of them requires a new graph. */
 export interface CalcGraphConfig {
-  /** Whether to omit IP set members that a broader CIDR covers, because nftables rejects overlaps. Defaults to true. */
-  readonly suppressOverlaps: boolean;
   /** Source of workload routes: IPAM blocks plus local workloads, or the addresses of all workloads. */
   readonly routeSource: "CalicoIPAM" | "WorkloadIPs";
   /**
@@ -47,7 +45,6 @@ const MAX_SET_DOMAINS = 100_000;
 
 /** Calico's defaults with all encapsulation disabled, so that no routes are computed. */
 export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
-  suppressOverlaps: true,
   routeSource: "CalicoIPAM",
   ipipEnabled: false,
   vxlanEnabled: false,

@@ -351,18 +351,6 @@ sequence("a broader IP set member suppresses the members that it covers until it
   },
 ]);
 
-sequence(
-  "covered members are kept when overlap suppression is disabled",
-  [
-    {
-      name: "/16 and /24",
-      kvs: withNets("10.65.0.0/16", "10.65.1.0/24"),
-      expect: { ipSets: { [SET_A]: [...EP1_NETS, "10.65.0.0/16", "10.65.1.0/24"], [SET_B]: EP1_NETS } },
-    },
-  ],
-  { suppressOverlaps: false },
-);
-
 const negatedRules = (selector: string): Rule[] => [{ "!src_selector": selector }];
 
 sequence("an active profile creates IP sets for its positive and negated selectors", [

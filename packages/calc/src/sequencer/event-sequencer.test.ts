@@ -23,7 +23,7 @@ class Harness {
   }
 
   set(text: string): ActiveIpSet {
-    return new ActiveIpSet(selectorSet(parseSelector(text)), this.sequencer.ipSets, true);
+    return new ActiveIpSet(selectorSet(parseSelector(text)), this.sequencer.ipSets);
   }
 }
 

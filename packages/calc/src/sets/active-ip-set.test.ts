@@ -11,22 +11,18 @@ class Harness {
   readonly visible = new Set<string>();
   readonly set: ActiveIpSet;
 
-  constructor(suppress = true) {
-    this.set = new ActiveIpSet(
-      selectorSet(parseSelector("all()")),
-      {
-        onMemberAdded: (_set, member) => {
-          assert.ok(!this.visible.has(member), `${member} added twice`);
-          this.visible.add(member);
-          this.log.push(`+${member}`);
-        },
-        onMemberRemoved: (_set, member) => {
-          assert.ok(this.visible.delete(member), `${member} was removed but was not visible`);
-          this.log.push(`-${member}`);
-        },
+  constructor() {
+    this.set = new ActiveIpSet(selectorSet(parseSelector("all()")), {
+      onMemberAdded: (_set, member) => {
+        assert.ok(!this.visible.has(member), `${member} added twice`);
+        this.visible.add(member);
+        this.log.push(`+${member}`);
       },
-      suppress,
-    );
+      onMemberRemoved: (_set, member) => {
+        assert.ok(this.visible.delete(member), `${member} was removed but was not visible`);
+        this.log.push(`-${member}`);
+      },
+    });
   }
 
   expect(action: () => void, ...lines: string[]): void {
@@ -67,15 +63,11 @@ test("add() and remove() count references to a member", () => {
   assert.throws(() => harness.set.remove("fc00::/64"), /more often than added/);
 });
 
-test("add() keeps overlaps in service sets and when suppression is disabled", () => {
-  const harness = new Harness(false);
-  harness.set.add("10.0.0.0/8");
-  harness.expect(() => harness.set.add("10.0.0.0/16"), "+10.0.0.0/16");
-  const service = new ActiveIpSet(
-    serviceSet("a/b", false),
-    { onMemberAdded: () => undefined, onMemberRemoved: () => undefined },
-    true,
-  );
+test("add() keeps overlaps in service sets", () => {
+  const service = new ActiveIpSet(serviceSet("a/b", false), {
+    onMemberAdded: () => undefined,
+    onMemberRemoved: () => undefined,
+  });
   service.add("10.0.0.0/8");
   service.add("10.0.0.1/32");
   assert.equal(service.visibleMembers().length, 2);

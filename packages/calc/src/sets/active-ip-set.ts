@@ -4,7 +4,7 @@ import type { IPSetType } from "@bulrush/proto";
 import { type IpSetSpec, ipSetType } from "./ip-set-spec.ts";
 
 /**
- * Notified when the members of an IP set change. If overlap suppression is enabled, members that a broader CIDR covers
+ * Notified when the members of an IP set change. In the set of a selector, members that a broader CIDR covers
  * count as absent.
  */
 export interface MemberListener {
@@ -18,10 +18,11 @@ function isHostMember(member: string): boolean {
 }
 
 /**
- * An active IP set with reference-counted members and optional suppression of overlapping CIDRs.
+ * An active IP set with reference-counted members. The set of a selector suppresses overlapping CIDRs, which
+ * nftables rejects.
  *
  * Invariant: `#counts` maps each member to its number of sources, such as endpoints or EndpointSlices. `#cover` exists
- * only while suppression is enabled and a member is broader than one address, so most sets do without it.
+ * only while such a set has a member that is broader than one address, so most sets do without it.
  */
 export class ActiveIpSet {
   readonly spec: IpSetSpec;
@@ -32,11 +33,11 @@ export class ActiveIpSet {
   #broadCount = 0;
   #cover: OverlapCover | undefined;
 
-  constructor(spec: IpSetSpec, listener: MemberListener, suppressOverlaps: boolean) {
+  constructor(spec: IpSetSpec, listener: MemberListener) {
     this.spec = spec;
     this.type = ipSetType(spec);
     this.#listener = listener;
-    this.#suppress = suppressOverlaps && spec.kind === "selector";
+    this.#suppress = spec.kind === "selector";
   }
 
   get id(): string {
@@ -72,7 +73,7 @@ export class ActiveIpSet {
   }
 
   /**
-   * Returns the IP set members to send to the dataplane. If overlap suppression is enabled, omits each member that
+   * Returns the IP set members to send to the dataplane. The set of a selector omits each member that
    * another member's CIDR contains.
    */
   visibleMembers(): string[] {

@@ -27,12 +27,10 @@ export class IpSetRegistry {
   readonly #dirty = new Set<Entry>();
   readonly #pending: PendingIpSets;
   readonly #indexes: Indexes;
-  readonly #suppressOverlaps: boolean;
 
-  constructor(pending: PendingIpSets, indexes: Indexes, suppressOverlaps: boolean) {
+  constructor(pending: PendingIpSets, indexes: Indexes) {
     this.#pending = pending;
     this.#indexes = indexes;
-    this.#suppressOverlaps = suppressOverlaps;
   }
 
   retain(spec: IpSetSpec): void {
@@ -58,7 +56,7 @@ export class IpSetRegistry {
     for (const entry of this.#dirty) {
       const { spec } = entry;
       if (entry.count > 0 && entry.set === undefined) {
-        const set = new ActiveIpSet(spec, this.#pending, this.#suppressOverlaps);
+        const set = new ActiveIpSet(spec, this.#pending);
         entry.set = set;
         this.#pending.onSetAdded(set);
         if (spec.kind === "service") services.addSet(set);

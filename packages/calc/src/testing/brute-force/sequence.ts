@@ -106,7 +106,6 @@ function randomConfig(d: Choices): CalcGraphConfig {
     dnsTrustedServers: ["k8s-service:ns1/svc-1", "fd01::1"],
     limits: DEFAULT_CALC_CONFIG.limits,
     allowSpoofedSources: d.chance(0.2),
-    suppressOverlaps: d.chance(0.7),
     routeSource: d.pick(["CalicoIPAM", "CalicoIPAM", "WorkloadIPs"]),
     ipipEnabled: enabled(0.5),
     vxlanEnabled: enabled(0.6),
@@ -126,7 +125,7 @@ function randomConfig(d: Choices): CalcGraphConfig {
 export function randomSequence(d: Choices): Sequence {
   const isAllHosts = d.chance(0.15);
   const view = isAllHosts
-    ? { hostname: "*", config: { ...DEFAULT_CALC_CONFIG, suppressOverlaps: d.chance(0.7) } }
+    ? { hostname: "*", config: DEFAULT_CALC_CONFIG }
     : { hostname: HOST, config: randomConfig(d) };
   const kinds = d.chance(0.4) ? POLICY_KINDS : ALL_KINDS;
   const live = new Map<string, KV>();

@@ -50,7 +50,7 @@ export interface ExpectedSet {
 export function expectedSet(view: View, spec: SetSpec): ExpectedSet {
   switch (spec.kind) {
     case "selector":
-      return { type: "NET", members: netMembers(view, netsOf(view.contents, spec.selector, spec.host)) };
+      return { type: "NET", members: netMembers(netsOf(view.contents, spec.selector, spec.host)) };
     case "named-port":
       return { type: "IP_AND_PORT", members: sortedUnique(portMembers(view.contents, spec)) };
     case "service":
@@ -98,11 +98,9 @@ export function addressesOfNode({ spec, status }: NodeResource): string[] {
   return [...new Set(fields.flatMap((text) => (text ? text.replace(/\/.*/, "") : [])))];
 }
 
-function netMembers(view: View, nets: readonly Cidr[]): readonly string[] {
+function netMembers(nets: readonly Cidr[]): readonly string[] {
   const visible = nets.filter(
-    (net) =>
-      !view.config.suppressOverlaps ||
-      !nets.some((other) => containsCidr(other, net) && compareCidrs(other, net) !== 0),
+    (net) => !nets.some((other) => containsCidr(other, net) && compareCidrs(other, net) !== 0),
   );
   return sortedUnique(visible.map(formatCidr));
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
-import type { Policy } from "@bulrush/model";
+import type { Policy, Rule } from "@bulrush/model";
 import { Choices } from "@bulrush/testkit";
 import { randomSequence, type Sequence, type Step } from "./sequence.ts";
 import { shrink } from "./shrink.ts";
@@ -9,9 +9,12 @@ import { shrink } from "./shrink.ts";
 const policyOf = (step: Step): Policy | undefined =>
   "set" in step && step.set.key.type === "Policy" ? (step.set.value as Policy) : undefined;
 
+/** `shrink` never removes a field named `metadata`, because resources need it. */
+const isPlainLog = ({ action, metadata }: Rule): boolean => action === "log" && metadata === undefined;
+
 /** Simulates a bug that occurs when the calculation graph is flushed after it receives an inbound Log rule. */
 function fails({ steps }: Sequence): boolean {
-  const index = steps.findIndex((step) => policyOf(step)?.inbound_rules.some(({ action }) => action === "log"));
+  const index = steps.findIndex((step) => policyOf(step)?.inbound_rules.some(isPlainLog));
   return index >= 0 && steps.slice(index).some((step) => "flush" in step);
 }
 
