@@ -22,6 +22,12 @@ function commonPrefixLength(a: Cidr, b: Cidr): number {
   return limit;
 }
 
+/** Returns a node without a value whose only child, if any, is `child`. */
+function nodeAbove<V>(child: Node<V> | undefined, cidr: Cidr): Node<V> {
+  const isOne = child !== undefined && bitAt(child.cidr.words, cidr.prefixLength) === 1;
+  return { cidr, value: undefined, present: false, zero: isOne ? undefined : child, one: isOne ? child : undefined };
+}
+
 /**
  * A path-compressed binary trie that maps CIDRs of both IP families to values. Host bits in keys are ignored.
  * Invariant: a node's CIDR contains the CIDRs of its children, and a node without a value has two children.
@@ -40,39 +46,20 @@ export class CidrTrie<V> {
   }
 
   #insert(node: Node<V> | undefined, cidr: Cidr, value: V): Node<V> {
-    if (node === undefined) {
-      this.#size++;
-      return { cidr, value, present: true, zero: undefined, one: undefined };
-    }
-    const common = commonPrefixLength(node.cidr, cidr);
-    if (common === node.cidr.prefixLength && common === cidr.prefixLength) {
-      if (!node.present) this.#size++;
-      node.value = value;
-      node.present = true;
-      return node;
-    }
-    if (common === node.cidr.prefixLength) {
-      if (bitAt(cidr.words, common) === 0) node.zero = this.#insert(node.zero, cidr, value);
-      else node.one = this.#insert(node.one, cidr, value);
-      return node;
-    }
-    const isParent = common === cidr.prefixLength;
-    const parent: Node<V> = {
-      cidr: isParent ? cidr : maskCidr({ ...cidr, prefixLength: common }),
-      value: isParent ? value : undefined,
-      present: isParent,
-      zero: undefined,
-      one: undefined,
-    };
-    if (isParent) this.#size++;
-    if (bitAt(node.cidr.words, common) === 0) parent.zero = node;
-    else parent.one = node;
-    if (!isParent) {
-      const leaf = this.#insert(undefined, cidr, value);
-      if (bitAt(cidr.words, common) === 0) parent.zero = leaf;
-      else parent.one = leaf;
-    }
-    return parent;
+    const common = node === undefined ? cidr.prefixLength : commonPrefixLength(node.cidr, cidr);
+    const isExact = common === cidr.prefixLength;
+    // The top of the subtree must contain both the old top and the new CIDR.
+    const top =
+      node?.cidr.prefixLength === common
+        ? node
+        : nodeAbove(node, isExact ? cidr : maskCidr({ ...cidr, prefixLength: common }));
+    if (isExact) {
+      if (!top.present) this.#size++;
+      top.value = value;
+      top.present = true;
+    } else if (bitAt(cidr.words, common) === 0) top.zero = this.#insert(top.zero, cidr, value);
+    else top.one = this.#insert(top.one, cidr, value);
+    return top;
   }
 
   /** Removes a CIDR and returns whether it was present. */
