@@ -15,28 +15,16 @@ export const SELECTOR_ERROR_CODES = [
 /** A stable selector error code. Callers should match on the code instead of the message. */
 export type SelectorErrorCode = (typeof SELECTOR_ERROR_CODES)[number];
 
-/** The location and cause of a selector error. */
-export interface SelectorErrorDetails {
-  /** Offset of the first invalid character, in UTF-16 code units. */
-  readonly position: number;
-  /** Description of the expected input, such as `an operator after label "a"`. */
-  readonly expected: string;
-  /** The unexpected character or word in quotes, or `the end` if the input ended early. */
-  readonly found: string;
-}
-
 /** Thrown when a selector cannot be parsed or constructed. */
 export class SelectorError extends CodedError {
   override readonly name: string = "SelectorError";
   declare readonly code: SelectorErrorCode;
   /** Offset of the first invalid character, in UTF-16 code units. */
   readonly position: number;
-  readonly expected: string;
 
-  constructor(code: SelectorErrorCode, message: string, details: SelectorErrorDetails) {
-    super(message, { code, op: "Parse selector", data: { ...details } });
-    this.position = details.position;
-    this.expected = details.expected;
+  constructor(code: SelectorErrorCode, message: string, position = 0) {
+    super(message, { code, op: "Parse selector" });
+    this.position = position;
   }
 }
 
@@ -53,5 +41,5 @@ function foundAt(text: string, position: number): string {
 export function syntaxError(text: string, position: number, expected: string): SelectorError {
   const found = foundAt(text, position);
   const message = `Cannot parse selector at position ${position}: expected ${expected}, found ${found}`;
-  return new SelectorError("SELECTOR_SYNTAX", message, { position, expected, found });
+  return new SelectorError("SELECTOR_SYNTAX", message, position);
 }

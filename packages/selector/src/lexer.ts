@@ -46,20 +46,6 @@ function isLabelChar(code: number): boolean {
   return code < 128 && LABEL_CHAR[code] === 1;
 }
 
-const TAB = 9;
-const SPACE = 32;
-const BANG = 33;
-const DOUBLE_QUOTE = 34;
-const AMPERSAND = 38;
-const SINGLE_QUOTE = 39;
-const LEFT_PAREN = 40;
-const RIGHT_PAREN = 41;
-const COMMA = 44;
-const EQUALS = 61;
-const LEFT_BRACE = 123;
-const BAR = 124;
-const RIGHT_BRACE = 125;
-
 /**
  * Tokenizes a selector without allocating token objects; `token`, `start` and `value` describe the current token.
  * Keywords such as `in` and `contains` are operators directly after a label, and label names elsewhere.
@@ -89,28 +75,28 @@ export class Lexer {
       this.#position = start;
       return (this.token = Token.end);
     }
-    switch (text.charCodeAt(start)) {
-      case LEFT_PAREN:
+    switch (text[start]) {
+      case "(":
         return this.#consume(Token.leftParen, 1);
-      case RIGHT_PAREN:
+      case ")":
         return this.#consume(Token.rightParen, 1);
-      case LEFT_BRACE:
+      case "{":
         return this.#consume(Token.leftBrace, 1);
-      case RIGHT_BRACE:
+      case "}":
         return this.#consume(Token.rightBrace, 1);
-      case COMMA:
+      case ",":
         return this.#consume(Token.comma, 1);
-      case DOUBLE_QUOTE:
-      case SINGLE_QUOTE:
+      case '"':
+      case "'":
         return this.#string();
-      case EQUALS:
-        return this.#pair(Token.equal, EQUALS, '"=="');
-      case AMPERSAND:
-        return this.#pair(Token.and, AMPERSAND, '"&&"');
-      case BAR:
-        return this.#pair(Token.or, BAR, '"||"');
-      case BANG:
-        if (text.charCodeAt(start + 1) === EQUALS) return this.#consume(Token.notEqual, 2);
+      case "=":
+        return this.#pair(Token.equal);
+      case "&":
+        return this.#pair(Token.and);
+      case "|":
+        return this.#pair(Token.or);
+      case "!":
+        if (text[start + 1] === "=") return this.#consume(Token.notEqual, 2);
         return this.#consume(Token.not, 1);
       default:
         return afterLabel ? this.#operatorWord() : this.#labelOrFunction();
@@ -122,15 +108,17 @@ export class Lexer {
     return (this.token = token);
   }
 
-  #pair(token: Token, second: number, expected: string): Token {
-    if (this.text.charCodeAt(this.start + 1) !== second) throw syntaxError(this.text, this.start, expected);
+  /** Consumes an operator that consists of the same character twice. */
+  #pair(token: Token): Token {
+    const char = this.text.charAt(this.start);
+    if (this.text[this.start + 1] !== char) throw syntaxError(this.text, this.start, `"${char}${char}"`);
     return this.#consume(token, 2);
   }
 
   #skipWhitespace(from: number): number {
     const { text } = this;
     let offset = from;
-    for (let code = text.charCodeAt(offset); code === SPACE || code === TAB; code = text.charCodeAt(offset)) offset++;
+    while (text[offset] === " " || text[offset] === "\t") offset++;
     return offset;
   }
 
@@ -158,7 +146,7 @@ export class Lexer {
     const end = this.#labelEnd(start, 'a label, "(", "!", has(), all() or global()');
     const word = text.slice(start, end);
     // Whitespace is not allowed before a function's parenthesis, so `all (` is a syntax error.
-    if (text.charCodeAt(end) === LEFT_PAREN) {
+    if (text[end] === "(") {
       if (word === "has") return this.#has(end + 1);
       if (word === "all") return this.#close(Token.all, end + 1);
       if (word === "global") return this.#close(Token.global, end + 1);
@@ -177,7 +165,7 @@ export class Lexer {
 
   #close(token: Token, from: number): Token {
     const end = this.#skipWhitespace(from);
-    if (this.text.charCodeAt(end) !== RIGHT_PAREN) throw syntaxError(this.text, end, '")"');
+    if (this.text[end] !== ")") throw syntaxError(this.text, end, '")"');
     this.#position = end + 1;
     return (this.token = token);
   }

@@ -91,11 +91,7 @@ function createNode(op: Op, label = "", value = "", values = NO_VALUES, operands
 export const MAX_LABEL_LENGTH = 512;
 
 function unwritable(subject: string, expected: string): SelectorError {
-  return new SelectorError("SELECTOR_UNWRITABLE", `Cannot write ${subject} in a selector: expected ${expected}`, {
-    position: 0,
-    expected,
-    found: subject,
-  });
+  return new SelectorError("SELECTOR_UNWRITABLE", `Cannot write ${subject} in a selector: expected ${expected}`);
 }
 
 function checkLabel(label: string): string {

@@ -113,8 +113,9 @@ describe("parseSelector() reports the position of a syntax error", () => {
       const result = tryParseSelector(text);
       assert(!result.ok);
       assert.equal(result.error.code, "SELECTOR_SYNTAX");
-      assert.deepEqual([result.error.position, result.error.expected], [position, expected]);
-      assert.match(result.error.message, /^Cannot parse selector at position \d+: expected .*, found /);
+      assert.equal(result.error.position, position);
+      const start = `Cannot parse selector at position ${position}: expected ${expected}, found `;
+      assert.equal(result.error.message.slice(0, start.length), start);
       assert.throws(() => parseSelector(text), SelectorError);
     });
   }
@@ -122,7 +123,7 @@ describe("parseSelector() reports the position of a syntax error", () => {
   it("quotes the unexpected input and truncates long words", () => {
     const found = (text: string): unknown => {
       const result = tryParseSelector(text);
-      return result.ok ? undefined : result.error.data["found"];
+      return result.ok ? undefined : result.error.message.split(", found ")[1];
     };
     assert.equal(found("a == "), "the end");
     assert.equal(found("a == bcd"), '"bcd"');

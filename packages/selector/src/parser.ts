@@ -41,13 +41,8 @@ export const DEFAULT_BOUNDS: SelectorBounds = { maxLength: 1_048_576, maxDepth: 
 /** Parses a selector into a syntax tree. Blank text means `all()`. Throws {@link SelectorError} for invalid text. */
 export function parseNode(text: string, bounds: SelectorBounds = DEFAULT_BOUNDS): SelectorNode {
   if (text.length > bounds.maxLength) {
-    const expected = `at most ${bounds.maxLength} characters`;
-    const found = `${text.length}`;
-    throw new SelectorError("SELECTOR_TOO_LONG", `Cannot parse selector: expected ${expected}, found ${found}`, {
-      position: bounds.maxLength,
-      expected,
-      found,
-    });
+    const message = `Cannot parse selector: expected at most ${bounds.maxLength} characters, found ${text.length}`;
+    throw new SelectorError("SELECTOR_TOO_LONG", message, bounds.maxLength);
   }
   const lexer = new Lexer(text);
   if (lexer.next() === Token.end) return ALL;
@@ -57,12 +52,8 @@ export function parseNode(text: string, bounds: SelectorBounds = DEFAULT_BOUNDS)
 }
 
 function tooDeep(position: number, bounds: SelectorBounds): SelectorError {
-  const expected = `at most ${bounds.maxDepth} nested groups`;
-  return new SelectorError("SELECTOR_TOO_DEEP", `Cannot parse selector at position ${position}: expected ${expected}`, {
-    position,
-    expected,
-    found: "more",
-  });
+  const message = `Cannot parse selector at position ${position}: expected at most ${bounds.maxDepth} nested groups`;
+  return new SelectorError("SELECTOR_TOO_DEEP", message, position);
 }
 
 function checkDepth(node: SelectorNode, lexer: Lexer, bounds: SelectorBounds): SelectorNode {
