@@ -23,12 +23,6 @@ import {
   type Welcome,
 } from "@bulrush/proto";
 
-/** The maximum number of servers to dial concurrently. */
-const MAX_CONCURRENT_DIALS = 3;
-/** How long to wait for a connected server's welcome message before dialing another server in parallel. */
-const WELCOME_WAIT_MS = 5000;
-/** The delay between parallel connection attempts while no server responds. */
-const DIAL_STAGGER_MS = 1000;
 /** How long a stream must last to reset the reconnect backoff. */
 const STABLE_AFTER_MS = 10_000;
 /** The delay between searches for another server while the current one is stale. */
@@ -255,9 +249,6 @@ class Client implements SyncClient {
       this.#link === undefined ? racing : [...racing, this.#link.address];
     this.#race = new DialRace(first, {
       clock,
-      staggerMs: DIAL_STAGGER_MS,
-      welcomeWaitMs: WELCOME_WAIT_MS,
-      maxConcurrentDials: MAX_CONCURRENT_DIALS,
       next: (racing) => {
         const pick = this.#reconnect.next(inUse(racing));
         return pick.type === "server" ? pick.address : undefined;

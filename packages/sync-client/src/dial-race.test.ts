@@ -28,9 +28,6 @@ function startRace(...hosts: readonly string[]): Fixture {
   let result: readonly DialFailure[] | undefined;
   const dialRace = new DialRace(first, {
     clock,
-    staggerMs: 1000,
-    welcomeWaitMs: 5000,
-    maxConcurrentDials: 3,
     next: (racing) => {
       assert.ok(racing.length > 0);
       return remaining.shift();

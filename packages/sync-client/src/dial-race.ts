@@ -1,6 +1,13 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { ServerAddress } from "./server-address.ts";
 
+/** The maximum number of servers to dial concurrently. */
+const MAX_CONCURRENT_DIALS = 3;
+/** How long to wait for a connected server's welcome message before dialing another server in parallel. */
+const WELCOME_WAIT_MS = 5000;
+/** The delay between parallel connection attempts while no server responds. */
+const DIAL_STAGGER_MS = 1000;
+
 /** A connection attempt in progress. */
 export interface DialAttempt {
   readonly address: ServerAddress;
@@ -17,12 +24,6 @@ export interface DialOutcome {
 
 export interface DialRaceOptions {
   readonly clock: Clock;
-  /** The delay between connection attempts while no server responds. */
-  readonly staggerMs: number;
-  /** How long to wait for a connected server's welcome message before dialing another server in parallel. */
-  readonly welcomeWaitMs: number;
-  /** The maximum number of concurrent connection attempts. */
-  readonly maxConcurrentDials: number;
   /** Returns another server to dial, excluding the servers in `racing`, or undefined if none is available. */
   readonly next: (racing: readonly ServerAddress[]) => ServerAddress | undefined;
   /** Starts a connection attempt, which must asynchronously call exactly one of `won` and `failed`. */
@@ -35,7 +36,7 @@ export interface DialFailure {
 }
 
 /**
- * Dials a server, then another every `staggerMs` until a server responds, so that an unreachable host causes only a
+ * Dials a server, then another every second until a server responds, so that an unreachable host causes only a
  * short delay. A server that connects but is busy gets more time, because extra connections would only add load.
  * The first welcome wins and the other attempts are closed. The race fails when no attempt is left in progress.
  *
@@ -83,16 +84,16 @@ export class DialRace {
     });
     this.#attempts.add(attempt);
     this.#cancelNext?.();
-    this.#cancelNext = this.#options.clock.after(this.#options.staggerMs, () => this.#startNext());
+    this.#cancelNext = this.#options.clock.after(DIAL_STAGGER_MS, () => this.#startNext());
   }
 
   #startNext(): void {
-    const { maxConcurrentDials, welcomeWaitMs, next, clock, staggerMs } = this.#options;
+    const { next, clock } = this.#options;
     const attempts = [...this.#attempts];
-    const isAwaitingWelcome = attempts.some((attempt) => (attempt.connectedForMs() ?? Infinity) < welcomeWaitMs);
-    const shouldWait = isAwaitingWelcome || attempts.length >= maxConcurrentDials;
+    const isAwaitingWelcome = attempts.some((attempt) => (attempt.connectedForMs() ?? Infinity) < WELCOME_WAIT_MS);
+    const shouldWait = isAwaitingWelcome || attempts.length >= MAX_CONCURRENT_DIALS;
     const address = shouldWait ? undefined : next(attempts.map((attempt) => attempt.address));
-    if (address === undefined) this.#cancelNext = clock.after(staggerMs, () => this.#startNext());
+    if (address === undefined) this.#cancelNext = clock.after(DIAL_STAGGER_MS, () => this.#startNext());
     else this.#start(address);
   }
 

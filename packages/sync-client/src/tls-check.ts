@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import type { ConnectionOptions } from "node:tls";
 import { hasCode, messageOf } from "@bulrush/base";
 import { checkIdentity, identityOf, type IdentityRule } from "@bulrush/proto";
-import { SyncClientError } from "./errors.ts";
+import { SyncClientError, type SyncClientErrorCode } from "./errors.ts";
 import type { TLSMaterial } from "./tls.ts";
 
 /**
@@ -62,34 +62,26 @@ export function isHangUp(cause: unknown): boolean {
 export function dialError(cause: unknown, serverAddress: string, isSecured: boolean): SyncClientError {
   if (cause instanceof SyncClientError) return cause;
   const code = cause instanceof Error && "code" in cause && typeof cause.code === "string" ? cause.code : "";
-  const text = `${serverAddress}: ${messageOf(cause)}`;
-  if (UNTRUSTED.has(code))
-    return new SyncClientError("SYNC_CLIENT_TLS_UNTRUSTED", `Cannot verify the certificate of server ${text}`, {
-      cause,
-    });
+  const error = (errorCode: SyncClientErrorCode, summary: string): SyncClientError =>
+    new SyncClientError(errorCode, `${summary} ${serverAddress}: ${messageOf(cause)}`, { cause });
+  if (UNTRUSTED.has(code)) return error("SYNC_CLIENT_TLS_UNTRUSTED", "Cannot verify the certificate of server");
   // Node reports OpenSSL errors with an ERR_SSL_* code, or as EPROTO with OpenSSL's message during a write.
   const isSSL = code.startsWith("ERR_SSL_") || code === "EPROTO";
   if (isSSL && /\balert\b/i.test(`${code.replaceAll("_", " ")} ${messageOf(cause)}`))
-    return new SyncClientError("SYNC_CLIENT_TLS_REFUSED", `TLS handshake rejected by server ${text}`, { cause });
+    return error("SYNC_CLIENT_TLS_REFUSED", "TLS handshake rejected by server");
   // In TLS 1.3, the client completes its handshake before the server verifies the client certificate.
   if (isSecured && isHangUp(cause))
-    return new SyncClientError(
+    return error(
       "SYNC_CLIENT_TLS_REFUSED",
-      `Connection closed right after the TLS handshake; the client certificate may have been rejected by server ${text}`,
-      { cause },
+      "Connection closed right after the TLS handshake; the client certificate may have been rejected by server",
     );
   if (code.startsWith("ERR_OSSL_") || code === "ERR_INVALID_ARG_TYPE")
-    return new SyncClientError(
-      "SYNC_CLIENT_TLS_MATERIAL",
-      `Invalid local TLS certificate or key for connecting to ${text}`,
-      { cause },
-    );
+    return error("SYNC_CLIENT_TLS_MATERIAL", "Invalid local TLS certificate or key for connecting to");
   // The peer does not support TLS ("wrong version number") or HTTP (HPE_*), or it refused the WebSocket upgrade.
   const isWrongProtocol =
     isSSL ||
     code.startsWith("HPE_") ||
     /^Unexpected server response|subprotocol|^Invalid (Sec-WebSocket|Upgrade)/i.test(messageOf(cause));
-  if (isWrongProtocol)
-    return new SyncClientError("SYNC_CLIENT_UPGRADE", `Cannot negotiate the sync protocol with ${text}`, { cause });
-  return new SyncClientError("SYNC_CLIENT_CONNECT", `Cannot connect to ${text}`, { cause });
+  if (isWrongProtocol) return error("SYNC_CLIENT_UPGRADE", "Cannot negotiate the sync protocol with");
+  return error("SYNC_CLIENT_CONNECT", "Cannot connect to");
 }
