@@ -4,13 +4,11 @@ export interface BackoffOptions {
   readonly initialMs: number;
   /** The upper bound of every retry delay, including the first. */
   readonly maxMs: number;
-  /** Multiplies the delay after each attempt. Defaults to 2. */
-  readonly factor?: number;
   /** The randomized fraction of each delay, from 0 to 1. With the default of 0.5, 100 ms becomes 50 to 100 ms. */
   readonly jitter?: number;
 }
 
-/** Computes retry delays with capped exponential backoff and jitter. */
+/** Computes retry delays that double up to a limit, with jitter. */
 export class Backoff {
   readonly #options: Required<BackoffOptions>;
   readonly #random: () => number;
@@ -18,7 +16,7 @@ export class Backoff {
 
   /** @param random Returns random numbers in [0, 1), which are used for jitter. */
   constructor(options: BackoffOptions, random: () => number) {
-    this.#options = { factor: 2, jitter: 0.5, ...options };
+    this.#options = { jitter: 0.5, ...options };
     this.#random = random;
     this.#baseMs = Math.min(options.initialMs, options.maxMs);
   }
@@ -26,7 +24,7 @@ export class Backoff {
   /** Returns the delay before the next attempt, in milliseconds, and advances the backoff. */
   nextMs(): number {
     const base = this.#baseMs;
-    this.#baseMs = Math.min(this.#options.maxMs, base * this.#options.factor);
+    this.#baseMs = Math.min(this.#options.maxMs, base * 2);
     return base * (1 - this.#options.jitter * this.#random());
   }
 
