@@ -110,6 +110,9 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
     if (!(error instanceof LimitReached)) throw error;
     incomplete.push(`stopped at the limit of ${maxFlows} evaluated flows: raise --max-flows`);
   }
+  // A deployer may keep a Namespace whose manifest is gone, so its deletion must not turn a change into none.
+  if (table.isEmpty && after.deletedNamespaces?.length)
+    return compareStates(before, { ...after, deletedNamespaces: [] }, maxFlows);
   const [added = [], removed = []] = known.missing;
   return {
     ...table.result(families, possible.dns),
@@ -118,7 +121,7 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
     endpointClasses: parties.length,
     trafficClasses: search.trafficClasses,
     added: [...added, ...(hostPods[1] ?? [])],
-    removed: [...removed, ...(hostPods[0] ?? [])],
+    removed: [...removed, ...(hostPods[0] ?? []), ...(after.deletedNamespaces ?? []).map((it) => `namespace ${it}`)],
   };
 }
 

@@ -21,6 +21,8 @@ export interface Input {
   readonly hasAllNodes?: boolean;
   /** The pods on the host network, as `namespace/name`. They have no key. */
   readonly hostPods?: ReadonlySet<string>;
+  /** The namespaces that are known not to exist, so that they have no pods outside the input either. */
+  readonly deletedNamespaces?: readonly string[];
 }
 
 /** The facts that the analysis needs about all compared states of a cluster. */
@@ -38,12 +40,14 @@ export class Cluster implements Surroundings {
   readonly pods: readonly ReadonlyMap<string, WorkloadEndpoint>[];
   /** Every rule of every state, including the built-in ones. */
   readonly rules: readonly DataplaneRule[];
+  readonly inputs: readonly Input[];
   readonly traits: AddressTraits;
   readonly external: readonly ExternalClass[];
   readonly #networks = new Map<string, readonly ExternalClass[]>();
   #possibles = 0;
 
   constructor(inputs: readonly Input[]) {
+    this.inputs = inputs;
     const scoped = new Set(inputs.flatMap(({ updates }) => scopedSettings(updates)));
     const opened = new Map([...new Set(inputs)].map((input) => [input, new OpenState(input.updates, scoped)]));
     const states = (this.states = inputs.map((input) => must(opened.get(input), "state")));

@@ -127,10 +127,15 @@ export class PossibleParties {
   }
 
   #party(spec: PossibleSpec, rank: number, name = ""): Party {
-    const { states } = this.#cluster;
+    const { states, inputs } = this.#cluster;
     const possible = this.#cluster.possible(spec);
     const ends = new Map<string, End>();
-    const on = (node: string): End => getOrInsert(ends, node, () => possibleEnd(states, possible, node, name));
+    const exists = (index: number): boolean => !inputs[index]?.deletedNamespaces?.includes(spec.namespace ?? "");
+    const on = (node: string): End =>
+      getOrInsert(ends, node, () => {
+        const end = possibleEnd(states, possible, node, name);
+        return { ...end, versions: end.versions.map((version, index) => (exists(index) ? version : undefined)) };
+      });
     return { ...partyOf([on(ANY_NODE)], rank), ...(spec.kind !== "network set" && { on }) };
   }
 }

@@ -6,10 +6,11 @@
  */
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { compareCodePoints, getOrInsert } from "@bulrush/base";
+import { compareCodePoints } from "@bulrush/base";
 import { isDirectory } from "@bulrush/datastore/manifests";
 import pMap from "p-map";
 import { listRuns, type RenderCommand } from "./command.ts";
+import { renderContext } from "./context.ts";
 import { deploymentsOf, isPolicy, redefinitions, type Unit } from "./deployments.ts";
 import { haveSameInputs, type Listing, listParts, NO_INPUTS, type Part } from "./parts.ts";
 import { combineInputs, RENDERING, repositoryOf } from "./read.ts";
@@ -17,12 +18,6 @@ import { type Rendered, unrendered } from "./render.ts";
 import { formatNames, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
 import { holdsPolicy } from "./skipped.ts";
 import { isWithin, Tree } from "./tree.ts";
-
-/** The work, in plain files, up to which a change is evaluated with every other part. */
-const MAX_CONTEXT_FILES = 2_000;
-const FILES_PER_BUILD = 50;
-const CLUSTER_WIDE =
-  /(?:Global|Admin|Cluster)Network(?:Policy|Set)|\b(?:Tier|IPPool|HostEndpoint|FelixConfiguration)\b/;
 
 /** The baseline's version of something, and the proposed one. */
 type Both<T> = readonly [T, T];
@@ -78,22 +73,15 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
       both,
       async (path = "-") => path !== "-" && (await isDirectory(path)) && Tree.of(path, i, options, cache),
     );
-    if (
-      before &&
-      after &&
-      !options.render &&
-      !options.needsState &&
-      count === 1 &&
-      (await haveSameInputs(before, after))
-    )
+    if (before && after && !options.render && !options.needsState && count === 1 && haveSameInputs(before, after))
       break;
     listings.push(
-      await (options.render
+      options.render
         ? listRuns(
             both.map((path = "") => new Tree(path, i, options, cache)),
             options.render,
           )
-        : pMap(both, (path) => (path === undefined ? path : listParts(path, i, options, cache)))),
+        : await pMap(both, (path) => (path === undefined ? path : listParts(path, i, options, cache))),
     );
   }
   const incomplete: string[] = [];
@@ -126,13 +114,15 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   const touchedPart = (pair: Pair, side: 0 | 1) => {
     const rendered = resultOf(pair)[side];
     const [old, next] = both((it) => listings[pair.input]?.[it]?.parts[0]?.tree);
-    // Enabling or disabling a policy is evaluated. Editing or deleting a template that stays disabled is not.
     const isEdited = (id: string): boolean =>
-      side === 0
-        ? !next || !existsSync(join(next.root, id))
-        : old?.digest(join(old.root, id)) !== next?.digest(join(next.root, id));
-    const skipped = rendered.skipped?.filter(({ reason, id }) => reason !== "disabled" || isEdited(id)) ?? [];
-    return [{ ...rendered, skipped, scope: unitOf(pair) }];
+      !old || !next || old.digest(join(old.root, id)) !== next.digest(join(next.root, id));
+    // Enabling or disabling a policy is evaluated. Editing or deleting a template that stays disabled is not.
+    const counts = (id: string): boolean => (side === 0 ? !next || !existsSync(join(next.root, id)) : isEdited(id));
+    const skipped = rendered.skipped?.filter(({ reason, id }) => reason !== "disabled" || counts(id)) ?? [];
+    const ids = pair.parts.flatMap((part) => part?.files.map((file) => part.tree.id(file)) ?? []);
+    const { tree } = pair.parts[side] ?? pair.part;
+    const edited = ids.filter(isEdited).map((id) => tree.name(join(tree.root, id)));
+    return [{ ...rendered, skipped, scope: unitOf(pair), edited }];
   };
   const touched = both((side) =>
     repositoryOf(
@@ -143,15 +133,23 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   const changed = reached.filter((pair) => options.differs(...both((side) => resourcesOf([pair], side))));
   const needsAll = changed.length > 0 || options.needsState;
   const unchanged = pairs.filter((pair) => needsAll && isSame(pair) && pair.part.type !== "unused");
-  const others = options.needsState
-    ? unchanged
-    : context(unchanged, [...resourcesOf(changed, 0), ...resourcesOf(changed, 1)]);
-  await render(others);
+  const renderParts = async (parts: readonly Part[]): Promise<readonly RepositoryResource[]> => {
+    const chosen = new Set(parts);
+    await render(unchanged.filter((pair) => chosen.has(pair.part) && !results.has(pair)));
+    return [...resourcesOf(pairs, 0), ...resourcesOf(reached, 1)];
+  };
+  const others = unchanged.map(({ part }) => part);
+  const changes = changed.map((pair) => both((side) => resourcesOf([pair], side)));
+  // With several inputs, an object that is added to one can modify that of another.
+  const isKept =
+    options.needsState || count > 1
+      ? await renderParts(others).then(() => () => true)
+      : await renderContext(others, changes, (...versions) => options.differs(...versions), renderParts);
 
   const units = Array.from(Map.groupBy(pairs, unitOf), ([id, members]): Unit => {
     const { input, part } = members[0] as Pair;
     const directory = part.type === "command" ? part.entry : dirname(part.entry);
-    const [before, after] = both((side) => resourcesOf(members, side));
+    const [before, after] = both((side) => resourcesOf(members, side).filter(isKept));
     const name = part.tree.name(join(directory, part.environment ?? ""));
     const isChanged = members.some((pair) => changed.includes(pair));
     return {
@@ -176,7 +174,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
     incomplete: [...incomplete.sort(), ...redefinitions(units)],
     unrendered: [...results.keys()].flatMap((pair) => resultOf(pair)[1].skippedPolicies ?? []),
     editedPolicies: listings.flatMap(([before]) => before?.editedPolicies ?? []),
-    left: unchanged.length - others.length,
+    left: unchanged.filter((pair) => !results.has(pair)).length,
     foreignPolicies: foreign.skipped.flatMap(({ id, reason }) => (reason === "policy" ? id : [])),
     changesPolicy: options.differs(...both((side) => resourcesOf(changed, side).filter(isPolicy))),
     deployments: Iterator.from(needsAll ? deploymentsOf(units) : []).map((it) => ({
@@ -186,38 +184,6 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
         both((side) => repositoryOf(it.units.map(({ before, after }) => [{ resources: side ? after : before }]))),
     })),
   };
-}
-
-/**
- * Returns the unchanged parts to evaluate with: all, unless that would take minutes. It then leaves out those that can
- * neither be in a namespace of the change nor select what it edits. Their pods count as peers outside the input, and
- * their policies could only block a connection that is reported.
- */
-function context(pairs: readonly Pair[], edited: readonly RepositoryResource[]): readonly Pair[] {
-  const cost = pairs.reduce((sum, { part }) => sum + (part.type === "file" ? 1 : FILES_PER_BUILD), 0);
-  const scopes = edited.map(({ resource: { kind, metadata } }) =>
-    kind === "Namespace" ? metadata.name : metadata.namespace,
-  );
-  if (cost <= MAX_CONTEXT_FILES || scopes.includes(undefined)) return pairs;
-  const namespaces = [...new Set(scopes)].map(String);
-  const selected = edited.filter((it) => !isPolicy(it)).map(({ resource }) => resource);
-  // A policy in another namespace selects a Namespace by its name or its labels.
-  const labels = selected.flatMap(({ kind, metadata }) =>
-    kind === "Namespace" ? Object.keys(metadata.labels ?? {}) : "",
-  );
-  const selects = (text: string): boolean =>
-    /namespaceSelector|services"?:/.test(text) &&
-    labels.some((key) => key !== "kubernetes.io/metadata.name" && text.includes(key));
-  const matters = (text: string): boolean =>
-    namespaces.some((it) => text.includes(it === "default" ? "namespace: default" : it)) ||
-    CLUSTER_WIDE.test(text) ||
-    (holdsPolicy(text) && selects(text));
-  const known = new Map<string, boolean>();
-  return pairs.filter(({ part: { tree, files, namespace = "default", environment, isNamed } }) => {
-    if (namespaces.includes(namespace) && (isNamed || !environment)) return true;
-    // A chart that is not known to be in such a namespace is represented by its defaults.
-    return !environment && files.some((file) => getOrInsert(known, file, () => matters(tree.text(file))));
-  });
 }
 
 function unitOf({ input, part: { type, tree, entry, id, target } }: Pair): string {

@@ -15,12 +15,10 @@ export interface RenderCommand {
 }
 
 /** Returns the runs of a command in each tree. Which files a run reads is unknown, so all run if any file differs. */
-export async function listRuns(trees: readonly Tree[], { command, each }: RenderCommand): Promise<readonly Listing[]> {
-  const sides = [];
-  for (const tree of trees) {
-    const files = await tree.list(tree.root);
-    sides.push(new Map([...files.map((it) => [tree.id(it), tree.digest(it)] as const), ...tree.links]));
-  }
+export function listRuns(trees: readonly Tree[], { command, each }: RenderCommand): readonly Listing[] {
+  const sides = trees.map(
+    (tree) => new Map([...tree.list(tree.root).map((it) => [tree.id(it), tree.digest(it)] as const), ...tree.links]),
+  );
   const [before = new Map(), after = new Map()] = sides;
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter((it) => before.get(it) !== after.get(it));
   const list = new Map([["changed", { text: changed.map((path) => `${path}\n`).join("") }]]);

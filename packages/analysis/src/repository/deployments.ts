@@ -36,7 +36,8 @@ export function isPolicy({ resource }: RepositoryResource): boolean {
   return policyKeyOf(resource) !== undefined;
 }
 
-function keyOf({ resource, workload }: RepositoryResource): string {
+/** Identifies an object. A stand-in differs from a Pod of the same name. */
+export function keyOf({ resource, workload }: RepositoryResource): string {
   return `${workload?.kind} ${identityOf(resource)}`;
 }
 

@@ -72,7 +72,7 @@ export function readChart(tree: Tree, directory: string): Chart {
  * Renders a copy of a chart as a release that has the chart's name. Returns undefined if Helm is not installed.
  * If a required value is missing, it gets a placeholder, and `missing` is Helm's error.
  *
- * @param values The path in the chart of a values file to add.
+ * @param values The path in the chart of a values file to add, or "" for the defaults of a chart that has such files.
  */
 export async function renderChart(
   tree: Tree,

@@ -71,7 +71,8 @@ function readLayer(tree: Tree, file: string): Layer {
     if (REMOTE.test(path)) return void omitted.push(path);
     const named = resolve(base, path);
     const real = isInline(path) || isAbsolute(path) ? undefined : tree.resolve(named, base);
-    const nested = real !== undefined && isDirectory(real) ? (kustomizationIn(real) ?? "") : undefined;
+    const nested =
+      real && tree.once(`base ${real}`, () => (isDirectory(real) ? (kustomizationIn(real) ?? "") : undefined));
     if (real === undefined ? !isInline(path) : nested === "")
       errors.push(`${tree.name(file)} names ${path}, which is missing or outside the repository`);
     else if (real !== undefined) (nested ? bases : files).push(nested ?? named);

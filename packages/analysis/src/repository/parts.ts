@@ -79,8 +79,8 @@ export async function listParts(
  * Returns true if two directories have the same manifests, and no renderer can read a file in which they differ. This
  * is much cheaper than listing their parts, and most changes to a large repository are of this kind.
  */
-export async function haveSameInputs(before: Tree, after: Tree): Promise<boolean> {
-  const [old, next] = [await before.walk(before.root), await after.walk(after.root)];
+export function haveSameInputs(before: Tree, after: Tree): boolean {
+  const [old, next] = [before.walk(before.root), after.walk(after.root)];
   const isListed = (file: string): boolean =>
     hasManifestExtension(file) || isKustomization(file) || TEMPLATE_NAME.test(basename(file));
   const [oldFiles = [], files = []] = [old, next].map((walk) => walk.files.filter(isListed));
@@ -113,12 +113,12 @@ export function omittedEntries(tree: Tree): Part {
 }
 
 function filesOf(layers: readonly Layer[]): readonly string[] {
-  return [...new Set(layers.flatMap(({ file, files, valuesFiles }) => [file, ...files, ...valuesFiles]))];
+  return [...new Set([...new Set(layers)].flatMap(({ file, files, valuesFiles }) => [file, ...files, ...valuesFiles]))];
 }
 
 /** Lists a tree and the directories that its deployers name, and searches the manifests without parsing them. */
-async function scan(tree: Tree) {
-  const files = new Set(await tree.list(tree.root));
+function scan(tree: Tree) {
+  const files = new Set(tree.list(tree.root));
   const placements = new Map<string, Map<string, Placement>>();
   const policies = new Map<string, string>();
   const [listed, searched] = [new Set([tree.root]), new Set<string>()];
@@ -143,15 +143,15 @@ async function scan(tree: Tree) {
     const added: string[] = [];
     for (const [directory, placement] of deployers.flatMap((it) => placementsOf(it, top))) {
       getOrInsert(placements, directory, () => new Map()).set(JSON.stringify(placement), placement);
-      if (nearest(listed, directory) === undefined && listed.add(directory)) pushAll(added, await tree.list(directory));
+      if (nearest(listed, directory) === undefined && listed.add(directory)) pushAll(added, tree.list(directory));
     }
     for (const file of (queue = added)) files.add(file);
   }
   return { files: [...files], placements, policies, references, root: root ?? tree.root };
 }
 
-async function listDirectory(tree: Tree): Promise<Listing> {
-  const { files, placements, policies, references, root } = await scan(tree);
+function listDirectory(tree: Tree): Listing {
+  const { files, placements, policies, references, root } = scan(tree);
   const parts = new Map<string, Part>();
   type Source = Pick<Part, "type" | "entry" | "files" | "environment">;
   /** Adds a part for each namespace to which the nearest deployers put a source. */
@@ -219,7 +219,7 @@ async function listDirectory(tree: Tree): Promise<Listing> {
     for (const environment of environments.length > 0 ? ["", ...environments] : [undefined]) {
       const own = new Map([...chart.files].filter(([path]) => path === environment || !environments.includes(path)));
       const render = (options: Placement): Promise<Rendered> =>
-        renderHelm(tree, dirname(entry), { ...chart, files: own }, environment || undefined, {
+        renderHelm(tree, dirname(entry), { ...chart, files: own }, environment, {
           namespace: options.namespace,
           isDiscovered: false,
         });

@@ -57,10 +57,10 @@ export function combineInputs(copies: readonly (readonly PolicyInputs[])[]): Pol
 
 /**
  * Merges the parts of each input. Later definitions win. A part's `scope` becomes part of its digests, so that an object
- * that one overlay gains does not cancel one that another loses.
+ * that one overlay gains does not cancel one that another loses. `edited` names those of its files that a change edits.
  */
 export function repositoryOf(
-  inputs: readonly (readonly (Rendered & { readonly scope?: string })[])[],
+  inputs: readonly (readonly (Rendered & { readonly scope?: string; readonly edited?: readonly string[] })[])[],
   policyInputs: PolicyInputs = NO_INPUTS,
 ): Repository {
   const chosen = chooseDefinitions(inputs.map((parts) => parts.flatMap(({ resources = [] }) => resources)));
@@ -71,12 +71,17 @@ export function repositoryOf(
     parts.some(({ resources = [] }) =>
       resources.some((it) => it.source.file === path && holdsPolicy(JSON.stringify(it.resource))),
     ) || foreign.some((it) => it.file === path && holdsPolicy(JSON.stringify(it.value)));
-  const skipped = parts.flatMap(({ skipped = [], foreign = [], scope }) =>
+  const skipped = parts.flatMap(({ skipped = [], foreign = [], scope, edited = [] }) =>
     [...skipped, ...foreign.flatMap((it) => skipObject(it, policyInputs))]
       .filter(({ reason, path }) => reason !== "disabled" || !isEnabled(path))
       .map(({ policy, ...input }) => {
         const contents = policy?.(policyInputs) ?? [];
-        return { ...input, ...(contents.length > 0 && { policyDigest: digestOf(scope, input.id, contents) }) };
+        const cause = edited.length > 0 && !edited.includes(input.path) && { editedFiles: formatNames(edited) };
+        return {
+          ...input,
+          ...cause,
+          ...(contents.length > 0 && { policyDigest: digestOf(scope, input.id, contents) }),
+        };
       }),
   );
   const kinds = foreign.flatMap((object) => (reasonOf(object) ? [] : String(object.value["kind"]))).sort();

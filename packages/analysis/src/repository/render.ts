@@ -201,7 +201,7 @@ export async function renderKustomization(
   return { ...output, resources, problems, skipped: [...output.skipped, ...external(tree, directory, left)] };
 }
 
-/** Renders a chart, with the values file of an environment if `values` is its path in the chart. */
+/** Renders a chart. `values` is the `environment` of its part. */
 export async function renderHelm(
   tree: Tree,
   directory: string,

@@ -87,6 +87,8 @@ export interface SkippedInput {
   readonly id: string;
   /** The file or directory as the user would type it. */
   readonly path: string;
+  /** Names the files through which a change reaches it, unless `path` is one of them. */
+  readonly editedFiles?: string;
   /** `Kind namespace/name`, if it is one object. */
   readonly object?: string;
   readonly reason: SkipReason;

@@ -1,6 +1,6 @@
 /** Runs the programs that render a repository. They read files that anyone may have written, so they get no credentials. */
 import { spawn } from "node:child_process";
-import { promises as fs } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, isAbsolute, join } from "node:path";
 import { hasCode, messageOf, readAtMost } from "@bulrush/base";
@@ -26,17 +26,17 @@ export const OFFLINE: Environment = {
 
 /** Calls `work` with a temporary directory that has only the given files, and no links. */
 export async function withFiles<T>(files: Files, work: (directory: string) => Promise<T>): Promise<T> {
-  const directory = await fs.realpath(await fs.mkdtemp(join(tmpdir(), "bulrush-render-")));
+  const directory = realpathSync(mkdtempSync(join(tmpdir(), "bulrush-render-")));
   try {
-    for (const parent of new Set(files.keys().map(dirname)))
-      await fs.mkdir(join(directory, parent), { recursive: true });
+    for (const parent of new Set(files.keys().map(dirname))) mkdirSync(join(directory, parent), { recursive: true });
     for (const [path, source] of files) {
       const file = join(directory, path);
-      await (typeof source === "string" ? fs.copyFile(source, file) : fs.writeFile(file, source.text));
+      if (typeof source === "string") copyFileSync(source, file);
+      else writeFileSync(file, source.text);
     }
     return await work(directory);
   } finally {
-    await fs.rm(directory, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 

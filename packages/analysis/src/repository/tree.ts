@@ -160,8 +160,8 @@ export class Tree {
   }
 
   /** Lists the files below a directory that are not ignored. Throws a DatastoreError if it cannot be listed. */
-  async list(directory: string): Promise<readonly string[]> {
-    const walk = await this.walk(directory);
+  list(directory: string): readonly string[] {
+    const walk = this.walk(directory);
     const files: string[] = [];
     for (const file of walk.files) {
       const path = this.id(file);

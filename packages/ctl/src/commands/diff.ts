@@ -12,7 +12,7 @@ import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readInputs } from "../diff/read-change.ts";
 import { type Replay, replayExitCode, replayRecord, replayText } from "../diff/replay.ts";
-import { applyChange } from "../diff/state-change.ts";
+import { applyChange, deletedNamespaces } from "../diff/state-change.ts";
 import { RECORD_OPTIONS } from "../flows/read-record.ts";
 import { NAMESPACE_OPTION, NO_FILE } from "../input/manifests.ts";
 import { type ClusterState, analysisInput } from "../input/cluster-state.ts";
@@ -141,7 +141,8 @@ async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: strin
     // The comparison does not yield, so progress is printed before it.
     await setImmediate();
     const baseline = { ...analysisInput(before), hasAllNodes: args.has("live") };
-    results.push({ ...compareStates(baseline, analysisInput(after), maxFlows), name: deployment.name });
+    const proposed = { ...analysisInput(after), deletedNamespaces: deletedNamespaces(before, after) };
+    results.push({ ...compareStates(baseline, proposed, maxFlows), name: deployment.name });
   }
   if (change.unseen && count > 0)
     (change.unseen.changesPolicy && !isChanged() ? incomplete : notRendered).push(change.unseen.message);

@@ -63,9 +63,10 @@ export function skippedChanges(change: ChangeInputs): { incomplete: string[]; no
   ).filter((it) => !ids.has(idOf(it)));
   const messagesOf = (inputs: readonly SkippedInput[]): string[] =>
     Array.from(Map.groupBy(inputs, idOf).values(), ([input]) => {
-      const { path, object, reason, detail } = input as SkippedInput;
+      const { path, editedFiles, object, reason, detail } = input as SkippedInput;
+      const subject = object ?? (editedFiles?.startsWith(path) ? undefined : editedFiles && path);
       const cause = detail ?? `Bulrush skips ${SKIP_REASONS[reason][0]}`;
-      return `a change in ${object ? `${path} (${object})` : path} was not evaluated: ${cause}`;
+      return `a change in ${editedFiles ?? path}${subject ? ` (${subject})` : ""} was not evaluated: ${cause}`;
     });
   return { incomplete: bounded(messagesOf(blocking)), notRendered: bounded(messagesOf(others)) };
 }

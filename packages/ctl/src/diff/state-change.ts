@@ -17,6 +17,10 @@ import { asDatastore, convertManifests, NO_FILE } from "../input/manifests.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { isOutsideState } from "./fields.ts";
 
+/** Matches the metadata of a Namespace that the API server, Flux, Argo CD or Helm does not delete. */
+const KEPT_NAMESPACE =
+  /"name":"(?:default|kube-[a-z-]+)"|\/prune":"disabled"|(?:Prune|Delete)=false|resource-policy":"keep"/;
+
 /** Resources to apply to and delete from a cluster state. */
 export interface StateChange {
   readonly apply: readonly RepositoryResource[];
@@ -50,6 +54,19 @@ export function applyChange(before: ClusterState, change: StateChange, isLive: b
     ? mergeKeys(before.updates, change, namespaces)
     : asDatastore(convertManifests({ resources, problems: [] }, io)).updates;
   return { ...before, resources, updates: withUpdatedBackends(before.updates, stateInEffect(updates, Date.now())) };
+}
+
+/** Returns the namespaces whose manifests a change deletes with all of their contents, unless they will be kept. */
+export function deletedNamespaces(before: ClusterState, after: ClusterState): readonly string[] {
+  const remaining = new Set(
+    after.resources.map(({ resource: { kind, metadata } }) =>
+      kind === "Namespace" ? metadata.name : metadata.namespace,
+    ),
+  );
+  return before.resources.flatMap(({ resource: { kind, metadata }, isAssumed }) => {
+    if (kind !== "Namespace" || isAssumed || remaining.has(metadata.name)) return [];
+    return KEPT_NAMESPACE.test(JSON.stringify(metadata)) ? [] : metadata.name;
+  });
 }
 
 /** Applies a change to key-value pairs. `namespaces` are those that it deletes. */

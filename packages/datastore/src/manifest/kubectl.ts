@@ -1,5 +1,5 @@
 /** Finds files and objects as `kubectl apply --recursive` does. A directory datastore has its own rules. */
-import { promises as fs } from "node:fs";
+import { readdirSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
 import { compareCodePoints, messageOf, pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
@@ -22,26 +22,39 @@ export interface DirectoryWalk {
  *
  * @throws DatastoreError DATASTORE_NOT_FOUND or DATASTORE_FAILED if `root` cannot be listed.
  */
-export async function walkDirectory(root: string): Promise<DirectoryWalk> {
+export function walkDirectory(root: string): DirectoryWalk {
   const files: string[] = [];
   const links: string[] = [];
   const problems: Problem[] = [];
-  const walk = async (directory: string): Promise<void> => {
-    const entries = await fs.readdir(directory, { withFileTypes: true });
+  // With thousands of directories, asynchronous calls cost several times as much CPU time.
+  const walk = (directory: string): void => {
+    let entries;
+    try {
+      entries = readdirSync(directory, { withFileTypes: true });
+    } catch (error) {
+      if (directory === root) throw asDatastoreError(root, error);
+      return pushAll(problems, failedManifest(directory, `Cannot access the path: ${messageOf(error)}`).problems);
+    }
+    const prefix = join(directory, "_").slice(0, -1);
     for (const entry of entries.sort((a, b) => compareCodePoints(a.name, b.name))) {
       if (entry.name === ".git") continue;
-      const path = join(directory, entry.name);
-      const target = entry.isSymbolicLink() ? await fs.stat(path).catch(() => undefined) : entry;
-      if (entry.isDirectory())
-        await walk(path).catch((error: unknown) => {
-          pushAll(problems, failedManifest(path, `Cannot access the path: ${messageOf(error)}`).problems);
-        });
+      const path = prefix + entry.name;
+      const target = entry.isSymbolicLink() ? targetOf(path) : entry;
+      if (entry.isDirectory()) walk(path);
       else if (target?.isDirectory()) links.push(path);
       else if (target === undefined || target.isFile()) files.push(path);
     }
   };
-  await walk(root).catch((error: unknown) => Promise.reject(asDatastoreError(root, error)));
+  walk(root);
   return { files, links, problems };
+}
+
+function targetOf(link: string): Stats | undefined {
+  try {
+    return statSync(link);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Returns whether kubectl reads a file that it finds in a directory. */

@@ -83,7 +83,7 @@ export async function loadAppliedManifests(path: string, options: LoadOptions = 
     const parsed = parseManifest(text, file, read, kubectlItemsOf);
     return !isTool || hasObjects || /^\W*apiVersion\b/m.test(text) ? parsed : EMPTY_MANIFEST;
   };
-  const walk = path !== "-" && (await isDirectory(path)) ? await walkDirectory(path) : undefined;
+  const walk = path !== "-" && (await isDirectory(path)) ? walkDirectory(path) : undefined;
   const files = walk?.files.filter(hasManifestExtension) ?? [path];
   if (files.filter((file) => !isToolPath(relative(path, file))).length > maxFiles)
     return failedManifest(path, `More than ${maxFiles} files`);
