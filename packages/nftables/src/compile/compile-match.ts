@@ -1,5 +1,6 @@
 import { unreachable } from "@bulrush/base";
 import { addressBytes, maskCidr, parseCidr } from "@bulrush/ip";
+import { maskAndXor } from "../expression/bitwise.ts";
 import { invalid } from "../invalid.ts";
 import type { Operand, Statement } from "../statement.ts";
 import { bigEndian, littleEndian } from "../wire/bytes.ts";
@@ -61,17 +62,6 @@ function compare(builder: RuleBuilder, data: Uint8Array, negated: boolean): void
   builder.expressions.push({ name: "cmp", sreg: REG_1, op: negated ? "neq" : "eq", data });
 }
 
-function mask(builder: RuleBuilder, bits: Uint8Array): void {
-  builder.expressions.push({
-    name: "bitwise",
-    sreg: REG_1,
-    dreg: REG_1,
-    mask: bits,
-    xor: new Uint8Array(bits.length),
-    op: 0,
-  });
-}
-
 function compareRange(builder: RuleBuilder, first: Uint8Array, last: Uint8Array, negated: boolean): void {
   if (negated) builder.expressions.push({ name: "range", sreg: REG_1, op: "neq", from: first, to: last });
   else
@@ -114,7 +104,7 @@ function compileCidr(builder: RuleBuilder, left: SingleOperand, text: string, ne
   }
   const bits = new Uint8Array(address.length);
   for (let i = 0; i < cidr.prefixLength; i++) bits[i >>> 3] = (bits[i >>> 3] ?? 0) | (0x80 >>> (i & 7));
-  mask(builder, bits);
+  builder.expressions.push(maskAndXor(REG_1, bits));
   compare(builder, address, negated);
 }
 
@@ -137,7 +127,7 @@ function compileMasked(
     shape.order === "big" ? bigEndian(value >>> 0, shape.bytes) : littleEndian(value >>> 0, shape.bytes);
   if (shape.bytes > 4 || (shape.bytes < 4 && right.mask >>> (shape.bytes * 8) !== 0))
     throw invalid("mask", `0x${right.mask.toString(16)}`);
-  mask(builder, encode(right.mask));
+  builder.expressions.push(maskAndXor(REG_1, encode(right.mask)));
   compare(builder, encode(right.value), negated);
 }
 

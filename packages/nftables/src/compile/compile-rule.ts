@@ -1,5 +1,6 @@
 import { unreachable } from "@bulrush/base";
 import { addressBytes, parseAddress } from "@bulrush/ip";
+import { maskAndXor } from "../expression/bitwise.ts";
 import type { Expression } from "../expression/expression.ts";
 import { NAT_FULLY_RANDOM } from "../expression/masq.ts";
 import { CT_KEY } from "../expression/ct.ts";
@@ -49,9 +50,7 @@ export function compileRule(rule: RuleState, family: TableFamily): CompiledRule 
 
 /** Compiles a statement that does not depend on the rest of its rule. Throws NFT_INVALID for an invalid statement. */
 export function compileStandalone(statement: Statement, family: TableFamily): readonly Expression[] {
-  const builder: RuleBuilder = { family, expressions: [], sets: [], l4proto: undefined, nfproto: undefined };
-  compileStatement(builder, statement);
-  return builder.expressions;
+  return compileRule({ statements: [statement] }, family).expressions;
 }
 
 function compileStatement(builder: RuleBuilder, statement: Statement): void {
@@ -140,14 +139,7 @@ function compileSetMark(out: Expression[], { mask, of, value }: Extract<Statemen
   else
     out.push(
       { ...mark, direction: "load", register: REG_1 },
-      {
-        name: "bitwise",
-        sreg: REG_1,
-        dreg: REG_1,
-        mask: littleEndian(~mask >>> 0, 4),
-        xor: littleEndian(value >>> 0, 4),
-        op: 0,
-      },
+      maskAndXor(REG_1, littleEndian(~mask >>> 0, 4), littleEndian(value >>> 0, 4)),
     );
   out.push({ ...mark, direction: "set", register: REG_1 });
 }
@@ -209,14 +201,11 @@ function compileSetDscp(out: Expression[], family: 4 | 6, dscp: number): void {
   const location = { register: REG_1, base: "network", offset: 0, length: 2 } as const;
   out.push(
     { name: "payload", direction: "load", ...location },
-    {
-      name: "bitwise",
-      sreg: REG_1,
-      dreg: REG_1,
-      mask: family === 4 ? Uint8Array.of(0xff, 0x03) : Uint8Array.of(0xf0, 0x3f),
-      xor: bigEndian(family === 4 ? dscp << 2 : dscp << 6, 2),
-      op: 0,
-    },
+    maskAndXor(
+      REG_1,
+      family === 4 ? Uint8Array.of(0xff, 0x03) : Uint8Array.of(0xf0, 0x3f),
+      bigEndian(family === 4 ? dscp << 2 : dscp << 6, 2),
+    ),
     { name: "payload", direction: "write", ...location, ...(family === 4 ? { checksumOffset: 10 } : {}) },
   );
 }

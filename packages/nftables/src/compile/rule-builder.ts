@@ -1,4 +1,5 @@
 import { align4 } from "@bulrush/netlink";
+import { maskAndXor } from "../expression/bitwise.ts";
 import type { Expression } from "../expression/expression.ts";
 import { META_KEY } from "../expression/meta.ts";
 import { invalid } from "../invalid.ts";
@@ -31,15 +32,7 @@ export function loadOperand(builder: RuleBuilder, operand: Operand): OperandShap
   for (const shape of shapes) {
     const [register, xor] = [registerAt(word), shape.constant];
     builder.expressions.push(shape.load(register));
-    if (xor !== undefined)
-      builder.expressions.push({
-        name: "bitwise",
-        sreg: register,
-        dreg: register,
-        mask: new Uint8Array(4),
-        xor,
-        op: 0,
-      });
+    if (xor !== undefined) builder.expressions.push(maskAndXor(register, new Uint8Array(4), xor));
     word += align4(shape.bytes) / 4;
   }
   return shapes;

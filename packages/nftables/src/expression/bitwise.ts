@@ -13,6 +13,15 @@ export interface BitwiseExpression {
   readonly op: number;
 }
 
+/** Returns the expression that changes a register in place. Without `xor`, it only clears the bits outside `mask`. */
+export function maskAndXor(
+  register: number,
+  mask: Uint8Array,
+  xor: Uint8Array = new Uint8Array(mask.length),
+): BitwiseExpression {
+  return { name: "bitwise", sreg: register, dreg: register, mask, xor, op: 0 };
+}
+
 /** Constants from linux/netfilter/nf_tables.h: enum nft_bitwise_attributes. */
 const NFTA_BITWISE = { SREG: 1, DREG: 2, LEN: 3, MASK: 4, XOR: 5, OP: 6 } as const;
 

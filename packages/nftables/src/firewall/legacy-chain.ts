@@ -1,4 +1,5 @@
 import type { LegacyTable } from "@bulrush/netlink";
+import { maskAndXor } from "../expression/bitwise.ts";
 import type { Expression } from "../expression/expression.ts";
 import { META_KEY } from "../expression/meta.ts";
 import type { Verdict } from "../statement.ts";
@@ -96,7 +97,7 @@ function headerTests(entry: Buffer, layout: Layout, inverted: number): Expressio
     if (op === "eq" && mask.every((byte) => byte === 0)) return [];
     return [
       value,
-      { name: "bitwise", op: 0, sreg: REG_1, dreg: REG_1, mask, xor: new Uint8Array(mask.length) },
+      maskAndXor(REG_1, mask),
       { name: "cmp", sreg: REG_1, op, data: expected.map((byte, i) => byte & (mask[i] ?? 0)) },
     ];
   };
