@@ -1,8 +1,7 @@
 import { type Boundary, boundaries, type Interval, mergeIntervals } from "../element/interval.ts";
 import { invalid } from "../invalid.ts";
 import type { Literal, Right } from "../statement.ts";
-import { compareBytes } from "../wire/bytes.ts";
-import { hex } from "../wire/hex.ts";
+import { hex } from "../wire/bytes.ts";
 import type { OperandShape } from "./operand-shape.ts";
 
 /** An unnamed set that the kernel creates and deletes together with its rule. */
@@ -32,7 +31,7 @@ export function anonymousIntervals(shape: OperandShape, elements: AnonymousEleme
       if (shape.order !== "big" && shape.bytes > 1)
         throw invalid("range on a host-byte-order field, starting at", element.first);
       const interval = { first: shape.encode(element.first), last: shape.encode(element.last) };
-      if (compareBytes(interval.first, interval.last) > 0) throw invalid("range", `${element.first}-${element.last}`);
+      if (Buffer.compare(interval.first, interval.last) > 0) throw invalid("range", `${element.first}-${element.last}`);
       return interval;
     }),
     elements.some(isRange),
@@ -42,9 +41,9 @@ export function anonymousIntervals(shape: OperandShape, elements: AnonymousEleme
 /** Sorts and deduplicates intervals. Adjacent values are merged only if the set already contains a range. */
 function mergeValues(intervals: readonly Interval[], hasRanges: boolean): Interval[] {
   if (hasRanges) return mergeIntervals(intervals);
-  const sorted = [...intervals].sort((a, b) => compareBytes(a.first, b.first));
+  const sorted = [...intervals].sort((a, b) => Buffer.compare(a.first, b.first));
   return sorted.filter(
-    (interval, i) => i === 0 || compareBytes(interval.first, sorted[i - 1]?.first ?? interval.first) !== 0,
+    (interval, i) => i === 0 || Buffer.compare(interval.first, sorted[i - 1]?.first ?? interval.first) !== 0,
   );
 }
 
@@ -53,7 +52,7 @@ function isRange(element: AnonymousElements[number]): element is { readonly firs
 }
 
 export function isSingle(interval: Interval): boolean {
-  return compareBytes(interval.first, interval.last) === 0;
+  return Buffer.compare(interval.first, interval.last) === 0;
 }
 
 export function anonymousSet(shape: OperandShape, intervals: readonly Interval[]): AnonymousSet {
@@ -69,7 +68,7 @@ export function anonymousSet(shape: OperandShape, intervals: readonly Interval[]
 
 /** Returns the canonical text of an anonymous set, for comparing rules. Sets with equal contents have equal text. */
 export function anonymousSetKey(set: Pick<AnonymousSet, "datatype" | "interval" | "elements">): string {
-  const elements = [...set.elements].sort((a, b) => compareBytes(a.key, b.key) || Number(b.end) - Number(a.end));
+  const elements = [...set.elements].sort((a, b) => Buffer.compare(a.key, b.key) || Number(b.end) - Number(a.end));
   // nft adds an end marker at key zero. An end marker before the first interval has no effect, so ignore it.
   while (elements[0]?.end === true) elements.shift();
   const text = elements.map((element) => `${hex(element.key)}${element.end ? "!" : ""}`).join(",");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { hex } from "../wire/hex.ts";
+import { hex } from "../wire/bytes.ts";
 import { boundaries, formatInterval, joinBoundaries, mergeIntervals, parseInterval } from "./interval.ts";
 import { decodeKey, encodeKey, keyFieldsOf, keyShape } from "./key-shape.ts";
 

@@ -1,6 +1,6 @@
 import { addressBytes, lastAddress, maskCidr, parseCidr } from "@bulrush/ip";
 import { invalid } from "../invalid.ts";
-import { compareBytes, predecessor, successor } from "../wire/bytes.ts";
+import { predecessor, successor } from "../wire/bytes.ts";
 import { encodeKey, type KeyShape } from "./key-shape.ts";
 
 /** An inclusive range of nftables set keys, such as addresses or ports. */
@@ -26,7 +26,7 @@ export function parseInterval(shape: KeyShape, text: string): Interval {
   const dash = text.indexOf("-");
   const first = encodeKey(shape, dash < 0 ? text : text.slice(0, dash));
   const last = dash < 0 ? first : encodeKey(shape, text.slice(dash + 1));
-  if (compareBytes(first, last) > 0) throw invalid("set element", text);
+  if (Buffer.compare(first, last) > 0) throw invalid("set element", text);
   return { first, last };
 }
 
@@ -61,7 +61,7 @@ export function boundaries(interval: Interval): Boundary[] {
 /** Reassembles intervals from kernel elements in any order. An end element without a start is ignored. */
 export function joinBoundaries(elements: readonly Boundary[]): Interval[] {
   // For adjacent ranges, the end of the first and the start of the second share a key. Sort the end first.
-  const sorted = [...elements].sort((a, b) => compareBytes(a.key, b.key) || Number(b.end) - Number(a.end));
+  const sorted = [...elements].sort((a, b) => Buffer.compare(a.key, b.key) || Number(b.end) - Number(a.end));
   const intervals: Interval[] = [];
   let first: Uint8Array | undefined;
   for (const boundary of sorted) {
@@ -77,11 +77,11 @@ export function joinBoundaries(elements: readonly Boundary[]): Interval[] {
 /** Sorts ranges and merges overlapping or adjacent ranges. */
 export function mergeIntervals(intervals: readonly Interval[]): Interval[] {
   const merged: Interval[] = [];
-  for (const next of [...intervals].sort((a, b) => compareBytes(a.first, b.first))) {
+  for (const next of [...intervals].sort((a, b) => Buffer.compare(a.first, b.first))) {
     const previous = merged.at(-1);
     const after = previous === undefined ? undefined : successor(previous.last);
-    if (previous === undefined || (after !== undefined && compareBytes(next.first, after) > 0)) merged.push(next);
-    else if (compareBytes(next.last, previous.last) > 0)
+    if (previous === undefined || (after !== undefined && Buffer.compare(next.first, after) > 0)) merged.push(next);
+    else if (Buffer.compare(next.last, previous.last) > 0)
       merged[merged.length - 1] = { first: previous.first, last: next.last };
   }
   return merged;

@@ -1,5 +1,5 @@
 import { readValue, writeValue } from "../wire/data-value.ts";
-import { hex } from "../wire/hex.ts";
+import { hex } from "../wire/bytes.ts";
 import type { Codec } from "./codec.ts";
 
 /** Computes `dreg = (sreg & mask) ^ xor` over the length of the mask. */

@@ -1,5 +1,5 @@
 import { readValue, writeValue } from "../wire/data-value.ts";
-import { hex } from "../wire/hex.ts";
+import { hex } from "../wire/bytes.ts";
 import type { Codec } from "./codec.ts";
 
 /** Matches if `register op data` is true, comparing `data.length` bytes lexicographically. */

@@ -1,6 +1,6 @@
 import type { Verdict } from "../statement.ts";
 import { readData, verdictText, writeValue, writeVerdict } from "../wire/data-value.ts";
-import { hex } from "../wire/hex.ts";
+import { hex } from "../wire/bytes.ts";
 import type { Codec } from "./codec.ts";
 
 /** Loads a constant into a register. A verdict is loaded into register 0, which ends the rule. */

@@ -1,5 +1,5 @@
 import { invalid } from "../invalid.ts";
-import type { UnknownExpression } from "./unknown.ts";
+import { rawExpression, type UnknownExpression } from "./unknown.ts";
 
 /** NFT_QUEUE_FLAG_BYPASS and NFQ_FLAG_BYPASS: accept the packet if no process has bound the queue. */
 const BYPASS = 1;
@@ -16,10 +16,5 @@ export function queueExpression(number: number, { bypass, xt }: { bypass: boolea
   const values = xt
     ? [Buffer.from("NFQUEUE\0"), Uint8Array.of(0, 0, 0, 3), new Uint8Array(Uint16Array.of(number, 1, flags, 0).buffer)]
     : [number, 1, flags].map((value) => Uint8Array.of(value >> 8, value & 0xff));
-  const attributes = values.flatMap((value, index) => [
-    new Uint8Array(Uint16Array.of(4 + value.length, index + 1).buffer),
-    value,
-    new Uint8Array(-value.length & 3),
-  ]);
-  return { name: "unknown", kernelName: xt ? "target" : "queue", data: Buffer.concat(attributes) };
+  return rawExpression(xt ? "target" : "queue", values);
 }

@@ -1,5 +1,5 @@
 import { readValue, writeValue } from "../wire/data-value.ts";
-import { hex } from "../wire/hex.ts";
+import { hex } from "../wire/bytes.ts";
 import type { Codec } from "./codec.ts";
 
 /** Matches if the register's value is inside (`eq`) or outside (`neq`) an inclusive range. */

@@ -1,5 +1,5 @@
 import { invalid } from "../invalid.ts";
-import type { UnknownExpression } from "./unknown.ts";
+import { rawExpression, type UnknownExpression } from "./unknown.ts";
 
 /**
  * Returns the iptables match `-m udp --dport PORT`. The attributes are those of enum nft_match_attributes
@@ -9,10 +9,5 @@ export function xtUdpExpression(port: number): UnknownExpression {
   if (!Number.isInteger(port) || port < 0 || port > 0xffff) throw invalid("port", port);
   // `struct xt_udp` has a source port range, a destination port range and flags, and is padded to 16 bytes.
   const info = new Uint8Array(Uint16Array.of(0, 0xffff, port, port, 0, 0, 0, 0).buffer);
-  const values = [Buffer.from("udp\0"), new Uint8Array(4), info];
-  const attributes = values.flatMap((value, index) => [
-    new Uint8Array(Uint16Array.of(4 + value.length, index + 1).buffer),
-    value,
-  ]);
-  return { name: "unknown", kernelName: "match", data: Buffer.concat(attributes) };
+  return rawExpression("match", [Buffer.from("udp\0"), new Uint8Array(4), info]);
 }

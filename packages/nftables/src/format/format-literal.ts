@@ -1,5 +1,5 @@
 import type { Literal, Operand } from "../statement.ts";
-import { hex } from "../wire/hex.ts";
+import { hex } from "../wire/bytes.ts";
 import { protocolNumber, protocolText } from "../wire/protocol.ts";
 import { FIB_TYPES, operandShape } from "../compile/operand-shape.ts";
 

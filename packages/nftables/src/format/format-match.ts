@@ -1,7 +1,6 @@
 import { anonymousIntervals, isSingle } from "../compile/anonymous-set.ts";
 import { operandShape } from "../compile/operand-shape.ts";
 import type { Literal, Operand, Right, Statement } from "../statement.ts";
-import { compareBytes } from "../wire/bytes.ts";
 import { formatLiteral, hex32, quoted } from "./format-literal.ts";
 
 type Match = Extract<Statement, { kind: "match" }>;
@@ -106,7 +105,7 @@ function formatAnonymous(operand: Operand, elements: Extract<Right, { kind: "ano
   // Values are sorted by their encoded bytes but printed in their original form.
   const literals = elements.filter((element): element is Literal => typeof element !== "object");
   const textOf = (bytes: Uint8Array): string => {
-    const literal = literals.find((value) => compareBytes(shape.encode(value), bytes) === 0);
+    const literal = literals.find((value) => Buffer.compare(shape.encode(value), bytes) === 0);
     return formatLiteral(operand, literal ?? bytes.reduce((sum, byte) => sum * 256 + byte, 0));
   };
   const texts = anonymousIntervals(shape, elements).map((interval) =>

@@ -3,7 +3,6 @@ import { encodeKey } from "../element/key-shape.ts";
 import { parseInterval } from "../element/interval.ts";
 import { setKeyShape } from "../element/set-elements.ts";
 import type { BaseChain, ChainState, KeyField, SetState, TableFamily, TableState, VerdictMapState } from "../state.ts";
-import { compareBytes } from "../wire/bytes.ts";
 import { verdictText } from "../wire/data-value.ts";
 import { quoted } from "./format-literal.ts";
 import { formatRule } from "./format-rule.ts";
@@ -33,7 +32,7 @@ function formatSet(set: SetState): string {
   const shape = setKeyShape(set);
   const sorted = [...set.elements]
     .map((text) => ({ text, key: set.interval ? parseInterval(shape, text).first : encodeKey(shape, text) }))
-    .sort((a, b) => compareBytes(a.key, b.key))
+    .sort((a, b) => Buffer.compare(a.key, b.key))
     .map(({ text }) => formatElement(set.key, text));
   if (sorted.length > 0) lines.push(`elements = { ${sorted.join(",\n\t\t\t     ")} }`);
   return block(`set ${set.name}`, lines);
@@ -44,7 +43,7 @@ function formatMap(map: VerdictMapState): string {
   const shape = keyShape([map.key]);
   const sorted = [...map.elements]
     .map(([text, verdict]) => ({ text, verdict, key: encodeKey(shape, text) }))
-    .sort((a, b) => compareBytes(a.key, b.key))
+    .sort((a, b) => Buffer.compare(a.key, b.key))
     .map(({ text, verdict }) => `${formatElement([map.key], text)} : ${verdictText(verdict)}`);
   if (sorted.length > 0) lines.push(`elements = { ${sorted.join(",\n\t\t\t     ")} }`);
   return block(`map ${map.name}`, lines);

@@ -5,8 +5,7 @@ import { setKeyShape } from "../element/set-elements.ts";
 import type { MapShape, NftOperation, RuleHandle, SetShape } from "../operation.ts";
 import type { BaseChain, RuleState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
-import { compareBytes } from "../wire/bytes.ts";
-import { hex } from "../wire/hex.ts";
+import { hex } from "../wire/bytes.ts";
 import {
   copyTable,
   type FakeChain,
@@ -261,13 +260,13 @@ function rangeOf(shape: SetShape, text: string): Interval {
 }
 
 function sameRange(a: Interval, b: Interval): boolean {
-  return compareBytes(a.first, b.first) === 0 && compareBytes(a.last, b.last) === 0;
+  return Buffer.compare(a.first, b.first) === 0 && Buffer.compare(a.last, b.last) === 0;
 }
 
 /** Compares only neighbors in sorted order, because comparing all pairs takes seconds for a large set. */
 function hasOverlap(ranges: readonly Interval[]): boolean {
-  const sorted = ranges.toSorted((a, b) => compareBytes(a.first, b.first));
-  return sorted.slice(1).some(({ first }, index) => compareBytes(first, (sorted[index] as Interval).last) <= 0);
+  const sorted = ranges.toSorted((a, b) => Buffer.compare(a.first, b.first));
+  return sorted.slice(1).some(({ first }, index) => Buffer.compare(first, (sorted[index] as Interval).last) <= 0);
 }
 
 function addElements(table: FakeTable, shape: SetShape, texts: readonly string[]): boolean {
