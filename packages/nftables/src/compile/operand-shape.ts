@@ -1,14 +1,14 @@
-import { addressBytes, parseAddress } from "@bulrush/ip";
 import { must, unreachable } from "@bulrush/base";
+import { keyFieldShape } from "../element/key-field.ts";
 import { CT_KEY } from "../expression/ct.ts";
 import type { Expression } from "../expression/expression.ts";
 import { FIB_FLAG, FIB_RESULT } from "../expression/fib.ts";
 import { META_KEY } from "../expression/meta.ts";
 import { invalid } from "../invalid.ts";
+import type { KeyField } from "../state.ts";
 import type { CtKey, Literal, MetaKey, Operand, PayloadField } from "../statement.ts";
-import { bigEndian, ifnameBytes, littleEndian } from "../wire/bytes.ts";
+import { bigEndian, littleEndian } from "../wire/bytes.ts";
 import { DATATYPE } from "../wire/datatype.ts";
-import { protocolNumber } from "../wire/protocol.ts";
 
 /** Describes how to load a match operand into a register and how to encode values for comparison with it. */
 export interface OperandShape {
@@ -48,30 +48,24 @@ function enumEncoder(
   return (value) => encodeNumber(typeof value === "string" ? (names[value] ?? value) : value);
 }
 
-function addressEncoder(family: 4 | 6): (value: Literal) => Uint8Array {
+/** Returns an encoder that accepts the same values as a set's key field. */
+function fieldEncoder(label: string, field: KeyField): (value: Literal) => Uint8Array {
   return (value) => {
-    const parsed = parseAddress(String(value));
-    if (parsed?.family !== family) throw invalid(`IPv${family} address`, value);
-    return addressBytes(parsed);
+    const bytes = keyFieldShape(field).encode(String(value));
+    if (bytes === undefined) throw invalid(label, value);
+    return bytes;
   };
 }
+
+const ipv4Address = fieldEncoder("IPv4 address", "ipv4_addr");
+const ipv6Address = fieldEncoder("IPv6 address", "ipv6_addr");
+const interfaceName = fieldEncoder("interface name", "ifname");
+const protocol = fieldEncoder("protocol", "inet_proto");
 
 function macAddress(value: Literal): Uint8Array {
   const text = String(value);
   if (!/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/.test(text)) throw invalid("MAC address", value);
   return Uint8Array.from(text.split(":"), (byte) => Number.parseInt(byte, 16));
-}
-
-function interfaceName(value: Literal): Uint8Array {
-  const bytes = ifnameBytes(String(value));
-  if (bytes === undefined) throw invalid("interface name", value);
-  return bytes;
-}
-
-function protocol(value: Literal): Uint8Array {
-  const number = protocolNumber(value);
-  if (number === undefined) throw invalid("protocol", value);
-  return Uint8Array.of(number);
 }
 
 function payload(
@@ -100,20 +94,20 @@ const PAYLOADS: Readonly<Record<PayloadField, OperandShape>> = {
   "ether type": payload("link", 12, 2, DATATYPE.ether_type, {
     encode: enumEncoder("EtherType", { ip: 0x0800, arp: 0x0806, ip6: 0x86dd }, 2, "big"),
   }),
-  "ip saddr": payload("network", 12, 4, DATATYPE.ipv4_addr, { encode: addressEncoder(4), network: 4 }),
-  "ip daddr": payload("network", 16, 4, DATATYPE.ipv4_addr, { encode: addressEncoder(4), network: 4 }),
-  "ip6 saddr": payload("network", 8, 16, DATATYPE.ipv6_addr, { encode: addressEncoder(6), network: 6 }),
-  "ip6 daddr": payload("network", 24, 16, DATATYPE.ipv6_addr, { encode: addressEncoder(6), network: 6 }),
+  "ip saddr": payload("network", 12, 4, DATATYPE.ipv4_addr, { encode: ipv4Address, network: 4 }),
+  "ip daddr": payload("network", 16, 4, DATATYPE.ipv4_addr, { encode: ipv4Address, network: 4 }),
+  "ip6 saddr": payload("network", 8, 16, DATATYPE.ipv6_addr, { encode: ipv6Address, network: 6 }),
+  "ip6 daddr": payload("network", 24, 16, DATATYPE.ipv6_addr, { encode: ipv6Address, network: 6 }),
   "th sport": payload("transport", 0, 2, DATATYPE.inet_service),
   "th dport": payload("transport", 2, 2, DATATYPE.inet_service),
   "icmp type": payload("transport", 0, 1, DATATYPE.icmp_type, { transport: ICMP }),
   "icmpv6 type": payload("transport", 0, 1, DATATYPE.icmpv6_type, { transport: ICMPV6 }),
   "icmp type-code": payload("transport", 0, 2, DATATYPE.integer),
-  "icmpv6 taddr": payload("transport", 8, 16, DATATYPE.integer, { encode: addressEncoder(6) }),
+  "icmpv6 taddr": payload("transport", 8, 16, DATATYPE.integer, { encode: ipv6Address }),
   "arp operation": payload("network", 6, 2, DATATYPE.arp_op, {
     encode: enumEncoder("ARP operation", { request: 1, reply: 2 }, 2, "big"),
   }),
-  "arp saddr ip": payload("network", 14, 4, DATATYPE.ipv4_addr, { encode: addressEncoder(4) }),
+  "arp saddr ip": payload("network", 14, 4, DATATYPE.ipv4_addr, { encode: ipv4Address }),
 };
 
 function meta(key: MetaKey, bytes: number, datatype: number, encode: OperandShape["encode"]): OperandShape {
@@ -162,10 +156,10 @@ const CTS: Readonly<Record<CtKey, OperandShape>> = {
     DATATYPE.ct_dir,
     enumEncoder("ct direction", { original: 0, reply: 1 }, 1, "host"),
   ),
-  "original ip daddr": ct({ key: CT_KEY.daddr4, tuple: 0 }, 4, DATATYPE.ipv4_addr, addressEncoder(4)),
-  "original ip6 daddr": ct({ key: CT_KEY.daddr6, tuple: 0 }, 16, DATATYPE.ipv6_addr, addressEncoder(6)),
-  "reply ip saddr": ct({ key: CT_KEY.saddr4, tuple: 1 }, 4, DATATYPE.ipv4_addr, addressEncoder(4)),
-  "reply ip6 saddr": ct({ key: CT_KEY.saddr6, tuple: 1 }, 16, DATATYPE.ipv6_addr, addressEncoder(6)),
+  "original ip daddr": ct({ key: CT_KEY.daddr4, tuple: 0 }, 4, DATATYPE.ipv4_addr, ipv4Address),
+  "original ip6 daddr": ct({ key: CT_KEY.daddr6, tuple: 0 }, 16, DATATYPE.ipv6_addr, ipv6Address),
+  "reply ip saddr": ct({ key: CT_KEY.saddr4, tuple: 1 }, 4, DATATYPE.ipv4_addr, ipv4Address),
+  "reply ip6 saddr": ct({ key: CT_KEY.saddr6, tuple: 1 }, 16, DATATYPE.ipv6_addr, ipv6Address),
   "original proto-dst": ct(
     { key: CT_KEY.dport, tuple: 0 },
     2,

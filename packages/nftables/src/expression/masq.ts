@@ -15,6 +15,8 @@ const NFTA_MASQ = { FLAGS: 1, PROTO_MIN: 2, PROTO_MAX: 3 } as const;
 /** NF_NAT_RANGE_ flags, linux/netfilter/nf_nat.h */
 const MAP_IPS = 1;
 const PROTO_SPECIFIED = 2;
+/** The flags that the kernel sets by itself. */
+export const NAT_IMPLIED: number = MAP_IPS | PROTO_SPECIFIED;
 export const NAT_FULLY_RANDOM = 0x10;
 
 export const MASQ_CODEC: Codec<MasqExpression> = {
@@ -29,7 +31,7 @@ export const MASQ_CODEC: Codec<MasqExpression> = {
   },
   read: (attributes) => ({
     name: "masq",
-    flags: (attributes.find(NFTA_MASQ.FLAGS)?.u32be() ?? 0) & ~(MAP_IPS | PROTO_SPECIFIED),
+    flags: (attributes.find(NFTA_MASQ.FLAGS)?.u32be() ?? 0) & ~NAT_IMPLIED,
     firstPortRegister: attributes.find(NFTA_MASQ.PROTO_MIN)?.u32be() ?? 0,
     lastPortRegister: attributes.find(NFTA_MASQ.PROTO_MAX)?.u32be() ?? 0,
   }),

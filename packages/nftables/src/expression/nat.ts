@@ -1,4 +1,6 @@
+import { FAMILY_NUMBER } from "../wire/message-type.ts";
 import type { Codec } from "./codec.ts";
+import { NAT_IMPLIED } from "./masq.ts";
 
 /** Applies SNAT or DNAT, using addresses and ports held in registers. */
 export interface NatExpression {
@@ -18,17 +20,12 @@ export interface NatExpression {
 /** Constants from linux/netfilter/nf_tables.h: enum nft_nat_attributes. */
 const NFTA_NAT = { TYPE: 1, FAMILY: 2, ADDR_MIN: 3, ADDR_MAX: 4, PROTO_MIN: 5, PROTO_MAX: 6, FLAGS: 7 } as const;
 const NFT_NAT_DNAT = 1;
-/** NF_NAT_RANGE_ flags that the kernel sets by itself, linux/netfilter/nf_nat.h */
-const MAP_IPS = 1;
-const PROTO_SPECIFIED = 2;
-const NFPROTO_IPV6 = 10;
-const NFPROTO_IPV4 = 2;
 
 export const NAT_CODEC: Codec<NatExpression> = {
   attributes: NFTA_NAT,
   write(writer, nat) {
     writer.attrU32be(NFTA_NAT.TYPE, nat.type === "dnat" ? NFT_NAT_DNAT : 0);
-    writer.attrU32be(NFTA_NAT.FAMILY, nat.family === 4 ? NFPROTO_IPV4 : NFPROTO_IPV6);
+    writer.attrU32be(NFTA_NAT.FAMILY, nat.family === 4 ? FAMILY_NUMBER.ip : FAMILY_NUMBER.ip6);
     writer.attrU32be(NFTA_NAT.ADDR_MIN, nat.firstAddressRegister);
     writer.attrU32be(NFTA_NAT.ADDR_MAX, nat.lastAddressRegister);
     if (nat.firstPortRegister === 0) return;
@@ -38,12 +35,12 @@ export const NAT_CODEC: Codec<NatExpression> = {
   read: (attributes) => ({
     name: "nat",
     type: attributes.find(NFTA_NAT.TYPE)?.u32be() === NFT_NAT_DNAT ? "dnat" : "snat",
-    family: attributes.find(NFTA_NAT.FAMILY)?.u32be() === NFPROTO_IPV6 ? 6 : 4,
+    family: attributes.find(NFTA_NAT.FAMILY)?.u32be() === FAMILY_NUMBER.ip6 ? 6 : 4,
     firstAddressRegister: attributes.find(NFTA_NAT.ADDR_MIN)?.u32be() ?? 0,
     lastAddressRegister: attributes.find(NFTA_NAT.ADDR_MAX)?.u32be() ?? 0,
     firstPortRegister: attributes.find(NFTA_NAT.PROTO_MIN)?.u32be() ?? 0,
     lastPortRegister: attributes.find(NFTA_NAT.PROTO_MAX)?.u32be() ?? 0,
-    flags: (attributes.find(NFTA_NAT.FLAGS)?.u32be() ?? 0) & ~(MAP_IPS | PROTO_SPECIFIED),
+    flags: (attributes.find(NFTA_NAT.FLAGS)?.u32be() ?? 0) & ~NAT_IMPLIED,
   }),
   key(nat) {
     const ports = nat.firstPortRegister === 0 ? "" : ` ports ${nat.firstPortRegister} ${nat.lastPortRegister}`;
