@@ -1,9 +1,8 @@
-import { must, unreachable } from "@bulrush/base";
+import { unreachable } from "@bulrush/base";
 import { type MessageWriter, NLM_F, writeNfgen } from "@bulrush/netlink";
 import { ANONYMOUS_SET_NAME } from "../compile/compile-match.ts";
 import { compileRule } from "../compile/compile-rule.ts";
 import { areIndependent } from "../compile/shared-statement.ts";
-import { keyShape } from "../element/key-shape.ts";
 import { encodeMapElements, encodeSetElements, ipv4Words, setKeyShape } from "../element/set-elements.ts";
 import { writeChain } from "../object/chain-codec.ts";
 import { type KernelElement, writeElements, writeElementsHeader, writeIPv4Elements } from "../object/element-codec.ts";
@@ -15,7 +14,7 @@ import {
   writeRuleRef,
   writeRuleStatements,
 } from "../object/rule-codec.ts";
-import { type KernelSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-codec.ts";
+import { type NewSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-codec.ts";
 import { writeTable } from "../object/table-codec.ts";
 import type { MapShape, NftOperation, SetShape, TableRef } from "../operation.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
@@ -68,16 +67,9 @@ export class OperationWriter {
       case "add-rule":
         return this.#writeRule(operation);
       case "add-set":
-        return this.#writeMessage(NFT_MSG.NEWSET, NLM_F.CREATE, table, () => {
-          const shape = setKeyShape(operation.set);
-          const order = shape.fields[0]?.order ?? "big";
-          writeSet(writer, table.name, kernelSet(operation.set), ++this.#lastSetId, order);
-        });
+        return void this.#addSet(table, kernelSet(operation.set));
       case "add-map":
-        return this.#writeMessage(NFT_MSG.NEWSET, NLM_F.CREATE, table, () => {
-          const order = keyShape([operation.map.key]).fields[0]?.order ?? "big";
-          writeSet(writer, table.name, kernelMap(operation.map), ++this.#lastSetId, order);
-        });
+        return void this.#addSet(table, kernelMap(operation.map));
       case "delete-set":
         return this.#writeMessage(NFT_MSG.DELSET, 0, table, () => writeSetRef(writer, table.name, operation.set));
       case "delete-map":
@@ -113,6 +105,13 @@ export class OperationWriter {
     this.#writer.endMessage();
   }
 
+  /** Returns the set's batch-local ID. */
+  #addSet(table: TableRef, set: NewSet): number {
+    const id = ++this.#lastSetId;
+    this.#writeMessage(NFT_MSG.NEWSET, NLM_F.CREATE, table, () => writeSet(this.#writer, table.name, set, id));
+    return id;
+  }
+
   #deleteRule(table: TableRef, ref: RuleRef): void {
     this.#writeMessage(NFT_MSG.DELRULE, 0, table, () => writeRuleRef(this.#writer, ref));
   }
@@ -129,18 +128,15 @@ export class OperationWriter {
     }
     const compiled = compileRule(rule, table.family);
     const setIds = compiled.sets.map((set) => {
-      const id = ++this.#lastSetId;
-      const anonymous: KernelSet = {
+      const id = this.#addSet(table, {
         name: ANONYMOUS_SET_NAME,
         flags: SET_FLAG.anonymous | SET_FLAG.constant | (set.interval ? SET_FLAG.interval : 0),
         keyDatatype: set.datatype,
         keyBytes: set.bytes,
+        keyOrder: set.order,
         verdicts: false,
         size: set.elements.length,
-      };
-      this.#writeMessage(NFT_MSG.NEWSET, NLM_F.CREATE, table, () =>
-        writeSet(this.#writer, table.name, anonymous, id, set.order),
-      );
+      });
       this.#writeElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, ANONYMOUS_SET_NAME, set.elements, id);
       return id;
     });
@@ -198,26 +194,19 @@ export class OperationWriter {
   }
 }
 
-function kernelSet(set: SetShape): KernelSet {
+function kernelSet(set: SetShape): NewSet {
   const shape = setKeyShape(set);
   return {
     name: set.name,
     flags: (set.interval ? SET_FLAG.interval : 0) | (set.timeout ? SET_FLAG.timeout | SET_FLAG.dynamic : 0),
     keyDatatype: shape.datatype,
     keyBytes: shape.bytes,
+    keyOrder: shape.fields[0]?.order ?? "big",
     verdicts: false,
     size: set.size,
   };
 }
 
-function kernelMap(map: MapShape): KernelSet {
-  const shape = keyShape([must(map.key, "the key of a map")]);
-  return {
-    name: map.name,
-    flags: SET_FLAG.map,
-    keyDatatype: shape.datatype,
-    keyBytes: shape.bytes,
-    verdicts: true,
-    size: undefined,
-  };
+function kernelMap({ key, name }: MapShape): NewSet {
+  return { ...kernelSet({ name, key: [key], interval: false }), flags: SET_FLAG.map, verdicts: true };
 }

@@ -18,7 +18,7 @@ const NFTA_SET_DESC_SIZE = 1;
 export const SET_FLAG = { anonymous: 1, constant: 2, interval: 4, map: 8, timeout: 16, dynamic: 32 } as const;
 
 /** The definition of a set or map in kernel form. */
-export interface KernelSet {
+interface KernelSet {
   readonly name: string;
   /** A bitmask of {@link SET_FLAG}. Sets created by other programs may have additional bits. */
   readonly flags: number;
@@ -35,13 +35,10 @@ export function writeSetRef(writer: MessageWriter, table: string, name: string):
   if (name !== "") writer.attrString(NFTA_SET.NAME, name);
 }
 
-export function writeSet(
-  writer: MessageWriter,
-  table: string,
-  set: KernelSet,
-  id: number,
-  keyOrder: "big" | "host",
-): void {
+/** A set to create, with the byte order in which nft lists its keys. */
+export type NewSet = KernelSet & { readonly keyOrder: "big" | "host" };
+
+export function writeSet(writer: MessageWriter, table: string, set: NewSet, id: number): void {
   writeSetRef(writer, table, set.name);
   writer.attrU32be(NFTA_SET.FLAGS, set.flags);
   writer.attrU32be(NFTA_SET.KEY_TYPE, set.keyDatatype);
@@ -53,7 +50,7 @@ export function writeSet(
     writer.endNest(desc);
   }
   writer.attrU32be(NFTA_SET.ID, id);
-  writer.attrBytes(NFTA_SET.USERDATA, setUserData(keyOrder));
+  writer.attrBytes(NFTA_SET.USERDATA, setUserData(set.keyOrder));
 }
 
 export interface DecodedSet extends KernelSet {

@@ -2,6 +2,7 @@ import type { MapShape, SetShape } from "../operation.ts";
 import type { MapReadback, SetReadback, TableReadback } from "../readback.ts";
 import type { SetState, TableState, VerdictMapState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
+import { verdictText } from "../wire/data-value.ts";
 
 /** The changes to apply to one desired set. */
 export interface SetPlan {
@@ -27,12 +28,7 @@ type Current = TableState | TableReadback | undefined;
 
 /** Returns a plan for each desired set that is missing or differs. */
 export function planSets(desired: TableState, current: Current): SetPlan[] {
-  const plans: SetPlan[] = [];
-  for (const set of desired.sets.values()) {
-    const plan = planSet(set, current?.sets.get(set.name));
-    if (plan !== undefined) plans.push(plan);
-  }
-  return plans;
+  return [...desired.sets.values()].flatMap((set) => planSet(set, current?.sets.get(set.name)) ?? []);
 }
 
 function planSet(desired: SetState, current: SetState | SetReadback | undefined): SetPlan | undefined {
@@ -54,12 +50,10 @@ function shapeOf(set: SetState): SetShape {
 
 function sameShape(desired: SetState, current: SetState | SetReadback): boolean {
   return (
-    current.key !== undefined &&
     desired.interval === current.interval &&
     desired.size === current.size &&
     desired.timeout === current.timeout &&
-    desired.key.length === current.key.length &&
-    desired.key.every((field, i) => field === current.key?.[i])
+    desired.key.join() === current.key?.join()
   );
 }
 
@@ -78,12 +72,7 @@ function difference(
 
 /** Returns a plan for each desired verdict map that is missing or differs. */
 export function planMaps(desired: TableState, current: Current): MapPlan[] {
-  const plans: MapPlan[] = [];
-  for (const map of desired.maps.values()) {
-    const plan = planMap(map, current?.maps.get(map.name));
-    if (plan !== undefined) plans.push(plan);
-  }
-  return plans;
+  return [...desired.maps.values()].flatMap((map) => planMap(map, current?.maps.get(map.name)) ?? []);
 }
 
 function planMap(desired: VerdictMapState, current: VerdictMapState | MapReadback | undefined): MapPlan | undefined {
@@ -97,7 +86,7 @@ function planMap(desired: VerdictMapState, current: VerdictMapState | MapReadbac
   const removed: string[] = [];
   for (const [key, verdict] of desired.elements) {
     const existing = current.elements.get(key);
-    if (existing !== undefined && sameVerdict(verdict, existing)) continue;
+    if (existing !== undefined && verdictText(verdict) === verdictText(existing)) continue;
     // The kernel cannot update a verdict in place, so delete the existing element first.
     if (existing !== undefined) removed.push(key);
     added.push([key, verdict]);
@@ -105,10 +94,4 @@ function planMap(desired: VerdictMapState, current: VerdictMapState | MapReadbac
   for (const key of current.elements.keys()) if (!desired.elements.has(key)) removed.push(key);
   if (added.length === 0 && removed.length === 0) return undefined;
   return { shape, create: false, recreate: false, added, removed };
-}
-
-function sameVerdict(a: Verdict, b: Verdict): boolean {
-  if (a.kind !== b.kind) return false;
-  if (a.kind === "jump" || a.kind === "goto") return "chain" in b && a.chain === b.chain;
-  return true;
 }
