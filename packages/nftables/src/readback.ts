@@ -4,11 +4,8 @@ import type { Verdict } from "./statement.ts";
 
 /** A consistent snapshot of one table in the kernel. */
 export interface TableReadback {
-  readonly kind: "readback";
   readonly family: TableFamily;
   readonly name: string;
-  /** The ruleset generation of the network namespace when the table was read. */
-  readonly generation: number;
   /** Whether the table is dormant, which means that its base chains receive no packets. */
   readonly dormant: boolean;
   readonly chains: ReadonlyMap<string, ChainReadback>;

@@ -99,7 +99,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     known: KnownElements | undefined,
   ): TableReadback | undefined | "changed" {
     try {
-      return readTableOnce(socket, table, before, known);
+      return readTableOnce(socket, table, known);
     } catch (error) {
       // A repeatedly interrupted dump, or a set or table deleted during the read, indicates a concurrent change.
       const interrupted = error instanceof NetlinkError && error.code === NETLINK_ERROR_CODES.dumpInterrupted;

@@ -30,7 +30,6 @@ const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | SET_FLAG.timeout 
 export function readTableOnce(
   socket: NetlinkSocket,
   table: TableRef,
-  generation: number,
   known?: KnownElements,
 ): TableReadback | undefined {
   const family = FAMILY_NUMBER[table.family];
@@ -60,10 +59,8 @@ export function readTableOnce(
   const named = sets.filter((set) => (set.flags & SET_FLAG.anonymous) === 0);
   const isMap = (set: DecodedSet): boolean => (set.flags & SET_FLAG.map) !== 0;
   return {
-    kind: "readback",
     family: table.family,
     name: table.name,
-    generation,
     dormant,
     chains,
     sets: new Map(named.filter((set) => !isMap(set)).map((set) => [set.name, setReadback(set, elements, addresses)])),

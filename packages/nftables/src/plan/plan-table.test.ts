@@ -178,8 +178,6 @@ test("planTable() replaces a set that has an unsupported type", () => {
   const foreign = { name: "s", key: undefined, interval: false, elements: new Set<string>() };
   const current = {
     ...table({}),
-    kind: "readback" as const,
-    generation: 1,
     dormant: false,
     chains: new Map(),
     maps: new Map(),

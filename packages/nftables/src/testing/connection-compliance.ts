@@ -175,7 +175,6 @@ function readbackCompliance(open: () => NftConnection): void {
     );
     const table = nft.readTable("ip", "t");
     assert.ok(table !== undefined);
-    assert.equal(table.generation, nft.generation());
     assert.deepEqual([...table.chains.keys()].sort(), ["a", "in"]);
     const chain = table.chains.get("in");
     assert.deepEqual(chain?.base, { ...INPUT, priority: -5, policy: "drop" });

@@ -85,10 +85,8 @@ export class FakeNft implements NftConnection {
     if (table === undefined) return undefined;
     const sets = [...table.sets.values()];
     return {
-      kind: "readback",
       family,
       name,
-      generation: this.#generation,
       dormant: table.dormant,
       chains: new Map(Array.from(table.chains, ([chain, state]) => [chain, chainReadback(chain, state, family)])),
       sets: new Map(

@@ -127,9 +127,7 @@ it("planRemoval() recognizes Felix's marker in an iptables comment match", () =>
   ];
   const base = { type: "filter", hook: "input", priority: 0, policy: "accept" } as const;
   const table: TableReadback = {
-    kind: "readback",
     ...FILTER,
-    generation: 1,
     dormant: false,
     chains: new Map([["INPUT", { name: "INPUT", base, rules: keys.map((key, handle) => ({ key, handle })) }]]),
     sets: new Map(),
