@@ -47,8 +47,7 @@ export function openHostKernel(options: ConnectionOptions = {}): Kernel {
       ethtool: track(openEthtool()),
       files: hostFiles(),
       wireguard: { open: () => openWireguard(options), newKey: newWireguardKey },
-      openMonitor: (callbacks) =>
-        openRouteMonitor({ groups: ["links", "addresses", "routes", "neighbors"], ...callbacks }),
+      openMonitor: openRouteMonitor,
       openNftWatch,
       flowSockets: { dumpFlows, openFlowEvents, openPacketLog },
       openPacketQueue,

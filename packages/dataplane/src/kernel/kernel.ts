@@ -65,7 +65,7 @@ export interface Kernel {
   /** Access to WireGuard. If absent, the kernel is treated as lacking WireGuard support. */
   readonly wireguard?: WireguardAccess;
   /** Subscribes to links, addresses, routes and neighbors. Callbacks never run from inside this call. */
-  openMonitor(callbacks: Pick<RouteMonitorOptions, "onEvents" | "onResync" | "onError">): RouteMonitor;
+  openMonitor(callbacks: RouteMonitorOptions): RouteMonitor;
   /** Subscribes to nftables changes by other processes. Callbacks never run from inside this call. */
   openNftWatch(callbacks: Pick<NftWatchOptions, "onChange" | "onLost" | "onError">): NftWatch;
   /** If absent, no flows are recorded. */

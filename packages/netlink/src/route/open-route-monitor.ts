@@ -1,22 +1,17 @@
 import { NETLINK_ROUTE } from "../message/header.ts";
 import { openMonitor } from "../socket/open-monitor.ts";
 import { decodeRouteEvent } from "./event-codec.ts";
-import type { MonitorGroup, RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route-monitor.ts";
+import type { RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route-monitor.ts";
 
-/** Multicast group bitmasks for `sockaddr_nl` (`enum rtnetlink_groups` in linux/rtnetlink.h). */
-const GROUPS: Readonly<Record<MonitorGroup, number>> = {
-  links: 1 << 0,
-  neighbors: 1 << 2,
-  addresses: (1 << 4) | (1 << 8),
-  routes: (1 << 6) | (1 << 10),
-};
+/** The `sockaddr_nl` bitmask for links, neighbors, and the addresses and routes of both IP families (linux/rtnetlink.h). */
+const GROUPS = (1 << 0) | (1 << 2) | (1 << 4) | (1 << 8) | (1 << 6) | (1 << 10);
 
-/** Subscribes to link, address, route or neighbor events. Occupies one libuv thread pool thread until closed. */
+/** Subscribes to link, address, route and neighbor events. Occupies one libuv thread pool thread until closed. */
 export function openRouteMonitor(options: RouteMonitorOptions): RouteMonitor {
   let events: RouteEvent[] = [];
   const monitor = openMonitor({
     protocol: NETLINK_ROUTE,
-    groups: options.groups.reduce((bits, group) => bits | GROUPS[group], 0),
+    groups: GROUPS,
     onDatagram(reader) {
       while (reader.next()) {
         const event = decodeRouteEvent(reader);

@@ -16,9 +16,8 @@ const ADD = NLM_F.CREATE | NLM_F.EXCL;
 const REPLACE = NLM_F.CREATE | NLM_F.REPLACE;
 
 /** Encodes an operation as one rtnetlink request. Throws NETLINK_ARGUMENT if the operation is invalid. */
-export function writeOperation(writer: MessageWriter, seq: number, operation: RouteOperation, flags = 0): void {
-  const begin = (type: number, extraFlags: number): void =>
-    writer.message(type, NLM_F.REQUEST | extraFlags | flags, seq);
+export function writeOperation(writer: MessageWriter, seq: number, operation: RouteOperation): void {
+  const begin = (type: number, flags: number): void => writer.message(type, NLM_F.REQUEST | flags, seq);
   switch (operation.kind) {
     case "add-veth":
       begin(RTM.NEWLINK, ADD);

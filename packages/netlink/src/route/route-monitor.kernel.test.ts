@@ -5,7 +5,7 @@ import { kernelTests, waitFor } from "@bulrush/testkit";
 import { openRouteConnection } from "./open-route-connection.ts";
 import { openRouteMonitor } from "./open-route-monitor.ts";
 import type { RouteOperation } from "./operation.ts";
-import type { RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route-monitor.ts";
+import type { RouteEvent, RouteMonitor } from "./route-monitor.ts";
 
 interface Watch {
   readonly events: RouteEvent[];
@@ -13,12 +13,11 @@ interface Watch {
   resyncs: number;
 }
 
-function watch(groups: RouteMonitorOptions["groups"]): Watch {
+function watch(): Watch {
   const state: Watch = {
     events: [],
     resyncs: 0,
     monitor: openRouteMonitor({
-      groups,
       onEvents: (events) => {
         state.events.push(...events);
       },
@@ -34,7 +33,7 @@ function watch(groups: RouteMonitorOptions["groups"]): Watch {
 kernelTests(import.meta.filename, () => {
   test("openRouteMonitor() reports link, address, route and neighbor changes", async () => {
     const connection = openRouteConnection();
-    const watcher = watch(["links", "addresses", "routes", "neighbors"]);
+    const watcher = watch();
     connection.write({ kind: "add-veth", veth: { name: "v0", up: true, peer: { name: "v1" } } });
     connection.write({ kind: "change-link", link: "v1", change: { up: true } });
     const device = must(connection.link("v0"), "v0").index;
@@ -61,7 +60,7 @@ kernelTests(import.meta.filename, () => {
 
   test("close() is idempotent, and no callback runs after it", async () => {
     const connection = openRouteConnection();
-    const watcher = watch(["links"]);
+    const watcher = watch();
     const closed = watcher.monitor.close();
     connection.write({ kind: "change-link", link: "lo", change: { up: true } });
     await Promise.all([closed, watcher.monitor.close()]);
@@ -72,7 +71,7 @@ kernelTests(import.meta.filename, () => {
   test("openRouteMonitor() requests a resync after a buffer overflow and continues", async () => {
     const connection = openRouteConnection();
     connection.write({ kind: "change-link", link: "lo", change: { up: true } });
-    const watcher = watch(["routes"]);
+    const watcher = watch();
     // The synchronous write blocks the event loop, so its events (800 bytes each) overflow the 8 MiB buffer.
     const operations = Array.from(
       { length: 15_000 },

@@ -10,15 +10,11 @@ export type RouteEvent =
   | { readonly kind: "route" | "route-removed"; readonly route: Route }
   | { readonly kind: "neighbor" | "neighbor-removed"; readonly neighbor: Neighbor };
 
-/** A category of rtnetlink events to subscribe to. Addresses and routes cover both IPv4 and IPv6. */
-export type MonitorGroup = "links" | "addresses" | "routes" | "neighbors";
-
 /**
  * Options of an rtnetlink monitor. Callbacks run in kernel order on the thread that opened the monitor, never
  * synchronously from `open` or `close`.
  */
 export interface RouteMonitorOptions {
-  readonly groups: readonly MonitorGroup[];
   /** Receives a batch of rtnetlink events. */
   readonly onEvents: (events: readonly RouteEvent[]) => void;
   /** Called after events were lost. The caller must list the current state again; later events arrive normally. */
