@@ -39,6 +39,15 @@ export function kernelFamily(family: 4 | 6): number {
   return family === 4 ? AF_INET : AF_INET6;
 }
 
+/** Encodes a `struct sockaddr_in` or `struct sockaddr_in6`. */
+export function socketAddress(address: Address, port: number): Buffer {
+  const bytes = Buffer.alloc(address.family === 4 ? 16 : 28);
+  bytes.writeUInt16LE(kernelFamily(address.family));
+  bytes.writeUInt16BE(port, 2);
+  bytes.set(addressBytes(address), address.family === 4 ? 4 : 8);
+  return bytes;
+}
+
 /** Formats a 4-byte or 16-byte IP address. Returns `undefined` for any other length. */
 export function addressText(bytes: Uint8Array | undefined): string | undefined {
   if (bytes?.length === 4) return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`;

@@ -32,7 +32,7 @@ export interface ExchangeResult {
 
 /** Netlink address family and socket options (linux/netlink.h, linux/socket.h). */
 const AF_NETLINK = 16;
-const SOL_NETLINK = 270;
+export const SOL_NETLINK = 270;
 const NETLINK_CAP_ACK = 10;
 const NETLINK_EXT_ACK = 11;
 const NETLINK_GET_STRICT_CHK = 12;
@@ -61,10 +61,8 @@ const MAX_FAILURES = 3;
 export class NetlinkSocket {
   /** The largest single write, in bytes. */
   readonly maxSendBytes: number;
-  /** The receive buffer size that the kernel granted, which may be less than requested. */
-  readonly receiveBufferBytes: number;
   /** Reusable request buffer, which `request` and `dump` reset. */
-  readonly writer: MessageWriter = new MessageWriter();
+  readonly #writer = new MessageWriter();
   readonly #buffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
   readonly #protocol: number;
   readonly #options: NetlinkSocketOptions;
@@ -79,9 +77,7 @@ export class NetlinkSocket {
     this.#protocol = protocol;
     this.#options = options;
     this.#clock = options.clock ?? systemClock();
-    const { sendBytes, receiveBytes } = this.#connect();
-    this.maxSendBytes = sendBytes - SEND_OVERHEAD_BYTES;
-    this.receiveBufferBytes = receiveBytes;
+    this.maxSendBytes = this.#connect() - SEND_OVERHEAD_BYTES;
   }
 
   /** Opens and binds a socket. The caller closes it. Throws NETLINK_SYSCALL. */
@@ -89,23 +85,20 @@ export class NetlinkSocket {
     return new NetlinkSocket(protocol, options);
   }
 
-  #connect(): { readonly sendBytes: number; readonly receiveBytes: number } {
+  /** Opens the kernel socket and returns the size of its send buffer. */
+  #connect(): number {
     const options = this.#options;
-    const fd = openSocketFd({
-      domain: AF_NETLINK,
-      type: SOCKET.SOCK_RAW | SOCKET.SOCK_NONBLOCK,
-      protocol: this.#protocol,
-    });
+    const fd = openNetlinkFd(this.#protocol, SOCKET.SOCK_NONBLOCK);
     try {
       // Extended acknowledgments, capped acknowledgments and strict checking are optional, so errors are ignored.
       trySetOption(fd, SOL_NETLINK, NETLINK_EXT_ACK, 1);
       trySetOption(fd, SOL_NETLINK, NETLINK_CAP_ACK, 1);
       trySetOption(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
       const sendBytes = growBuffer(fd, "send", options.sendBufferBytes ?? 1024 * 1024);
-      const receiveBytes = growBuffer(fd, "receive", options.receiveBufferBytes ?? 4 * 1024 * 1024);
+      growBuffer(fd, "receive", options.receiveBufferBytes ?? 4 * 1024 * 1024);
       bindFd(fd, sockaddrNetlink(0));
       this.#fd = fd;
-      return { sendBytes, receiveBytes };
+      return sendBytes;
     } catch (error) {
       closeFd(fd);
       throw error;
@@ -206,13 +199,9 @@ export class NetlinkSocket {
     build: (writer: MessageWriter) => void,
     onMessage?: (message: MessageReader) => void,
   ): void {
-    const seq = this.nextSeq();
-    this.writer.reset();
-    this.writer.message(type, flags | NLM_F.REQUEST | NLM_F.ACK, seq);
-    build(this.writer);
-    this.writer.endMessage();
+    const seq = this.#encode(type, flags | NLM_F.ACK, build);
     this.#track(() => {
-      this.send(op, this.writer.bytes);
+      this.send(op, this.#writer.bytes);
       let ack: KernelAck | undefined;
       this.#receiveUntil(op, this.#deadlineMs(), (message) => {
         if (message.seq !== seq) return false;
@@ -325,12 +314,18 @@ export class NetlinkSocket {
 
   /** Sends a dump request and returns its sequence number. */
   #requestDump(op: string, type: number, build: (writer: MessageWriter) => void): number {
+    const seq = this.#encode(type, NLM_F.DUMP, build);
+    this.send(op, this.#writer.bytes);
+    return seq;
+  }
+
+  /** Encodes a request into `#writer` and returns its sequence number. */
+  #encode(type: number, flags: number, build: (writer: MessageWriter) => void): number {
     const seq = this.nextSeq();
-    this.writer.reset();
-    this.writer.message(type, NLM_F.REQUEST | NLM_F.DUMP, seq);
-    build(this.writer);
-    this.writer.endMessage();
-    this.send(op, this.writer.bytes);
+    this.#writer.reset();
+    this.#writer.message(type, NLM_F.REQUEST | flags, seq);
+    build(this.#writer);
+    this.#writer.endMessage();
     return seq;
   }
 
@@ -402,13 +397,15 @@ export class NetlinkSocket {
   }
 }
 
+/** Creates an unbound netlink socket, which the caller closes. Throws NETLINK_SYSCALL. */
+export function openNetlinkFd(protocol: number, flags = 0): number {
+  return openSocketFd({ domain: AF_NETLINK, type: SOCKET.SOCK_RAW | flags, protocol });
+}
+
 /** Encodes a `struct sockaddr_nl`. `groups` is a bitmask of multicast groups 1 to 32. */
 export function sockaddrNetlink(groups: number): Uint8Array {
-  const address = new Uint8Array(12);
-  const view = new DataView(address.buffer);
-  view.setUint16(0, AF_NETLINK, true);
-  view.setUint32(8, groups, true);
-  return address;
+  // The first word holds the 16-bit address family and its padding, and the second the port ID.
+  return new Uint8Array(Uint32Array.of(AF_NETLINK, 0, groups).buffer);
 }
 
 /** Decodes the errno from the NLMSG_DONE or NLMSG_ERROR that ends a dump. Old kernels send an empty NLMSG_DONE. */

@@ -10,16 +10,13 @@ import {
   bindFd,
   closeFd,
   growBuffer,
-  openSocketFd,
   receiveNonBlocking,
   setReceiveTimeout,
-  SOCKET,
   trySetOption,
 } from "../system/socket-fd.ts";
-import { sockaddrNetlink } from "./netlink-socket.ts";
+import { openNetlinkFd, SOL_NETLINK, sockaddrNetlink } from "./netlink-socket.ts";
 
 /** Socket options for netlink multicast membership (linux/socket.h, linux/netlink.h). */
-export const SOL_NETLINK = 270;
 export const NETLINK_ADD_MEMBERSHIP = 1;
 const NETLINK_DROP_MEMBERSHIP = 2;
 
@@ -141,11 +138,7 @@ export function openMonitor(options: MonitorOptions): NetlinkMonitor {
 
 /** Opens and subscribes a socket, which the caller closes. */
 export function openMonitorFd(options: Omit<MonitorOptions, "onDatagram" | "onBurst" | "onError">): number {
-  const fd = openSocketFd({
-    domain: 16, // AF_NETLINK
-    type: SOCKET.SOCK_RAW,
-    protocol: options.protocol,
-  });
+  const fd = openNetlinkFd(options.protocol);
   try {
     growBuffer(fd, "receive", options.receiveBufferBytes ?? RECEIVE_BUFFER_BYTES);
     setReceiveTimeout(fd, READ_TIMEOUT_MS);

@@ -1,4 +1,5 @@
 import type { Family } from "@bulrush/ip";
+import { kernelFamily, mustAddress, socketAddress } from "../route/text-codec.ts";
 import { errnoName } from "./errno.ts";
 import { native } from "./native.ts";
 import { SOCKET, closeFd, trySetOption } from "./socket-fd.ts";
@@ -10,7 +11,8 @@ export interface LoopbackSender {
   close(): void;
 }
 
-const ADDRESS_FAMILY = { 4: 2, 6: 10 } as const;
+const LOOPBACK = { 4: "127.0.0.1", 6: "::1" } as const;
+const SOCKET_TYPE = SOCKET.SOCK_DGRAM | SOCKET.SOCK_NONBLOCK | SOCKET.SOCK_CLOEXEC;
 
 /** Returns a sender whose datagrams have a packet mark, which requires CAP_NET_ADMIN. Sockets open on first use. */
 export function openLoopbackSender(mark: number, port: number): LoopbackSender {
@@ -20,17 +22,13 @@ export function openLoopbackSender(mark: number, port: number): LoopbackSender {
       const libc = native();
       let socket = sockets.get(family);
       if (socket === undefined) {
-        const fd = libc.socket(
-          ADDRESS_FAMILY[family],
-          SOCKET.SOCK_DGRAM | SOCKET.SOCK_NONBLOCK | SOCKET.SOCK_CLOEXEC,
-          0,
-        );
+        const fd = libc.socket(kernelFamily(family), SOCKET_TYPE, 0);
         if (fd < 0) return errnoName(libc.errno());
         if (trySetOption(fd, SOCKET.SOL_SOCKET, SOCKET.SO_MARK, mark) !== 0) {
           closeFd(fd);
           return "EACCES";
         }
-        sockets.set(family, (socket = { fd, address: loopbackAddress(family, port) }));
+        sockets.set(family, (socket = { fd, address: socketAddress(mustAddress(LOOPBACK[family]), port) }));
       }
       const { address, fd } = socket;
       return libc.sendto(fd, payload, payload.length, 0, address, address.length) < 0 ? errnoName(libc.errno()) : "";
@@ -40,14 +38,4 @@ export function openLoopbackSender(mark: number, port: number): LoopbackSender {
       sockets.clear();
     },
   };
-}
-
-/** Encodes a `struct sockaddr_in` or `struct sockaddr_in6`. */
-function loopbackAddress(family: Family, port: number): Buffer {
-  const address = Buffer.alloc(28);
-  address.writeUInt16LE(ADDRESS_FAMILY[family]);
-  address.writeUInt16BE(port, 2);
-  if (family === 4) address.set([127, 0, 0, 1], 4);
-  else address[23] = 1;
-  return address;
 }

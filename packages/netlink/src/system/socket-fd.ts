@@ -45,8 +45,7 @@ export function bindFd(fd: number, address: Uint8Array): void {
 
 /** Sets an integer socket option. Returns 0 on success, or the errno. */
 export function trySetOption(fd: number, level: number, option: number, value: number): number {
-  const bytes = new Uint8Array(4);
-  new DataView(bytes.buffer).setInt32(0, value, true);
+  const bytes = new Uint8Array(Int32Array.of(value).buffer);
   return native().setsockopt(fd, level, option, bytes, 4) < 0 ? native().errno() : 0;
 }
 
@@ -81,10 +80,8 @@ export function growBuffer(fd: number, direction: "send" | "receive", requestedB
 
 /** Sets the timeout after which a blocking read fails with EAGAIN. */
 export function setReceiveTimeout(fd: number, timeoutMs: number): void {
-  const timeval = new Uint8Array(16);
-  const view = new DataView(timeval.buffer);
-  view.setBigInt64(0, BigInt(Math.floor(timeoutMs / 1000)), true);
-  view.setBigInt64(8, BigInt((timeoutMs % 1000) * 1000), true);
+  const ms = BigInt(timeoutMs);
+  const timeval = new Uint8Array(BigInt64Array.of(ms / 1000n, (ms % 1000n) * 1000n).buffer);
   if (native().setsockopt(fd, SOCKET.SOL_SOCKET, SOCKET.SO_RCVTIMEO, timeval, timeval.length) < 0)
     throw systemError("Set the socket's receive timeout", native().errno());
 }

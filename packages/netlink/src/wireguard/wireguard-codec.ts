@@ -1,10 +1,10 @@
-import { addressBytes, formatAddress, parseAddress } from "@bulrush/ip";
+import { addressBytes, parseAddress } from "@bulrush/ip";
 import { GENL_BODY_BYTES, writeGenericBody } from "../generic/generic-codec.ts";
 import type { AttributeReader } from "../message/attribute-reader.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { AF_INET, AF_INET6 } from "../route/constants.ts";
-import { addressText, badArgument, kernelFamily, mustCidr } from "../route/text-codec.ts";
+import { addressText, badArgument, kernelFamily, mustCidr, socketAddress } from "../route/text-codec.ts";
 import type { WireguardChange, WireguardDevice, WireguardPeer, WireguardPeerChange } from "./wireguard.ts";
 
 /** WireGuard's generic netlink family name, commands and attributes (linux/wireguard.h). */
@@ -169,12 +169,7 @@ function endpointBytes(endpoint: string): Uint8Array {
   const address = parseAddress(parts?.[1] ?? parts?.[2] ?? "");
   const port = Number(parts?.[3] ?? 0);
   if (address === undefined || port < 1 || port > 0xffff) throw badArgument("WireGuard endpoint", endpoint);
-  const bytes = new Uint8Array(SOCKADDR_BYTES[address.family]);
-  const view = new DataView(bytes.buffer);
-  view.setUint16(0, kernelFamily(address.family), true);
-  view.setUint16(2, port, false);
-  bytes.set(addressBytes(address), address.family === 4 ? 4 : 8);
-  return bytes;
+  return socketAddress(address, port);
 }
 
 function endpointText(bytes: Uint8Array | undefined): string | undefined {
@@ -184,6 +179,5 @@ function endpointText(bytes: Uint8Array | undefined): string | undefined {
   const port = view.getUint16(2, false);
   if (family === AF_INET) return `${addressText(bytes.subarray(4, 8))}:${port}`;
   if (family !== AF_INET6 || bytes.length < SOCKADDR_BYTES[6]) return undefined;
-  const address = parseAddress(addressText(bytes.subarray(8, 24)) ?? "");
-  return address === undefined ? undefined : `[${formatAddress(address)}]:${port}`;
+  return `[${addressText(bytes.subarray(8, 24))}]:${port}`;
 }
