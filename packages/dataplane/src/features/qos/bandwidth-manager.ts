@@ -1,4 +1,3 @@
-import { pushAll } from "@bulrush/base";
 import { hasErrno, type Link, type RouteOperation } from "@bulrush/netlink";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
@@ -53,14 +52,15 @@ export class BandwidthManager implements Reconciler {
     const access = context.kernel.routes;
     try {
       for (let round = 0; round < ROUNDS; round++) {
-        const { operations, owners } = excludeInterfaces(failedInterfaces, this.#plan(access, isResync, names));
-        if (operations.length === 0) break;
-        const isDrift = (name: string): boolean => this.#listedOnce && round === 0 && !changed.has(name);
-        context.repaired(driftOf(new Set(owners.filter(isDrift)), operations, owners));
-        const failed = access.apply(operations).filter(({ error }) => !hasErrno(error, "ENODEV", "ENOENT"));
-        for (const { error, index } of failed) {
-          context.fail(`limit the bandwidth of ${owners[index]}`, error);
-          failedInterfaces.add(owners[index] ?? "");
+        const steps = this.#plan(access, isResync, names).filter(({ owner }) => !failedInterfaces.has(owner));
+        if (steps.length === 0) break;
+        if (this.#listedOnce && round === 0)
+          context.repaired(driftOf(steps.filter(({ owner }) => !changed.has(owner))));
+        for (const { error, index } of access.apply(steps.map(({ operation }) => operation))) {
+          if (hasErrno(error, "ENODEV", "ENOENT")) continue;
+          const owner = steps[index]?.owner ?? "";
+          context.fail(`limit the bandwidth of ${owner}`, error);
+          failedInterfaces.add(owner);
         }
       }
     } catch (error) {
@@ -75,11 +75,11 @@ export class BandwidthManager implements Reconciler {
 
   inspect({ routes: access }: Kernel): readonly DriftItem[] {
     const limited = [...this.#limited];
-    const { operations, owners } = this.#plan(access, true, new Set());
+    const steps = this.#plan(access, true, new Set());
     // Restore the set of bandwidth-limited interfaces, because `#plan` updates it as if the plan had been applied.
     this.#limited.clear();
     for (const name of limited) this.#limited.add(name);
-    return driftOf(new Set(owners), operations, owners);
+    return driftOf(steps);
   }
 
   /** Marks a bandwidth-limited workload interface for resync when it or its IFB device changes. */
@@ -102,16 +102,11 @@ export class BandwidthManager implements Reconciler {
     return { ingress: tokenBucketOf(controls, "ingress", mtu), egress: tokenBucketOf(controls, "egress", mtu) };
   }
 
-  #plan(access: RouteAccess, isResync: boolean, names: ReadonlySet<string>): Plan {
+  #plan(access: RouteAccess, isResync: boolean, names: ReadonlySet<string>): Step[] {
     const links = access.links();
     const byName = new Map(links.map((link) => [link.name, link]));
     const qdiscs = Map.groupBy(access.qdiscs(), ({ device }) => device);
-    const operations: RouteOperation[] = [];
-    const owners: string[] = [];
-    const add = (name: string, planned: readonly RouteOperation[]): void => {
-      pushAll(operations, planned);
-      for (const _ of planned) owners.push(name);
-    };
+    const steps: Step[] = [];
     const desiredDevices = new Set<string>();
     for (const link of links) {
       if (!isWorkloadInterface(link.name, this.#prefixes)) continue;
@@ -124,20 +119,21 @@ export class BandwidthManager implements Reconciler {
       else this.#limited.delete(link.name);
       const linkQdiscs = [...(qdiscs.get(link.index) ?? []), ...(qdiscs.get(ifbDevice?.index ?? 0) ?? [])];
       const filters = linkQdiscs.some(({ kind }) => kind === "ingress") ? access.ingressFilters(link.index) : [];
-      add(link.name, planBandwidth(desired, { link, ifbDevice, qdiscs: linkQdiscs, filters }));
+      for (const operation of planBandwidth(desired, { link, ifbDevice, qdiscs: linkQdiscs, filters }))
+        steps.push({ owner: link.name, operation });
     }
     const ownerOf = new Map([...this.#limited].map((name) => [ifbDeviceName(name), name]));
     for (const name of this.#limited) if (!byName.has(name)) this.#limited.delete(name);
     for (const link of staleIfbDevices(links, desiredDevices))
-      add(ownerOf.get(link.name) ?? link.name, [{ kind: "delete-link", link: link.index }]);
-    return { operations, owners };
+      steps.push({ owner: ownerOf.get(link.name) ?? link.name, operation: { kind: "delete-link", link: link.index } });
+    return steps;
   }
 }
 
-interface Plan {
-  readonly operations: readonly RouteOperation[];
-  /** The workload interface that each operation belongs to, at the same index as in `operations`. */
-  readonly owners: readonly string[];
+/** A planned operation, with the workload interface that it belongs to. */
+interface Step {
+  readonly owner: string;
+  readonly operation: RouteOperation;
 }
 
 /** Returns the IFB devices whose workload interface no longer exists. */
@@ -145,22 +141,10 @@ function staleIfbDevices(links: readonly Link[], desired: ReadonlySet<string>): 
   return links.filter(({ kind, name }) => kind === "ifb" && name.startsWith(IFB_DEVICE_PREFIX) && !desired.has(name));
 }
 
-function excludeInterfaces(failedInterfaces: ReadonlySet<string>, { operations, owners }: Plan): Plan {
-  if (failedInterfaces.size === 0) return { operations, owners };
-  const isIncluded = (_: unknown, i: number): boolean => !failedInterfaces.has(owners[i] ?? "");
-  return { operations: operations.filter(isIncluded), owners: owners.filter(isIncluded) };
-}
-
-/** Converts the planned operations of the named interfaces into drift items. `owners[i]` owns `operations[i]`. */
-function driftOf(
-  names: ReadonlySet<string>,
-  operations: readonly RouteOperation[],
-  owners: readonly string[],
-): DriftItem[] {
-  return [...names].flatMap((name) =>
-    deviceDrift(
-      name,
-      operations.filter((_, i) => owners[i] === name),
-    ),
-  );
+/** Describes the drift that the steps repair, by workload interface. */
+function driftOf(steps: readonly Step[]): DriftItem[] {
+  return [...Map.groupBy(steps, ({ owner }) => owner)].flatMap(([name, own]) => {
+    const operations = own.map(({ operation }) => operation);
+    return deviceDrift(name, operations);
+  });
 }
