@@ -8,11 +8,10 @@ import type {
   WireguardPeerChange,
 } from "@bulrush/netlink";
 import { OWN_PROTOCOL } from "../routes/route-ownership.ts";
-import type { WireguardHost, WireguardPlan } from "./wireguard-hosts.ts";
+import { NO_KEY, type WireguardHost, type WireguardPlan } from "./wireguard-hosts.ts";
 
 /** The kernel's reserved routing tables: RT_TABLE_UNSPEC, RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
 const KERNEL_TABLES: ReadonlySet<number> = new Set([0, 253, 254, 255]);
-const NO_KEY = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
 export function hasPrivateKey(device: WireguardDevice): boolean {
   return device.privateKey !== undefined && device.privateKey !== NO_KEY;

@@ -2,8 +2,8 @@ import { getOrInsert, joinHostPort, setOrDelete } from "@bulrush/base";
 import { canonicalCidr, type Family } from "@bulrush/ip";
 import type { RouteType, RouteUpdate, ToDataplane } from "@bulrush/proto";
 
-/** The all-zero key, which means that a node has no public key. */
-const NO_KEY = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+/** The all-zero key, which means that a node or device has no key. */
+export const NO_KEY = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
 const POD_ROUTE_TYPES: ReadonlySet<RouteType> = new Set([
   "LOCAL_WORKLOAD",

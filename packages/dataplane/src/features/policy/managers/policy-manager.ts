@@ -1,3 +1,4 @@
+import { addMember, removeMember } from "@bulrush/base";
 import { ipSetsOfRules } from "@bulrush/calc/references";
 import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -89,10 +90,7 @@ export class PolicyManager implements Manager {
     this.#remove(key, new Set(chains.map(({ layer, name }) => layered(layer, name))));
     const owner: Owner = { chains, setIds: ipSetsOfRules(rules), update };
     this.#owners.set(key, owner);
-    for (const id of owner.setIds) {
-      const ownerKeys = this.#ownersBySet.get(id) ?? new Set();
-      this.#ownersBySet.set(id, ownerKeys.add(key));
-    }
+    for (const id of owner.setIds) addMember(this.#ownersBySet, id, key);
     this.#stale.add(key);
   }
 
@@ -100,11 +98,7 @@ export class PolicyManager implements Manager {
     const owner = this.#owners.get(key);
     if (owner === undefined) return;
     this.#owners.delete(key);
-    for (const id of owner.setIds) {
-      const ownerKeys = this.#ownersBySet.get(id);
-      ownerKeys?.delete(key);
-      if (ownerKeys?.size === 0) this.#ownersBySet.delete(id);
-    }
+    for (const id of owner.setIds) removeMember(this.#ownersBySet, id, key);
     for (const { layer, name } of owner.chains) {
       const fullName = layered(layer, name);
       if (!retainedChains.has(fullName)) for (const table of this.#tables.values()) table.unregisterChain(fullName);

@@ -72,10 +72,8 @@ const commonRules = new WeakMap<DataplaneConfig, Map<Layer, CommonRules>>();
 
 function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
   const byLayer = getOrInsert(commonRules, config, () => new Map<Layer, CommonRules>());
-  const cached = byLayer.get(layer);
-  if (cached !== undefined) return cached;
   const { accept, pass } = config.marks;
-  const rules: CommonRules = {
+  return getOrInsert(byLayer, layer, () => ({
     jumpTo: memoize(MAX_CACHED_JUMPS, (name: string) => rule(jump(name))),
     jumpIfUndecided: memoize(MAX_CACHED_JUMPS, (name: string) => rule(unmarked(accept + pass), jump(name))),
     established: rule(established(), ...allow(layer, config)),
@@ -84,9 +82,7 @@ function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
     untrackAccepted: rule(marked(accept), { kind: "notrack" }),
     returnAccepted: rule(marked(accept), verdict(RETURN)),
     noProfile: commented("Drop if no profiles matched", ...deny(layer, config)),
-  };
-  byLayer.set(layer, rules);
-  return rules;
+  }));
 }
 
 /**

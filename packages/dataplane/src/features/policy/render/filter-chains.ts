@@ -33,7 +33,7 @@ import {
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { checkRoutingTransit, checkTunnelInput, checkTunnelTransit } from "./tunnel-guard.ts";
-import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
+import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardRules } from "./tunnel-rules.ts";
 import { allow, dropMarked, rejectMarked } from "./verdicts.ts";
 import { interfaceOn, isForeign, isPodBridge, type PacketSide, POD_SETS, workloadMatches } from "./workload-match.ts";
 
@@ -56,7 +56,7 @@ export function inputChain(config: DataplaneConfig, topology: Topology, family: 
   const rules: RuleState[] = [checkTunnelInput(CHAIN.tunnelInput)];
   if (topology.ipip && family === 4) pushAll(rules, ipipInput(config, sets));
   if (topology.vxlan[family]) pushAll(rules, vxlanInput(config, family, sets));
-  pushAll(rules, wireguardInput(config, family));
+  pushAll(rules, wireguardRules("incoming", config, family));
   const fromWorkloads = workloadMatches("in", config, topology, family);
   // On a bridge that pods share with other hosts, only the address identifies a pod.
   if (topology.podBridges && family === 6)
@@ -215,7 +215,7 @@ export function outputChain(config: DataplaneConfig, topology: Topology, family:
     ...workloadMatches("out", config, topology, family).map((match) => rule(...match, verdict(RETURN))),
     ...(topology.ipip && family === 4 ? ipipOutput(config, sets) : []),
     ...(topology.vxlan[family] ? vxlanOutput(config, family, sets) : []),
-    ...wireguardOutput(config, family),
+    ...wireguardRules("outgoing", config, family),
     rule(clearMark(all)),
     rule(withoutFlow(), jumpTo(CHAIN.toHost)),
     rule(destinationNotTranslated(), jumpTo(CHAIN.toHost)),

@@ -66,17 +66,12 @@ function vxlanMatch({ VXLANPort }: DataplaneConfig): Partial<DataplaneRule> {
   return { protocol: UDP, dst_ports: [{ first: VXLANPort, last: VXLANPort }] };
 }
 
-/** Renders the rule that allows incoming WireGuard packets from any source. WireGuard authenticates the sender. */
-export function wireguardInput(config: DataplaneConfig, family: Family): RuleState[] {
-  return wireguardRules("incoming", config, family);
-}
-
-/** Renders the rule that allows WireGuard packets from this host. */
-export function wireguardOutput(config: DataplaneConfig, family: Family): RuleState[] {
-  return wireguardRules("outgoing", config, family);
-}
-
-function wireguardRules(direction: "incoming" | "outgoing", config: DataplaneConfig, family: Family): RuleState[] {
+/** Renders the rule that allows WireGuard packets to or from any peer. WireGuard authenticates the sender. */
+export function wireguardRules(
+  direction: "incoming" | "outgoing",
+  config: DataplaneConfig,
+  family: Family,
+): RuleState[] {
   if (!config.wireguard[family]) return [];
   return [
     commented(
