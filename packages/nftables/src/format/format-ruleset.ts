@@ -1,5 +1,4 @@
-import { keyShape } from "../element/key-shape.ts";
-import { encodeKey } from "../element/key-shape.ts";
+import { encodeKey, keyShape } from "../element/key-shape.ts";
 import { parseInterval } from "../element/interval.ts";
 import { setKeyShape } from "../element/set-elements.ts";
 import type { BaseChain, ChainState, KeyField, SetState, TableFamily, TableState, VerdictMapState } from "../state.ts";
