@@ -82,7 +82,6 @@ export function writeLinkChange(writer: MessageWriter, indexOrName: number | str
     writeName(writer, indexOrName);
   } else if (change.name !== undefined) writeName(writer, change.name);
   writeCommon(writer, change);
-  if (change.namespaceFd !== undefined) writer.attrU32(IFLA.NET_NS_FD, change.namespaceFd);
   const { bridge } = change;
   if (bridge === undefined) return;
   writeLinkInfo(writer, "bridge", () => {

@@ -88,8 +88,6 @@ export interface LinkChange {
   readonly mac?: string;
   /** New interface name. Older kernels can rename an interface only while it is down. */
   readonly name?: string;
-  /** File descriptor of the network namespace to move the interface to. Moving sets the interface down. */
-  readonly namespaceFd?: number;
   /** New filtering options. Valid only for bridges. */
   readonly bridge?: BridgeOptions;
 }

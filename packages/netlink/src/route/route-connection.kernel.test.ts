@@ -318,7 +318,7 @@ kernelTests(import.meta.filename, () => {
     });
   });
 
-  test("opens a connection in another namespace and moves links into it", async () => {
+  test("opens a connection in another namespace and creates links in it", async () => {
     const other = await otherNamespace();
     const namespaceFd = openNamespace(other.path);
     const hostConnection = openRouteConnection();
@@ -327,8 +327,7 @@ kernelTests(import.meta.filename, () => {
     hostConnection.write({ kind: "add-veth", veth: { name: "out", peer: { name: "in", namespaceFd } } });
     assert.equal(connectionByPath.link("in")?.kind, "veth");
     assert.equal(hostConnection.link("in"), undefined);
-    hostConnection.write({ kind: "add-veth", veth: { name: "a", peer: { name: "b" } } });
-    hostConnection.write({ kind: "change-link", link: "b", change: { namespaceFd } });
+    hostConnection.write({ kind: "add-veth", veth: { name: "a", peer: { name: "b", namespaceFd } } });
     assert.equal(connectionByFd.link("b")?.up, false);
     assert.deepEqual(
       connectionByPath

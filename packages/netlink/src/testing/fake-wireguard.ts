@@ -77,7 +77,7 @@ function applyChange({ privateKey, publicKey, ...previous }: Settings, change: W
         ? {}
         : { privateKey: change.privateKey, publicKey: wireguardPublicKey(change.privateKey) };
   const localKey = "publicKey" in keys ? keys.publicKey : undefined;
-  const peers = new Map((change.replacePeers === true ? [] : previous.peers).map((peer) => [peer.publicKey, peer]));
+  const peers = new Map(previous.peers.map((peer) => [peer.publicKey, peer]));
   for (const update of change.peers ?? []) {
     if (update.remove === true) peers.delete(update.publicKey);
     else if (update.publicKey !== localKey) {

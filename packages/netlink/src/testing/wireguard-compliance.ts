@@ -80,10 +80,8 @@ export function wireguardCompliance(open: () => WireguardConnection, skip: strin
     wireguard.change({ name: NAME, peers: [{ publicKey: PEER_2, remove: true }] });
     assert.deepEqual(peersOf(wireguard), [{ ...first, allowedIps: ["10.0.0.1/32", "10.0.0.64/26"] }]);
     wireguard.change({ name: NAME, peers: [{ publicKey: PEER_2, remove: true }] });
-    wireguard.change({ name: NAME, replacePeers: true, peers: [second] });
+    wireguard.change({ name: NAME, peers: [{ publicKey: PEER_1, remove: true }, second] });
     assert.deepEqual(peersOf(wireguard), [second]);
-    wireguard.change({ name: NAME, replacePeers: true });
-    assert.deepEqual(peersOf(wireguard), []);
     wireguard.close();
   });
 

@@ -48,9 +48,9 @@ test("writeDeviceRequest() names the device", () => {
 
 const CHANGES: readonly { readonly name: string; readonly change: WireguardChange; readonly body: string }[] = [
   {
-    name: "the key, port, mark and replace-peers flag",
-    change: { name: "wg0", privateKey: KEY_1, port: 51820, mark: 0x200000, replacePeers: true },
-    body: `01010000 08000200 77673000 08000500 01000000 24000300 ${ONES} 06000600 6cca0000 08000700 00002000`,
+    name: "the key, port and mark",
+    change: { name: "wg0", privateKey: KEY_1, port: 51820, mark: 0x200000 },
+    body: `01010000 08000200 77673000 24000300 ${ONES} 06000600 6cca0000 08000700 00002000`,
   },
   {
     name: "a peer with an IPv4 endpoint and dual-stack allowed IPs",
@@ -151,7 +151,7 @@ test("splitChange() splits a long peer list and includes the device settings onl
     publicKey: Buffer.alloc(32, i + 1).toString("base64"),
     allowedIps,
   }));
-  const change: WireguardChange = { name: "wg0", port: 1, replacePeers: true, peers };
+  const change: WireguardChange = { name: "wg0", port: 1, peers };
   const parts = [...splitChange(change)];
   assert.deepEqual(
     parts.map(({ peers: partPeers }) => partPeers?.length),
@@ -162,12 +162,8 @@ test("splitChange() splits a long peer list and includes the device settings onl
     peers,
   );
   assert.deepEqual(
-    parts.map(({ port, replacePeers }) => [port, replacePeers]),
-    [
-      [1, true],
-      [undefined, undefined],
-      [undefined, undefined],
-    ],
+    parts.map(({ port }) => port),
+    [1, undefined, undefined],
   );
   for (const part of parts) bodyOf((writer) => writeDeviceChange(writer, part));
   assert.deepEqual([...splitChange({ name: "wg0", port: 1 })], [{ name: "wg0", port: 1 }]);

@@ -16,12 +16,10 @@ const WGDEVICE = {
   IFNAME: 2,
   PRIVATE_KEY: 3,
   PUBLIC_KEY: 4,
-  FLAGS: 5,
   LISTEN_PORT: 6,
   FWMARK: 7,
   PEERS: 8,
 } as const;
-const WGDEVICE_F_REPLACE_PEERS = 1;
 const WGPEER = {
   PUBLIC_KEY: 1,
   FLAGS: 3,
@@ -56,7 +54,6 @@ export function writeDeviceRequest(writer: MessageWriter, name: string): void {
 export function writeDeviceChange(writer: MessageWriter, change: ChangeFragment): void {
   writeGenericBody(writer, WG_CMD.SET_DEVICE, WG_VERSION);
   writer.attrString(WGDEVICE.IFNAME, change.name);
-  if (change.replacePeers === true) writer.attrU32(WGDEVICE.FLAGS, WGDEVICE_F_REPLACE_PEERS);
   if (change.privateKey !== undefined) writer.attrBytes(WGDEVICE.PRIVATE_KEY, keyBytes(change.privateKey));
   if (change.port !== undefined) writer.attrU16(WGDEVICE.LISTEN_PORT, change.port);
   if (change.mark !== undefined) writer.attrU32(WGDEVICE.FWMARK, change.mark);

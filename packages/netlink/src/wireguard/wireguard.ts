@@ -50,10 +50,8 @@ export interface WireguardChange {
   readonly privateKey?: WireguardKey;
   readonly port?: number;
   readonly mark?: number;
-  /** Peer changes. Unlisted peers are unaffected unless `replacePeers` is set. */
+  /** Peer changes. Unlisted peers are unaffected. */
   readonly peers?: readonly WireguardPeerChange[];
-  /** If true, removes all existing peers before applying `peers`. */
-  readonly replacePeers?: boolean;
 }
 
 /** Access to the WireGuard devices of one network namespace. Not thread-safe. The caller closes it. */

@@ -211,7 +211,7 @@ describe("WireguardDeviceManager", () => {
 
   it("repairs external changes on resync, and reports a new key when the old key is lost", async () => {
     await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
-    kernel.wireguard.change({ name: DEVICE, port: 1, mark: 0, replacePeers: true });
+    kernel.wireguard.change({ name: DEVICE, port: 1, mark: 0, peers: [{ publicKey: ELM, remove: true }] });
     kernel.routes.apply([{ kind: "delete-rule", rule: RULE }]);
     await kernel.advance(11_000);
     assert.deepEqual([device()?.port, device()?.mark, rules()], [51820, MARK, [RULE]]);
@@ -242,7 +242,7 @@ describe("WireguardDeviceManager", () => {
     await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await kernel.advance(200_000);
     assert.deepEqual(await inspect(), { now: [], repairs: [] });
-    kernel.wireguard.change({ name: DEVICE, port: 1, mark: 0, replacePeers: true });
+    kernel.wireguard.change({ name: DEVICE, port: 1, mark: 0, peers: [{ publicKey: ELM, remove: true }] });
     kernel.routes.apply([{ kind: "delete-rule", rule: RULE }]);
     kernel.routes.putRoute({ destination: "172.16.0.0/12", table: TABLE, device: 2, protocol: 80 });
     const first = `device ${DEVICE} changed: port, mark, 1 of its peers, 1 of its routes, rule missing`;
