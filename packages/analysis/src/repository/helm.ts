@@ -5,7 +5,7 @@ import { isObject, type JsonObject, KINDS } from "@bulrush/model";
 import { stringAt } from "./object-at.ts";
 import { type Files, OFFLINE, type Outcome, run, withFiles } from "./run.ts";
 import { holdsPolicy } from "./skipped.ts";
-import { isDirectory, type Tree } from "./tree.ts";
+import type { Tree } from "./tree.ts";
 import { UNSET } from "./variables.ts";
 
 /** Links and dependencies can form a cycle or a maze. */
@@ -40,9 +40,9 @@ export function readChart(tree: Tree, directory: string): Chart {
     const real = tree.resolve(from, base);
     if (real === undefined) return void errors.push(`${tree.name(from)} is missing or outside the repository`);
     if (++count + files.size > MAX_ENTRIES || to.length > 500) return void errors.push("the chart has too many files");
-    if (!isDirectory(real)) return void files.set(to, real);
+    if (!tree.isDirectory(real)) return void files.set(to, real);
     for (const entry of readdirSync(real, { withFileTypes: true })) {
-      if (entry.isFile()) files.set(join(to, entry.name), join(real, entry.name));
+      if (entry.isFile()) files.set(to ? `${to}/${entry.name}` : entry.name, `${real}/${entry.name}`);
       else if (entry.name !== ".git") add(join(real, entry.name), join(to, entry.name), real);
     }
     const isPresent = (dependency: JsonObject): boolean => {

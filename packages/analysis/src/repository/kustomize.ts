@@ -1,9 +1,10 @@
 /** Finds what a kustomization includes, and builds it with the installed tool. */
 import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
+import { getOrInsert } from "@bulrush/base";
 import { isObject, type JsonObject } from "@bulrush/model";
 import { objectAt, stringAt } from "./object-at.ts";
 import { type Environment, OFFLINE, type Outcome, run, withFiles } from "./run.ts";
-import { isDirectory, realPath, type Tree } from "./tree.ts";
+import { realPath, type Tree } from "./tree.ts";
 
 /** The names that Kustomize accepts for its file. */
 export const KUSTOMIZATION_NAMES: readonly string[] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -34,8 +35,10 @@ export function isKustomization(file: string): boolean {
 }
 
 /** Returns the kustomization file of a directory, if it has one. */
-export function kustomizationIn(directory: string): string | undefined {
-  return KUSTOMIZATION_NAMES.map((name) => join(directory, name)).find((file) => realPath(file) !== undefined);
+export function kustomizationIn(directory: string, tree: Pick<Tree, "realPath"> = { realPath }): string | undefined {
+  return KUSTOMIZATION_NAMES.values()
+    .map((name) => join(directory, name))
+    .find((file) => tree.realPath(file));
 }
 
 /** Returns whether an entry is a patch or a plugin configuration instead of a path. */
@@ -71,8 +74,7 @@ function readLayer(tree: Tree, file: string): Layer {
     if (REMOTE.test(path)) return void omitted.push(path);
     const named = resolve(base, path);
     const real = isInline(path) || isAbsolute(path) ? undefined : tree.resolve(named, base);
-    const nested =
-      real && tree.once(`base ${real}`, () => (isDirectory(real) ? (kustomizationIn(real) ?? "") : undefined));
+    const nested = real !== undefined && tree.isDirectory(real) ? (kustomizationIn(real, tree) ?? "") : undefined;
     if (real === undefined ? !isInline(path) : nested === "")
       errors.push(`${tree.name(file)} names ${path}, which is missing or outside the repository`);
     else if (real !== undefined) (nested ? bases : files).push(nested ?? named);
@@ -95,8 +97,9 @@ function readLayer(tree: Tree, file: string): Layer {
 /** Returns a kustomization, followed by those that it includes directly or indirectly. */
 export function layersOf(tree: Tree, file: string): readonly Layer[] {
   const queue = new Set([file]);
+  const known = tree.once(`layers ${tree.root}`, () => new Map<string, Layer>());
   return Array.from(queue, (next) => {
-    const layer = tree.once(`layer ${tree.root} ${next}`, () => readLayer(tree, next));
+    const layer = getOrInsert(known, next, () => readLayer(tree, next));
     for (const base of layer.bases) queue.add(base);
     return layer;
   });

@@ -12,8 +12,7 @@ import {
   readSubmitted,
 } from "@bulrush/datastore/manifests";
 import { objectAt } from "./object-at.ts";
-import type { SkipReason } from "./repository.ts";
-import type { ForeignObject } from "./skipped.ts";
+import type { ForeignObject, SkipReason } from "./repository.ts";
 import { substitute, UNSET, withPlaceholders } from "./variables.ts";
 import { isWorkload, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
 

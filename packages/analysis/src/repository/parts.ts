@@ -64,9 +64,8 @@ export async function listParts(
   const parse = { namespace: options.namespace, isDiscovered: false };
   const render = async (): Promise<Rendered> => {
     if (path !== "-") return renderFile(tree, entry, parse, true);
-    const { stdin = process.stdin, maxFileBytes = DEFAULT_MAX_FILE_BYTES } = options;
     let rendered: Rendered | undefined;
-    const { problems } = await readStream(stdin, maxFileBytes, (text) => {
+    const { problems } = await readStream(options.stdin ?? process.stdin, DEFAULT_MAX_FILE_BYTES, (text) => {
       rendered = renderText(text, path, path, parse);
       return EMPTY_MANIFEST;
     });

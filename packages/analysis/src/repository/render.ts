@@ -7,8 +7,8 @@ import { type Chart, renderChart } from "./helm.ts";
 import { buildLayers, isKustomization, isPartial, type Layer, patchesOf } from "./kustomize.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import { type ParseOptions, parseRepositoryFile } from "./parse.ts";
-import type { RepositoryResource, SkipReason } from "./repository.ts";
-import { type ForeignObject, holdsPolicy, POLICY_NAME, policyValues, reasonOf, type Skip } from "./skipped.ts";
+import type { ForeignObject, RepositoryResource, Skip, SkipReason } from "./repository.ts";
+import { holdsPolicy, POLICY_NAME, policyValues, reasonOf } from "./skipped.ts";
 import { digestOf, type Tree } from "./tree.ts";
 
 /** The result of reading one part of the input. */

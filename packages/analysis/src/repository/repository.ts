@@ -1,6 +1,6 @@
 import { formatList } from "@bulrush/base";
 import type { ManifestResource, Problem } from "@bulrush/convert";
-import type { StringMap } from "@bulrush/model";
+import type { JsonObject, StringMap } from "@bulrush/model";
 import type { LoadOptions } from "@bulrush/datastore/manifests";
 import type { IgnoreChange } from "./ignore.ts";
 
@@ -100,7 +100,23 @@ export interface SkippedInput {
   readonly detail?: string;
 }
 
-export interface RepositoryOptions extends LoadOptions {
+/** An input that is skipped. `policy` returns those of its contents on which a policy depends. */
+export interface Skip extends SkippedInput {
+  readonly policy?: (inputs: PolicyInputs) => readonly unknown[];
+}
+
+/** An object that is not read as a resource. */
+export interface ForeignObject {
+  readonly value: JsonObject;
+  /** The file as the user would type it. */
+  readonly file: string;
+  /** Set if the object is skipped whatever its kind is. */
+  readonly reason?: SkipReason;
+  /** Set if the object is read, with placeholders for these texts. */
+  readonly variables?: readonly string[];
+}
+
+export interface RepositoryOptions extends Pick<LoadOptions, "namespace" | "stdin"> {
   /** Has the PATH on which renderers are searched. Defaults to that of this process. */
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** Patterns of the files to leave out, in gitignore syntax and relative to each directory. */

@@ -2,24 +2,16 @@
 import { isObject, type JsonObject, objectName } from "@bulrush/model";
 import { pathsNamedBy } from "./deployers.ts";
 import { objectAt, stringAt } from "./object-at.ts";
-import { formatNames, type PolicyInputs, SKIP_REASONS, type SkippedInput, type SkipReason } from "./repository.ts";
+import {
+  type ForeignObject,
+  formatNames,
+  type PolicyInputs,
+  type Skip,
+  SKIP_REASONS,
+  type SkippedInput,
+  type SkipReason,
+} from "./repository.ts";
 import { digestOf } from "./tree.ts";
-
-/** An input that is skipped. `policy` returns those of its contents on which a policy depends. */
-export interface Skip extends SkippedInput {
-  readonly policy?: (inputs: PolicyInputs) => readonly unknown[];
-}
-
-/** An object that is not read as a resource. */
-export interface ForeignObject {
-  readonly value: JsonObject;
-  /** The file as the user would type it. */
-  readonly file: string;
-  /** Set if the object is skipped whatever its kind is. */
-  readonly reason?: SkipReason;
-  /** Set if the object is read, with placeholders for these texts. */
-  readonly variables?: readonly string[];
-}
 
 /** The kinds that create no pod and change no label, address or policy, by API group. "*" stands for every kind. */
 const HARMLESS_KINDS: ReadonlyMap<string, string> = new Map(

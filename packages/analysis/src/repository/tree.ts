@@ -4,7 +4,6 @@ import {
   constants,
   existsSync,
   fstatSync,
-  lstatSync,
   openSync,
   readFileSync,
   readlinkSync,
@@ -12,7 +11,7 @@ import {
   realpathSync,
   statSync,
 } from "node:fs";
-import { basename, dirname, join, relative } from "node:path";
+import { join, relative } from "node:path";
 import { getOrInsert, pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import {
@@ -29,11 +28,12 @@ import { readYamlDocuments } from "@bulrush/kube/yaml";
 import { type JsonObject, plainDataIssue } from "@bulrush/model";
 import { ancestorsOf, type IgnoreTest, ignoreTest, readIgnoreRules } from "./ignore.ts";
 import { objectAt } from "./object-at.ts";
-import type { RepositoryOptions, SkipReason } from "./repository.ts";
-import type { Skip } from "./skipped.ts";
+import type { RepositoryOptions, Skip, SkipReason } from "./repository.ts";
 
 /** Most files fit into this buffer, and are read with three system calls. */
 const SMALL_FILE = Buffer.alloc(64 * 1024);
+/** Larger files are read again instead of being kept in memory. */
+const MAX_KEPT_BYTES = 256 * 1024;
 
 /** Returns whether an absolute path is a directory or lies below it. */
 export function isWithin(directory: string, path: string): boolean {
@@ -83,8 +83,8 @@ export class Tree {
   readonly #wasIgnored: IgnoreTest;
   readonly #cache: Map<string, unknown>;
   readonly #texts = new Map<string, string>();
-  readonly #realPaths = new Map<string, string | undefined>();
   readonly #digests = new Map<string, string>();
+  #entries: ReadonlyMap<string, boolean> = new Map();
 
   /**
    * @param input The directory as the user wrote it.
@@ -124,29 +124,27 @@ export class Tree {
    * renderer must not read it. Without Git the extent of the repository is unknown, so a base or chart may be anywhere.
    */
   resolve(path: string, base: string): string | undefined {
-    const real = this.#realPath(path);
+    const real = this.realPath(path);
     if (real === undefined || /\/\.git(?:\/|$)/.test(real)) return undefined;
     if (isWithin(this.top ?? this.root, real)) return real;
     return this.top === undefined && real === path && (isWithin(base, real) || isDirectory(real)) ? real : undefined;
   }
 
-  /** Like {@link realPath}, but examines each directory once. */
-  #realPath(path: string): string | undefined {
-    return getOrInsert(this.#realPaths, path, () => {
-      const parent =
-        isWithin(this.root, dirname(path)) && path.length < 1024 && path !== "/" && this.#realPath(dirname(path));
-      try {
-        if (parent && !lstatSync(path).isSymbolicLink()) return join(parent, basename(path));
-      } catch {
-        return undefined;
-      }
-      return realPath(path);
-    });
+  /** Like {@link realPath}, but needs no system call for what was listed. */
+  realPath(path: string): string | undefined {
+    return this.#entries.has(path) ? path : realPath(path);
   }
 
-  /** Lists all entries below a directory. */
+  /** Like {@link isDirectory}, but needs no system call for what was listed. */
+  isDirectory(path: string): boolean {
+    return this.#entries.get(path) ?? isDirectory(path);
+  }
+
+  /** Lists all entries below a directory whose path has no links. */
   walk(directory: string): ReturnType<typeof walkDirectory> {
-    return this.once(`walk ${directory}`, () => walkDirectory(directory));
+    const walk = this.once(`walk ${directory}`, () => walkDirectory(directory));
+    if (directory === this.root) this.#entries = walk.entries;
+    return walk;
   }
 
   /** Returns a path as the user would type it. */
@@ -177,9 +175,9 @@ export class Tree {
           ...this.skip(link, "link", [], readlinkSync(link)),
           policy: () => [readlinkSync(link)],
         });
-    const { maxFiles = DEFAULT_MAX_FILES } = this.options;
-    const isTooLarge = files.filter((file) => hasManifestExtension(file) && !this.isToolFile(file)).length > maxFiles;
-    const tooLarge = isTooLarge ? failedManifest(directory, `More than ${maxFiles} files`).problems : [];
+    const isTooLarge =
+      files.filter((file) => hasManifestExtension(file) && !this.isToolFile(file)).length > DEFAULT_MAX_FILES;
+    const tooLarge = isTooLarge ? failedManifest(directory, `More than ${DEFAULT_MAX_FILES} files`).problems : [];
     for (const { source, message } of [...walk.problems, ...tooLarge]) {
       const path = source?.file ?? directory;
       if (this.#isHidden(path)) continue;
@@ -201,8 +199,7 @@ export class Tree {
   /** Returns the text of a file, or "" and the reason why it cannot be read. */
   async read(file: string): Promise<{ readonly text: string; readonly problems: readonly Problem[] }> {
     let text = "";
-    const { maxFileBytes = DEFAULT_MAX_FILE_BYTES } = this.options;
-    const { problems } = await readManifestFile(file, this.name(file), maxFileBytes, (read) => {
+    const { problems } = await readManifestFile(file, this.name(file), DEFAULT_MAX_FILE_BYTES, (read) => {
       text = read;
       return EMPTY_MANIFEST;
     });
@@ -224,10 +221,16 @@ export class Tree {
       // Rendering reports the file.
     }
     if (fd !== undefined) closeSync(fd);
-    this.#digests.set(file, `${this.id(file)} ${hash("sha256", bytes, "base64")}`);
     const text = bytes.length > DEFAULT_MAX_FILE_BYTES ? "" : bytes.toString();
-    if (bytes.length < SMALL_FILE.length) this.#texts.set(file, text);
-    return text;
+    const id = this.id(file);
+    const read = () => ({ text, digest: `${id} ${hash("sha256", bytes, "base64")}` });
+    // The other copy usually has the same text, and comparing is cheaper than hashing. Decoding can lose bytes.
+    const isKept = bytes.length < MAX_KEPT_BYTES && !text.includes("\ufffd");
+    const other = isKept ? this.once(`text ${id}`, read) : undefined;
+    const own = other?.text === text ? other : read();
+    this.#digests.set(file, own.digest);
+    if (isKept) this.#texts.set(file, own.text);
+    return own.text;
   }
 
   /** Returns a string that changes if the name or the content of a file does. */

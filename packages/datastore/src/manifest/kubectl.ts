@@ -13,6 +13,8 @@ export interface DirectoryWalk {
   readonly files: readonly string[];
   /** The symbolic links to directories, which kubectl does not follow. */
   readonly links: readonly string[];
+  /** Whether each entry that is not a link is a directory. */
+  readonly entries: ReadonlyMap<string, boolean>;
   /** One error for each subdirectory that cannot be listed. */
   readonly problems: readonly Problem[];
 }
@@ -26,27 +28,29 @@ export function walkDirectory(root: string): DirectoryWalk {
   const files: string[] = [];
   const links: string[] = [];
   const problems: Problem[] = [];
+  const entries = new Map<string, boolean>();
   // With thousands of directories, asynchronous calls cost several times as much CPU time.
   const walk = (directory: string): void => {
-    let entries;
+    let listed;
     try {
-      entries = readdirSync(directory, { withFileTypes: true });
+      listed = readdirSync(directory, { withFileTypes: true });
     } catch (error) {
       if (directory === root) throw asDatastoreError(root, error);
       return pushAll(problems, failedManifest(directory, `Cannot access the path: ${messageOf(error)}`).problems);
     }
     const prefix = join(directory, "_").slice(0, -1);
-    for (const entry of entries.sort((a, b) => compareCodePoints(a.name, b.name))) {
+    for (const entry of listed.sort((a, b) => compareCodePoints(a.name, b.name))) {
       if (entry.name === ".git") continue;
       const path = prefix + entry.name;
       const target = entry.isSymbolicLink() ? targetOf(path) : entry;
+      if (target === entry) entries.set(path, entry.isDirectory());
       if (entry.isDirectory()) walk(path);
       else if (target?.isDirectory()) links.push(path);
       else if (target === undefined || target.isFile()) files.push(path);
     }
   };
   walk(root);
-  return { files, links, problems };
+  return { files, links, entries, problems };
 }
 
 function targetOf(link: string): Stats | undefined {
