@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
 import { type Comparison, compareStates } from "@bulrush/analysis/diff";
 import { maxOf, pushAll, systemClock } from "@bulrush/base";
 import { listStoredPolicies } from "@bulrush/datastore";
@@ -84,6 +85,10 @@ export const diff: Command = withOutputFormat({
 });
 
 async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[number]): Promise<number> {
+  // Most runs end within two seconds, of which V8's compiler and collector threads would waste a quarter. The loops of
+  // a long comparison are still optimized.
+  setFlagsFromString("--invocation-count-for-turbofan=50000");
+  setFlagsFromString("--no-parallel-scavenge");
   let progress = "Reading the manifests";
   const work = evaluate(args, io, (text) => (progress = text));
   // A CI job has no terminal. Reading a datastore reports its own progress.
