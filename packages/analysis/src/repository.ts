@@ -5,11 +5,13 @@ export { readChange } from "./repository/change.ts";
 export { ignoreRulesOfChange } from "./repository/ignore.ts";
 export { readRepository } from "./repository/read.ts";
 export {
+  keyOf,
   type Repository,
   type RepositoryOptions,
   type RepositoryResource,
   SKIP_REASONS,
   type SkippedInput,
+  writtenName,
 } from "./repository/repository.ts";
 export { asWorkloadProblem, isPodOf, readWorkload } from "./repository/workloads.ts";
 export { buildKustomization, KUSTOMIZATION_NAMES, kustomizationIn } from "./repository/kustomize.ts";

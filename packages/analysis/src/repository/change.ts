@@ -16,7 +16,7 @@ import { haveSameInputs, type Listing, listParts, NO_INPUTS, type Part } from ".
 import { combineInputs, RENDERING, repositoryOf } from "./read.ts";
 import { type Rendered, unrendered } from "./render.ts";
 import { formatNames, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
-import { holdsPolicy } from "./skipped.ts";
+import { holdsPolicy, nameOf, reasonOf } from "./skipped.ts";
 import { isWithin, Tree } from "./tree.ts";
 
 /** The baseline's version of something, and the proposed one. */
@@ -39,14 +39,14 @@ export interface RepositoryChange {
   readonly isEmpty: boolean;
   /** The reasons why the change cannot be evaluated, apart from the skipped inputs in `touched`. */
   readonly incomplete: readonly string[];
+  /** What else the change touches that was not rendered. */
+  readonly notRendered: readonly string[];
   /** The parts that have policies and could not be rendered, and the policies of other projects that were seen. */
   readonly unrendered: readonly string[];
   readonly foreignPolicies: readonly string[];
+  readonly changesPolicy: boolean;
   /** The number of parts that were left out, because they cannot hide a change. */
   readonly left: number;
-  readonly changesPolicy: boolean;
-  /** The files whose policies the change edits, if a render command is used. */
-  readonly editedPolicies: readonly string[];
   /** The states to compare. Empty if no resource differs. See `Deployment` for `isOptional`. */
   readonly deployments: Iterable<{ readonly name: string; readonly isOptional: boolean; read(): Both<Repository> }>;
 }
@@ -65,24 +65,16 @@ interface Pair {
  */
 export async function readChange(paths: Both<readonly string[]>, options: ChangeOptions): Promise<RepositoryChange> {
   const cache = new Map<string, unknown>();
-  const listings: (readonly (Listing | undefined)[])[] = [];
   const count = Math.max(paths[0].length, paths[1].length);
+  const listings: (readonly (Listing | undefined)[])[] = [];
   for (let i = 0; i < count; i++) {
-    const both = paths.map((side) => side[i]);
-    const [before, after] = await pMap(
-      both,
-      async (path = "-") => path !== "-" && (await isDirectory(path)) && Tree.of(path, i, options, cache),
-    );
-    if (before && after && !options.render && !options.needsState && count === 1 && haveSameInputs(before, after))
-      break;
-    listings.push(
-      options.render
-        ? listRuns(
-            both.map((path = "") => new Tree(path, i, options, cache)),
-            options.render,
-          )
-        : await pMap(both, (path) => (path === undefined ? path : listParts(path, i, options, cache))),
-    );
+    const both = [paths[0][i], paths[1][i]];
+    const treeOf = (side: 0 | 1): Tree => Tree.of(both[side] ?? "", i, options, cache);
+    const areDirectories = await pMap(both, async (path = "-") => path !== "-" && isDirectory(path));
+    const mayStop = areDirectories.every(Boolean) && count === 1 && !options.needsState;
+    if (options.render) listings.push(listRuns([treeOf(0), treeOf(1)], options.render));
+    else if (!mayStop || !haveSameInputs(treeOf(0), treeOf(1)))
+      listings.push(await pMap(both, (path) => (path === undefined ? path : listParts(path, i, options, cache))));
   }
   const incomplete: string[] = [];
   const pairs = listings.flatMap(([before, after], input) =>
@@ -148,35 +140,28 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
 
   const units = Array.from(Map.groupBy(pairs, unitOf), ([id, members]): Unit => {
     const { input, part } = members[0] as Pair;
+    const { tree, environment } = part;
     const directory = part.type === "command" ? part.entry : dirname(part.entry);
     const [before, after] = both((side) => resourcesOf(members, side).filter(isKept));
-    const name = part.tree.name(join(directory, part.environment ?? ""));
+    const name = tree.name(join(directory, environment ?? ""));
     const isChanged = members.some((pair) => changed.includes(pair));
-    return {
-      id,
-      name,
-      input,
-      path: part.tree.id(directory).split("/"),
-      environment: part.environment,
-      before,
-      after,
-      isChanged,
-    };
+    return { id, name, input, path: tree.id(directory).split("/"), environment, before, after, isChanged };
   }).filter(({ before, after }) => before.length + after.length > 0);
-  const foreign = repositoryOf([
-    [...results.values()].map(([, it]) => ({
-      foreign: it.foreign?.filter(({ value }) => String(value["kind"]).endsWith("Policy")) ?? [],
-    })),
-  ]);
+  const foreign = [...results.values()].flatMap(([, it]) => it.foreign ?? []).filter((it) => reasonOf(it) === "policy");
+  const changesPolicy = options.differs(...both((side) => resourcesOf(changed, side).filter(isPolicy)));
+  const unshown = changesPolicy ? [] : listings.flatMap(([before]) => before?.editedPolicies ?? []);
   return {
     touched,
     isEmpty: listings.length > 0 && !pairs.some((pair) => mayHaveObjects(pair, results.get(pair))),
     incomplete: [...incomplete.sort(), ...redefinitions(units)],
     unrendered: [...results.keys()].flatMap((pair) => resultOf(pair)[1].skippedPolicies ?? []),
-    editedPolicies: listings.flatMap(([before]) => before?.editedPolicies ?? []),
+    notRendered:
+      unshown.length > 0
+        ? [`the render command's output shows no change to the policies in ${formatNames(unshown)}`]
+        : [],
     left: unchanged.filter((pair) => !results.has(pair)).length,
-    foreignPolicies: foreign.skipped.flatMap(({ id, reason }) => (reason === "policy" ? id : [])),
-    changesPolicy: options.differs(...both((side) => resourcesOf(changed, side).filter(isPolicy))),
+    foreignPolicies: foreign.map(({ value }) => nameOf(value)),
+    changesPolicy,
     deployments: Iterator.from(needsAll ? deploymentsOf(units) : []).map((it) => ({
       name: formatNames(it.changed.map(({ name }) => name)),
       isOptional: it.isOptional,
@@ -254,17 +239,10 @@ function reconcile(
   }
   if (!before.failure || after.built === undefined) return [before, after];
   const { resources = [] } = after;
+  const path = join(part.tree.root, before.skipped?.[0]?.id ?? "");
+  const skipped = unrendered(part.tree, path, part.files, "failed", `in the baseline, ${before.failure}`);
   return [
     { ...before, resources },
-    {
-      ...unrendered(
-        part.tree,
-        join(part.tree.root, before.skipped?.[0]?.id ?? ""),
-        part.files,
-        "failed",
-        `in the baseline, ${before.failure}`,
-      ),
-      resources,
-    },
+    { ...skipped, resources },
   ];
 }

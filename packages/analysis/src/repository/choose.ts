@@ -1,10 +1,10 @@
 /** Chooses one definition of each object that a repository defines several times. */
 import { dirname } from "node:path";
 import { pluralize } from "@bulrush/base";
-import { identityOf, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import { type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { replacedProblem } from "@bulrush/datastore/manifests";
-import { objectName, sameValue, validateResource } from "@bulrush/model";
-import { formatNames, type Repository, type RepositoryResource } from "./repository.ts";
+import { sameValue, validateResource } from "@bulrush/model";
+import { formatNames, keyOf, type Repository, type RepositoryResource, writtenName } from "./repository.ts";
 import { asWorkloadProblem } from "./workloads.ts";
 
 /**
@@ -15,7 +15,7 @@ export function chooseDefinitions(
   inputs: readonly (readonly RepositoryResource[])[],
 ): Pick<Repository, "resources" | "alternatives" | "problems" | "notes"> {
   const definitions = inputs.flatMap((entries, input) => entries.map((entry) => ({ entry, input })));
-  const groups = Map.groupBy(definitions, ({ entry }) => `${entry.workload?.kind} ${identityOf(entry.resource)}`);
+  const groups = Map.groupBy(definitions, ({ entry }) => keyOf(entry));
   const resources: RepositoryResource[] = [];
   const alternatives: RepositoryResource[] = [];
   const problems: Problem[] = [];
@@ -37,10 +37,7 @@ export function chooseDefinitions(
       for (const problem of found) problems.push(workload ? asWorkloadProblem(problem, workload) : problem);
     }
   }
-  const choices = conflicting.map(
-    ({ resource: { kind, metadata }, source, workload }) =>
-      `${objectName({ ...metadata, kind: workload?.kind ?? kind })} from ${source.file}`,
-  );
+  const choices = conflicting.map((entry) => `${writtenName(entry)} from ${entry.source.file}`);
   const note = `Found different definitions of ${pluralize(choices.length, "object")}; using ${formatNames(choices)}. Pass one directory to choose`;
   return { resources, alternatives, problems, notes: choices.length > 0 ? [note] : [] };
 }

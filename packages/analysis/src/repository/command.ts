@@ -46,8 +46,9 @@ export function listRuns(trees: readonly Tree[], { command, each }: RenderComman
         });
         if (result === undefined || "error" in result)
           return unrendered(tree, entry, files, "failed", `The render command failed: ${result?.error ?? "no shell"}`);
-        const options = { namespace: tree.options.namespace, isDiscovered: false };
-        return renderOutput(tree, result.output, tree.name(entry), options, () => tree.name(entry));
+        return renderOutput(tree, result.output, tree.name(entry), { namespace: tree.options.namespace }, () =>
+          tree.name(entry),
+        );
       };
       return {
         type: "command",

@@ -8,9 +8,9 @@
  */
 import { getOrInsert } from "@bulrush/base";
 import { NAMESPACE_LABEL, sameValue } from "@bulrush/model";
-import { isPolicy, keyOf } from "./deployments.ts";
+import { isPolicy } from "./deployments.ts";
 import type { Part } from "./parts.ts";
-import type { RepositoryResource } from "./repository.ts";
+import { keyOf, type RepositoryResource } from "./repository.ts";
 import { holdsPolicy, POLICY_NAME } from "./skipped.ts";
 
 /** The work, in plain files, up to which a change is evaluated with every other part. */
@@ -143,10 +143,9 @@ function mayBeIn(namespaces: ReadonlySet<string | undefined>): (part: Part) => b
 }
 
 /** Returns whether a part is an environment of a chart whose values say nothing about policies. */
-function isLikeDefaults({ tree, files, environment }: Part, words: readonly string[]): boolean {
-  const values = environment && files.find((file) => file.endsWith(`/${environment}`));
-  if (!values) return false;
-  const text = tree.text(values);
+function isLikeDefaults({ tree, valuesFile }: Part, words: readonly string[]): boolean {
+  if (valuesFile === undefined) return false;
+  const text = tree.text(valuesFile);
   return !POLICY_NAME.test(text) && !holdsPolicy(text) && !words.some((word) => word !== "" && text.includes(word));
 }
 

@@ -3,9 +3,8 @@
  * are alternatives. If they were merged, a policy of one could hide a change to the other.
  */
 import { getOrInsert } from "@bulrush/base";
-import { identityOf } from "@bulrush/convert";
 import { policyKeyOf, sameValue } from "@bulrush/model";
-import type { RepositoryResource } from "./repository.ts";
+import { keyOf, type RepositoryResource } from "./repository.ts";
 import { digestOf } from "./tree.ts";
 
 /** What is always deployed together: a build, or the plain files of one directory. */
@@ -34,11 +33,6 @@ export interface Deployment {
 
 export function isPolicy({ resource }: RepositoryResource): boolean {
   return policyKeyOf(resource) !== undefined;
-}
-
-/** Identifies an object. A stand-in differs from a Pod of the same name. */
-export function keyOf({ resource, workload }: RepositoryResource): string {
-  return `${workload?.kind} ${identityOf(resource)}`;
 }
 
 /** Returns the names under which a unit can be excluded: its own, and those of its directories. */

@@ -37,6 +37,8 @@ export interface Part {
   readonly isNamed?: boolean;
   /** The values file of a chart's environment, or "" for the defaults of a chart that has environments. */
   readonly environment?: string | undefined;
+  /** The absolute path of that values file. */
+  readonly valuesFile?: string | undefined;
   readonly render: () => Promise<Rendered>;
 }
 
@@ -152,7 +154,7 @@ function scan(tree: Tree) {
 function listDirectory(tree: Tree): Listing {
   const { files, placements, policies, references, root } = scan(tree);
   const parts = new Map<string, Part>();
-  type Source = Pick<Part, "type" | "entry" | "files" | "environment">;
+  type Source = Pick<Part, "type" | "entry" | "files" | "environment" | "valuesFile">;
   /** Adds a part for each namespace to which the nearest deployers put a source. */
   const add = (
     source: Source,
@@ -218,14 +220,9 @@ function listDirectory(tree: Tree): Listing {
     for (const environment of environments.length > 0 ? ["", ...environments] : [undefined]) {
       const own = new Map([...chart.files].filter(([path]) => path === environment || !environments.includes(path)));
       const render = (options: Placement): Promise<Rendered> =>
-        renderHelm(tree, dirname(entry), { ...chart, files: own }, environment, {
-          namespace: options.namespace,
-          isDiscovered: false,
-        });
-      add({ type: "chart", entry, files: [...own.values()], environment }, render, [
-        ...own.keys(),
-        chart.errors.length,
-      ]);
+        renderHelm(tree, dirname(entry), { ...chart, files: own }, environment, options.namespace);
+      const source = { entry, files: [...own.values()], environment, valuesFile: own.get(environment ?? "") };
+      add({ ...source, type: "chart" }, render, [...own.keys(), chart.errors.length]);
     }
   }
 

@@ -2,7 +2,7 @@ import { availableParallelism } from "node:os";
 import { pluralize } from "@bulrush/base";
 import pMap from "p-map";
 import { chooseDefinitions } from "./choose.ts";
-import { listParts, NO_INPUTS } from "./parts.ts";
+import { listParts, NO_INPUTS, type Part } from "./parts.ts";
 import { type Rendered, unrendered } from "./render.ts";
 import { formatNames, type PolicyInputs, type Repository, type RepositoryOptions } from "./repository.ts";
 import { holdsPolicy, reasonOf, skipNotes, skipObject } from "./skipped.ts";
@@ -20,20 +20,10 @@ export const RENDERING: { readonly concurrency: number } = { concurrency: Math.m
 export async function readRepository(paths: readonly string[], options: RepositoryOptions = {}): Promise<Repository> {
   const cache = new Map<string, unknown>();
   const listings = await pMap(paths, (path, index) => listParts(path, index, options, cache), { concurrency: 1 });
-  const rendered = [];
-  for (const { parts } of listings)
-    rendered.push(
-      await pMap(
-        parts,
-        ({ tree, entry, files, environment, render }) => {
-          const values = environment && files.find((file) => file.endsWith(`/${environment}`));
-          return environment
-            ? { skipped: unrendered(tree, values ?? entry, [values ?? entry], "template").skipped ?? [] }
-            : render();
-        },
-        RENDERING,
-      ),
-    );
+  // The environments of a chart are alternatives, so only its defaults are rendered.
+  const renderPart = async ({ tree, valuesFile, render }: Part): Promise<Rendered> =>
+    valuesFile ? { skipped: unrendered(tree, valuesFile, [valuesFile], "template").skipped ?? [] } : render();
+  const rendered = await pMap(listings, ({ parts }) => pMap(parts, renderPart, RENDERING), { concurrency: 1 });
   const { policyInputs } = options;
   return repositoryOf(
     rendered,

@@ -127,7 +127,7 @@ export function renderOutput(
   tree: Tree,
   output: string,
   built: string,
-  options: ParseOptions,
+  options: Omit<ParseOptions, "isDiscovered">,
   fileOf: (text: string) => string,
 ): Required<Pick<Rendered, "built" | "resources" | "problems" | "foreign" | "skipped">> {
   const documents = output.split(/^---(?=\s|$)/m).map((text, i) => {
@@ -207,13 +207,13 @@ export async function renderHelm(
   directory: string,
   chart: Chart,
   values: string | undefined,
-  options: ParseOptions,
+  namespace: string | undefined,
 ): Promise<Rendered> {
-  const result = await renderChart(tree, chart, options.namespace ?? "default", values);
+  const result = await renderChart(tree, chart, namespace ?? "default", values);
   const path = join(directory, values ?? "");
   if (result === undefined || "error" in result)
     return unrendered(tree, path, [...chart.files.values()], result ? "failed" : "chart", result?.error);
-  const output = renderOutput(tree, result.output, tree.name(path), options, (text) => {
+  const output = renderOutput(tree, result.output, tree.name(path), { namespace }, (text) => {
     const template = (/^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? "").replace(/(?<=^charts\/)[^/]*/, (alias) => {
       const dependency = [chart.fields["dependencies"]].flat().find((it) => stringAt(it, "alias") === alias);
       return stringAt(dependency, "name") ?? alias;

@@ -1,6 +1,6 @@
 import { formatList } from "@bulrush/base";
-import type { ManifestResource, Problem } from "@bulrush/convert";
-import type { JsonObject, StringMap } from "@bulrush/model";
+import { identityOf, type ManifestResource, type Problem } from "@bulrush/convert";
+import { type JsonObject, objectName, type StringMap } from "@bulrush/model";
 import type { LoadOptions } from "@bulrush/datastore/manifests";
 import type { IgnoreChange } from "./ignore.ts";
 
@@ -36,7 +36,7 @@ export interface RepositoryResource extends ManifestResource {
 export interface Repository {
   /** The resources without duplicates. */
   readonly resources: readonly RepositoryResource[];
-  /** The definitions that are not used, because another directory of the same input has a later one, which can be identical. */
+  /** The definitions that a later one in the same input replaces, unless it is identical and in the same directory. */
   readonly alternatives: readonly RepositoryResource[];
   readonly problems: readonly Problem[];
   /** Notes on the inputs that were built, skipped, chosen or assumed, one line per topic. */
@@ -125,6 +125,16 @@ export interface RepositoryOptions extends Pick<LoadOptions, "namespace" | "stdi
   readonly ignore?: readonly IgnoreChange[];
   /** Those of the repository to which this one is applied. */
   readonly policyInputs?: PolicyInputs | undefined;
+}
+
+/** Identifies what a resource defines. A stand-in differs from a Pod of the same name. */
+export function keyOf({ resource, workload }: RepositoryResource): string {
+  return `${workload?.kind} ${identityOf(resource)}`;
+}
+
+/** Formats a resource as `Kind namespace/name`, and a stand-in as its workload. */
+export function writtenName({ resource: { kind, metadata }, workload }: RepositoryResource): string {
+  return objectName({ ...metadata, kind: workload?.kind ?? kind });
 }
 
 /** Formats the distinct names for a note. */

@@ -89,7 +89,7 @@ function groupOf(object: JsonObject): string {
 }
 
 /** Formats an object as `Kind namespace/name`. */
-function nameOf(object: JsonObject): string {
+export function nameOf(object: JsonObject): string {
   const [name = "", namespace] = ["name", "namespace"].map((field) => stringAt(object, "metadata", field));
   return objectName({ kind: String(object["kind"]), name, ...(namespace && { namespace }) });
 }

@@ -254,7 +254,9 @@ test("manifests with a Node that has a pod CIDR do not differ from themselves", 
 test("diff follows a selector although the manifests have the old EndpointSlice", async () => {
   const slice = {
     ...object("discovery.k8s.io/v1", "EndpointSlice", "s", {}, { labels: { "kubernetes.io/service-name": "api" } }),
-    ...{ addressType: "IPv4", endpoints: [{ addresses: ["10.0.0.1"] }], ports: [{ port: 8080 }] },
+    addressType: "IPv4",
+    endpoints: [{ addresses: ["10.0.0.1"] }],
+    ports: [{ port: 8080 }],
   };
   const same = [pod("blue", "10.0.0.1"), pod("green", "10.0.0.2"), allow("green", WEB), slice];
   const [old, next] = [directory([...same, service()]), directory([...same, GREEN])];

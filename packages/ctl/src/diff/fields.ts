@@ -4,7 +4,7 @@
  * The converters define what matters: this file compares their output, not the manifests. Each field of that output
  * that changes makes the comparison incomplete unless it is known to be covered, so a new field or kind fails closed.
  */
-import type { RepositoryResource } from "@bulrush/analysis/repository";
+import { keyOf, type RepositoryResource } from "@bulrush/analysis/repository";
 import { getOrInsert } from "@bulrush/base";
 import { FELIX_TABLE, felixParametersOf, type Setting } from "@bulrush/config";
 import { convertResources, identityOf } from "@bulrush/convert";
@@ -64,8 +64,7 @@ export function isOutsideState({ apiVersion, kind }: Pick<Resource, "apiVersion"
  * discarded definition matters too.
  */
 export function differsInEffect(before: readonly RepositoryResource[], after: readonly RepositoryResource[]): boolean {
-  const idOf = ({ resource, workload }: RepositoryResource): string => `${workload?.kind} ${identityOf(resource)}`;
-  const [old, next] = [Map.groupBy(before, idOf), Map.groupBy(after, idOf)];
+  const [old, next] = [Map.groupBy(before, keyOf), Map.groupBy(after, keyOf)];
   const differs = (a: RepositoryResource, b: RepositoryResource | undefined): boolean =>
     b === undefined ||
     (!sameValue([a.resource, a.workload], [b.resource, b.workload]) && !sameValue(effectOf(a), effectOf(b)));

@@ -4,6 +4,7 @@ import {
   type RepositoryResource,
   SKIP_REASONS,
   type SkippedInput,
+  writtenName,
 } from "@bulrush/analysis/repository";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { policyKeyOf } from "@bulrush/model";
@@ -56,11 +57,8 @@ export function skippedChanges(change: ChangeInputs): { incomplete: string[]; no
   const withPolicy = ({ skipped }: Repository) => skipped.filter((it) => it.policyDigest ?? !it.digest);
   const blocking = changed(change, withPolicy, ({ policyDigest }) => policyDigest);
   const ids = new Set(blocking.map(idOf));
-  const others = changed(
-    change,
-    ({ skipped }) => skipped,
-    ({ digest }) => digest,
-  ).filter((it) => !ids.has(idOf(it)));
+  const all = ({ skipped }: Repository) => skipped;
+  const others = changed(change, all, ({ digest }) => digest).filter((it) => !ids.has(idOf(it)));
   const messagesOf = (inputs: readonly SkippedInput[]): string[] =>
     Array.from(Map.groupBy(inputs, idOf).values(), ([input]) => {
       const { path, editedFiles, object, reason, detail } = input as SkippedInput;
@@ -89,10 +87,6 @@ function subjectOf({ resource: { kind, metadata }, workload }: RepositoryResourc
   return `${workload?.kind ?? kind} ${metadata.namespace} ${workload?.name ?? metadata.name}`;
 }
 
-function describe({ resource, workload }: RepositoryResource): string {
-  return `${workload?.kind ?? resource.kind} ${resource.metadata.name}`;
-}
-
 /** Finds the policies that can hide a change: those that were not built, and those of another deployment. */
 function mergedDeployments(change: ChangeInputs, isIncomplete: boolean): string[] {
   const { baseline, applied } = change;
@@ -118,7 +112,7 @@ function mergedDeployments(change: ChangeInputs, isIncomplete: boolean): string[
     const { resources } = applied.alternatives.includes(unused) ? applied : baseline;
     const later = resources.find((entry) => subjectOf(entry) === subjectOf(unused));
     messages.push(
-      `${describe(unused)} is defined again in ${later?.source.file} after ${unused.source.file}, so several deployments were merged: pass one directory, or use --against and --prune`,
+      `${writtenName(unused)} is defined again in ${later?.source.file} after ${unused.source.file}, so several deployments were merged: pass one directory, or use --against and --prune`,
     );
   }
   return messages;

@@ -58,11 +58,7 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
     const states = await readStates([baseline, applied, removed], live, args, io);
     await report(states);
     const skipped = skippedChanges({ baseline, applied, removed, prune });
-    for (const [option, input] of [
-      ["against", baseline],
-      ["file", applied],
-      ["delete", removed],
-    ] as const) {
+    for (const [option, input] of Object.entries({ against: baseline, file: applied, delete: removed })) {
       // An incomplete result must reach the report, and a repository of HelmReleases is not a mistaken path.
       const isExplained =
         skipped.incomplete.length + states.incomplete.length > 0 ||
@@ -95,14 +91,10 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
   // A directory is empty before its first commit and after its last, but empty standard input is a failed build.
   if (args.all("against").join() === "-") requireContent(baseline, "--against");
   if (args.all("file").join() === "-" || change.isEmpty) requireContent(applied, "-f");
-  if (!change.changesPolicy && change.editedPolicies.length > 0)
-    notRendered.push(
-      `the render command's output shows no change to the policies in ${formatList(change.editedPolicies)}`,
-    );
   const message = `the policies in ${formatList(change.unrendered)} were not rendered, and may hide a change`;
   return {
     incomplete: [...change.incomplete, ...incomplete],
-    notRendered,
+    notRendered: [...notRendered, ...change.notRendered],
     ...(change.unrendered.length > 0 && { unseen: { message, changesPolicy: change.changesPolicy } }),
     unevaluated: change.foreignPolicies,
     deployments: Iterator.from(change.deployments).map((deployment) => ({

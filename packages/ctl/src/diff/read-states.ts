@@ -1,6 +1,12 @@
-import { assumeCluster, planAddresses, type Repository, withUpdatedBackends } from "@bulrush/analysis/repository";
+import {
+  assumeCluster,
+  planAddresses,
+  type Repository,
+  withUpdatedBackends,
+  writtenName,
+} from "@bulrush/analysis/repository";
 import type { Problem } from "@bulrush/convert";
-import { objectName, type Policy, rollbackOf, sameValue } from "@bulrush/model";
+import { type Policy, rollbackOf, sameValue } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
@@ -37,8 +43,7 @@ export async function readStates(
   const removed = change(inputs[2]);
 
   const missing = missingFrom(before.updates, removed.resources).map(
-    ({ resource: { kind, metadata }, workload }) =>
-      `Cannot delete ${objectName({ ...metadata, kind: workload?.kind ?? kind })}: the baseline does not have it`,
+    (entry) => `Cannot delete ${writtenName(entry)}: the baseline does not have it`,
   );
   const notes = [...against.notes, ...applied.notes, ...inputs[2].notes, ...missing];
   const problems = [...against.problems, ...applied.problems, ...removed.problems];

@@ -173,7 +173,7 @@ for (const [title, before, after, reason] of [
     "a policy in a Kustomize directory that is not built",
     {},
     { "k/kustomization.yaml": "resources: [p.json]", "k/p.json": OPEN },
-    /change in \S+k /,
+    /change in \S+k\/kustomization\.yaml, \S+k\/p\.json /,
   ],
 ] as const) {
   test(`diff is incomplete if the change is ${title}`, async () => {
