@@ -11,7 +11,7 @@ import {
   type SkippedInput,
   type SkipReason,
 } from "./repository.ts";
-import { digestOf } from "./tree.ts";
+import { digestOf, documentsOf } from "./tree.ts";
 
 /** The kinds that create no pod and change no label, address or policy, by API group. "*" stands for every kind. */
 const HARMLESS_KINDS: ReadonlyMap<string, string> = new Map(
@@ -67,8 +67,13 @@ export function holdsPolicy(text: string): boolean {
 /** Returns the parts of Helm values, patches or a custom resource that define or configure a policy. */
 export function policyValues(value: unknown, inputs: PolicyInputs): readonly unknown[] {
   if (Array.isArray(value)) return value.flatMap((item) => policyValues(item, inputs));
-  // Values and manifests are often embedded as text.
-  if (typeof value === "string") return holdsPolicy(value) || /network.?polic\w*["']?:\s/i.test(value) ? [value] : [];
+  // Values and manifests are often embedded as text. In values, only the settings of policies count.
+  if (typeof value === "string") {
+    if (holdsPolicy(value)) return [value];
+    if (!/network.?polic\w*["']?:\s/i.test(value)) return [];
+    const documents = documentsOf(value);
+    return documents.length > 0 ? policyValues(documents, inputs) : [value];
+  }
   if (!isObject(value)) return [];
   const parameter = "value" in value ? (stringAt(value, "name") ?? "") : "";
   const kind = stringAt(value, "target", "kind") ?? stringAt(value, "kind") ?? "";

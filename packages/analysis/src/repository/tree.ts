@@ -241,11 +241,7 @@ export class Tree {
 
   /** Parses YAML. Returns no document if one is malformed. */
   documents(text: string): readonly JsonObject[] {
-    return this.once(`yaml ${hash("sha256", text)}`, () => {
-      const documents = readYamlDocuments(text);
-      const isValid = documents.every((it) => "value" in it && plainDataIssue(it.value, 100) === undefined);
-      return documents.map((it) => objectAt(it, "value")).filter((it) => isValid && Object.keys(it).length > 0);
-    });
+    return this.once(`yaml ${hash("sha256", text)}`, () => documentsOf(text));
   }
 
   /** Describes a skipped file or directory, which changes if `extra` or one of `files` does. */
@@ -257,4 +253,11 @@ export class Tree {
     );
     return { id: this.id(path), path: this.name(path), reason, digest };
   }
+}
+
+/** Returns the documents of a YAML text that are objects, or none if any document is malformed. */
+export function documentsOf(text: string): readonly JsonObject[] {
+  const documents = readYamlDocuments(text);
+  const isValid = documents.every((it) => "value" in it && plainDataIssue(it.value, 100) === undefined);
+  return documents.map((it) => objectAt(it, "value")).filter((it) => isValid && Object.keys(it).length > 0);
 }

@@ -121,6 +121,18 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
     2,
   ],
   [
+    "another setting in embedded values that configure a policy",
+    { "r.yaml": VALUES_FROM, "c.yaml": configMap("values", { v: "{networkPolicy: {enabled: true}, tag: 1}" }) },
+    { "c.yaml": configMap("values", { v: "{networkPolicy: {enabled: true}, tag: 2}" }) },
+    0,
+  ],
+  [
+    "the policy in embedded values",
+    { "r.yaml": VALUES_FROM, "c.yaml": configMap("values", { v: "{networkPolicy: {enabled: true}, tag: 1}" }) },
+    { "c.yaml": configMap("values", { v: "{networkPolicy: {enabled: false}, tag: 1}" }) },
+    2,
+  ],
+  [
     "the ConfigMap of a HelmRelease",
     { "r.yaml": VALUES_FROM, "c.yaml": configMap("values", { a: "1" }) },
     { "c.yaml": configMap("values", { a: "2" }) },
