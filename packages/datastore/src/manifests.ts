@@ -5,7 +5,6 @@ export {
   mayDefineObjects,
   walkDirectory,
 } from "./manifest/kubectl.ts";
-export { FILE_CONCURRENCY } from "./manifest/list-files.ts";
 export {
   isDirectory,
   loadAppliedManifests,
