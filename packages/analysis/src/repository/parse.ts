@@ -25,6 +25,8 @@ export interface ParseOptions {
   readonly variables?: JsonObject;
   /** Whether the text was found in a directory, and may therefore be something other than a manifest. */
   readonly isDiscovered: boolean;
+  /** Whether a renderer printed the text. Many charts repeat a label, which Helm accepts. */
+  readonly isRendered?: boolean;
 }
 
 export interface ParsedFile extends ParsedManifest {
@@ -65,7 +67,8 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
     foreign.push({ value: { ...object.value, ...placed }, file, ...(result && { reason: result }) });
     return EMPTY_MANIFEST;
   };
-  const { resources, problems } = parseManifest(substitute(text, options.variables), file, read, kubectlItemsOf);
+  const source = substitute(text, options.variables);
+  const { resources, problems } = parseManifest(source, file, read, kubectlItemsOf, options.isRendered);
   const isMalformed = problems.length > 0 && problems.every(({ path }) => path === undefined);
   if (isMalformed && options.isDiscovered && resources.length === 0 && !mayBeRelevant(text))
     return { ...EMPTY_MANIFEST, foreign, isUnreadable: mayDefineObjects(text) };

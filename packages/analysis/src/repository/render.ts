@@ -131,7 +131,7 @@ export function renderOutput(
   fileOf: (text: string) => string,
 ): Required<Pick<Rendered, "built" | "resources" | "problems" | "foreign" | "skipped">> {
   const documents = output.split(/^---(?=\s|$)/m).map((text, i) => {
-    const parse = { ...options, isDiscovered: false };
+    const parse = { ...options, isDiscovered: false, isRendered: true };
     const parsed = tree.once(digestOf(parse, text), () => renderText(text, "", "", parse));
     const file = fileOf(text);
     const relocate = <T extends object>(item: T): T => ({ ...item, source: { file, document: i + 1, line: 0 } });

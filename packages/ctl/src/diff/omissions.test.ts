@@ -359,6 +359,17 @@ test("a render command runs without the job's variables, and one failed run hide
   assert.equal((await diff(after, after, "--render", "exit 1", "--strict")).code, 0);
 });
 
+test("the last of two equal keys in rendered output counts, as for Helm", async () => {
+  const ports = (...values: number[]): string =>
+    `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p}, spec: {podSelector: {}, ingress: [{ports: [{${values.map((it) => `port: ${it}`).join(", ")}}]}]}}`;
+  const [before, after] = [write({ out: ports(80) }), write({ out: ports(80, 81) })];
+  const argv = ["diff", "--against", before, "--prune", "-f", after, "--render", "cat out"];
+  const { code, out } = await runCli(argv, "", { PATH: "/usr/bin:/bin" });
+  assert.match(out, /TCP 81/);
+  assert.doesNotMatch(out, /incomplete/);
+  assert.equal(code, 1);
+});
+
 test("diff --delete names the resources that the baseline does not have", async () => {
   const { err } = await run(
     "diff",

@@ -58,16 +58,18 @@ export interface ManifestObject {
  * @param file The file name to use in source positions.
  * @param read Turns each object into resources and problems.
  * @param listItems Returns the items of a list, given whether the value is itself an item.
+ * @param lastKeyWins See {@link readYamlDocuments}.
  */
 export function parseManifest(
   text: string,
   file: string,
   read: (object: ManifestObject) => ParsedManifest = readObject,
   listItems: ListItems = itemsOf,
+  lastKeyWins = false,
 ): ParsedManifest {
   const resources: ManifestResource[] = [];
   const problems: Problem[] = [];
-  for (const [i, document] of readYamlDocuments(text).entries()) {
+  for (const [i, document] of readYamlDocuments(text, lastKeyWins).entries()) {
     const positionAt = (line: number): SourcePosition => ({ file, document: i + 1, line });
     if ("problem" in document) {
       const message = `Cannot read this document: ${document.problem}`;

@@ -24,7 +24,7 @@ const MAX_EXPANDED_SIZE = 16 * 1024 * 1024;
  *   length.
  * @throws YAMLParseError for a syntax error, an invalid or duplicate key, or an unknown or excessive alias.
  */
-export function documentValue(document: Document, fileLength: number): unknown {
+export function documentValue(document: Document, fileLength: number, lastKeyWins: boolean): unknown {
   const [syntaxError] = document.errors;
   if (syntaxError !== undefined) throw syntaxError;
   const [start = 0, end = 0] = document.range ?? [];
@@ -57,7 +57,7 @@ export function documentValue(document: Document, fileLength: number): unknown {
         );
       }
       const name = keyName(nodeValue(key)) ?? fail(key, "Map keys must be strings, numbers or booleans");
-      if (names.has(name)) fail(key, "Map keys must be unique");
+      if (names.has(name) && !lastKeyWins) fail(key, "Map keys must be unique");
       names.add(name);
       return [[name, nodeValue(value)]];
     });

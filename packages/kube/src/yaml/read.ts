@@ -15,14 +15,18 @@ export type YamlDocument =
     }
   | { readonly problem: string; readonly line: number };
 
-/** Reads YAML or JSON as kubectl does. An invalid document does not affect the others. Never throws. */
-export function readYamlDocuments(text: string): readonly YamlDocument[] {
+/**
+ * Reads YAML or JSON as kubectl does. An invalid document does not affect the others. Never throws.
+ *
+ * @param lastKeyWins Accepts a repeated key, as Helm does when it installs what a chart renders.
+ */
+export function readYamlDocuments(text: string, lastKeyWins = false): readonly YamlDocument[] {
   const source = text.replace(/^\uFEFF/, "");
   try {
     if (/^\s*[{[]/.test(source)) return [{ value: JSON.parse(source), lineOf: () => 1 }];
     return readSimpleYaml(source);
   } catch {
-    return readFullYaml(source);
+    return readFullYaml(source, lastKeyWins);
   }
 }
 
@@ -63,7 +67,7 @@ function readSimpleYaml(source: string): YamlDocument[] {
   }));
 }
 
-function readFullYaml(source: string): YamlDocument[] {
+function readFullYaml(source: string, lastKeyWins: boolean): YamlDocument[] {
   const lineAt = lineIndex(source);
   const invalid = (error: unknown): YamlDocument => ({
     problem: messageOf(error),
@@ -72,7 +76,8 @@ function readFullYaml(source: string): YamlDocument[] {
   try {
     return parseAllDocuments(source, YAML_OPTIONS).map((document) => {
       try {
-        return { value: documentValue(document, source.length), lineOf: (path) => lineAt(offsetOf(document, path)) };
+        const value = documentValue(document, source.length, lastKeyWins);
+        return { value, lineOf: (path) => lineAt(offsetOf(document, path)) };
       } catch (error) {
         return invalid(error);
       }
