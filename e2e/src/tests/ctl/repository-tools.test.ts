@@ -25,6 +25,14 @@ function withOverlays(overlays: Readonly<Record<string, string>>): string {
   return root;
 }
 
+function writeFiles(root: string, files: Readonly<Record<string, string>>): string {
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, name)), { recursive: true });
+    writeFileSync(join(root, name), text);
+  }
+  return root;
+}
+
 describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
   const env = { PATH: "" };
   before(async () => {
@@ -139,18 +147,81 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     ["a chart breaks", "chart/templates/p.yaml", "{{ end }}", "", 2, /^no flow.*\n.*no longer renders/],
   ] as const)
     test(`diff exits with ${code} if ${title}`, async () => {
-      const [before = "", after = ""] = [FILES, { ...FILES, [path]: FILES[path].replace(from, to) }].map((files) => {
-        const root = withOverlays({});
-        for (const [name, text] of Object.entries(files)) {
-          mkdirSync(dirname(join(root, name)), { recursive: true });
-          writeFileSync(join(root, name), text);
-        }
-        return root;
-      });
+      const [before = "", after = ""] = [FILES, { ...FILES, [path]: FILES[path].replace(from, to) }].map((files) =>
+        writeFiles(withOverlays({}), files),
+      );
       const result = await runCli(["diff", "--against", before, "--prune", "-f", after], "", env);
       assert.match(result.out, output, result.out + result.err);
       assert.equal(result.out.includes("incomplete"), code === 2, result.out);
       assert.equal(result.code, code);
+    });
+
+  const named = (name: string, port: string): string =>
+    POLICY.replace("name: p", `name: ${name}`).replace("PORT", port);
+  const when = (condition: string, text: string): string => `{{ if ${condition} }}\n---\n${text}\n{{ end }}\n`;
+  const pod = (labels: string): string =>
+    `{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {${labels}}}, spec: {containers: [{name: c, image: i}]}}`;
+  const admit = (key: string): string =>
+    POLICY.replace("ports: [{port: PORT}]", `from: [{podSelector: {matchLabels: { ${key}: x}}}]`);
+  const [VALUES, TEMPLATE] = ["c/values.yaml", "c/templates/p.yaml"];
+  const CHART = {
+    "c/Chart.yaml": "{apiVersion: v2, name: c, version: 1.0.0}",
+    [VALUES]: "{lock: false, port: 80, tag: a}",
+    "pod.yaml": pod(""),
+  };
+  const OFF = { [TEMPLATE]: when(".Values.lock", named("p", "{{ .Values.port }} ")) };
+  const LARGE = Object.fromEntries(
+    Array.from({ length: 41 }, (_, i) => [`k${i}/kustomization.yaml`, `{resources: [], namespace: k${i}}`]),
+  );
+  const HELPER = "c/templates/_p.tpl";
+  const helper = (port: string): string => `{{ define "p" }}${named("p", port)} {{ end }}`;
+  const both = (port: string): string => `${named("q", "80")}\n${when(".Values.lock", named("p", port))}`;
+  const hook = (hooks: string): string => named(`p, annotations: {helm.sh/hook: "${hooks}"} `, "80");
+  const upgrade = (kind: string): string => when(".Release.IsUpgrade", `kind: {{ ${kind} }}`);
+  for (const [title, files, change, code, output] of [
+    ["a value of a disabled policy", OFF, { [VALUES]: "{lock: false, port: 22, tag: a}" }, 2, /p\.yaml/],
+    [
+      "an image beside a disabled policy",
+      OFF,
+      { [VALUES]: "{lock: false, port: 80, tag: b}" },
+      0,
+      /^(?![^]*not rendered)/,
+    ],
+    ["a new environment beside a disabled policy", OFF, { "c/values-dev.yaml": "lock: false" }, 0, /./],
+    ["a label beside a disabled policy", OFF, { "pod.yaml": pod("a: x") }, 0, /not rendered.*p\.yaml/],
+    [
+      "a disabled helper",
+      { [HELPER]: helper("80"), [TEMPLATE]: when(".Values.lock", '{{ include "p" . }}') },
+      { [HELPER]: helper("22") },
+      2,
+      /_p\.tpl/,
+    ],
+    ["a disabled policy beside an enabled one", { [TEMPLATE]: both("80") }, { [TEMPLATE]: both("22") }, 2, /p\.yaml/],
+    ["a policy that is also a test hook", {}, { [TEMPLATE]: hook("test,post-upgrade") }, 1, /allow -> deny/],
+    ["a policy for upgrades", {}, { [TEMPLATE]: upgrade('"NetworkPolicy"') }, 2, /p\.yaml/],
+    ["an unknown kind for upgrades", {}, { [TEMPLATE]: upgrade(".Values.kind") }, 0, /not rendered.*p\.yaml/],
+    [
+      "a label with a computed key in a large repository",
+      { ...LARGE, [TEMPLATE]: admit("{{ .Release.Name }}-client") },
+      { "pod.yaml": pod("c-client: x") },
+      1,
+      /deny -> allow/,
+    ],
+    [
+      "a label that one environment admits in a large repository",
+      { ...LARGE, [TEMPLATE]: when(".Values.lock", admit("role")), "c/values-prod.yaml": "lock: true" },
+      { "pod.yaml": pod("role: x") },
+      1,
+      /deny -> allow/,
+    ],
+  ] as const)
+    test(`diff of a chart exits with ${code} for ${title}`, async () => {
+      const [before = "", after = ""] = [files, { ...files, ...change }].map((own) =>
+        writeFiles(tempDirectory(), { ...CHART, ...own }),
+      );
+      const result = await runCli(["diff", "--against", before, "--prune", "-f", after], "", env);
+      assert.match(result.out, output, result.out + result.err);
+      assert.equal(result.code, code, result.out + result.err);
     });
 
   test("a failed build is an error with its reason", async () => {

@@ -4,7 +4,6 @@
  *     list the parts of both → render those that a changed file reaches → does a resource differ?
  *                                        no: done ─┘   yes: render the others once, and choose the deployments
  */
-import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { compareCodePoints } from "@bulrush/base";
 import { isDirectory } from "@bulrush/datastore/manifests";
@@ -29,6 +28,8 @@ export interface ChangeOptions extends RepositoryOptions {
   differs(...versions: Both<readonly RepositoryResource[]>): boolean;
   /** Whether to return a deployment even if nothing differs. */
   readonly needsState: boolean;
+  /** Whether to render every part if a resource differs, however large the repository is. */
+  readonly isExhaustive: boolean;
   onProgress(done: number, total: number): void;
 }
 
@@ -45,7 +46,7 @@ export interface RepositoryChange {
   readonly unrendered: readonly string[];
   readonly foreignPolicies: readonly string[];
   readonly changesPolicy: boolean;
-  /** The number of parts that were left out, because they cannot hide a change. */
+  /** The number of parts that were left out, because a search of their text found nothing that the change affects. */
   readonly left: number;
   /** The states to compare. Empty if no resource differs. See `Deployment` for `isOptional`. */
   readonly deployments: Iterable<{ readonly name: string; readonly isOptional: boolean; read(): Both<Repository> }>;
@@ -103,13 +104,30 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   const reached = pairs.filter((pair) => !isSame(pair));
   await render(reached);
   const inputs = combineInputs(listings.map((sides) => sides.map((it) => it?.inputs ?? NO_INPUTS)));
+  /** Returns whether no part that has been rendered so far yields all of a template. */
+  const isDisabled = (id: string, side: 0 | 1): boolean =>
+    [...results].every(
+      ([{ parts }, { [side]: it }]) =>
+        it.built === undefined ||
+        it.skipped?.some((skip) => skip.id === id) ||
+        !parts[side]?.files.some((file) => parts[side]?.tree.id(file) === id),
+    );
   const touchedPart = (pair: Pair, side: 0 | 1) => {
     const rendered = resultOf(pair)[side];
     const [old, next] = both((it) => listings[pair.input]?.[it]?.parts[0]?.tree);
     const isEdited = (id: string): boolean =>
       !old || !next || old.digest(join(old.root, id)) !== next.digest(join(next.root, id));
-    // Enabling or disabling a policy is evaluated. Editing or deleting a template that stays disabled is not.
-    const counts = (id: string): boolean => (side === 0 ? !next || !existsSync(join(next.root, id)) : isEdited(id));
+    const outputOf = (id: string, at: 0 | 1) => {
+      const tree = at === 0 ? old : next;
+      return resourcesOf(reached, at).filter(
+        (it) => isPolicy(it) && it.source.file === tree?.name(join(tree.root, id)),
+      );
+    };
+    // A change that shows in a template's policies is evaluated. So is a new environment that leaves them disabled.
+    const counts = (id: string): boolean =>
+      pair.parts.every(Boolean)
+        ? isDisabled(id, side) && !options.differs(outputOf(id, 0), outputOf(id, 1))
+        : isDisabled(id, side) && isEdited(id) && outputOf(id, side).length === 0;
     const skipped = rendered.skipped?.filter(({ reason, id }) => reason !== "disabled" || counts(id)) ?? [];
     const ids = pair.parts.flatMap((part) => part?.files.map((file) => part.tree.id(file)) ?? []);
     const { tree } = pair.parts[side] ?? pair.part;
@@ -134,7 +152,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   const changes = changed.map((pair) => both((side) => resourcesOf([pair], side)));
   // With several inputs, an object that is added to one can modify that of another.
   const isKept =
-    options.needsState || count > 1
+    options.needsState || options.isExhaustive || count > 1
       ? await renderParts(others).then(() => () => true)
       : await renderContext(others, changes, (...versions) => options.differs(...versions), renderParts);
 
@@ -150,15 +168,19 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   const foreign = [...results.values()].flatMap(([, it]) => it.foreign ?? []).filter((it) => reasonOf(it) === "policy");
   const changesPolicy = options.differs(...both((side) => resourcesOf(changed, side).filter(isPolicy)));
   const unshown = changesPolicy ? [] : listings.flatMap(([before]) => before?.editedPolicies ?? []);
+  const disabled = (changed.length > 0 ? [...results.values()] : [])
+    .flatMap(([, it]) => it.skipped ?? [])
+    .filter(({ reason, id }) => reason === "disabled" && isDisabled(id, 0) && isDisabled(id, 1));
+  const notRendered = [
+    ["the render command's output shows no change to the policies in", unshown],
+    ["the change may affect policies or rules that no values file enables, in", disabled.map(({ path }) => path)],
+  ] as const;
   return {
     touched,
     isEmpty: listings.length > 0 && !pairs.some((pair) => mayHaveObjects(pair, results.get(pair))),
     incomplete: [...incomplete.sort(), ...redefinitions(units)],
     unrendered: [...results.keys()].flatMap((pair) => resultOf(pair)[1].skippedPolicies ?? []),
-    notRendered:
-      unshown.length > 0
-        ? [`the render command's output shows no change to the policies in ${formatNames(unshown)}`]
-        : [],
+    notRendered: notRendered.flatMap(([text, names]) => (names.length > 0 ? `${text} ${formatNames(names)}` : [])),
     left: unchanged.filter((pair) => !results.has(pair)).length,
     foreignPolicies: foreign.map(({ value }) => nameOf(value)),
     changesPolicy,

@@ -3,15 +3,17 @@
  *
  * A large repository is reduced to some of its namespaces: those of the change, and those with a policy that can select
  * what it edits. Any other is left out as a whole, so its pods count as peers outside the input that admit everything.
- * That can add a connection to the report, but cannot hide one. Half of a namespace's policies could, and so could a
+ * That can add a connection to the report, whereas half of a namespace's policies could hide one, and so could a
  * cluster-wide policy without the namespaced policies that override it.
+ *
+ * The parts are chosen by searching their unrendered text, so one that computes its namespace or kind can be missed.
  */
 import { getOrInsert } from "@bulrush/base";
 import { NAMESPACE_LABEL, sameValue } from "@bulrush/model";
 import { isPolicy } from "./deployments.ts";
 import type { Part } from "./parts.ts";
 import { keyOf, type RepositoryResource } from "./repository.ts";
-import { holdsPolicy, POLICY_NAME } from "./skipped.ts";
+import { holdsPolicy, POLICY_NAME, policyDocuments, valuesReadBy } from "./skipped.ts";
 
 /** The work, in plain files, up to which a change is evaluated with every other part. */
 const MAX_CONTEXT_FILES = 2_000;
@@ -20,6 +22,8 @@ const CLUSTER_WIDE =
   /(?:Global|Admin|Cluster)Network(?:Policy|Set)|\b(?:Tier|IPPool|HostEndpoint|FelixConfiguration)\b/;
 /** Matches a policy that may apply to peers in another namespace. */
 const REACHES_OUT = /namespaceSelector|ipBlock|projectcalico/;
+/** Matches a label key that a template computes, such as `{{ .Release.Name }}-client`. It can be any word. */
+const COMPUTED_KEY = /\}\}[\w./"'-]*:\s|\bkey: *[\w./"'-]*\{\{/;
 /** Matches the labels that have an effect without a selector. */
 const BUILT_IN_LABEL = /^(?:k8s-app$|service\.kubernetes\.io\/)|projectcalico/;
 
@@ -51,7 +55,7 @@ export async function renderContext(
     (it) => it.isModified || (!/^(?:Namespace|ServiceAccount)$/.test(it.kind) && !growing.has(it.namespace)),
   );
   const words = [...new Set(edits.flatMap((it) => it.words))];
-  const hasWord = (text: string): boolean => words.some((word) => text.includes(word));
+  const hasWord = (text: string): boolean => words.some((word) => text.includes(word) || COMPUTED_KEY.test(text));
   const selects = (text: string): boolean => REACHES_OUT.test(text) && hasWord(text);
   const [hasPolicy, isClusterWide] = [searchFor(mayHavePolicy), searchFor((text) => CLUSTER_WIDE.test(text))];
   const [isNear, isNeighbor] = [mayBeIn(namespaces), mayBeIn(new Set(populated.map((it) => it.namespace)))];
@@ -142,10 +146,18 @@ function mayBeIn(namespaces: ReadonlySet<string | undefined>): (part: Part) => b
   return (part) => namespaces.has(part.namespace ?? "default") || namesOne(part);
 }
 
-/** Returns whether a part is an environment of a chart whose values say nothing about policies. */
-function isLikeDefaults({ tree, valuesFile }: Part, words: readonly string[]): boolean {
+/** Returns whether a part is an environment of a chart that sets no value on which a policy depends. */
+function isLikeDefaults({ tree, entry, files, valuesFile }: Part, words: readonly string[]): boolean {
   if (valuesFile === undefined) return false;
   const text = tree.text(valuesFile);
+  const paths = tree.once(`policy values ${entry}`, () => {
+    const texts = files.map((file) => tree.text(file));
+    // A policy can be in a helper that a template includes on a condition, or in a dependency that has one.
+    const includers = texts.filter((it) => !/\bkind:|\bdefine /.test(it));
+    const conditions = tree.text(entry).match(/(?<=\bcondition: +["']?)[\w.-]+/g) ?? [];
+    return [...valuesReadBy([...texts.flatMap(policyDocuments), ...includers]), ...conditions];
+  });
+  if (paths.some((path) => path.split(".").every((key) => text.includes(key)))) return false;
   return !POLICY_NAME.test(text) && !holdsPolicy(text) && !words.some((word) => word !== "" && text.includes(word));
 }
 
@@ -167,7 +179,10 @@ function selectorText({ tree, files, type }: Part): string {
     for (const other of isComputed ? templates : helpers)
       if (isComputed || text.includes(other.split(/[\s}]/, 1).join())) used.add(other);
   }
-  // An archived chart can have any policy, but gets its selectors from the values.
+  // An archived chart can have any policy, with any key.
   const others = files.filter((file) => !isTemplate(file));
-  return [...used, ...others.map((file) => (file.endsWith(".tgz") ? "namespaceSelector" : tree.text(file)))].join("\n");
+  return [
+    ...used,
+    ...others.map((file) => (file.endsWith(".tgz") ? "namespaceSelector {{ key }}: " : tree.text(file))),
+  ].join("\n");
 }

@@ -83,7 +83,7 @@ export async function renderChart(
   if (error !== undefined) return { error };
   const release = stringAt(fields, "name")?.match(/^[a-z0-9][a-z0-9-]{0,52}$/)?.[0] ?? "release";
   // A schema can refer to any file or URL.
-  const flags = ["--include-crds", "--skip-tests", "--skip-schema-validation", ...CAPABILITIES];
+  const flags = ["--include-crds", "--skip-schema-validation", ...CAPABILITIES];
   const argv = [
     "helm",
     "template",
@@ -113,6 +113,24 @@ export async function renderChart(
   return retried && "output" in retried
     ? { ...retried, missing: result.error }
     : { error: `Helm failed: ${result.error}` };
+}
+
+/** Returns whether only `helm test` creates a document. Helm's `--skip-tests` also drops one that has other hooks. */
+export function isTest(tree: Tree, text: string): boolean {
+  const [object] = text.includes("helm.sh/hook") ? tree.documents(text) : [];
+  return /^test(?:-success|-failure)?$/.test(stringAt(object, "metadata", "annotations", "helm.sh/hook") ?? "");
+}
+
+/** Returns whether all of the literal text of a template is in an output, in order. If not, a condition left some out. */
+export function isRenderedInFull(template: string, output: string): boolean {
+  const compact = (text: string): string => text.replace(/^ *#.*|^---|\s/gm, "");
+  const rest = compact(output);
+  let position = 0;
+  return template.split(/\{\{[^]*?(?:\}\}|$)/).every((literal) => {
+    const found = rest.indexOf(compact(literal), position);
+    position = found + compact(literal).length;
+    return found >= 0;
+  });
 }
 
 /** Makes two renders of a template agree on the names and labels that it generates. */

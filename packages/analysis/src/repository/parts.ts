@@ -13,9 +13,17 @@ import { type JsonObject, sameValue } from "@bulrush/model";
 import { deployersIn, expand, findRoot, type Placement, placementsOf } from "./deployers.ts";
 import { ENVIRONMENT_FILE, readChart } from "./helm.ts";
 import { isKustomization, type Layer, layersOf } from "./kustomize.ts";
-import { type Rendered, renderFile, renderHelm, renderKustomization, renderText, TEMPLATE_NAME } from "./render.ts";
+import {
+  possibleValues,
+  type Rendered,
+  renderFile,
+  renderHelm,
+  renderKustomization,
+  renderText,
+  TEMPLATE_NAME,
+} from "./render.ts";
 import type { PolicyInputs, RepositoryOptions } from "./repository.ts";
-import { holdsPolicy } from "./skipped.ts";
+import { holdsPolicy, policyDocuments, valuesReadBy } from "./skipped.ts";
 import { isWithin, nearest, Tree } from "./tree.ts";
 
 /** A plain file, a kustomization, a chart with the values of one environment, or one run of a render command. */
@@ -135,9 +143,16 @@ function scan(tree: Tree) {
         isPolicy: holdsPolicy(text),
         deployers: deployersIn(tree, text),
         references: text.match(/\b(?:valuesFrom|substituteFrom)\b[^]{0,400}/g)?.join() ?? "",
+        valuesFiles:
+          text
+            .match(/\bvalues?Files\b[^]{0,400}/g)
+            ?.join()
+            .match(/[\w-]+\.ya?ml/g)
+            ?.map((it) => `/${it},`)
+            .join("") ?? "",
       }));
       if (found.isPolicy) policies.set(file, text);
-      references += found.references;
+      references += found.references + found.valuesFiles;
       pushAll(deployers, found.deployers);
     }
     const top = (root ??= findRoot(tree, deployers));
@@ -239,22 +254,25 @@ function listDirectory(tree: Tree): Listing {
       chart !== undefined &&
       policies.has(entry) &&
       !/^(?:templates|charts|crds|ci|tests)\/|values/.test(relative(chart, entry));
-    if (inChart.has(entry) && !isStray) continue;
+    if (inChart.has(entry) && !isStray) {
+      const path = relative(chart ?? entry, entry);
+      if (!/^(?:templates|charts|crds|ci|tests)\/|^(?:Chart|values)\./.test(path) && !ENVIRONMENT_FILE.test(path))
+        add({ type: "unused", entry, files: [entry] }, () => Promise.resolve(possibleValues(tree, entry)));
+      continue;
+    }
     const isDeployed = hasManifestExtension(entry) && !directories.has(owner) && (chart === undefined || isStray);
     add({ type: isDeployed ? "file" : "unused", entry, files: [entry] }, (options) =>
       renderFile(tree, entry, options, isDeployed),
     );
   }
 
-  const matches = (texts: readonly string[], pattern: RegExp): Set<string> =>
-    new Set(texts.flatMap((text) => Array.from(text.matchAll(pattern), ([, name = ""]) => name)));
-  const documents = [...policies.values()].flatMap((text) => text.split(/^---/m).filter(holdsPolicy));
+  const documents = [...policies.values()].flatMap(policyDocuments);
   const withPolicies = [...parts.values()].filter(
     (part) => part.type !== "unused" && part.files.some((file) => policies.has(file)),
   );
   const inputs: PolicyInputs = {
-    values: [...matches(documents, /\.Values\.([\w.]*\w)/g)],
-    variables: matches(documents, /\$\{(\w+)/g),
+    values: valuesReadBy(documents),
+    variables: new Set(documents.join().match(/(?<=\$\{)\w+/g)),
     references,
     hasPolicies: (path) => expand(root, path).some((it) => withPolicies.some(({ entry }) => isWithin(it, entry))),
   };

@@ -1,11 +1,12 @@
 import { availableParallelism } from "node:os";
+import { basename } from "node:path";
 import { pluralize } from "@bulrush/base";
 import pMap from "p-map";
 import { chooseDefinitions } from "./choose.ts";
 import { listParts, NO_INPUTS, type Part } from "./parts.ts";
 import { type Rendered, unrendered } from "./render.ts";
-import { formatNames, type PolicyInputs, type Repository, type RepositoryOptions } from "./repository.ts";
-import { holdsPolicy, reasonOf, skipNotes, skipObject } from "./skipped.ts";
+import { formatNames, type PolicyInputs, type Repository, type RepositoryOptions, type Skip } from "./repository.ts";
+import { reasonOf, skipNotes, skipObject } from "./skipped.ts";
 import { digestOf } from "./tree.ts";
 
 export const RENDERING: { readonly concurrency: number } = { concurrency: Math.min(availableParallelism(), 8) };
@@ -56,23 +57,22 @@ export function repositoryOf(
   const chosen = chooseDefinitions(inputs.map((parts) => parts.flatMap(({ resources = [] }) => resources)));
   const parts = inputs.flat();
   const foreign = parts.flatMap((it) => it.foreign ?? []);
-  /** Returns whether a template yields a policy with the values of some part. */
-  const isEnabled = (path: string): boolean =>
-    parts.some(({ resources = [] }) =>
-      resources.some((it) => it.source.file === path && holdsPolicy(JSON.stringify(it.resource))),
-    ) || foreign.some((it) => it.file === path && holdsPolicy(JSON.stringify(it.value)));
-  const skipped = parts.flatMap(({ skipped = [], foreign = [], scope, edited = [] }) =>
-    [...skipped, ...foreign.flatMap((it) => skipObject(it, policyInputs))]
-      .filter(({ reason, path }) => reason !== "disabled" || !isEnabled(path))
-      .map(({ policy, ...input }) => {
-        const contents = policy?.(policyInputs) ?? [];
-        const cause = edited.length > 0 && !edited.includes(input.path) && { editedFiles: formatNames(edited) };
-        return {
-          ...input,
-          ...cause,
-          ...(contents.length > 0 && { policyDigest: digestOf(scope, input.id, contents) }),
-        };
-      }),
+  const isValues = ({ path, policy }: Skip): boolean =>
+    policyInputs.references.includes(`/${basename(path)},`) || Boolean(policy?.(policyInputs).length);
+  const skipped = parts.flatMap(({ skipped = [], values, foreign = [], scope, edited = [] }) =>
+    [
+      ...skipped,
+      ...(values && isValues(values) ? [values] : []),
+      ...foreign.flatMap((it) => skipObject(it, policyInputs)),
+    ].map(({ policy, ...input }) => {
+      const contents = policy?.(policyInputs) ?? [];
+      const cause = edited.length > 0 && !edited.includes(input.path) && { editedFiles: formatNames(edited) };
+      return {
+        ...input,
+        ...cause,
+        ...(contents.length > 0 && { policyDigest: digestOf(scope, input.id, contents) }),
+      };
+    }),
   );
   const kinds = foreign.flatMap((object) => (reasonOf(object) ? [] : String(object.value["kind"]))).sort();
   const otherFiles = parts.filter(({ isOther }) => isOther).length;

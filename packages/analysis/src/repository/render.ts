@@ -3,12 +3,20 @@ import { basename, dirname, join } from "node:path";
 import { type Problem, truncateProblem } from "@bulrush/convert";
 import { failedManifest, hasManifestExtension, mayDefineObjects } from "@bulrush/datastore/manifests";
 import { sameValue } from "@bulrush/model";
-import { type Chart, renderChart } from "./helm.ts";
+import { type Chart, isRenderedInFull, isTest, renderChart } from "./helm.ts";
 import { buildLayers, isKustomization, isPartial, type Layer, patchesOf } from "./kustomize.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import { type ParseOptions, parseRepositoryFile } from "./parse.ts";
 import type { ForeignObject, RepositoryResource, Skip, SkipReason } from "./repository.ts";
-import { holdsPolicy, POLICY_NAME, policyValues, reasonOf } from "./skipped.ts";
+import {
+  holdsPolicy,
+  POLICY_NAME,
+  policyDocuments,
+  policyValues,
+  reasonOf,
+  valuesAt,
+  valuesReadBy,
+} from "./skipped.ts";
 import { digestOf, type Tree } from "./tree.ts";
 
 /** The result of reading one part of the input. */
@@ -17,6 +25,8 @@ export interface Rendered {
   readonly problems?: readonly Problem[];
   readonly foreign?: readonly ForeignObject[];
   readonly skipped?: readonly Skip[];
+  /** Set for a file that may hold Helm values. It counts as skipped if a deployer names it or it configures a policy. */
+  readonly values?: Skip;
   /** The name of the directory, if it was built. */
   readonly built?: string;
   /** Whether it is a file without Kubernetes objects. */
@@ -32,6 +42,8 @@ export interface Rendered {
 /** Matches the names of the files from which other tools generate manifests. */
 export const TEMPLATE_NAME: RegExp =
   /(?:values|helmfile)[^/]*(?:\/[^/]*)?\.(?:ya?ml|json)$|\.(?:jsonnet|libsonnet|cue|gotmpl|ya?ml\.(?:j2|tm?pl|erb))$|(?:^|\/)\.(?:sourceignore$|argocd-source)/;
+/** Matches a template that can yield a policy without naming one, or that differs between an installation and an upgrade. */
+const OPAQUE_TEMPLATE = /^kind:.*\{\{|\.Release\.(?:Is(?:Upgrade|Install)|Revision)\b/m;
 const SOPS_TEXT = /\bENC\[AES256_GCM,/;
 
 /** Parses a text. Lists it as skipped if part of it cannot be read. */
@@ -76,7 +88,8 @@ export async function renderFile(
   const isManifest = hasManifestExtension(file) || !options.isDiscovered;
   const rendered = isManifest ? renderText(text, tree.name(file), tree.id(file), options) : { isOther: true };
   const isTemplate = rendered.isOther === true && TEMPLATE_NAME.test(tree.id(file));
-  if (isDeployed && !isTemplate) return rendered;
+  const values = rendered.isOther && !isTemplate ? possibleValues(tree, file) : {};
+  if (isDeployed && !isTemplate) return { ...rendered, ...values };
   const mayBePolicy =
     holdsPolicy(text) ||
     rendered.foreign?.some((it) => reasonOf(it) === "policy") ||
@@ -88,9 +101,16 @@ export async function renderFile(
     !rendered.resources?.length &&
     !rendered.foreign?.some(reasonOf)
   )
-    return {};
+    return values;
   const policy: Skip["policy"] = (inputs) => (mayBePolicy ? [text] : policyValues(tree.documents(text), inputs));
   return { isOther: isTemplate, skipped: [{ ...tree.skip(file, isTemplate ? "template" : "unused"), policy }] };
+}
+
+/** Describes a file that has no objects. A deployer can pass a file of any name to Helm. */
+export function possibleValues(tree: Tree, file: string): Rendered {
+  const policy: Skip["policy"] = ({ values }) =>
+    tree.documents(tree.text(file)).flatMap((it) => [...valuesAt(it, values), ...policyValues(it, { values: [] })]);
+  return { values: { ...tree.skip(file, "template"), policy } };
 }
 
 /** Describes a directory that was not rendered. What its policies depend on is estimated from the texts of its files. */
@@ -213,25 +233,52 @@ export async function renderHelm(
   const path = join(directory, values ?? "");
   if (result === undefined || "error" in result)
     return unrendered(tree, path, [...chart.files.values()], result ? "failed" : "chart", result?.error);
-  const output = renderOutput(tree, result.output, tree.name(path), { namespace }, (text) => {
+  const fileOf = (text: string): string => {
     const template = (/^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? "").replace(/(?<=^charts\/)[^/]*/, (alias) => {
       const dependency = [chart.fields["dependencies"]].flat().find((it) => stringAt(it, "alias") === alias);
       return stringAt(dependency, "name") ?? alias;
     });
     return tree.name(chart.files.get(template) ?? join(directory, template));
-  });
-  // The values of a deployer may enable a policy that these values do not.
-  const disabled = [...chart.files].flatMap(([name, file]): Skip[] => {
-    if (!/^(?:charts\/[^/]*\/)?templates\/(?:.*\/)?[^_/][^/]*$/.test(name) || !holdsPolicy(tree.text(file))) return [];
-    return [{ ...tree.skip(file, "disabled"), policy: () => [tree.digest(file)] }];
-  });
+  };
+  const documents = result.output.split(/^---(?=\s|$)/m).filter((text) => !isTest(tree, text));
+  const output = renderOutput(tree, documents.join("---"), tree.name(path), { namespace }, fileOf);
   const settings = ["values.yaml", values].flatMap((it) => tree.documents(tree.text(chart.files.get(it ?? "") ?? "")));
   const omitted = chart.omitted.map((it) => [
     it,
     settings.map((own) => objectAt(own, String(it["alias"] ?? it["name"]))),
   ]);
+  const disabled = disabledTemplates(tree, chart, settings, Map.groupBy(documents, fileOf));
   const skipped = [...output.skipped, ...disabled, ...external(tree, directory, omitted)];
   return { ...output, skipped, ...(result.missing && { missing: result.missing }) };
+}
+
+/**
+ * Describes the templates of policies of which a render left out some text. The values of a deployer may enable it.
+ *
+ * @param outputs The rendered documents, by the name of their template.
+ */
+function disabledTemplates(
+  tree: Tree,
+  chart: Chart,
+  settings: readonly unknown[],
+  outputs: ReadonlyMap<string, readonly string[]>,
+): readonly Skip[] {
+  const templates = [...chart.files].flatMap(([name, file]) =>
+    /^(?:charts\/.*\/)?templates\//.test(name) ? file : [],
+  );
+  // A policy can depend on any helper, and on a template that only includes one.
+  const shared = templates.filter((it) => basename(it).startsWith("_") || !/\bkind["']?:/.test(tree.text(it)));
+  const read = (texts: readonly string[]) => policyValues(settings, { values: valuesReadBy(texts) });
+  return templates.flatMap((file): Skip[] => {
+    const text = tree.text(file);
+    const policies = policyDocuments(text);
+    if (policies.length === 0 && !OPAQUE_TEMPLATE.test(text)) return [];
+    const output = basename(file).startsWith("_") ? [...outputs.values()].flat() : (outputs.get(tree.name(file)) ?? []);
+    if (isRenderedInFull(policies.join("\n") || text, output.join("\n"))) return [];
+    if (policies.length === 0) return [tree.skip(file, "template")];
+    const skip = tree.skip(file, "disabled", [file, ...shared], read([text, ...shared.map((it) => tree.text(it))]));
+    return [{ ...skip, policy: () => [policies, read(policies)] }];
+  });
 }
 
 /** Describes what a build left out, given everything that configures it. */

@@ -54,7 +54,7 @@ export interface PolicyInputs {
   readonly values: readonly string[];
   /** The names of the `${NAME}` variables in files with policies. */
   readonly variables: ReadonlySet<string>;
-  /** The text of every `valuesFrom` and `substituteFrom` list. */
+  /** The text of every `valuesFrom` and `substituteFrom` list, and the file names in every `valueFiles` list. */
   readonly references: string;
   /** Returns whether there are policies at a path that a deployer names. */
   hasPolicies(path: string): boolean;
@@ -68,7 +68,7 @@ export const SKIP_REASONS = {
   chart: ["Helm charts", "Install helm, or pipe the output of helm template to -f -"],
   failed: ["parts that fail to render", "Pipe their manifests to -f -"],
   external: ["remote bases, remote charts and generators", "Pipe the complete build to -f -"],
-  disabled: ["policy templates that no values file enables"],
+  disabled: ["policy templates that no values file enables in full"],
   template: ["values files and templates"],
   values: ["values of other objects"],
   unused: ["files that no kustomization or chart includes", "Pass their directory with -f to check them"],

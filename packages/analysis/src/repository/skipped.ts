@@ -52,7 +52,7 @@ const POLICY_KIND = /NetworkPolicy$|^(?:AuthorizationPolicy|PeerAuthentication|E
 
 /** Matches a text, which need not be valid YAML, that may define a policy. An escape sequence or a tag can spell a kind. */
 const POLICY_TEXT =
-  /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\bpolicyTypes["']?\s*:|apiVersion["']?\s*:.{0,100}projectcalico|\\(?:x|u00|U0{6})[4-7]|!!binary/;
+  /\bkind["']?\s*:\s*["']?(?:\{\{.{0,100}|\w*)NetworkPolicy\b|\bpolicyTypes["']?\s*:|apiVersion["']?\s*:.{0,100}projectcalico|\\(?:x|u00|U0{6})[4-7]|!!binary/;
 /** Matches the names that charts give to the values of their policies. */
 export const POLICY_NAME: RegExp = /network.?polic|netpol/i;
 /** The fields of a deployer that are evaluated, or that do not change the policies that it deploys. */
@@ -64,8 +64,31 @@ export function holdsPolicy(text: string): boolean {
   return POLICY_TEXT.test(text);
 }
 
+/** Returns the documents of a template that may define a policy, each with the actions just before its separator. */
+export function policyDocuments(text: string): readonly string[] {
+  if (!holdsPolicy(text)) return [];
+  return text
+    .replace(/^((?:\{\{.*\n){1,9})---/gm, "---\n$1")
+    .split(/^---/m)
+    .filter(holdsPolicy);
+}
+
+/** Returns the Helm values that templates name, as dotted paths. Those of a policy's own labels have no effect. */
+export function valuesReadBy(templates: readonly string[]): readonly string[] {
+  const text = templates.join("\n").replace(/^ {2}(?:labels|annotations):.*\n(?: {4}.*\n)*/gm, "");
+  return [...new Set(text.match(/(?<=\.Values\.)[\w.]*\w/g))];
+}
+
+/** Returns those of the dotted paths that are set in Helm values, with their contents. */
+export function valuesAt(values: unknown, paths: readonly string[]): readonly unknown[] {
+  return paths.flatMap((path) => {
+    const found = path.split(".").reduce<unknown>((parent, field) => objectAt(parent)[field], values);
+    return found === undefined ? [] : { [path]: found };
+  });
+}
+
 /** Returns the parts of Helm values, patches or a custom resource that define or configure a policy. */
-export function policyValues(value: unknown, inputs: PolicyInputs): readonly unknown[] {
+export function policyValues(value: unknown, inputs: Pick<PolicyInputs, "values">): readonly unknown[] {
   if (Array.isArray(value)) return value.flatMap((item) => policyValues(item, inputs));
   // Values and manifests are often embedded as text. In values, only the settings of policies count.
   if (typeof value === "string") {
@@ -79,10 +102,7 @@ export function policyValues(value: unknown, inputs: PolicyInputs): readonly unk
   const kind = stringAt(value, "target", "kind") ?? stringAt(value, "kind") ?? "";
   if (POLICY_KIND.test(kind) || POLICY_NAME.test(parameter) || inputs.values.includes(parameter)) return [value];
   return [
-    ...inputs.values.flatMap((path) => {
-      const found = path.split(".").reduce<unknown>((parent, field) => objectAt(parent)[field], value);
-      return found === undefined ? [] : { [path]: found };
-    }),
+    ...valuesAt(value, inputs.values),
     ...Object.entries(value).flatMap(([name, it]) =>
       POLICY_NAME.test(name) ? { [name]: it } : policyValues(it, inputs),
     ),

@@ -97,3 +97,9 @@ for (const [title, files, change, code, output] of CASES)
     assert.match(result.out, output);
     assert.equal(result.code, code);
   });
+
+test("with --strict, diff leaves out no part of a large repository", async () => {
+  const [before = "", after = ""] = [{}, { version: "2" }].map((labels) => write({ web: web(labels) }));
+  const argv = ["diff", "--against", before, "--prune", "-f", after, "--strict"];
+  assert.doesNotMatch((await runCli(argv, "", { PATH: "/nonexistent" })).err, /Left out/);
+});

@@ -155,6 +155,21 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
     /not rendered.*Helm charts/,
   ],
   ["a value that a chart's policy reads", CHART, { "c/values.yaml": "{tag: a, from: b}" }, 2, /Helm charts/],
+  ["a policy's value in a chart's file of any name", CHART, { "c/env/prod.yaml": "from: b" }, 2, /env\/prod/],
+  [
+    "a policy's value in a file of any name",
+    { "prod.yaml": "networkPolicy: {enabled: true}" },
+    { "prod.yaml": "a: 1" },
+    2,
+  ],
+  ["a file that configures no policy", CHART, { "prod.yaml": "a: {from: b}" }, 0, /^(?![^]*not rendered)/],
+  [
+    "an image in a values file that an Application names",
+    { "a.yaml": argo("a", { helm: { valueFiles: ["../prod.yaml"] } }), "prod.yaml": "tag: a" },
+    { "prod.yaml": "tag: b" },
+    0,
+    /not rendered.*prod\.yaml/,
+  ],
   ["a policy next to a chart's templates", CHART, { "c/open.yaml": OPEN }, 1],
   [
     "a policy that becomes a chart's template",

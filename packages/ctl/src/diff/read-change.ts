@@ -82,10 +82,16 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
     render: command === undefined ? undefined : { command, each: args.get("render-each") },
     differs: differsInEffect,
     needsState: args.has("enforce-staged") || args.has("flows") || args.has("recorded-only"),
+    isExhaustive: args.has("strict"),
     onProgress: (done, total) => onProgress(`Rendered ${done} of ${total} parts`),
   });
   const [baseline, applied] = change.touched;
-  const left = change.left > 0 ? [`Left out ${pluralize(change.left, "part")} that cannot hide the change`] : [];
+  const left =
+    change.left > 0
+      ? [
+          `Left out ${pluralize(change.left, "part")} whose text seems unrelated to the change. Use --strict to render all`,
+        ]
+      : [];
   await report({ ...applied, notes: [...applied.notes, ...left] });
   const { incomplete, notRendered } = skippedChanges({ baseline, applied, removed: NO_REPOSITORY, prune });
   // A directory is empty before its first commit and after its last, but empty standard input is a failed build.
