@@ -14,9 +14,9 @@ import { deploymentsOf, isPolicy, redefinitions, type Unit } from "./deployments
 import { haveSameInputs, type Listing, listParts, NO_INPUTS, type Part } from "./parts.ts";
 import { combineInputs, RENDERING, repositoryOf } from "./read.ts";
 import { type Rendered, unrendered } from "./render.ts";
-import { formatNames, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
+import { formatNames, keyOf, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
 import { holdsPolicy, nameOf, reasonOf } from "./skipped.ts";
-import { isWithin, Tree } from "./tree.ts";
+import { Tree } from "./tree.ts";
 
 /** The baseline's version of something, and the proposed one. */
 type Both<T> = readonly [T, T];
@@ -38,6 +38,8 @@ export interface RepositoryChange {
   readonly touched: Both<Repository>;
   /** Whether neither copy has anything that could be compared. */
   readonly isEmpty: boolean;
+  /** The error of the render command, if it failed in every run in both copies. */
+  readonly commandFailure: string | undefined;
   /** The reasons why the change cannot be evaluated, apart from the skipped inputs in `touched`. */
   readonly incomplete: readonly string[];
   /** What else the change touches that was not rendered. */
@@ -112,6 +114,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
         it.skipped?.some((skip) => skip.id === id) ||
         !parts[side]?.files.some((file) => parts[side]?.tree.id(file) === id),
     );
+  const unitsOn = both((side) => new Set(pairs.filter(({ parts }) => parts[side]).map(unitOf)));
   const touchedPart = (pair: Pair, side: 0 | 1) => {
     const rendered = resultOf(pair)[side];
     const [old, next] = both((it) => listings[pair.input]?.[it]?.parts[0]?.tree);
@@ -132,7 +135,9 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
     const ids = pair.parts.flatMap((part) => part?.files.map((file) => part.tree.id(file)) ?? []);
     const { tree } = pair.parts[side] ?? pair.part;
     const edited = ids.filter(isEdited).map((id) => tree.name(join(tree.root, id)));
-    return [{ ...rendered, skipped, scope: unitOf(pair), edited }];
+    // A new build may be one that nothing deploys, so only the end of the old one shows that its objects were moved.
+    const mayHaveMoved = !unitsOn[side ? 0 : 1].has(unitOf(pair)) && (side === 0 || pair.part.type === "file");
+    return [{ ...rendered, skipped, scope: unitOf(pair), mayHaveMoved, edited }];
   };
   const touched = both((side) =>
     repositoryOf(
@@ -175,12 +180,20 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
     ["the render command's output shows no change to the policies in", unshown],
     ["the change may affect policies or rules that no values file enables, in", disabled.map(({ path }) => path)],
   ] as const;
+  const moves = movedPolicies(pairs, changed, (pair, side) => resourcesOf([pair], side).filter(isPolicy));
+  const runs = reached.flatMap((pair) => (pair.part.type === "command" ? resultOf(pair) : []));
+  const hasRun = runs.some(({ built }) => built !== undefined);
   return {
     touched,
+    commandFailure: hasRun ? undefined : runs.find(({ failure }) => failure)?.failure,
     isEmpty: listings.length > 0 && !pairs.some((pair) => mayHaveObjects(pair, results.get(pair))),
-    incomplete: [...incomplete.sort(), ...redefinitions(units)],
+    incomplete: [...incomplete.sort(), ...redefinitions(units), ...moves.incomplete],
     unrendered: [...results.keys()].flatMap((pair) => resultOf(pair)[1].skippedPolicies ?? []),
-    notRendered: notRendered.flatMap(([text, names]) => (names.length > 0 ? `${text} ${formatNames(names)}` : [])),
+    notRendered: [
+      ...moves.notes,
+      ...(hasRun && !runs.some(hasObjects) ? ["the render command printed no objects"] : []),
+      ...notRendered.flatMap(([text, names]) => (names.length > 0 ? `${text} ${formatNames(names)}` : [])),
+    ],
     left: unchanged.filter((pair) => !results.has(pair)).length,
     foreignPolicies: foreign.map(({ value }) => nameOf(value)),
     changesPolicy,
@@ -197,11 +210,54 @@ function unitOf({ input, part: { type, tree, entry, id, target } }: Pair): strin
   return `${input} ${type === "file" && id !== "-" ? `${tree.id(dirname(entry))} ${target}` : id}`;
 }
 
+/**
+ * Finds the builds and deployed directories that lose a policy while another gains one in that namespace, under any name.
+ * The comparison may merge the two and show nothing, although the second need not be deployed with the first, or at all.
+ */
+function movedPolicies(
+  pairs: readonly Pair[],
+  changed: readonly Pair[],
+  policiesOf: (pair: Pair, side: 0 | 1) => readonly RepositoryResource[],
+): { readonly incomplete: readonly string[]; readonly notes: readonly string[] } {
+  // Plain files that no deployer names have no owner, because kubectl applies them wherever they are.
+  const ownerOf = ({ type, tree, entry, deployedIn }: Part): string | undefined =>
+    type === "file" ? deployedIn && tree.id(deployedIn) : tree.id(type === "command" ? entry : dirname(entry));
+  const [before = [], after = []] = ([0, 1] as const).map((side) =>
+    changed.flatMap((pair) => {
+      const part = pair.parts[side] ?? pair.part;
+      const owner = ownerOf(part);
+      return policiesOf(pair, side).map((it) => ({ ...it, pair, part, owner, id: `${owner} ${keyOf(it)}` }));
+    }),
+  );
+  const [old, next] = [before, after].map((all) => new Set(all.map(({ id }) => id)));
+  const gained = Map.groupBy(
+    after.filter(({ id }) => !old?.has(id)),
+    ({ resource }) => resource.metadata.namespace,
+  );
+  const owners = new Set(pairs.map(({ parts: [, part] }) => part && ownerOf(part)));
+  const [incomplete, notes] = [new Set<string>(), new Set<string>()];
+  for (const { id, owner, part, resource } of before) {
+    if (owner === undefined || next?.has(id)) continue;
+    const targets = gained.get(resource.metadata.namespace)?.filter((it) => it.owner !== owner) ?? [];
+    const target = targets.find((it) => it.part.deployedIn) ?? targets[0];
+    if (target === undefined) continue;
+    const [from, to] = [part, target.part].map(({ tree, entry }) => tree.name(entry));
+    const message = `a policy left ${from} and one appeared in ${to}`;
+    if (part.deployedIn && !target.part.deployedIn) incomplete.add(`${message}, which Flux or Argo CD does not deploy`);
+    else if (owners.has(owner))
+      (target.part.deployedIn || target.pair.parts[0] ? notes : incomplete).add(
+        `${message}, which may not be deployed with it`,
+      );
+  }
+  return { incomplete: [...incomplete], notes: [...notes] };
+}
+
+function hasObjects({ resources, foreign, skipped }: Rendered): boolean {
+  return Boolean(resources?.length || foreign?.length || skipped?.length);
+}
+
 function mayHaveObjects({ part: { type, tree, entry } }: Pair, results: Both<Rendered> | undefined): boolean {
-  if (results)
-    return results.some(
-      (it) => it.built !== undefined || it.resources?.length || it.skipped?.length || it.foreign?.length,
-    );
+  if (results) return results.some((it) => it.built !== undefined || hasObjects(it));
   return (type !== "file" && type !== "unused") || tree.text(entry).includes("apiVersion");
 }
 
@@ -235,7 +291,7 @@ function pairParts(input: number, sides: Both<readonly Part[]>, incomplete: stri
       (file) =>
         holdsPolicy(tree.text(file)) && tree.digest(file) !== user.tree.digest(join(user.tree.root, tree.id(file))),
     );
-    if (isEdited && !(type === "file" && isWithin(dirname(join(tree.root, user.tree.id(user.entry))), entry)))
+    if (isEdited)
       incomplete.push(
         `the policies of ${tree.name(entry)} changed, and so did whether ${user.tree.name(user.entry)} includes them`,
       );
@@ -254,10 +310,14 @@ function reconcile(
   const isDefaults = part.environment === "";
   if (isDefaults && [before, after].every((it) => it === undefined || it.failure)) return [{}, {}];
   if (before === undefined || after === undefined) return [before ?? {}, after ?? {}];
-  const failure = after.failure ?? (isDefaults || before.missing ? undefined : after.missing);
+  // A pipeline has the exit status of its last command.
+  const silence = part.type === "command" && hasObjects(before) && !hasObjects(after) && "it printed no objects";
+  const failure = after.failure ?? (isDefaults || before.missing ? undefined : after.missing) ?? silence;
   if (failure && !before.failure && !before.isOther) {
-    incomplete.push(`${before.built ?? part.tree.name(part.entry)} no longer renders: ${failure}`);
-    return [before, { ...before, problems: after.problems ?? [] }];
+    const name = after.built ?? after.skipped?.[0]?.path ?? part.tree.name(part.entry);
+    incomplete.push(`${name} no longer renders: ${failure}`);
+    const { built: _, ...kept } = before;
+    return [before, { ...kept, problems: after.problems ?? [] }];
   }
   if (!before.failure || after.built === undefined) return [before, after];
   const { resources = [] } = after;

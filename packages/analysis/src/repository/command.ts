@@ -14,7 +14,7 @@ export interface RenderCommand {
   readonly each?: string | undefined;
 }
 
-/** Returns the runs of a command in each tree. Which files a run reads is unknown, so all run if any file differs. */
+/** Returns the runs of a command in each tree. Which files a run reads is unknown, so all of them always run. */
 export function listRuns(trees: readonly Tree[], { command, each }: RenderCommand): readonly Listing[] {
   const sides = trees.map(
     (tree) => new Map([...tree.list(tree.root).map((it) => [tree.id(it), tree.digest(it)] as const), ...tree.links]),
@@ -50,15 +50,7 @@ export function listRuns(trees: readonly Tree[], { command, each }: RenderComman
           tree.name(entry),
         );
       };
-      return {
-        type: "command",
-        tree,
-        entry,
-        files,
-        id: `command ${path}`,
-        ...(changed.length === 0 && { digest: "" }),
-        render,
-      };
+      return { type: "command", tree, entry, files, id: `command ${path}`, render };
     });
     return { parts: [...parts, omittedEntries(tree)], inputs: NO_INPUTS, editedPolicies };
   });

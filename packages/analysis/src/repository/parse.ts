@@ -37,8 +37,8 @@ export interface ParsedFile extends ParsedManifest {
 
 const READ_KINDS = new Set([...KINDS.map(({ kind }) => kind), ...WORKLOAD_KINDS.keys()]);
 /** Matches a text, which need not be valid YAML, that appears to define a network policy. */
-const POLICY_TEXT =
-  /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\b(?:podSelector|policyTypes)["']?\s*:|apiVersion["']?\s*:.{0,100}projectcalico/;
+export const POLICY_TEXT: RegExp =
+  /\bkind["']?\s*:\s*["']?(?:\{\{.{0,100}|\w*)NetworkPolicy\b|\bpolicyTypes["']?\s*:|apiVersion["']?\s*:.{0,100}projectcalico/;
 
 /** Like `parseManifest`, but reads workloads as stand-in Pods and skips what belongs to other tools. Never throws. */
 export function parseRepositoryFile(text: string, file: string, options: ParseOptions): ParsedFile {
@@ -80,11 +80,16 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
   };
 }
 
+/** In a broken manifest, a `podSelector` is evidence enough. Elsewhere it is not, because Helm values have them too. */
+function resemblesPolicy(text: string): boolean {
+  return POLICY_TEXT.test(text) || /\bpodSelector["']?\s*:/.test(text);
+}
+
 /** Returns whether a text that cannot be parsed may have been meant as a manifest of a kind that is read. */
 function mayBeRelevant(text: string): boolean {
   const kinds = Array.from(text.matchAll(/\bkind["']?\s*:\s*["']?(\w+)/g), ([, kind]) => kind ?? "");
   return (
-    POLICY_TEXT.test(text) ||
+    resemblesPolicy(text) ||
     (kinds.length === 0 ? /\bapiVersion\b/.test(text) : kinds.some((kind) => READ_KINDS.has(kind)))
   );
 }
@@ -124,6 +129,6 @@ function resemblesResource(value: unknown): boolean {
     return (READ_KINDS.has(kind.replace(/List$/, "")) || kind === "List") && (metadata ?? spec ?? items) !== undefined;
   return (
     (apiVersion !== undefined && metadata !== undefined) ||
-    (spec !== undefined && POLICY_TEXT.test(JSON.stringify(value)))
+    (spec !== undefined && resemblesPolicy(JSON.stringify(value)))
   );
 }

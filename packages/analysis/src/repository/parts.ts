@@ -43,6 +43,8 @@ export interface Part {
   readonly target?: string;
   /** Whether a deployer names its directory. */
   readonly isNamed?: boolean;
+  /** The nearest directory, in or above its own, that a deployer names. */
+  readonly deployedIn?: string | undefined;
   /** The values file of a chart's environment, or "" for the defaults of a chart that has environments. */
   readonly environment?: string | undefined;
   /** The absolute path of that values file. */
@@ -176,8 +178,8 @@ function listDirectory(tree: Tree): Listing {
     render: (options: Placement & { isDiscovered: true }) => Promise<Rendered>,
     extra?: unknown,
   ): void => {
-    const placed =
-      source.type === "unused" ? undefined : placements.get(nearest(placements, dirname(source.entry)) ?? "");
+    const deployedIn = source.type === "unused" ? undefined : nearest(placements, dirname(source.entry));
+    const placed = placements.get(deployedIn ?? "");
     const digest = JSON.stringify([extra, source.files.map((file) => tree.digest(file))]);
     const isNamed = placements.has(dirname(source.entry));
     const hasVariables = (): boolean => source.files.some((file) => tree.text(file).includes("${"));
@@ -196,6 +198,7 @@ function listDirectory(tree: Tree): Listing {
         namespace,
         target,
         isNamed,
+        deployedIn,
         render: () => render(options),
       });
     }

@@ -51,7 +51,11 @@ export function combineInputs(copies: readonly (readonly PolicyInputs[])[]): Pol
  * that one overlay gains does not cancel one that another loses. `edited` names those of its files that a change edits.
  */
 export function repositoryOf(
-  inputs: readonly (readonly (Rendered & { readonly scope?: string; readonly edited?: readonly string[] })[])[],
+  inputs: readonly (readonly (Rendered & {
+    readonly scope?: string;
+    readonly mayHaveMoved?: boolean;
+    readonly edited?: readonly string[];
+  })[])[],
   policyInputs: PolicyInputs = NO_INPUTS,
 ): Repository {
   const chosen = chooseDefinitions(inputs.map((parts) => parts.flatMap(({ resources = [] }) => resources)));
@@ -59,7 +63,7 @@ export function repositoryOf(
   const foreign = parts.flatMap((it) => it.foreign ?? []);
   const isValues = ({ path, policy }: Skip): boolean =>
     policyInputs.references.includes(`/${basename(path)},`) || Boolean(policy?.(policyInputs).length);
-  const skipped = parts.flatMap(({ skipped = [], values, foreign = [], scope, edited = [] }) =>
+  const skipped = parts.flatMap(({ skipped = [], values, foreign = [], scope, mayHaveMoved = false, edited = [] }) =>
     [
       ...skipped,
       ...(values && isValues(values) ? [values] : []),
@@ -70,7 +74,10 @@ export function repositoryOf(
       return {
         ...input,
         ...cause,
-        ...(contents.length > 0 && { policyDigest: digestOf(scope, input.id, contents) }),
+        ...(contents.length > 0 && {
+          policyDigest: digestOf(scope, input.id, contents),
+          move: { digest: digestOf(input.reason, input.object, contents), mayHaveMoved },
+        }),
       };
     }),
   );

@@ -124,7 +124,7 @@ export function unrendered(
   const policies = files.filter((file) => holdsPolicy(tree.text(file)));
   const policy: Skip["policy"] = (inputs) =>
     files.flatMap((file) => {
-      if (policies.includes(file) || (policies.length > 0 && file.endsWith(".tpl"))) return tree.digest(file);
+      if (policies.includes(file) || (policies.length > 0 && file.endsWith(".tpl"))) return tree.text(file);
       const text = hasManifestExtension(file) ? tree.text(file) : "";
       const { resources } = parseRepositoryFile(text, "", { namespace: undefined, isDiscovered: true });
       const read = resources.map(({ resource: { metadata: it, spec } }) => [it.name, it.namespace, it.labels, spec]);

@@ -96,6 +96,8 @@ export interface SkippedInput {
   readonly digest?: string;
   /** A hash of those of its contents on which a policy depends, if it has any. */
   readonly policyDigest?: string;
+  /** The same hash without its location, and whether the change removes that location or adds it as a plain directory. */
+  readonly move?: { readonly digest: string; readonly mayHaveMoved: boolean };
   /** The error of its renderer. */
   readonly detail?: string;
 }

@@ -14,6 +14,7 @@ export type Files = ReadonlyMap<string, string | { readonly text: string }>;
 const TIMEOUT_MS = 120_000;
 const MAX_OUTPUT_BYTES = 128 * 1024 * 1024;
 const MAX_ERROR_LENGTH = 1_000;
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 /**
  * Stops a download that was not foreseen. Kustomize passes the `ref` of a remote base to `git fetch` unchecked, so
  * `?ref=--upload-pack=COMMAND` would even run a command that the repository under review chooses.
@@ -73,6 +74,12 @@ export function run(
         // The group has already ended.
       }
     };
+    // A signal to this process does not reach that group. The last listener restores the signal's default effect.
+    const interrupt = (signal: NodeJS.Signals): void => {
+      stop(signal);
+      if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
+    };
+    for (const signal of SIGNALS) process.once(signal, interrupt);
     const timer = setTimeout(stop, TIMEOUT_MS, `no result after ${TIMEOUT_MS / 1000} s`);
     child.stderr.on("data", (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-4 * MAX_ERROR_LENGTH)));
     const ended = new Promise<unknown>((resolve) => void child.on("error", resolve).on("close", resolve));
@@ -80,6 +87,7 @@ export function run(
     if (bytes === undefined) stop(`more than ${MAX_OUTPUT_BYTES} bytes of output`);
     const status = await ended;
     clearTimeout(timer);
+    for (const signal of SIGNALS) process.off(signal, interrupt);
     if (hasCode(status, "ENOENT")) return undefined;
     if (status === 0 && stopped === "") return { output: new TextDecoder().decode(bytes) };
     // Lines that start with "#" are deprecation warnings. Some builds of kubectl add a klog header.

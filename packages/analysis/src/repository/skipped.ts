@@ -2,6 +2,7 @@
 import { isObject, type JsonObject, objectName } from "@bulrush/model";
 import { pathsNamedBy } from "./deployers.ts";
 import { objectAt, stringAt } from "./object-at.ts";
+import { POLICY_TEXT } from "./parse.ts";
 import {
   type ForeignObject,
   formatNames,
@@ -50,18 +51,15 @@ const HARMLESS_KINDS: ReadonlyMap<string, string> = new Map(
 /** Matches the kinds with which other projects allow or deny traffic. */
 const POLICY_KIND = /NetworkPolicy$|^(?:AuthorizationPolicy|PeerAuthentication|EgressFirewall|SecurityGroupPolicy)$/;
 
-/** Matches a text, which need not be valid YAML, that may define a policy. An escape sequence or a tag can spell a kind. */
-const POLICY_TEXT =
-  /\bkind["']?\s*:\s*["']?(?:\{\{.{0,100}|\w*)NetworkPolicy\b|\bpolicyTypes["']?\s*:|apiVersion["']?\s*:.{0,100}projectcalico|\\(?:x|u00|U0{6})[4-7]|!!binary/;
 /** Matches the names that charts give to the values of their policies. */
 export const POLICY_NAME: RegExp = /network.?polic|netpol/i;
 /** The fields of a deployer that are evaluated, or that do not change the policies that it deploys. */
 const HARMLESS_FIELD =
   /^(?:targetNamespace|substitute|(?:retryI|i)nterval|timeout|wait|dependsOn|healthCheck(?:Expr)?s|prune|force|images|replicas|version|install|upgrade|values(?:Object)?|parameters|syncPolicy|ignoreDifferences|project|info|metadata)$/;
 
-/** Returns whether a text may define a policy. */
+/** Returns whether a text may define a policy. An escape sequence or a tag can spell a kind. */
 export function holdsPolicy(text: string): boolean {
-  return POLICY_TEXT.test(text);
+  return POLICY_TEXT.test(text) || /\\(?:x|u00|U0{6})[4-7]|!!binary/.test(text);
 }
 
 /** Returns the documents of a template that may define a policy, each with the actions just before its separator. */

@@ -80,7 +80,7 @@ function effectOf({ resource, workload }: RepositoryResource): unknown {
   const { updates, problems } = convertResources([resource.kind === "Pod" ? { ...resource, spec } : resource]);
   const isUnconverted = isOutsideState(resource) || problems.some(({ severity }) => severity === "error");
   const placement = [nodeName, hostNetwork === true, workload?.selector, workload?.owner];
-  return [updates, isUnconverted && resource, placement, annotationsOf(resource, true)];
+  return [updates, isUnconverted && resource, placement, unconvertedOf(resource, true)];
 }
 
 /**
@@ -111,18 +111,24 @@ export function fieldChanges(
   const annotations = (hasManifests ? after.resources : []).flatMap(({ resource, workload, source }) => {
     const previous = versions.get(identityOf(resource));
     // A new hook, such as a test Pod, is compared as if it stayed. That hides something only if it is a policy.
-    const withDeployers = previous !== undefined || policyKeyOf(resource) !== undefined;
-    return changedFields(annotationsOf(previous, withDeployers), annotationsOf(resource, withDeployers)).map(
+    const withEdits = previous !== undefined || policyKeyOf(resource) !== undefined;
+    return changedFields(unconvertedOf(previous, withEdits), unconvertedOf(resource, withEdits)).map(
       (field) => `${field} of ${workload?.kind ?? resource.kind} ${resource.metadata.name} in ${source.file}`,
     );
   });
   return [...changes, ...annotations].map((change) => `a change to ${change} was not evaluated`);
 }
 
-function annotationsOf(resource: Resource | undefined, withDeployers: boolean): object {
+/** Returns what matters although no converter reads it. `withEdits` adds what a new object may have without a warning. */
+function unconvertedOf(resource: Resource | undefined, withEdits: boolean): object {
   const isKept = (name: string): boolean =>
-    CNI_ANNOTATION.test(name) || (withDeployers && DEPLOYER_ANNOTATION.test(name));
-  return Object.fromEntries(Object.entries(resource?.metadata.annotations ?? {}).filter(([name]) => isKept(name)));
+    CNI_ANNOTATION.test(name) || (withEdits && (DEPLOYER_ANNOTATION.test(name) || /source-?ranges$/i.test(name)));
+  const { loadBalancerSourceRanges } = isObject(resource?.spec) ? resource.spec : {};
+  const fields = {
+    ...resource?.metadata.annotations,
+    ...(loadBalancerSourceRanges ? { loadBalancerSourceRanges } : {}),
+  };
+  return Object.fromEntries(Object.entries(fields).filter(([name]) => isKept(name)));
 }
 
 interface StateObject {

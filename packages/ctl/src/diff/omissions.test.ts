@@ -48,6 +48,8 @@ const argo = (name: string, source: object = {}): object =>
       destination: { namespace: name },
     },
   });
+const balancer = (range: string): object =>
+  custom("v1", "Service", { type: "LoadBalancer", ports: [{ port: 80 }], loadBalancerSourceRanges: [range] });
 const gitCrypt = (byte: number): Buffer => Buffer.from([...Buffer.from("\0GITCRYPT\0"), 0xff, byte]);
 const sops = (mac: string): object =>
   object("v1", "Secret", "x", { stringData: { NET: `ENC[${mac}]` }, sops: { mac } });
@@ -106,6 +108,64 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
     0,
   ],
   ["a deleted Cilium policy", { "c.yaml": cilium }, { "c.yaml": undefined }, 2, /c\.yaml \(CiliumNetworkPolicy x\)/],
+  [
+    "a renamed directory with a Cilium policy",
+    { "x/c.yaml": cilium },
+    { "x/c.yaml": undefined, "y/c.yaml": cilium },
+    0,
+    /not rendered/,
+  ],
+  [
+    "a moved HelmRelease with a policy",
+    { "x/r.yaml": release({ values: { networkPolicy: {} } }) },
+    { "x/r.yaml": undefined, "y/r.yaml": release({ values: { networkPolicy: {} } }) },
+    0,
+  ],
+  [
+    "a moved chart",
+    CHART,
+    Object.fromEntries(
+      Object.entries(CHART).flatMap(([path, text]) => [
+        [path, undefined],
+        [`x/${path}`, text],
+      ]),
+    ),
+    0,
+  ],
+  [
+    "a Cilium policy that moves between clusters",
+    { ...CLUSTERS, "dev/apps/c.yaml": cilium },
+    { "dev/apps/c.yaml": undefined, "prod/apps/c.yaml": cilium },
+    2,
+  ],
+  [
+    "a policy that leaves Flux's path under another name",
+    { "k.yaml": flux("k") },
+    { "shop/deny.yaml": undefined, "old/deny.yaml": policy("old") },
+    2,
+    /Flux or Argo CD does not deploy/,
+  ],
+  [
+    "a policy that moves within Flux's path",
+    { "k.yaml": flux("k") },
+    { "shop/deny.yaml": undefined, "shop/x/deny.yaml": policy("deny") },
+    0,
+    /^(?![^]*not rendered)/,
+  ],
+  [
+    "an edited policy that a new kustomization includes",
+    {},
+    { "shop/deny.yaml": policy("deny", {}), "shop/Kustomization": "resources: [deny.yaml]" },
+    1,
+    /and so did whether/,
+  ],
+  [
+    "the source ranges of a load balancer",
+    { "s.yaml": balancer("10.0.0.0/8") },
+    { "s.yaml": balancer("0.0.0.0/0") },
+    2,
+    /loadBalancerSourceRanges/,
+  ],
   ["a moved Cilium policy", { "c.yaml": cilium }, { "c.yaml": undefined, "d.yaml": cilium }, 0],
   [
     "a HelmRelease",
@@ -371,7 +431,6 @@ test("a render command runs without the job's variables, and one failed run hide
   const { code, out } = await runCli(argv, "", { PATH: "/usr/bin:/bin", TOKEN: "secret" });
   assert.match(out, /deny -> allow[^]*incomplete: \S+b no longer renders/);
   assert.equal(code, 1);
-  assert.equal((await diff(after, after, "--render", "exit 1", "--strict")).code, 0);
 });
 
 test("the last of two equal keys in rendered output counts, as for Helm", async () => {

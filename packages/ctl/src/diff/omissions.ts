@@ -55,10 +55,17 @@ export function skippedChanges(change: ChangeInputs): { incomplete: string[]; no
   const idOf = ({ id, reason }: SkippedInput): string => `${reason} ${id}`;
   // An input without a digest could not be read at all.
   const withPolicy = ({ skipped }: Repository) => skipped.filter((it) => it.policyDigest ?? !it.digest);
-  const blocking = changed(change, withPolicy, ({ policyDigest }) => policyDigest);
+  const touched = changed(change, withPolicy, ({ policyDigest }) => policyDigest);
+  const proposed = new Set(change.applied.skipped);
+  // A move is only a note, unless it takes a policy from one deployment to another.
+  const moved = [...Map.groupBy(touched, ({ move }) => move?.digest).values()]
+    .filter((same) => same.some(({ move }) => move?.mayHaveMoved))
+    .filter((same) => 2 * same.filter((it) => proposed.has(it)).length === same.length)
+    .flat();
+  const blocking = touched.filter((it) => !moved.includes(it));
   const ids = new Set(blocking.map(idOf));
   const all = ({ skipped }: Repository) => skipped;
-  const others = changed(change, all, ({ digest }) => digest).filter((it) => !ids.has(idOf(it)));
+  const others = [...moved, ...changed(change, all, ({ digest }) => digest)].filter((it) => !ids.has(idOf(it)));
   const messagesOf = (inputs: readonly SkippedInput[]): string[] =>
     Array.from(Map.groupBy(inputs, idOf).values(), ([input]) => {
       const { path, editedFiles, object, reason, detail } = input as SkippedInput;

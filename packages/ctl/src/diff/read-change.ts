@@ -28,7 +28,7 @@ export interface Change {
 /**
  * Reads the change that the options of `diff` describe. Reading a deployment prints its notes and problems.
  *
- * @throws CtlError CTL_USAGE for conflicting options, or CTL_INPUT if there is nothing to compare.
+ * @throws CtlError CTL_USAGE for conflicting options or a render command that always fails, or CTL_INPUT if there is nothing to compare.
  */
 export async function readInputs(args: Arguments, io: CommandIo, onProgress: (text: string) => void): Promise<Change> {
   checkUsage(args);
@@ -85,6 +85,7 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
     isExhaustive: args.has("strict"),
     onProgress: (done, total) => onProgress(`Rendered ${done} of ${total} parts`),
   });
+  if (change.commandFailure) throw usageError(`--render never succeeded. ${change.commandFailure}`);
   const [baseline, applied] = change.touched;
   const left =
     change.left > 0

@@ -49,6 +49,34 @@ test("a render that the change breaks is incomplete, and hides no other result",
   assert.match(out, /opened.*TCP 81/);
 });
 
+test("a render command cannot be skipped, fail or lose a policy unnoticed", async () => {
+  const ignored = { ".bulrushignore": "in", in: policy(80) };
+  const built = { "a/in": `${POD}\n---\n${policy(80)}` };
+  for (const [before, after, code, output, ...options] of [
+    [ignored, { ...ignored, in: policy(81) }, 1, /TCP 81/, "cat in"],
+    [{}, {}, 2, /never succeeded/, "absent-program"],
+    [{}, {}, 0, /Not rendered.*printed no objects/, "absent-program | cat"],
+    [built, {}, 2, /no longer renders.*printed no objects/, "cat a/in | cat"],
+    [built, { "a/in": POD, "b/in": policy(80) }, 2, /may not be deployed/, 'cat "$1/in"', "--render-each", "[ab]"],
+  ] as const) {
+    const result = await diff(before, after, ["--render", ...options]);
+    assert.match(result.out + result.err, output);
+    assert.equal(result.code, code);
+  }
+});
+
+test("a signal ends the renderer, and the failure names the proposed copy", { timeout: 30_000 }, async (t) => {
+  const ignore = (): void => undefined;
+  process.on("SIGHUP", ignore);
+  t.after(() => process.off("SIGHUP", ignore));
+  const after = write({ hang: "" });
+  const command = "test -e hang && kill -HUP $PPID && sleep 60; cat pod.yaml";
+  const { out } = await runCli(["diff", "--against", write({}), "--prune", "-f", after, "--render", command], "", {
+    PATH,
+  });
+  assert.ok(out.includes(`${after} no longer renders: The render command failed: SIGHUP`), out);
+});
+
 test("a render command gets nothing of the job, and no program of the change", async () => {
   const loot = join(tempDirectory(), "loot");
   const HOME = write({ ".netrc": "secret" });
