@@ -77,9 +77,11 @@ export function run(
     // A signal to this process does not reach that group. The last listener restores the signal's default effect.
     const interrupt = (signal: NodeJS.Signals): void => {
       stop(signal);
+      // Only now, because a second signal would otherwise end this process before the group.
+      process.off(signal, interrupt);
       if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
     };
-    for (const signal of SIGNALS) process.once(signal, interrupt);
+    for (const signal of SIGNALS) process.on(signal, interrupt);
     const timer = setTimeout(stop, TIMEOUT_MS, `no result after ${TIMEOUT_MS / 1000} s`);
     child.stderr.on("data", (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-4 * MAX_ERROR_LENGTH)));
     const ended = new Promise<unknown>((resolve) => void child.on("error", resolve).on("close", resolve));
