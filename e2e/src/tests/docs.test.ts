@@ -207,7 +207,8 @@ test("documented subcommands, npm scripts and scenarios exist", async () => {
 });
 
 test("documented manifests validate without warnings", () => {
-  const manifests = findMatches(/^```yaml\n([^]*?)^```$/gm).filter(([, text]) => text.includes("apiVersion:"));
+  // A render command is an input of the action, even if it writes a manifest.
+  const manifests = findMatches(/^```yaml\n(?!render)([^]*?)^```$/gm).filter(([, it]) => it.includes("apiVersion:"));
   assert.ok(manifests.length > 0);
   const program = join(REPOSITORY, "node_modules", ".bin", "bulrushctl");
   for (const [page, text] of manifests) {
