@@ -38,7 +38,10 @@ test("a render command does not run beside the checkout's credentials, or with a
   const ran = join(tempDirectory(), "ran");
   const exposed = await runAction(github, {}, { persistCredentials: true, inputs: { render: `: >${ran}` } });
   assert.match(exposed.log, /^::error::.*persist-credentials: false/m);
-  const run = { base: { ...MAIN, "hack/render": "#!/bin/sh\n" }, inputs: { render: '"./hack/render" production' } };
+  const run = {
+    base: { ...MAIN, "hack/render": "#!/bin/sh\n" },
+    inputs: { path: ".", render: '"./hack/render" production' },
+  };
   const changed = await runAction(github, { "hack/render": `: >${ran}` }, run);
   assert.match(changed.log, /^::error::.*hack\/render, which the pull request changes/m);
   assert.deepEqual([...exposed.outcome, ...changed.outcome, existsSync(ran)], ["error", 1, "error", 1, false]);
