@@ -47,7 +47,7 @@ interface Side {
   readonly allowed: Map<string, TrafficSet>;
 }
 
-/** What the computations for both IP versions share. */
+/** The state shared by the IPv4 and IPv6 computations. */
 interface Context {
   readonly explainer: Explainer;
   readonly traits: AddressTraits;

@@ -42,7 +42,7 @@ export interface RepositoryChange {
   readonly commandFailure: string | undefined;
   /** The reasons why the change cannot be evaluated, apart from the skipped inputs in `touched`. */
   readonly incomplete: readonly string[];
-  /** What else the change touches that was not rendered. */
+  /** Notes on other changed inputs that were not rendered. */
   readonly notRendered: readonly string[];
   /** The parts that have policies and could not be rendered, and the policies of other projects that were seen. */
   readonly unrendered: readonly string[];
@@ -284,7 +284,7 @@ function pairParts(input: number, sides: Both<readonly Part[]>, incomplete: stri
     const { tree, entry, type } = part;
     const user = parts[0] && parts[1] ? undefined : users[parts[0] ? 1 : 0]?.get(tree.id(entry));
     if (user === undefined) return { input, part, parts };
-    // On the other side, a part includes this one. What an overlay drops must not stay deployed as a part of its own.
+    // On the other side, a part includes this one. A base that an overlay drops must not stay deployed by itself.
     if (type === "unused") return [];
     if (user.tree.id(user.entry) === tree.id(entry) || part.isNamed) return { input, part, parts };
     const isEdited = part.files.some(

@@ -7,7 +7,7 @@ import { policyKeyOf, sameValue } from "@bulrush/model";
 import { keyOf, type RepositoryResource } from "./repository.ts";
 import { digestOf } from "./tree.ts";
 
-/** What is always deployed together: a build, or the plain files of one directory. */
+/** Resources that are always deployed together: a build, or the plain files of one directory. */
 export interface Unit {
   readonly id: string;
   readonly name: string;

@@ -12,7 +12,7 @@ import { UNSET } from "./variables.ts";
 const MAX_ENTRIES = 10_000;
 /** Matches the values files of a chart's environments, such as `values-prod.yaml`. */
 export const ENVIRONMENT_FILE: RegExp = /^(?:values[-_./][^/]+|[^/]+[-_.]values)\.ya?ml$/;
-/** What a chart can ask about the cluster. Charts leave a policy out if its API is missing. */
+/** The cluster capabilities reported to a chart. Charts leave a policy out if its API is missing. */
 const CAPABILITIES = [
   "--kube-version=1.36.0",
   ...new Set(KINDS.flatMap(({ apiVersion, kind }) => [apiVersion, `${apiVersion}/${kind}`].map((it) => `-a=${it}`))),

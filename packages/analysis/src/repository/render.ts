@@ -113,7 +113,7 @@ export function possibleValues(tree: Tree, file: string): Rendered {
   return { values: { ...tree.skip(file, "template"), policy } };
 }
 
-/** Describes a directory that was not rendered. What its policies depend on is estimated from the texts of its files. */
+/** Describes a directory that was not rendered. The inputs of its policies are estimated from the text of its files. */
 export function unrendered(
   tree: Tree,
   path: string,

@@ -48,7 +48,7 @@ export interface Repository {
   readonly policyInputs?: PolicyInputs;
 }
 
-/** What the policies of a repository take from outside their own files. */
+/** The values and variables that a repository's policies read from other files. */
 export interface PolicyInputs {
   /** The Helm values that templates of policies read, as dotted paths. */
   readonly values: readonly string[];

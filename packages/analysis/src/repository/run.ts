@@ -6,7 +6,7 @@ import { delimiter, dirname, isAbsolute, join } from "node:path";
 import { hasCode, messageOf, readAtMost } from "@bulrush/base";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
-/** What a program printed, or why it failed. */
+/** A program's standard output, or its error message. */
 export type Outcome = { readonly output: string } | { readonly error: string };
 /** The files of a directory by relative path: the absolute path of a file to copy, or a text. */
 export type Files = ReadonlyMap<string, string | { readonly text: string }>;

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { isObject, type JsonObject, type Resource } from "@bulrush/model";
 
-/** What a chart gets for a required value that no file sets. */
+/** The placeholder for a required chart value that no file sets. */
 export const UNSET = "bulrush-unset";
 const VARIABLE = new RegExp(String.raw`\$\{[^{}]*\}|${UNSET}`, "g");
 

@@ -17,7 +17,7 @@ export interface Change {
   /** The states to compare: one pair for each set of parts that is deployed together, or none if nothing differs. */
   readonly deployments: Iterable<{ readonly name: string; readonly isOptional: boolean; read(): Promise<States> }>;
   readonly incomplete: readonly string[];
-  /** What the change touches that was not rendered, and on which no policy is known to depend. */
+  /** Notes on changed inputs that were not rendered, and on which no policy is known to depend. */
   readonly notRendered: readonly string[];
   /** Describes the policies that could hide a changed connection, if there are any. */
   readonly unseen?: { readonly message: string; readonly changesPolicy: boolean };

@@ -6,7 +6,7 @@ import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
 import { type NodeSettings, SettingsDirectory } from "./node-settings.ts";
 import type { Flow, FlowVerdict } from "./flow.ts";
 
-/** What affects a verdict in addition to the datastore contents. */
+/** Inputs to a verdict other than the datastore contents. */
 export interface ExplainerOptions {
   /** IDs (`kind/namespace/name`) of policies staged for deletion, which datastore updates do not report. */
   readonly deletedByStaged?: ReadonlySet<string>;
