@@ -67,7 +67,7 @@ class Reader {
       const next = this.#position.next;
       if (next === undefined) return false;
       this.#position = next;
-      for (const message of read(next.frame)) this.#apply(message);
+      for (const message of read(next.frame())) this.#apply(message);
       if (next.status === "in-sync") this.revisionAtInSync ??= this.maxRevision;
     }
     return true;

@@ -20,8 +20,8 @@ export interface Breadcrumb {
   /** The next breadcrumb, or undefined while this breadcrumb is the newest. */
   readonly next: Breadcrumb | undefined;
 
-  /** The deltas as a WebSocket frame. All clients share it, so it must not be modified. */
-  readonly frame: Buffer;
+  /** Returns the deltas as a frame of the full stream. It is encoded once and shared, so it must not be modified. */
+  readonly frame: () => Buffer;
   /** Unix time at which Typha's cache published this batch of updates. */
   readonly timestampMs: number;
   /** Unix time at which the newest delta arrived from the syncer. */

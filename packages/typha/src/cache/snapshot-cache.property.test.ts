@@ -80,7 +80,7 @@ test("the snapshot of every breadcrumb equals a replay of the updates up to it",
         const { sequence, snapshot, deltas, frame } = crumb;
         const kvs = changes.slice(applied, applied + deltas.length);
         const delta = { type: "delta", fromSequence: sequence - 1, sequence, kvs, seenAtMs: 0 };
-        assert.deepEqual(decodeServerMessage(frame), delta);
+        assert.deepEqual(decodeServerMessage(frame()), delta);
         assert.deepEqual(replay(deltas), replay(kvs));
         applied += deltas.length;
         const expected = replay(changes.slice(0, applied));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { SyncStatus, Value } from "@bulrush/model";
+import { formatKey, type SyncStatus, type Value } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage } from "@bulrush/proto";
 import { encodeText } from "../testing/text-frames.ts";
 import { runTranscript } from "../testing/transcript.ts";
@@ -62,7 +62,9 @@ for (const name of readdirSync(DIRECTORY)) {
           const status = args.find((arg) => arg.startsWith("status="))?.slice("status=".length);
           const updates = args.filter((arg) => !arg.startsWith("status=")).map(settingUpdate);
           const { crumbs, skipped } = cache.publish({ updates, status: status as SyncStatus | undefined, nowMs: 0 });
-          const lines = crumbs.map((crumb) => ` ${crumb.sequence} ${String(crumb.frame).trimEnd()} (${crumb.status})`);
+          const lines = crumbs.map(
+            (crumb) => ` ${crumb.sequence} ${String(crumb.frame()).trimEnd()} (${crumb.status})`,
+          );
           if (skipped > dropped.length) lines.push(`${skipped - dropped.length} skipped`);
           return [...lines, ...dropped.splice(0)].join("\n") || "nothing";
         }
@@ -92,12 +94,24 @@ test("drops values that clients could not decode, and keeps the previous values"
   assert.partialDeepStrictEqual(messages.at(-1), { type: "snapshot-end", count: 3 });
 });
 
+test("encodes a pod's change for the full stream only when a client reads it, and only once", () => {
+  let encodings = 0;
+  const cache = createCache({ encodeFrame: (message) => (encodings++, encodeMessage(message)) });
+  const key = { type: "WorkloadEndpoint", hostname: "n", orchestrator: "k8s", workload: "a/b", endpoint: "e" } as const;
+  const kv = { path: formatKey(key), value: { name: "cali1" }, revision: "7" };
+  cache.publish({ updates: [{ ...kv, key, type: "new" }], nowMs: 0 });
+  assert.equal(encodings, 0);
+  assert.equal(cache.head.frame(), cache.head.frame());
+  assert.equal(encodings, 1);
+  assert.partialDeepStrictEqual(decodeServerMessage(cache.head.frame()), { fromSequence: 0, sequence: 1, kvs: [kv] });
+});
+
 test("splits large deltas and snapshots into bounded frames", async () => {
   const cache = createCache({ chunkBytes: 1e9 });
   const { crumbs } = publish(cache, manyKeys(40, "x".repeat(450_000)));
   const inSync = crumbs.filter(({ status }) => status === "in-sync");
   assert.ok(inSync.length === 1 && inSync[0] === cache.head);
-  for (const frames of [crumbs.map(({ frame }) => frame), (await cache.encodeSnapshot()).frames]) {
+  for (const frames of [crumbs.map(({ frame }) => frame()), (await cache.encodeSnapshot()).frames]) {
     assert.ok(frames.every(({ length }) => length <= MAX_FRAME_BYTES));
     const messages = frames.map((frame) => decodeServerMessage(frame));
     assert.equal(messages.flatMap((message) => ("kvs" in message ? message.kvs : [])).length, 40);

@@ -44,11 +44,6 @@ export interface PublishResult {
 
 /** Estimated fixed memory overhead of a breadcrumb, excluding its updates and their encoded bytes. */
 const BREADCRUMB_BYTES = 640;
-/**
- * Maximum in-memory size of a batch of updates. A larger batch is split before encoding, to limit the size of the
- * encoding buffer.
- */
-const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
 /**
  * The current state and recent history of one syncer type's update stream, stored as a chain of breadcrumbs. The caller
@@ -88,7 +83,7 @@ export class SnapshotCache {
       snapshot: Snapshot.EMPTY,
       deltas: [],
       next: undefined,
-      frame: Buffer.alloc(0),
+      frame: () => Buffer.alloc(0),
       timestampMs: options.nowMs,
       seenAtMs: options.nowMs,
       offsetBytes: 0,
@@ -160,20 +155,18 @@ export class SnapshotCache {
     const { snapshot, deltas, unsharedBytes } = head.snapshot.apply(updates, this.syncer === "felix");
     if (deltas.length === 0 && status === head.status) return undefined;
 
-    if (deltas.length > 1 && deltas.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_BATCH_BYTES)
-      throw new ProtoError("PROTO_TOO_BIG", "The deltas are too large for one batch");
-    const sequence = head.sequence + 1;
-    const frame = encodeFrame({
-      type: "delta",
-      fromSequence: head.sequence,
-      sequence,
-      kvs: deltas.map(withLifetime),
-      seenAtMs,
-    });
-    if (frame.length > MAX_FRAME_BYTES && deltas.length > 1)
+    const bytes = deltas.reduce((sum, delta) => sum + delta.bytes, 0);
+    if (deltas.length > 1 && bytes > MAX_FRAME_BYTES)
       throw new ProtoError("PROTO_TOO_BIG", "The deltas do not fit in one frame");
+    const sequence = head.sequence + 1;
+    const encode = (): Buffer =>
+      encodeFrame({ type: "delta", fromSequence: sequence - 1, sequence, kvs: deltas.map(withLifetime), seenAtMs });
+    // Encoding also proves that clients can decode the values, which must be known before they enter the cache.
+    let encoded = bytes <= MAX_FRAME_BYTES && updates.every(hasFixedShape) ? undefined : encode();
+    const frame = (): Buffer => (encoded ??= encode());
 
-    const offsetBytes = head.offsetBytes + BREADCRUMB_BYTES + frame.length + unsharedBytes;
+    // A frame has about half the size of its values in memory.
+    const offsetBytes = head.offsetBytes + BREADCRUMB_BYTES + (encoded?.length ?? bytes >> 1) + unsharedBytes;
     return { sequence, status, snapshot, deltas, next: undefined, frame, timestampMs: nowMs, seenAtMs, offsetBytes };
   }
 
@@ -184,4 +177,10 @@ export class SnapshotCache {
     this.times.add(crumb, !this.#wasInSync);
     this.#encoder.expire();
   }
+}
+
+/** Whether an update is of a kind that changes with every pod, and whose schema admits only values that encode. */
+function hasFixedShape({ key }: Update): boolean {
+  if (key.type === "Resource") return key.kind === "KubernetesEndpointSlice";
+  return key.type === "WorkloadEndpoint" || key.type === "Block";
 }

@@ -69,7 +69,10 @@ const MAP_ENTRY_BYTES = 32;
 /** Recursion limit that detects cyclic values. It exceeds the nesting depth that the protocol allows. */
 const MAX_DEPTH = 64;
 
-/** Estimates the heap size of a value, assuming that it shares nothing with other values. */
+/**
+ * Estimates the heap size of a value, assuming that it shares nothing with other values. The encoded value is smaller,
+ * or at most three times as large if its text is not ASCII.
+ */
 function heapBytes(value: unknown, depth = 0): number {
   if (typeof value === "string") return STRING_BYTES + value.length;
   if (typeof value !== "object" || value === null) return 0;
@@ -81,7 +84,8 @@ function heapBytes(value: unknown, depth = 0): number {
     for (const key of value.keys()) bytes += MAP_ENTRY_BYTES + heapBytes(key, depth + 1);
     for (const item of value.values()) bytes += heapBytes(item, depth + 1);
   } else {
-    for (const name in value) bytes += FIELD_BYTES + heapBytes((value as Record<string, unknown>)[name], depth + 1);
+    for (const name in value)
+      bytes += FIELD_BYTES + name.length + heapBytes((value as Record<string, unknown>)[name], depth + 1);
   }
   return bytes;
 }

@@ -41,7 +41,7 @@ function createFixture(maxBatch: number = 100): {
     frames: (): string[] => {
       const list: string[] = [];
       for (let crumb = start.next; crumb !== undefined; crumb = crumb.next)
-        list.push(crumb.frame.toString().trim() + (crumb.status === "in-sync" ? " (in-sync)" : ""));
+        list.push(crumb.frame().toString().trim() + (crumb.status === "in-sync" ? " (in-sync)" : ""));
       return list;
     },
   };

@@ -33,7 +33,7 @@ function deliver(resource: object): { received: Update[]; problems: string[] } {
     yieldToEventLoop: async () => {},
     onUnsendable: (path, reason) => assert.fail(`${path}: ${reason}`),
   });
-  const sent = cache.publish({ updates, nowMs: 0 }).crumbs.flatMap(({ frame }) => kvsOf(frame));
+  const sent = cache.publish({ updates, nowMs: 0 }).crumbs.flatMap(({ frame }) => kvsOf(frame()));
   assert.equal(sent.length, updates.length);
   // Each KV must also be encodable in a message of its own, as can happen in a snapshot or the agent's saved state.
   const saved = sent.flatMap((kv) => kvsOf(encodeMessage({ type: "snapshot", kvs: [kv] })));

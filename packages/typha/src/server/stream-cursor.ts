@@ -94,7 +94,7 @@ export class StreamCursor implements Cursor {
     const frames: Buffer[] = [];
     for (let bytes = 0; ; ) {
       const { next } = this.#crumb;
-      const frame = this.#openingFrames[0] ?? next?.frame;
+      const frame = this.#openingFrames[0] ?? next?.frame();
       if (frame === undefined || (bytes > 0 && bytes + frame.length > MAX_WRITE_BYTES)) return frames;
       frames.push(frame);
       bytes += frame.length;
