@@ -198,6 +198,8 @@ export class Connection {
       if (this.#isSuspended) this.#deferredMessages.push({ data: data as Buffer, isBinary });
       else this.#receive(data as Buffer, isBinary);
     });
+    // A busy server pings a client whose snapshot is still queued.
+    socket.on("ping", () => (this.#lastMessageMs = this.#options.clock.monotonicMs()));
     // The ws library emits both dial errors and later errors as "error", followed by "close".
     socket.on("error", (cause) => {
       if (this.#isLost || this.#probe !== undefined) return;

@@ -186,7 +186,6 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
         yieldToEventLoop,
         maxBatch: Math.max(1, config.SnapshotCacheMaxBatchSize),
         maxMessageKVs: Math.max(1, config.ServerMaxMessageSize),
-        churnIntervalMs: Math.max(1, config.ServerMinBatchingAgeThresholdSecs * 1000),
       }),
   );
   registerKindMetrics(metrics, pipelines);

@@ -142,8 +142,10 @@ export class PeerIndex {
   }
 
   #includeStarted(): void {
-    for (const [{ isLocal, topic }, { dependencies, isGroup, path }] of this.#started.splice(0))
-      if (!(isLocal && isGroup)) this.#topics.include(topic, path, dependencies);
+    // Keys that join one topic in a row are sent as one list.
+    for (const [{ isLocal, topic }, matches] of Map.groupBy(this.#started.splice(0), ([selector]) => selector))
+      for (const [, { dependencies, isGroup, path }] of matches)
+        if (!(isLocal && isGroup)) this.#topics.include(topic, path, dependencies);
   }
 }
 

@@ -34,6 +34,7 @@ export interface ScopeIndexOptions {
   /** Lower limits, with which tests reach them in a small cluster. */
   readonly maxExactSelectors?: number;
   readonly maxGroupSize?: number;
+  readonly bucketSize?: number;
 }
 
 /** One node's subscription. It receives nothing before the first `request`. */
@@ -63,7 +64,7 @@ export class ScopeIndex {
   readonly #profiles = new ProfileLabels();
   readonly #stats = new StatsCollector(this.#profiles);
   readonly #groups: PeerGrouper;
-  readonly #topics = new Topics((path) => this.#kvs.get(path) ?? this.#groups.kvAt(path) ?? this.#reduced?.kvAt(path));
+  readonly #topics: Topics;
   readonly #peers: PeerIndex;
   readonly #policies: PolicyIndex;
   readonly #dependencies: Dependencies;
@@ -74,6 +75,10 @@ export class ScopeIndex {
     const { maxExactSelectors = MAX_EXACT_SELECTORS } = options;
     this.#options = options;
     this.#groups = new PeerGrouper(options.maxGroupSize);
+    this.#topics = new Topics(
+      (path) => this.#kvs.get(path) ?? this.#groups.kvAt(path) ?? this.#reduced?.kvAt(path),
+      options.bucketSize,
+    );
     this.#peers = new PeerIndex(this.#topics, this.#profiles, maxExactSelectors);
     this.#policies = new PolicyIndex(this.#topics, this.#profiles, this.#topicOf, maxExactSelectors);
     this.#dependencies = new Dependencies(this.#topicOf, this.#peers);
@@ -85,14 +90,13 @@ export class ScopeIndex {
   }
 
   /** The topics, for pruning and for leak checks. */
-  get topics(): Pick<Topics, "canPrune" | "prune" | "size"> {
+  get topics(): Pick<Topics, "prune" | "pruneAtMs" | "size"> {
     return this.#topics;
   }
 
   subscribe(node: string, subscriber: Subscriber): Subscription {
     const root = this.#topics.connect(subscriber);
     const request = ({ allPeers, namespaces }: ScopeRequest): void => {
-      this.#topics.startStep();
       // Typha may have no endpoint for a static pod, so any policy of its namespace or of the cluster may select it.
       const policies = namespaces.length === 0 ? [] : ["", ...namespaces].map(TAGS.policies);
       const profile_ids = namespaces.map((name) => NAMESPACE_PROFILE_PREFIX + name);
@@ -101,6 +105,7 @@ export class ScopeIndex {
         ...this.#dependencies.ofLocalEndpoint({ profile_ids }),
         this.#nodeTopic(node),
       ]);
+      this.#topics.sendJoined();
       subscriber({ path: SCOPE_PATH, value: { namespaces }, revision: "", updateType: "updated" });
       this.#topics.settle();
     };
@@ -109,7 +114,6 @@ export class ScopeIndex {
 
   /** Applies valid KVs of the full stream, and calls the subscribers that they affect. The KVs are not copied. */
   apply(kvs: readonly KV[]): void {
-    this.#topics.startStep();
     for (const kv of kvs) this.#apply(kv);
   }
 

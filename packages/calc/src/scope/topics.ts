@@ -1,13 +1,17 @@
-import { addCount, compareStrings, must } from "@bulrush/base";
+import { addCount, getOrInsert, must } from "@bulrush/base";
 import { formatKey } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
+import { Buckets } from "./buckets.ts";
 
-/** Number of keys above which a topic's subscribers share one list of its KVs, and leave it only gradually. */
-const LARGE_TOPIC = 64;
-/** Number of keys that one step may compare with what single subscribers have. It then treats every topic as large. */
-const COMPARISONS_PER_STEP = 50_000;
-const PROFILE_PREFIX = formatKey({ type: "Resource", kind: "Profile", namespace: "", name: "" });
+/** The mean number of keys in a bucket. Smaller buckets compress less well, and larger ones cost more to encode again. */
+const BUCKET_SIZE = 128;
+/** Time for which a subscriber keeps a large topic that it no longer needs, in case the next pod needs it again. */
+const RETENTION_MS = 300_000;
+/** The number of large topics that one subscriber keeps in that way. */
+const MAX_RETAINED_TOPICS = 8;
+/** Subscribes to a large topic when its last subscriber disconnects, so that the topic is still open on a reconnect. */
+const KEEPER: Subscriber = () => {};
 const REGROUPING_PATH = formatKey({ type: "Regrouping" });
 const REGROUPING: KV = { path: REGROUPING_PATH, value: true, revision: "", updateType: "new" };
 const REGROUPED: KV = deletion(REGROUPING_PATH, "");
@@ -38,8 +42,8 @@ export class Topic {
   readonly children: Map<Topic, number> = new Map();
   readonly subscribers: Map<Subscriber, number> = new Map();
   parents = 0;
-  /** Caches the KVs of `paths`, in the order of sending. */
-  kvs: readonly KV[] | undefined;
+  /** Has the keys of `paths`. Created when the topic is first sent. */
+  buckets: Buckets | undefined;
   onClose: (() => void) | undefined;
 
   constructor(name: string) {
@@ -54,23 +58,39 @@ export class Topic {
  * Each change reaches a subscriber in three steps: what the new state depends on, the changed key, and the deletion of
  * what only the old state depended on. Only the middle step affects the subscriber's calculation graph.
  *
+ * A long list of KVs goes to all its subscribers as it is, although some may already have a part of it. Repeating a
+ * current value has no effect, and is cheaper than comparing and encoding the list for each subscriber.
+ *
  * Invariant: between changes, a subscriber has the current KV of exactly the paths of the topics that list it.
  */
 export class Topics {
   readonly #kvAt: (path: string) => KV | undefined;
   readonly #byName = new Map<string, Topic>();
   readonly #byPath = new Map<string, Bag<Topic>>();
-  /** The large topics that each subscriber no longer needs. Each holds one reference. */
-  readonly #unneeded = new Map<Subscriber, Topic[]>();
+  readonly #bucketSize: number;
+  /** Up to this number of keys, a list is compared with what each subscriber has, and a topic is left at once. */
+  readonly #smallSize: number;
+  /** Above this number of keys, a topic is retained. */
+  readonly #largeSize: number;
+  /**
+   * The topics that each subscriber no longer needs, oldest first, with the time at which `prune` first saw them. Each
+   * holds one reference.
+   */
+  readonly #unneeded = new Map<Subscriber, Map<Topic, number | undefined>>();
+  #pruneAtMs = Infinity;
+  /** The keys that last joined one topic, to be sent as one list before anything else is sent or subscribed. */
+  #joined: { readonly topic: Topic; readonly kvs: KV[] } | undefined;
   /** The keys of the current change, which are sent only at its end. */
   #changing: readonly string[] = [];
   readonly #removals: (() => void)[] = [];
   /** The deletions of the current change, so that subscribers get the same objects. */
   readonly #deletions = new Map<string, KV>();
-  #comparisons = 0;
 
-  constructor(kvAt: (path: string) => KV | undefined) {
+  constructor(kvAt: (path: string) => KV | undefined, bucketSize: number = BUCKET_SIZE) {
     this.#kvAt = kvAt;
+    this.#bucketSize = bucketSize;
+    this.#smallSize = bucketSize / 8;
+    this.#largeSize = bucketSize * 2;
   }
 
   /** The number of open topics. */
@@ -78,14 +98,9 @@ export class Topics {
     return this.#byName.size;
   }
 
-  /** Whether {@link prune} has work to do. */
-  get canPrune(): boolean {
-    return this.#unneeded.size > 0;
-  }
-
-  /** Call before each stretch of synchronous work, to renew {@link COMPARISONS_PER_STEP}. */
-  startStep(): void {
-    this.#comparisons = 0;
+  /** The time from which {@link prune} may have work to do, or Infinity. */
+  get pruneAtMs(): number {
+    return this.#pruneAtMs;
   }
 
   /** Returns the topic with this name, if it is in use. */
@@ -102,20 +117,23 @@ export class Topics {
 
   /** Forgets a subscriber without sending it anything. */
   disconnect(subscriber: Subscriber, root: Topic): void {
-    for (const topic of [root, ...(this.#unneeded.get(subscriber) ?? [])]) this.#unsubscribe(subscriber, topic, true);
+    for (const topic of [root, ...(this.#unneeded.get(subscriber)?.keys() ?? [])])
+      this.#unsubscribe(subscriber, topic, true);
     this.#unneeded.delete(subscriber);
     this.settle();
   }
 
   /** Sends the new values of keys. `update` must store them and adjust the topics. Several keys take effect together. */
   change(paths: readonly string[], revision: string, update: () => void): void {
+    this.sendJoined();
     const audiences = paths.map((path) => this.#touch(path));
     this.#changing = paths;
     update();
+    this.sendJoined();
     this.#changing = [];
     const lists = new Map<Subscriber, KV[]>();
     const send = (subscriber: Subscriber, kv: KV): void =>
-      paths.length === 1 ? subscriber(kv) : append(lists, subscriber, kv);
+      paths.length === 1 ? subscriber(kv) : void getOrInsert(lists, subscriber, () => []).push(kv);
     for (const [i, path] of paths.entries()) {
       const audience = this.#touch(path);
       const kv = audience.size === 0 ? undefined : this.#kvAt(path);
@@ -126,6 +144,14 @@ export class Topics {
     for (const [subscriber, kvs] of lists)
       for (const kv of kvs.length > 1 ? [REGROUPING, ...kvs, REGROUPED] : kvs) subscriber(kv);
     this.settle();
+  }
+
+  /** Sends the keys that `include` has deferred. Call it before sending a subscriber anything directly. */
+  sendJoined(): void {
+    if (this.#joined === undefined) return;
+    const { topic, kvs } = this.#joined;
+    this.#joined = undefined;
+    for (const subscriber of topic.subscribers.keys()) this.#send(subscriber, topic, kvs);
   }
 
   /** Runs the removals that `include`, `exclude` and `unlink` have deferred. `change` ends with it. */
@@ -184,17 +210,25 @@ export class Topics {
     });
   }
 
-  /** Deletes about `maxKeys` keys of large topics from the subscribers that no longer need them. */
-  prune(maxKeys: number): void {
+  /** Deletes about `maxKeys` keys of the topics that subscribers no longer need or retain. `nowMs` is monotonic. */
+  prune(nowMs: number, maxKeys: number): void {
     let keys = 0;
-    this.startStep();
+    this.#pruneAtMs = Infinity;
     for (const [subscriber, topics] of this.#unneeded) {
-      if (keys >= maxKeys) break;
-      this.#unneeded.delete(subscriber);
-      for (const topic of topics) {
+      let retained = 0;
+      for (const [topic, sinceMs = nowMs] of [...topics].reverse()) {
+        const isRetained = topic.paths.size > this.#largeSize && ++retained <= MAX_RETAINED_TOPICS;
+        const dueMs = isRetained ? sinceMs + RETENTION_MS : nowMs;
+        if (dueMs > nowMs || keys >= maxKeys) {
+          topics.set(topic, sinceMs);
+          this.#pruneAtMs = Math.min(this.#pruneAtMs, dueMs);
+          continue;
+        }
         keys += topic.paths.size;
+        topics.delete(topic);
         this.#unsubscribe(subscriber, topic, false);
       }
+      if (topics.size === 0) this.#unneeded.delete(subscriber);
     }
     this.settle();
   }
@@ -203,17 +237,23 @@ export class Topics {
   #touch(path: string): Set<Subscriber> {
     const audience = new Set<Subscriber>();
     forEachIn(this.#byPath.get(path), (topic) => {
-      topic.kvs = undefined;
+      topic.buckets?.invalidate(path);
       for (const subscriber of topic.subscribers.keys()) audience.add(subscriber);
     });
     return audience;
   }
 
-  #has(subscriber: Subscriber, path: string): boolean {
+  /** Returns whether a subscriber has a key through a topic other than `except`. */
+  #has(subscriber: Subscriber, path: string, except: Topic): boolean {
     const topics = this.#byPath.get(path);
-    if (!(topics instanceof Set)) return topics?.subscribers.has(subscriber) ?? false;
-    for (const topic of topics) if (topic.subscribers.has(subscriber)) return true;
+    if (!(topics instanceof Set)) return topics !== except && (topics?.subscribers.has(subscriber) ?? false);
+    for (const topic of topics) if (topic !== except && topic.subscribers.has(subscriber)) return true;
     return false;
+  }
+
+  #send(subscriber: Subscriber, topic: Topic, kvs: readonly KV[]): void {
+    if (kvs.length > this.#smallSize) subscriber(kvs);
+    else for (const kv of kvs) if (!this.#has(subscriber, kv.path, topic)) subscriber(kv);
   }
 
   #sendable(path: string): KV | undefined {
@@ -227,20 +267,23 @@ export class Topics {
 
   #addPath(topic: Topic, path: string): void {
     if (addCount(topic.paths, path, 1) > 1) return;
-    topic.kvs = undefined;
+    topic.buckets?.invalidate(path).add(path);
     const kv = topic.subscribers.size === 0 ? undefined : this.#sendable(path);
-    if (kv !== undefined)
-      for (const subscriber of topic.subscribers.keys()) if (!this.#has(subscriber, path)) subscriber(kv);
+    if (kv !== undefined) {
+      if (this.#joined?.topic !== topic) this.sendJoined();
+      (this.#joined ??= { topic, kvs: [] }).kvs.push(kv);
+    }
     addToBag(this.#byPath, path, topic);
   }
 
   #removePath(topic: Topic, path: string): void {
     if (addCount(topic.paths, path, -1) > 0) return;
-    topic.kvs = undefined;
+    this.sendJoined();
+    topic.buckets?.invalidate(path).delete(path);
     removeFromBag(this.#byPath, path, topic);
     if (this.#sendable(path) === undefined) return;
     for (const subscriber of topic.subscribers.keys())
-      if (!this.#has(subscriber, path)) subscriber(this.#deletionOf(path));
+      if (!this.#has(subscriber, path, topic)) subscriber(this.#deletionOf(path));
   }
 
   #release(topic: Topic, dependencies: readonly Dependency[]): void {
@@ -249,44 +292,46 @@ export class Topics {
       else this.unlink(topic, dependency);
   }
 
-  /** Profiles go first, because a peer without its inherited labels could match a negated selector. */
-  #kvsOf(topic: Topic): readonly KV[] {
-    if (topic.kvs !== undefined) return topic.kvs;
-    const kvs = [...topic.paths.keys()].sort(compareStrings).flatMap((path) => this.#sendable(path) ?? []);
-    const isProfile = ({ path }: KV): boolean => path.startsWith(PROFILE_PREFIX);
-    return (topic.kvs = [...kvs.filter(isProfile), ...kvs.filter((kv) => !isProfile(kv))]);
+  #listsOf(topic: Topic): (readonly KV[])[] {
+    const { buckets, paths } = topic;
+    const fits = buckets !== undefined && paths.size <= 2 * buckets.capacity;
+    topic.buckets = fits ? buckets : new Buckets([...paths.keys()], this.#bucketSize);
+    const lists = topic.buckets.lists((path) => this.#sendable(path));
+    // Most topics are small and have one subscriber, so their buckets would only use memory.
+    if (paths.size <= this.#smallSize) topic.buckets = undefined;
+    return lists;
   }
 
   #subscribe(subscriber: Subscriber, topic: Topic): void {
+    // A retained topic already has its reference.
+    if (this.#unneeded.get(subscriber)?.delete(topic)) return;
     if (!topic.subscribers.has(subscriber)) {
+      this.sendJoined();
       for (const child of topic.children.keys()) this.#subscribe(subscriber, child);
-      const kvs = this.#kvsOf(topic);
-      const missing = this.#mayCompare(topic) ? kvs.filter(({ path }) => !this.#has(subscriber, path)) : undefined;
-      // Repeating some KVs is cheaper than encoding a long list for each subscriber.
-      if (missing === undefined || missing.length > Math.max(LARGE_TOPIC, kvs.length / 2)) subscriber(kvs);
-      else for (const kv of missing) subscriber(kv);
+      for (const kvs of this.#listsOf(topic)) this.#send(subscriber, topic, kvs);
     }
     addCount(topic.subscribers, subscriber, 1);
   }
 
-  /** Deleting a large topic from every node at once would delay other updates, and unneeded keys have no effect. */
+  /** Deleting many keys from every node at once would delay other updates, and unneeded keys have no effect. */
   #leave(subscriber: Subscriber, topic: Topic): void {
-    if (topic.subscribers.get(subscriber) !== 1 || (topic.paths.size <= LARGE_TOPIC && this.#mayCompare(topic)))
-      this.#unsubscribe(subscriber, topic, false);
-    else append(this.#unneeded, subscriber, topic);
-  }
-
-  #mayCompare({ paths }: Topic): boolean {
-    if (this.#comparisons >= COMPARISONS_PER_STEP) return false;
-    this.#comparisons += paths.size;
-    return true;
+    if (topic.subscribers.get(subscriber) !== 1 || topic.paths.size <= this.#smallSize)
+      return this.#unsubscribe(subscriber, topic, false);
+    getOrInsert(this.#unneeded, subscriber, () => new Map()).set(topic, undefined);
+    this.#pruneAtMs = -Infinity;
   }
 
   #unsubscribe(subscriber: Subscriber, topic: Topic, isDisconnected: boolean): void {
+    this.sendJoined();
     if (addCount(topic.subscribers, subscriber, -1) > 0) return;
-    if (!isDisconnected)
-      for (const { path } of this.#kvsOf(topic).toReversed())
-        if (!this.#has(subscriber, path)) subscriber(this.#deletionOf(path));
+    if (!isDisconnected) {
+      for (const kvs of this.#listsOf(topic).reverse())
+        for (const { path } of kvs.toReversed())
+          if (!this.#has(subscriber, path, topic)) subscriber(this.#deletionOf(path));
+    } else if (topic.subscribers.size === 0 && topic.paths.size > this.#largeSize) {
+      this.#subscribe(KEEPER, topic);
+      this.#leave(KEEPER, topic);
+    }
     for (const child of topic.children.keys())
       if (isDisconnected) this.#unsubscribe(subscriber, child, true);
       else this.#leave(subscriber, child);
@@ -304,12 +349,6 @@ export class Topics {
     topic.children.clear();
     topic.onClose?.();
   }
-}
-
-function append<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
-  const list = lists.get(key);
-  if (list === undefined) lists.set(key, [value]);
-  else list.push(value);
 }
 
 function deletion(path: string, revision: string): KV {

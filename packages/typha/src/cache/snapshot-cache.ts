@@ -63,7 +63,7 @@ export class SnapshotCache {
   readonly syncer: SyncerType;
   readonly epoch: string;
   /** Running totals for metrics. Only the cache modifies them. */
-  readonly counters: { updates: number; skipped: number; readonly snapshots: Readonly<SnapshotCounters> };
+  readonly counters: { updates: number; skipped: number; readonly snapshots: SnapshotCounters };
   readonly times: ChangeTimes = new ChangeTimes();
   readonly #options: SnapshotCacheOptions;
   readonly #encoder: SnapshotEncoder;

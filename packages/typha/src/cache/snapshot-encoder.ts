@@ -24,11 +24,11 @@ export interface EncodedSnapshot {
   readonly frames: readonly Buffer[];
 }
 
-/** Statistics of full snapshots. */
+/** Statistics of snapshots, to which scoped streams add their own. */
 export interface SnapshotCounters {
   generated: number;
   reused: number;
-  /** Encoded size of the latest full snapshot. */
+  /** Encoded size of the latest snapshot. */
   bytes: number;
 }
 

@@ -59,6 +59,7 @@ export function syncServerSettings(config: TyphaConfig, serverName: string): Syn
     handshakeTimeoutMs: ms(config.ServerHandshakeTimeoutSecs, defaults.handshakeTimeoutMs),
     writeTimeoutMs: ms(config.ServerWriteTimeoutSecs, defaults.writeTimeoutMs),
     pingIntervalMs,
+    churnIntervalMs: Math.max(1, config.ServerMinBatchingAgeThresholdSecs * 1000),
     pongTimeoutMs: pongTimeoutMs <= 2 * pingIntervalMs ? 6 * pingIntervalMs : pongTimeoutMs,
     maxFallBehindMs: ms(config.ServerMaxFallBehindSecs, defaults.maxFallBehindMs),
     newClientGraceMs: ms(config.ServerNewClientFallBehindGracePeriod, defaults.newClientGraceMs),

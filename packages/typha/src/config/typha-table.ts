@@ -66,7 +66,7 @@ export const TYPHA_TABLE = {
   ServerMinBatchingAgeThresholdSecs: {
     type: seconds(),
     default: 0.05,
-    doc: "Time for which changes to pods and EndpointSlices are batched under sustained churn. An idle Typha and other changes do not wait for it.",
+    doc: "Time for which changes to pods and EndpointSlices are batched for a client that gets them more often. A node's own pods and other changes do not wait for it.",
   },
   ServerPingIntervalSecs: {
     type: seconds(),

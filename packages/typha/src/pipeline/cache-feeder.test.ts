@@ -32,7 +32,6 @@ function createFixture(maxBatch: number = 100): {
       cache,
       clock,
       maxBatch,
-      churnIntervalMs: 50,
       yieldToEventLoop: () => {
         fixture.turns++;
         return Promise.resolve();
@@ -100,30 +99,8 @@ function podUpdate(workload: string): Update {
   return { ...settingUpdate(`${workload}=1@1`), key };
 }
 
-test("CacheFeeder publishes a burst of pod changes at once, and sustained churn every 50 ms", async () => {
+test("CacheFeeder publishes sustained pod churn without delay", () => {
   const { feeder, clock, cache } = createFixture();
-  await clock.advance(1000);
-  for (let i = 0; i < 12; i++) feeder.onUpdates([podUpdate(`burst${i}`)]);
-  assert.equal(cache.head.snapshot.size, 10);
-  for (let i = 0; i < 100; i++) {
-    feeder.onUpdates([podUpdate(`churn${i}`)]);
-    await clock.advance(10);
-  }
-  assert.equal(cache.head.snapshot.size, 112);
-  assert.equal(cache.head.sequence, 10 + 1000 / 50);
-  assert.equal(clock.pending, 0);
-});
-
-test("CacheFeeder ends the wait of pod churn for another change or a status, but not for a no-op", () => {
-  const { feeder, frames, clock } = createFixture();
-  feeder.onUpdates([podUpdate("first")]);
-  feeder.onUpdates([podUpdate("second")]);
-  feeder.onUpdates([settingUpdate("a=1@1")]);
-  assert.equal(frames().at(-1), 'delta 1 to 2: new:second="1"@1 new:a="1"@1');
-  feeder.onUpdates([podUpdate("third")]);
-  feeder.onUpdates([settingUpdate("a=1@2")]);
-  assert.equal(frames().length, 2);
-  feeder.onStatusUpdated("in-sync");
-  assert.equal(frames().at(-1), 'delta 2 to 3: new:third="1"@1 (in-sync)');
-  assert.equal(clock.pending, 0);
+  for (let i = 0; i < 100; i++) feeder.onUpdates([podUpdate(`churn${i}`)]);
+  assert.deepEqual([cache.head.sequence, clock.pending], [100, 0]);
 });

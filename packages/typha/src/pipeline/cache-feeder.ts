@@ -1,5 +1,5 @@
-import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
-import { sameValue, type SyncerCallbacks, type SyncStatus, type Update } from "@bulrush/model";
+import { type CancelTimer, type Clock, pushAll } from "@bulrush/base";
+import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 import type { PublishResult, SnapshotCache } from "../cache/snapshot-cache.ts";
 import { FlushWindow } from "./flush-window.ts";
 
@@ -10,25 +10,17 @@ export interface CacheFeederOptions {
   readonly yieldToEventLoop: () => Promise<void>;
   /** Number of pending updates that triggers an immediate publish. Equals the cache's maximum breadcrumb size. */
   readonly maxBatch: number;
-  /** Time for which sustained pod churn is batched. Must be positive. */
-  readonly churnIntervalMs: number;
   readonly onPublished?: (result: PublishResult, updates: readonly Update[]) => void;
 }
 
 /** Maximum number of batches to publish before yielding to the event loop. */
 const BATCHES_PER_YIELD = 5;
-/**
- * After a burst, pod churn is published once per interval. Every frame wakes every agent in the cluster, which costs
- * an agent more than the updates in the frame do.
- */
-const CHURN_BURST = 10;
 
 /**
  * Collects a syncer's updates for a short period, the flush window, and then publishes them to the snapshot cache.
  *
  * Updates keep their order. A sync status is published after all updates from the same window, so it can be delayed but
- * never overtakes an update. Sustained pod churn waits up to `churnIntervalMs` longer; any other change ends
- * that wait.
+ * never overtakes an update.
  *
  * Once in sync, the cache stays in sync. It then has a complete state of every kind, which a client can enforce even if
  * the syncer can no longer read one of them.
@@ -41,12 +33,7 @@ export class CacheFeeder implements SyncerCallbacks {
   status: SyncStatus = "wait-for-ready";
   readonly #options: CacheFeederOptions;
   readonly #window = new FlushWindow();
-  readonly #churn: Throttle;
   #pending: Update[] = [];
-  /** True if a status, or a change other than pod churn, is pending. */
-  #isUrgent = false;
-  /** True if the timer waits for `#churn` rather than for the flush window. */
-  #isThrottled = false;
   #status: SyncStatus | undefined = undefined;
   #seenAtMs = 0;
   #afterPublish: (() => void) | undefined = undefined;
@@ -55,7 +42,6 @@ export class CacheFeeder implements SyncerCallbacks {
 
   constructor(options: CacheFeederOptions) {
     this.#options = options;
-    this.#churn = new Throttle(options.clock.monotonicMs(), CHURN_BURST, options.churnIntervalMs);
   }
 
   /** Records the duration of the last fan-out to clients, which determines the batching delay. */
@@ -66,7 +52,6 @@ export class CacheFeeder implements SyncerCallbacks {
   onStatusUpdated(status: SyncStatus): void {
     if (this.#closed) return;
     this.#status = status;
-    this.#isUrgent = true;
     this.#seenAtMs = this.#options.clock.nowMs();
     this.#schedule();
   }
@@ -90,8 +75,6 @@ export class CacheFeeder implements SyncerCallbacks {
   flush(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    this.#isUrgent = false;
-    this.#isThrottled = false;
     if (this.#pending.length === 0 && this.#status === undefined) return;
     const updates = this.#pending;
     const status = this.#options.cache.wasInSync ? undefined : this.#status;
@@ -124,10 +107,6 @@ export class CacheFeeder implements SyncerCallbacks {
     if (updates.length === 0) return;
     this.#seenAtMs = this.#options.clock.nowMs();
     this.#window.onChange(this.#options.clock.monotonicMs());
-    const { snapshot } = this.#options.cache.head;
-    this.#isUrgent ||= updates.some(
-      (update) => !isPodChurn(update) && !sameValue(snapshot.get(update.path)?.value, update.value),
-    );
     pushAll(this.#pending, updates);
     if (this.#pending.length >= this.#options.maxBatch) this.flush();
     else this.#schedule();
@@ -135,23 +114,9 @@ export class CacheFeeder implements SyncerCallbacks {
 
   #schedule(): void {
     const { clock } = this.#options;
-    if (this.#isThrottled && this.#isUrgent) this.#cancelTimer?.();
-    else if (this.#cancelTimer !== undefined) return;
-    this.#isThrottled = false;
+    if (this.#cancelTimer !== undefined) return;
     const delayMs = this.#window.waitMs(clock.monotonicMs());
-    if (delayMs <= 0) this.#flushUnlessThrottled();
-    else this.#cancelTimer = clock.after(delayMs, () => this.#flushUnlessThrottled());
+    if (delayMs <= 0) this.flush();
+    else this.#cancelTimer = clock.after(delayMs, () => this.flush());
   }
-
-  #flushUnlessThrottled(): void {
-    const { clock } = this.#options;
-    const delayMs = this.#isUrgent ? 0 : this.#churn.take(clock.monotonicMs());
-    this.#isThrottled = delayMs > 0;
-    if (this.#isThrottled) this.#cancelTimer = clock.after(delayMs, () => this.#flushUnlessThrottled());
-    else this.flush();
-  }
-}
-
-function isPodChurn({ key }: Update): boolean {
-  return key.type === "WorkloadEndpoint" || (key.type === "Resource" && key.kind === "KubernetesEndpointSlice");
 }

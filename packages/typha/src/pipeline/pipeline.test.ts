@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { update, workload } from "@bulrush/calc/testing";
 import { ManualClock } from "@bulrush/testkit";
 import { testPipeline } from "../testing/pipeline.ts";
 import { settingUpdate } from "../testing/updates.ts";
@@ -35,15 +34,4 @@ test("Pipeline compresses a snapshot before it is in sync, because later clients
   assert.deepEqual([pipeline.cache.wasInSync, crumb.snapshot.size], [false, 1]);
   assert.ok(Buffer.concat(frames).length < 1000);
   await pipeline.stop();
-});
-
-test("Pipeline batches pod churn for the configured time", async () => {
-  const clock = new ManualClock();
-  const { cache, consumer } = testPipeline({ clock, churnIntervalMs: 400 });
-  for (const { key, value } of [workload("a", {}), workload("b", {})])
-    await consumer.callbacks.onUpdates([update(key, value)]);
-  await clock.advance(399);
-  assert.equal(cache.head.snapshot.size, 1);
-  await clock.advance(1);
-  assert.equal(cache.head.snapshot.size, 2);
 });

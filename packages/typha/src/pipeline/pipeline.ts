@@ -26,8 +26,6 @@ export interface PipelineOptions {
   readonly maxBatch: number;
   /** Maximum number of KVs per delta message. */
   readonly maxMessageKVs: number;
-  /** Time for which sustained pod churn is batched. Must be positive. */
-  readonly churnIntervalMs: number;
 }
 
 /** The source of a stream's updates. */
@@ -96,7 +94,6 @@ export class Pipeline {
       clock,
       yieldToEventLoop,
       maxBatch,
-      churnIntervalMs: options.churnIntervalMs,
       onPublished: (result, updates) => {
         metrics.onPublished(result);
         this.policies.onPublished(updates);

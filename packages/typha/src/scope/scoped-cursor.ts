@@ -29,6 +29,8 @@ export interface LazyFrames {
  */
 export class ScopedCursor implements Cursor {
   backlogBytes = 0;
+  /** Set by whoever queues urgent frames, and reset by `read`. */
+  isUrgent = false;
   /** The node's last ack, if that has `isClean` and is past the snapshot, whose replay may release addresses. Else -1. */
   cleanSequence = -1;
   readonly setScope: (request: ScopeRequest) => void;
@@ -85,6 +87,7 @@ export class ScopedCursor implements Cursor {
 
   read(): Buffer[] {
     const frames: Buffer[] = [];
+    this.isUrgent = false;
     for (let bytes = 0; ; ) {
       const frame = this.#opening[0] ?? this.#queue[0]?.frame;
       if (frame === undefined || (bytes > 0 && bytes + frame.length > MAX_WRITE_BYTES)) return frames;

@@ -38,18 +38,28 @@ const CLUSTER = [
   admit("batch", "app == 'none'"),
 ];
 
+const distinctPods = (length: number): KV[] =>
+  Array.from({ length }, (_, i) => pod(`p${i}`, "far", `app-${i}`, `10.1.${i >> 8}.${i & 255}`));
+
 /** Lets the server finish its queued snapshots and writes. */
 async function settle(): Promise<void> {
-  for (let i = 0; i < 10; i++) await turn();
+  for (let i = 0; i < 20; i++) await turn();
 }
 
 class NodeTransport extends FakeTransport {
   node: string | undefined;
   /** The buffers as written, to compare their identity. */
   readonly buffers: Buffer[] = [];
+  writeCount = 0;
+  pings = 0;
+
+  ping(): void {
+    this.pings++;
+  }
 
   override write(frames: readonly Buffer[], done: () => void): void {
     this.buffers.push(...frames);
+    this.writeCount++;
     super.write(frames, done);
   }
 
@@ -59,6 +69,10 @@ class NodeTransport extends FakeTransport {
       this.messages.flatMap((message) => ("kvs" in message ? message.kvs : [])).map(({ path, value }) => [path, value]),
     );
     return new Map([...all].filter(([path, value]) => value !== undefined && parseKey(path)?.type === type));
+  }
+
+  get kvCount(): number {
+    return this.messages.flatMap((message) => ("kvs" in message ? message.kvs : [])).length;
   }
 
   get peers(): string[] {
@@ -74,9 +88,10 @@ function start(
   contents: readonly Update[] | undefined,
   settings: Partial<SyncServerSettings> = {},
   maxMessageKVs = 100,
+  yieldToEventLoop = (): Promise<void> => Promise.resolve(),
 ) {
   const clock = new ManualClock(1e9);
-  const { cache, stream } = testPipeline({ clock, maxMessageKVs });
+  const { cache, stream } = testPipeline({ clock, maxMessageKVs, yieldToEventLoop });
   const server = new SyncServer({
     settings: { ...DEFAULT_SERVER_SETTINGS, ...settings },
     streams: [stream],
@@ -317,9 +332,6 @@ test("honors AssumeNeededOnEveryNode only for a cluster-scoped policy", async ()
   assert.deepEqual([[...d.held("Policy").keys()], d.peers], [[formatKey(admin.key)], []]);
 });
 
-const distinctPods = (length: number): KV[] =>
-  Array.from({ length }, (_, i) => pod(`p${i}`, "far", `app-${i}`, `10.1.${i >> 8}.${i & 255}`));
-
 test("encodes the peers of a node that turns wide one batch per write, without holding up other nodes", async () => {
   const typha = start([...CLUSTER, ...distinctPods(3000)].map(set));
   const [a, c] = [await typha.connect("a"), await typha.connect("c")];
@@ -348,7 +360,7 @@ test("stops matching a namespace's selectors that scan all peers, but not those 
 
 test("slow, stalled and reconnecting nodes get deltas in order, and reach the current state", async () => {
   const d = new Choices(seededRandom(1));
-  const typha = start([...CLUSTER, ...distinctPods(300)].map(set), { pingIntervalMs: 500 });
+  const typha = start([...CLUSTER, ...distinctPods(300)].map(set), { pingIntervalMs: 500, pongTimeoutMs: 1e6 });
   const nodes = [await typha.connect("a"), await typha.connect("b")];
   const all = [...nodes];
   for (let i = 0; i < 200; i++) {
@@ -369,6 +381,7 @@ test("slow, stalled and reconnecting nodes get deltas in order, and reach the cu
   for (const node of nodes) node.read();
   await typha.publish(set(admit("db", "app == 'web'")), set(pod("churn", "c", "web", "10.0.8.1")));
   await typha.advance(100);
+  await typha.advance(300_000);
   for (const { peers } of nodes) assert.deepEqual(peers, ["10.0.3.1/32", "10.0.8.1/32"]);
   for (const { messages } of all) {
     const positions = messages.flatMap((m) =>
@@ -402,4 +415,112 @@ test("limits the KVs per delta, and advances a node's position only with the las
     deltasOf(full).map(({ kvs }) => kvs.length),
     [1, 3, 3, 2],
   );
+});
+
+const WIDE = [...CLUSTER, ...distinctPods(2000), admit("db", "all()")].map(set);
+const NO_PINGS = { pingIntervalMs: 1e9 };
+
+test("encodes only the changed bucket again for the next wide node, even after the last one has left", async () => {
+  const typha = start(WIDE);
+  const a = await typha.connect("a");
+  a.hangUp();
+  await typha.publish(set(pod("p7", "far", "app-7", "10.2.0.7")));
+  const b = await typha.connect("b");
+  assert.deepEqual(
+    [b.peers.length, b.peers.includes("10.2.0.7/32"), b.peers.includes("10.1.0.7/32")],
+    [2004, true, false],
+  );
+  const bytes = (buffers: Buffer[]): number => Buffer.concat(buffers).length;
+  assert.ok(bytes(b.buffers.filter((buffer) => !a.buffers.includes(buffer))) < bytes(b.buffers) / 8);
+  assert.partialDeepStrictEqual(typha.cache.counters.snapshots, { generated: 1, reused: 1 });
+});
+
+test("keeps a large topic current for five minutes after a node's last pod that needs it", async () => {
+  const typha = start(WIDE, NO_PINGS);
+  const d = await typha.connect("d");
+  const job = pod("job", "d", "db", "10.0.9.1");
+  await typha.publish(set(job));
+  const sent = d.kvCount;
+  for (let i = 0; i < 3; i++) {
+    await typha.publish(drop(job));
+    await typha.advance(200_000);
+    await typha.publish(set(job));
+  }
+  await typha.publish(drop(job), drop(WEB));
+  await typha.advance(299_000);
+  assert.ok(d.kvCount - sent < 50, "The peers were sent or deleted again");
+  assert.equal(d.peers.length, 2003);
+  await typha.advance(2000);
+  assert.deepEqual(d.peers, []);
+});
+
+test("keeps only a node's last eight unused topics", async () => {
+  const pods = Array.from({ length: 3000 }, (_, i) =>
+    pod(`p${i}`, "far", `${i % 10}-${i}`, `10.1.${i >> 8}.${i & 255}`),
+  );
+  const typha = start([...CLUSTER, ...pods].map(set));
+  const a = await typha.connect("a");
+  for (let i = 0; i <= 10; i++) await typha.publish(set(admit("db", `app starts with '${i}-'`)));
+  await typha.advance(100);
+  assert.equal(a.peers.length, 8 * 300);
+});
+
+test("gives all nodes the same buffer for the peers that a namespace label adds, whatever they have", async () => {
+  const member = (i: number): KV =>
+    workload(
+      `m${i}`,
+      { labels: labelMap({ app: `m${i}` }), profile_ids: ["team"], ipv4_nets: [`10.3.0.${i}/32`] },
+      "far",
+    );
+  const key = { type: "Resource", kind: "Profile", namespace: "", name: "team" } as const;
+  const profile = (labelsToApply: Record<string, string>): Update =>
+    update(key, {
+      apiVersion: "projectcalico.org/v3",
+      kind: "Profile",
+      metadata: { name: "team" },
+      spec: { labelsToApply },
+    });
+  const shared = policy("shared", { inbound_rules: [{ src_selector: "has(shared)" }] });
+  const members = Array.from({ length: 40 }, (_, i) => member(i));
+  const typha = start([profile({}), ...[...CLUSTER, ...members, shared, admit("db", "app == 'm1'")].map(set)]);
+  const [a, c] = [await typha.connect("a"), await typha.connect("c")];
+  a.buffers.length = c.buffers.length = 0;
+  await typha.publish(profile({ shared: "yes" }));
+  assert.deepEqual([a.peers.length, c.peers.length], [40, 40]);
+  assert.ok(a.buffers.every((buffer) => c.buffers.includes(buffer)));
+});
+
+test("batches pod churn only for the clients that get many writes, and never a policy or a node's own pod", async () => {
+  const typha = start([...CLUSTER, admit("batch", "app == 'rare'")].map(set), { churnIntervalMs: 40 });
+  const [busy, quiet, full] = [await typha.connect("a"), await typha.connect("c"), await typha.connect("tool", {})];
+  const churn = (i: number): Promise<void> => typha.publish(set(pod(`w${i}`, "far", "web", `10.0.6.${i}`)));
+  // This also uses up the burst of the broadcasts.
+  for (let i = 0; i < 20; i++) await churn(i);
+  await typha.advance(400);
+  for (let i = 20; i < 40; i++) await churn(i);
+  busy.writeCount = full.writeCount = 0;
+  for (let i = 40; i < 80; i++) {
+    await churn(i);
+    await typha.advance(10);
+  }
+  assert.deepEqual([busy.writeCount, full.writeCount, busy.peers.length], [10, 10, 81]);
+  await churn(80);
+  await typha.publish(set(pod("rare", "far", "rare", "10.0.7.1")));
+  assert.deepEqual([busy.peers.length, quiet.peers], [81, ["10.0.7.1/32"]]);
+  await typha.publish(set(pod("own", "a", "db", "10.0.1.2")));
+  assert.deepEqual([busy.peers.length, busy.held("WorkloadEndpoint").size], [82, 2]);
+  await typha.publish(drop(admit("db", "")));
+  assert.deepEqual([busy.held("Policy").size, full.held("Policy").size], [0, 1]);
+});
+
+test("pings a node whose snapshot is queued, so that its read timeout does not expire", async () => {
+  const busy = Promise.withResolvers<void>();
+  const typha = start(CLUSTER.map(set), {}, 100, () => busy.promise);
+  await typha.connect("a");
+  const b = await typha.connect("b");
+  await typha.advance(35_000);
+  assert.deepEqual([b.pings, b.messages.length], [3, 0]);
+  busy.resolve();
+  await settle();
+  assert.deepEqual(b.peers, ["10.0.3.1/32"]);
 });

@@ -6,6 +6,7 @@ import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cache/frames.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Opening } from "../server/opening.ts";
+import { churnedNodes } from "../server/pod-churn.ts";
 import { type Batch, estimateFrameBytes, toBatches } from "./batches.ts";
 import { type LazyFrames, ScopedCursor, type Span } from "./scoped-cursor.ts";
 
@@ -20,9 +21,17 @@ const REQUEST_BURST = 5;
 const REQUEST_INTERVAL_MS = 2000;
 /** A change with more KVs for a node is encoded as the node reads it, so that it does not delay the other nodes. */
 const MAX_EAGER_KVS = 256;
+/** Number of KVs that a snapshot encodes between pauses. */
+const KVS_PER_PAUSE = 512;
+/**
+ * Iterations of the event loop in a pause. Node.js accepts only one connection per iteration, so with one snapshot in
+ * each, the last nodes of a reconnect storm would time out in the listen queue.
+ */
+const TURNS_PER_PAUSE = 16;
 const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
 
 interface Client {
+  readonly node: string;
   readonly cursor: ScopedCursor;
   readonly subscription: Subscription;
   readonly requests: Throttle;
@@ -63,7 +72,8 @@ export class ScopedStreams {
   #counts: KV | undefined;
   /** Settles when the last requested snapshot has been encoded. */
   #encoding: Promise<unknown> = Promise.resolve();
-  #cancelTick: CancelTimer | undefined;
+  /** The next tick. After `stop`, its time is -Infinity, so that no other is scheduled. */
+  #tick: { readonly atMs: number; readonly cancel?: CancelTimer } = { atMs: Infinity };
 
   /** `cache` must be empty, and must have no other listener that reads the cursors. */
   constructor(cache: SnapshotCache, clock: Clock, yieldToEventLoop: () => Promise<void>, maxMessageKVs: number) {
@@ -97,14 +107,19 @@ export class ScopedStreams {
     // One at a time, so that a burst of connections does not delay the updates of connected nodes.
     const opening = this.#encoding.then(() => (isAbandoned() ? undefined : this.#open(node, request, addressesAfter)));
     this.#encoding = opening.then(
-      () => this.#yieldToEventLoop(),
+      () => this.#pause(),
       () => {},
     );
     return opening;
   }
 
   stop(): void {
-    this.#cancelTick?.();
+    this.#tick.cancel?.();
+    this.#tick = { atMs: -Infinity };
+  }
+
+  async #pause(): Promise<void> {
+    for (let i = 0; i < TURNS_PER_PAUSE; i++) await this.#yieldToEventLoop();
   }
 
   async #open(node: string, request: ScopeRequest, addressesAfter?: KindPosition): Promise<Opening> {
@@ -116,11 +131,13 @@ export class ScopedStreams {
     this.#parts = new Map();
     const missed = addressesAfter === undefined ? [] : this.#addresses.since(addressesAfter);
     const frames: Buffer[] = [];
+    let encodedKVs = 0;
     try {
       for (const batch of batches) {
         if (!this.#snapshotFrames.has(batch)) {
           this.#snapshotFrames.set(batch, encodeSnapshotFrames(batch, encodeSharedFrame));
-          await this.#yieldToEventLoop();
+          encodedKVs += batch.length;
+          if (encodedKVs % KVS_PER_PAUSE < batch.length) await this.#pause();
         }
         pushAll(frames, this.#snapshotFrames.get(batch) ?? []);
       }
@@ -128,8 +145,12 @@ export class ScopedStreams {
       cursor.close();
       throw error;
     }
+    const count = countKVs(batches);
+    const { snapshots } = this.#cache.counters;
+    snapshots[encodedKVs > count / 2 ? "generated" : "reused"]++;
+    snapshots.bytes = frames.reduce((sum, { length }) => sum + length, 0);
     pushAll(frames, [
-      encodeSharedFrame({ type: "snapshot-end", sequence, count: countKVs(batches) }),
+      encodeSharedFrame({ type: "snapshot-end", sequence, count }),
       ...broadcastFrames({ fromSequence: sequence, sequence, seenAtMs }, [], missed),
       encodeSharedFrame({ type: "status", sequence, status }),
     ]);
@@ -144,8 +165,10 @@ export class ScopedStreams {
     const close = (): void => {
       this.#requests.delete(client);
       if (this.#clients.delete(client)) client.subscription.close();
+      this.#scheduleTick();
     };
     const client: Client = {
+      node,
       cursor: new ScopedCursor(this.#cache, this.#clock.nowMs(), {
         setScope,
         addressPosition: () => this.#addresses.position,
@@ -164,38 +187,46 @@ export class ScopedStreams {
   /** Applies the new breadcrumbs and requests, and queues the resulting frames. */
   #flush(): void {
     const previous = this.#crumb;
-    for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next)
-      this.#index.apply(crumb.deltas.filter(({ isSameValue }) => !isSameValue));
+    const crumbs: Breadcrumb[] = [];
+    for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next) crumbs.push(crumb);
+    for (const { deltas } of crumbs) this.#index.apply(deltas.filter(({ isSameValue }) => !isSameValue));
     const { sequence, seenAtMs } = (this.#crumb = this.#cache.head);
     if (this.#cache.wasInSync && !this.#wasInSync) this.#addresses.finishInitialSync();
     this.#wasInSync = this.#cache.wasInSync;
     const nowMs = this.#clock.monotonicMs();
-    for (const [client, request] of this.#requests)
-      if (client.requests.take(nowMs) === 0 && this.#requests.delete(client)) client.subscription.request(request);
+    for (const [client, request] of this.#requests) {
+      if (client.requests.take(nowMs) > 0) continue;
+      this.#requests.delete(client);
+      client.subscription.request(request);
+      client.cursor.isUrgent = true;
+    }
 
     const header = { fromSequence: previous.sequence, sequence, seenAtMs };
     const isDue = this.#hasPendingBroadcast && this.#broadcasts.take(nowMs) === 0;
-    const isForAll = isDue || this.#addresses.hasHandover;
+    const { hasHandover } = this.#addresses;
+    const isForAll = isDue || hasHandover;
     const changes = isForAll ? this.#addresses.take(this.#clock.nowMs()) : this.#addresses.takeReused();
     if (changes.some(({ releasedBy }) => releasedBy !== undefined)) this.#releasedAfter = previous.sequence;
     const broadcast =
       isForAll || changes.length > 0 ? broadcastFrames(header, isDue ? this.#takeCounts() : [], changes) : [];
     const span: Span = { ...header, atMs: this.#clock.nowMs() };
     const framesOf = deltaEncoder(header, this.#maxMessageKVs);
+    const churn = this.#clients.size === 0 ? [] : crumbs.map(churnedNodes);
     for (const client of broadcast.length > 0 ? this.#clients : this.#parts.keys()) {
       const tail = isForAll || client.cursor.cleanSequence <= this.#releasedAfter ? broadcast : [];
       const parts = this.#parts.get(client);
-      if (parts === undefined) {
-        if (tail.length > 0) client.cursor.push(tail, span);
-        continue;
-      }
-      const batches = toBatches(parts);
-      const lazy = batches.map((batch, i) => framesOf(batch, tail.length === 0 && i === batches.length - 1));
-      const frames = countKVs(batches) > MAX_EAGER_KVS ? lazy : lazy.flatMap((each) => each.encode());
+      if (parts === undefined && tail.length === 0) continue;
+      const batches = toBatches(parts ?? []);
+      const isBulk = countKVs(batches) > MAX_EAGER_KVS;
+      const lazy = batches.map((batch, i) => framesOf(batch, tail.length === 0 && i === batches.length - 1, isBulk));
+      const frames = isBulk ? lazy : lazy.flatMap((each) => each.encode());
+      // An address with a new owner is urgent, because the node may still have flows of the previous one.
+      const isReused = hasHandover || (tail.length > 0 && !isDue);
+      client.cursor.isUrgent ||= isReused || churn.some((nodes) => nodes?.has(client.node) ?? true);
       client.cursor.push([...frames, ...tail], span);
     }
     this.#parts = new Map();
-    if (this.#hasPendingBroadcast || this.#index.topics.canPrune || this.#requests.size > 0) this.#scheduleTick();
+    this.#scheduleTick();
   }
 
   get counts(): ScopeIndex["stats"] {
@@ -214,13 +245,21 @@ export class ScopedStreams {
     return [this.#counts];
   }
 
+  /** Schedules a tick for the earliest pending work, if there is any. */
   #scheduleTick(): void {
-    this.#cancelTick ??= this.#clock.after(TICK_MS, () => {
-      this.#cancelTick = undefined;
-      this.#index.topics.prune(PRUNED_KEYS_PER_TICK);
+    const { topics } = this.#index;
+    const nowMs = this.#clock.monotonicMs();
+    const dueMs = this.#hasPendingBroadcast || this.#requests.size > 0 ? nowMs : topics.pruneAtMs;
+    const atMs = Math.max(dueMs, nowMs + TICK_MS);
+    if (atMs >= this.#tick.atMs) return;
+    this.#tick.cancel?.();
+    const cancel = this.#clock.after(atMs - nowMs, () => {
+      this.#tick = { atMs: Infinity };
+      topics.prune(this.#clock.monotonicMs(), PRUNED_KEYS_PER_TICK);
       this.#flush();
       this.onQueued();
     });
+    this.#tick = { atMs, cancel };
   }
 }
 
@@ -250,22 +289,25 @@ function deltaFrame(
 }
 
 /** Returns a function that encodes batches as deltas, and gives the same buffers for batches of the same KVs. */
-function deltaEncoder(header: DeltaHeader, maxKVs: number): (batch: Batch, isLast: boolean) => LazyFrames {
+function deltaEncoder(
+  header: DeltaHeader,
+  maxKVs: number,
+): (batch: Batch, isLast: boolean, isBulk: boolean) => LazyFrames {
   const ids = new Map<KV, number>();
   const idOf = (kv: KV): number => ids.get(kv) ?? ids.set(kv, ids.size).size - 1;
   const [inner, last] = [new Map<Batch | string, LazyFrames>(), new Map<Batch | string, LazyFrames>()];
-  return (batch, isLast) => {
+  return (batch, isLast, isBulk) => {
     const known = isLast ? last : inner;
     const key = known.has(batch) ? batch : batch.map(idOf).join();
-    const frames = known.get(key) ?? lazyDeltas(header, batch, isLast, maxKVs);
+    const frames = known.get(key) ?? lazyDeltas(header, batch, isLast, isBulk, maxKVs);
     known.set(key, frames).set(batch, frames);
     return frames;
   };
 }
 
-function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean, maxKVs: number): LazyFrames {
+function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean, isBulk: boolean, maxKVs: number): LazyFrames {
   let encoded: readonly Buffer[] | undefined;
-  const encodePart = (kvs: Batch, isEnd: boolean): Buffer => deltaFrame(header, isEnd, kvs, [], batch.length > maxKVs);
+  const encodePart = (kvs: Batch, isEnd: boolean): Buffer => deltaFrame(header, isEnd, kvs, [], isBulk);
   const encode = (): Buffer[] => {
     const frames: Buffer[] = [];
     for (let i = 0; i < batch.length; i += maxKVs)

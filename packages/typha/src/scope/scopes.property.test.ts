@@ -144,7 +144,13 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
   const stream = d.chance(0.5) ? stored : stored.flatMap((each) => ownership.filter([each]));
   if (ownership.conflicts().length > 0) seen.add("conflicting claims");
 
-  const index = new ScopeIndex({ maxGroupSize: d.pick([1, 2, 32]), maxExactSelectors: d.pick([0, 1, 3, 128]) });
+  const index = new ScopeIndex({
+    maxGroupSize: d.pick([1, 2, 32]),
+    maxExactSelectors: d.pick([0, 1, 3, 128]),
+    bucketSize: d.pick([1, 2, 8, 128]),
+  });
+  let clockMs = 0;
+  const lists = new Set<unknown>();
   const request = { allPeers: config.routeSource === "WorkloadIPs", namespaces: [] };
   const nodes = HOSTS.slice(0, 2).map((name) => {
     const nowMs = d.pick([0, DEADLINE_MS]);
@@ -165,13 +171,20 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
     for (const node of nodes) {
       if (node.subscription !== undefined && d.chance(0.97)) continue;
       node.subscription?.close();
-      node.subscription = index.subscribe(node.name, (part) => void node.received.push(...[part].flat()));
+      node.subscription = index.subscribe(node.name, (part) => {
+        if (!("path" in part)) seen.add(lists.has(part) ? "reused buckets" : "shared lists");
+        lists.add(part);
+        node.received.push(...[part].flat());
+      });
       node.subscription.request(request);
       node.scoped = node.createGraph();
       assertSame(node.scoped.apply(node.received.splice(0)), node.expected, `seed ${seed}: snapshot of ${node.name}`);
     }
     index.apply([{ path, value, revision, updateType: "unknown" }]);
-    if (d.chance(0.3)) index.topics.prune(1);
+    if (d.chance(0.3)) {
+      index.topics.prune((clockMs += d.pick([0, 100, 200_000])), 1);
+      if (index.topics.pruneAtMs > clockMs && index.topics.pruneAtMs < Infinity) seen.add("retained topics");
+    }
     if (d.chance(0.03)) d.pick(nodes).subscription?.request({ ...request, namespaces: d.subset(["ns1"]) });
     for (const node of nodes) {
       let current = node.expected;
@@ -200,6 +213,7 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
     }
   }
   for (const { subscription } of nodes) subscription?.close();
+  for (let i = 0; i < 20; i++) index.topics.prune((clockMs += 300_000), Infinity);
   assert.equal(index.topics.size, 0, `seed ${seed}: topics outlive their subscribers`);
 }
 
@@ -219,6 +233,8 @@ test("a scoped stream gives the full stream's rules, sets, endpoints and routes 
     "KubernetesEndpointSlice",
     "Service backends",
     "pods outside the pod networks",
+    "reused buckets",
+    "retained topics",
   ];
   const required = new Set([...kinds, "conflicting claims", "shed policies", "IPv6 ports"]);
   let count = 0;

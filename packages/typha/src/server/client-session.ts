@@ -72,7 +72,8 @@ export interface SessionContext extends StreamContext {
 type State =
   | { readonly type: "hello"; readonly deadlineMs: number }
   | { readonly type: "waiting" }
-  | { readonly type: "opening" }
+  /** The snapshot is queued or being encoded. `silentSinceMs` is when that began, or the time of the last ping. */
+  | { readonly type: "opening"; silentSinceMs: number }
   /**
    * The client is receiving updates. Once it has been asked to move to another server, `leaveByMs` is its deadline to
    * disconnect.
@@ -223,6 +224,12 @@ export class ClientSession {
       case "hello":
         if (nowMs >= state.deadlineMs) this.reject("handshake-timeout", "Timed out waiting for the hello message");
         return;
+      case "opening":
+        // In a reconnect storm, the queue of snapshots can be longer than the client's read timeout.
+        if (nowMs - state.silentSinceMs < this.#context.settings.pingIntervalMs) return;
+        state.silentSinceMs = nowMs;
+        this.transport.ping?.();
+        return;
       case "closing":
         if (nowMs >= state.deadlineMs) this.transport.destroy();
         return;
@@ -325,7 +332,7 @@ export class ClientSession {
   }
 
   async #open(hello: Hello, cache: SnapshotCache, { addressesAfter }: ClientPosition): Promise<void> {
-    this.#state = { type: "opening" };
+    this.#state = { type: "opening", silentSinceMs: this.#context.clock.monotonicMs() };
     try {
       const opening = await this.#context.open(hello, cache, () => this.state !== "opening", addressesAfter);
       if (opening === undefined || this.state !== "opening") return opening?.cursor.close?.();

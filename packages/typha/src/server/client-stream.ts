@@ -1,4 +1,4 @@
-import { type Clock, pushAll } from "@bulrush/base";
+import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
 import {
   type Ack,
   frameMessage,
@@ -65,6 +65,11 @@ interface Write {
 // Prometheus summaries are sampled, because recording one observation costs about half as much as a socket write.
 const WRITES_PER_SAMPLE = 64;
 const SWEEPS_PER_SAMPLE = 8;
+/**
+ * After a burst of writes, a client gets pod churn once per `churnIntervalMs`. Every write wakes the agent, which costs
+ * it more than the updates in the write do.
+ */
+const CHURN_BURST = 10;
 
 /**
  * Sends one client its frames, and detects when it is too slow or unresponsive. Times are monotonic unless noted.
@@ -85,6 +90,10 @@ export class ClientStream {
   readonly #createdAtMs: number;
   readonly #controlFrames: Buffer[] = [];
   readonly #counts = { writes: 0, sweeps: 0, unreportedBytes: 0 };
+  readonly #writes: Throttle;
+  #cancelHold: CancelTimer | undefined;
+  /** Whether the last write had no room for all frames. The rest is not throttled. */
+  #isBehind = true;
   #state: State = { type: "opening" };
   #write: Write | undefined;
   #lastAck: Ack | undefined;
@@ -105,6 +114,7 @@ export class ClientStream {
     this.#lagMonitor = new LagMonitor(context.settings.maxFallBehindMs, context.settings.newClientGraceMs);
     this.#onWritten = onWritten;
     this.#createdAtMs = context.clock.monotonicMs();
+    this.#writes = new Throttle(this.#createdAtMs, CHURN_BURST, context.settings.churnIntervalMs, CHURN_BURST);
   }
 
   /** Whether a write is in flight. */
@@ -144,9 +154,18 @@ export class ClientStream {
     const state = this.#state;
     if (this.busy || !("cursor" in state) || !this.#hasPendingFrames(state)) return;
     const startedAtMs = this.#context.clock.monotonicMs();
+    const waitMs = this.#isBehind ? 0 : this.#writes.take(startedAtMs);
+    if (waitMs > 0 && !state.cursor.isUrgent && !this.#hasOwnFrames(state)) {
+      this.#cancelHold ??= this.#context.clock.after(waitMs, () => {
+        this.#cancelHold = undefined;
+        this.pump();
+      });
+      return;
+    }
     const { backlogBytes, oldestUnsentMs } = state.cursor;
     const frames = state.cursor.atHead ? [] : this.#position.kindFrames();
     pushAll(frames, state.cursor.read(), this.addressFrames());
+    this.#isBehind = !state.cursor.atHead;
     if (state.type === "deltas" && state.ping.type === "due") {
       state.ping = { type: "sent", atMs: startedAtMs };
       frames.push(this.#context.pingFrame(this.#cache.syncer));
@@ -235,6 +254,7 @@ export class ClientStream {
 
   /** Stops writing to the client, and drops the references to its unsent snapshot and updates. */
   stop(): void {
+    this.#cancelHold?.();
     this.#cursor?.close?.();
     this.#position.close();
     this.#state = { type: "stopped" };
@@ -264,8 +284,11 @@ export class ClientStream {
   }
 
   #hasPendingFrames(state: SendingSnapshot | SendingDeltas): boolean {
-    const isPingDue = state.type === "deltas" && state.ping.type === "due";
-    return !state.cursor.atHead || isPingDue || this.#controlFrames.length > 0;
+    return !state.cursor.atHead || this.#hasOwnFrames(state);
+  }
+
+  #hasOwnFrames(state: SendingSnapshot | SendingDeltas): boolean {
+    return (state.type === "deltas" && state.ping.type === "due") || this.#controlFrames.length > 0;
   }
 
   #checkLag({ cursor, sinceMs }: SendingDeltas, nowMs: number): StreamVerdict | undefined {

@@ -30,6 +30,8 @@ interface Handshake {
   readonly finish: () => void;
 }
 
+/** Holds a reconnect storm. With the default of 511, the other nodes would wait for their SYN retransmissions. */
+const LISTEN_BACKLOG = 4096;
 /** Connections start paused, so that data stays in the kernel while the handshake is queued. */
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000, pauseOnConnect: true };
 
@@ -107,7 +109,7 @@ export class SyncListener {
     server.on("error", (error) => {
       if (this.#state.name === "open" && this.#state.server === server) this.#retryLater(error);
     });
-    server.listen({ port, ...(host !== "" && { host }) }, () => {
+    server.listen({ port, backlog: LISTEN_BACKLOG, ...(host !== "" && { host }) }, () => {
       const address = server.address() as AddressInfo;
       this.#state = { name: "open", server, problem: undefined };
       this.#backoff.reset();

@@ -8,6 +8,8 @@ export interface SyncServerSettings {
   readonly handshakeTimeoutMs: number;
   /** Timeout for a write to a client's socket. The client is disconnected when it expires. */
   readonly writeTimeoutMs: number;
+  /** Time for which pod churn is batched for a client that gets many writes. Must be positive. */
+  readonly churnIntervalMs: number;
   /** Interval between pings, before up to 10% jitter is added. */
   readonly pingIntervalMs: number;
   /** A client is disconnected if it does not reply to a ping within this time. */
@@ -36,6 +38,7 @@ export const DEFAULT_SERVER_SETTINGS: SyncServerSettings = {
   maxConnections: 10_000,
   handshakeTimeoutMs: 10_000,
   writeTimeoutMs: 120_000,
+  churnIntervalMs: 50,
   pingIntervalMs: 10_000,
   pongTimeoutMs: 60_000,
   maxFallBehindMs: 300_000,

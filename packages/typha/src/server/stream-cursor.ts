@@ -2,6 +2,7 @@ import type { SyncStatus } from "@bulrush/model";
 import { frameMessage, type KindPosition, type ScopeRequest } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
+import { churnedNodes } from "./pod-churn.ts";
 
 /**
  * Node keeps a buffer per TLS socket that fits the socket's largest write. Staying below 64 KiB limits that buffer to
@@ -16,6 +17,8 @@ export interface Cursor {
   /** Whether some of the frames passed to `start` are unread. */
   readonly inSnapshot: boolean;
   readonly atHead: boolean;
+  /** Whether the deltas that arrived since the last `read` have more than pod churn, and so must not be delayed. */
+  readonly isUrgent: boolean;
   /** Estimated memory that the unread deltas retain. */
   readonly backlogBytes: number;
   /** Unix time of the oldest unread delta. */
@@ -71,6 +74,12 @@ export class StreamCursor implements Cursor {
 
   get atHead(): boolean {
     return !this.inSnapshot && this.#crumb.next === undefined;
+  }
+
+  get isUrgent(): boolean {
+    for (let crumb = this.#crumb.next; crumb !== undefined; crumb = crumb.next)
+      if (crumb.status !== this.#sentStatus || churnedNodes(crumb) === undefined) return true;
+    return false;
   }
 
   start(frames: readonly Buffer[]): void {

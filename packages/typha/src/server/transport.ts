@@ -33,6 +33,8 @@ export interface Transport {
   start(handlers: TransportHandlers): void;
   /** Writes WebSocket frames in one batch. Calls `done` asynchronously once the kernel has accepted all bytes. */
   write(frames: readonly Buffer[], done: () => void): void;
+  /** Sends a WebSocket ping, which keeps a client that waits for its welcome from timing out. */
+  ping?(): void;
   /**
    * Sends a final frame and closes gracefully. Destroys the connection if the peer does not complete the close in time.
    */

@@ -129,6 +129,10 @@ class WebsocketTransport implements Transport {
     socket.uncork();
   }
 
+  ping(): void {
+    this.#websocket.ping();
+  }
+
   end(frame: Buffer, closeCode: number): void {
     this.#websocket.onViolation = undefined;
     this.#socket.write(frame);

@@ -16,7 +16,6 @@ export function testPipeline(overrides: Partial<PipelineOptions> = {}): Pipeline
     yieldToEventLoop: () => Promise.resolve(),
     maxBatch: 100,
     maxMessageKVs: 100,
-    churnIntervalMs: 50,
     ...overrides,
   });
 }
