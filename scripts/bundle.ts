@@ -31,8 +31,8 @@ const MANAGER_BUILD = Object.fromEntries(
     .map((path) => [basename(path, ".ts"), path]),
 );
 /**
- * The entry points of one build share chunks, and each loads all the code in them. The agent's threads run on every
- * node, so they are built separately. The code that starts a worker expects its script beside it, under this name.
+ * The entry points of one build share chunks, and each loads all the code in them. Typha and the agent's threads
+ * run on many nodes, so they are built separately. The code that starts a worker expects its script beside it, under this name.
  */
 const BUILDS: readonly Record<string, string>[] = [
   // Built separately, these two would duplicate 6 MB of libraries.
@@ -40,7 +40,8 @@ const BUILDS: readonly Record<string, string>[] = [
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
   { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
   { "review-worker": "packages/typha/src/webhook/review-worker.ts" },
-  { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...MANAGER_BUILD, ...CTL_BUILD },
+  { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts" },
+  { ...MANAGER_BUILD, ...CTL_BUILD },
 ];
 const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-manager", "bulrush-typha", "bulrushctl"];
 const NODE_OPTIONS: Readonly<Record<string, readonly string[]>> = {
@@ -83,6 +84,8 @@ const OPTIONS = {
   target: `node${NODE_MAJOR}`,
   conditions: ["bulrush-source"],
   plugins: [LAZY_BUILTINS],
+  // fastify requires these only for its default schema compilers and for `inject`, which no program uses.
+  external: ["@fastify/ajv-compiler", "@fastify/fast-json-stringify-compiler", "light-my-request"],
   // V8 keeps the source text in memory. Names are preserved for stack traces.
   minifyWhitespace: true,
   minifySyntax: true,

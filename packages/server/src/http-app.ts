@@ -15,6 +15,9 @@ interface ValibotTypes extends FastifyTypeProvider {
   readonly serializer: Infer<this["schema"]>;
 }
 
+/** Each app sets its own compilers. Without these placeholders, fastify would still load ajv and fast-json-stringify. */
+const compilersFactory = { buildValidator: () => undefined, buildSerializer: () => undefined } as never;
+
 export type HttpApp = FastifyInstance<Server, IncomingMessage, ServerResponse, FastifyBaseLogger, ValibotTypes>;
 
 /**
@@ -22,7 +25,7 @@ export type HttpApp = FastifyInstance<Server, IncomingMessage, ServerResponse, F
  * compile time. Errors have the body `{error: message}`.
  */
 export function createHttpApp(logger: Logger): HttpApp {
-  const app = fastify({ bodyLimit: 1024 }).withTypeProvider<ValibotTypes>();
+  const app = fastify({ bodyLimit: 1024, schemaController: { compilersFactory } }).withTypeProvider<ValibotTypes>();
   app.setValidatorCompiler<v.GenericSchema>(({ schema, httpPart }) => (input: unknown) => {
     const result = v.safeParse(schema, input, { abortEarly: true });
     if (result.success) return { value: result.output };

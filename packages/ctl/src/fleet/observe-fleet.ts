@@ -1,6 +1,6 @@
 /** Collects the facts about a fleet for `status` and `wait`. `assessFleet` alone decides what they mean. */
 import { messageOf, printable, sleep, systemClock } from "@bulrush/base";
-import { KubeClient } from "@bulrush/kube/client";
+import { TypedKubeClient } from "@bulrush/kube/typed-client";
 import {
   assessFleet,
   type ClusterFacts,
@@ -123,7 +123,7 @@ async function readCluster({ transport, namespace }: Installation, typhas: reado
       hasCrashed: pod.status?.containerStatuses?.some(({ restartCount }) => restartCount > 0) === true,
     }));
   try {
-    const { unready, rolledOut } = await readDaemonSetState(new KubeClient(transport), namespace, "bulrush-agent");
+    const { unready, rolledOut } = await readDaemonSetState(new TypedKubeClient(transport), namespace, "bulrush-agent");
     const pendingRollout = rolledOut ? undefined : "DaemonSet bulrush-agent has not finished its rollout";
     return { namespace, unreadyTyphas, unreadyAgents: unready, pendingRollout };
   } catch (error) {

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "@bulrush/base";
-import type { KubeClient } from "@bulrush/kube/client";
+import type { TypedKubeClient } from "@bulrush/kube/typed-client";
 import {
   AppsV1Api,
   BatchV1Api,
@@ -96,13 +96,13 @@ async function readManifest(file: string): Promise<V1DaemonSet> {
   }
 }
 
-async function referenceToJob(kube: KubeClient, namespace: string, name: string): Promise<V1OwnerReference> {
+async function referenceToJob(kube: TypedKubeClient, namespace: string, name: string): Promise<V1OwnerReference> {
   const batch = kube.makeApiClient(BatchV1Api);
   const job = await request(`get Job ${namespace}/${name}`, batch.readNamespacedJob({ namespace, name }));
   return { apiVersion: "batch/v1", kind: "Job", name, uid: job.metadata?.uid ?? "" };
 }
 
-async function observeCleanup(kube: KubeClient, namespace: string, name: string): Promise<Progress> {
+async function observeCleanup(kube: TypedKubeClient, namespace: string, name: string): Promise<Progress> {
   const { desired, ready, unready, rolledOut } = await readDaemonSetState(kube, namespace, name);
   const summary = `Cleaned ${ready} of ${desired} nodes`;
   const pending = unready.map(({ node, reason }) => `node ${node}: ${reason}`);
@@ -115,13 +115,13 @@ async function observeCleanup(kube: KubeClient, namespace: string, name: string)
 }
 
 /** Returns whether a node's kubelet reports status. A NotReady node without CNI can still run host-network pods. */
-async function isReachable(kube: KubeClient, name: string): Promise<boolean> {
+async function isReachable(kube: TypedKubeClient, name: string): Promise<boolean> {
   const node = await request(`get Node ${name}`, kube.makeApiClient(CoreV1Api).readNode({ name }));
   return node.status?.conditions?.find(({ type }) => type === "Ready")?.status !== "Unknown";
 }
 
 /** Deletes what Helm leaves behind: the test pod, the objects of an interrupted test, and the Job of a failed install. */
-async function deleteOtherHooks(kube: KubeClient, namespace: string): Promise<void> {
+async function deleteOtherHooks(kube: TypedKubeClient, namespace: string): Promise<void> {
   const [core, rbac] = [kube.makeApiClient(CoreV1Api), kube.makeApiClient(RbacAuthorizationV1Api)];
   const networking = kube.makeApiClient(NetworkingV1Api);
   const named = (name: string) => ({ namespace, name, propagationPolicy: "Background" });

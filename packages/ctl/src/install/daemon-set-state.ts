@@ -1,4 +1,4 @@
-import type { KubeClient } from "@bulrush/kube/client";
+import type { TypedKubeClient } from "@bulrush/kube/typed-client";
 import { AppsV1Api, CoreV1Api } from "@kubernetes/client-node";
 import { isReady, nodeOf, podName, unreadyReason } from "../cluster/pods.ts";
 import { request } from "../cluster/connection.ts";
@@ -14,7 +14,11 @@ export interface DaemonSetState {
 }
 
 /** Reads a DaemonSet, and its pods unless all are ready. @throws CtlError if a request fails. */
-export async function readDaemonSetState(kube: KubeClient, namespace: string, name: string): Promise<DaemonSetState> {
+export async function readDaemonSetState(
+  kube: TypedKubeClient,
+  namespace: string,
+  name: string,
+): Promise<DaemonSetState> {
   const { metadata, spec, status } = await request(
     `get DaemonSet ${namespace}/${name}`,
     kube.makeApiClient(AppsV1Api).readNamespacedDaemonSet({ namespace, name }),

@@ -1,7 +1,7 @@
 import { sleep, systemClock } from "@bulrush/base";
 import type { KubernetesDatastoreConfig } from "@bulrush/datastore";
 import { KubeError } from "@bulrush/kube";
-import { KubeClient } from "@bulrush/kube/client";
+import { TypedKubeClient } from "@bulrush/kube/typed-client";
 import type { CommandIo } from "../cli/io.ts";
 import { openKube, request } from "../cluster/connection.ts";
 import { CtlError } from "../errors.ts";
@@ -12,8 +12,8 @@ const POLL_INTERVAL_MS = 1000;
 export const FIELD_MANAGER = "bulrush";
 
 /** Creates an API client. Its idle connections do not keep the process alive. @throws CtlError for invalid settings. */
-export async function connect(settings: KubernetesDatastoreConfig): Promise<KubeClient> {
-  return new KubeClient(await openKube(settings));
+export async function connect(settings: KubernetesDatastoreConfig): Promise<TypedKubeClient> {
+  return new TypedKubeClient(await openKube(settings));
 }
 
 /** Like {@link request}, but resolves with undefined if the object does not exist. */

@@ -9,7 +9,7 @@
  * there being no policy at first, so that the test also works in a namespace that denies traffic by default.
  */
 import { messageOf } from "@bulrush/base";
-import { KubeClient } from "@bulrush/kube/client";
+import { TypedKubeClient } from "@bulrush/kube/typed-client";
 import { AppsV1Api, CoreV1Api, NetworkingV1Api, type V1Pod } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { request } from "../cluster/connection.ts";
@@ -33,7 +33,7 @@ export async function probePolicy(
   timeoutMs: number,
 ): Promise<readonly string[]> {
   const { namespace, transport } = installation;
-  const kube = new KubeClient(transport);
+  const kube = new TypedKubeClient(transport);
   let dial: (() => Promise<ProbeResult>) | undefined;
   let path = "";
   let hasControl = false;
@@ -74,7 +74,7 @@ export function probeWebhook(
   io: Pick<CommandIo, "out">,
   timeoutMs: number,
 ): Promise<readonly string[]> {
-  const api = new KubeClient(transport).makeApiClient(NetworkingV1Api);
+  const api = new TypedKubeClient(transport).makeApiClient(NetworkingV1Api);
   const applied = JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", spec: { ingres: [] } });
   const body = [
     { op: "add", path: "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration", value: applied },
@@ -125,7 +125,7 @@ export async function readProbePods(
   installation: Installation,
 ): Promise<{ readonly running: readonly V1Pod[]; readonly pending: readonly string[] }> {
   const { namespace, transport } = installation;
-  const kube = new KubeClient(transport);
+  const kube = new TypedKubeClient(transport);
   const { metadata, status } = await request(
     `get ReplicaSet ${namespace}/${PROBE}`,
     kube.makeApiClient(AppsV1Api).readNamespacedReplicaSet({ namespace, name: PROBE }),
@@ -144,7 +144,7 @@ export async function readProbePods(
 }
 
 /** Describes a pod that has not started. The kubelet reports a CNI error only in an event. */
-async function startFailure(kube: KubeClient, namespace: string, pod: V1Pod): Promise<string> {
+async function startFailure(kube: TypedKubeClient, namespace: string, pod: V1Pod): Promise<string> {
   const fieldSelector = `involvedObject.uid=${pod.metadata?.uid},type=Warning`;
   const { items } = await request(
     `list the events of pod ${podName(pod)}`,
