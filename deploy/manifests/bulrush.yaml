@@ -1039,8 +1039,8 @@ spec:
             limits:
               memory: 2Gi
             requests:
-              cpu: 50m
-              memory: 256Mi
+              cpu: 100m
+              memory: 448Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: client-tls, mountPath: /etc/bulrush/client-tls, readOnly: true}

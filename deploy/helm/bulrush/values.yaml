@@ -14,6 +14,10 @@ image:
 # Pull secrets for all pods, for example [{name: registry-credentials}]
 imagePullSecrets: []
 
+# The number of nodes, from which "auto" replicas and requests follow. "auto" counts them at each install and upgrade.
+# Set it for Argo CD and "helm template", which cannot.
+nodeCount: auto
+
 # Pod networking for a cluster that has no CNI plugin. Every Node needs spec.podCIDRs.
 networking:
   enabled: false
@@ -153,9 +157,10 @@ manager:
   podLabels: {}
   podAnnotations: {}
   resources:
+    # "auto" follows the node count. See docs/how-to/scale-typha.md#sizing.
     requests:
-      cpu: 50m
-      memory: 256Mi
+      cpu: auto
+      memory: auto
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
@@ -201,10 +206,10 @@ typha:
   # Extra tolerations for Typha. The chart always adds the tolerations needed to start on a new cluster.
   tolerations: []
   resources:
-    # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
+    # "auto" follows the node count. See docs/how-to/scale-typha.md#sizing.
     requests:
-      cpu: 450m
-      memory: 352Mi
+      cpu: auto
+      memory: auto
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
@@ -243,10 +248,10 @@ agent:
   tolerations:
     - operator: Exists
   resources:
-    # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
+    # "auto" follows the node count. See docs/how-to/scale-typha.md#sizing.
     requests:
-      cpu: 100m
-      memory: 224Mi
+      cpu: auto
+      memory: auto
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi

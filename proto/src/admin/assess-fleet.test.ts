@@ -88,6 +88,9 @@ const inCluster = (facts: Partial<ClusterFacts>) => ({
   cluster: { namespace: "n", unreadyTyphas: [], unreadyAgents: [], ...facts },
 });
 
+const ofNodes = (nodes: number) =>
+  replica({ clients: [agent("a")], usage: { size: { nodes, pods: 0, services: 0, policies: 0 }, features: [] } });
+
 const INSTALLATION = { isInstallation: true };
 const rollout = (name: string) => ({ manifests: { objects: new Set([name]), policies: new Set([name]) } });
 const [OWN, OTHER] = [rollout("NetworkPolicy x/p"), rollout("NetworkPolicy y/p")];
@@ -198,6 +201,9 @@ const cases: readonly [
     false,
     inCluster({ unreadyTyphas: [{ ...UNREADY, hasCrashed: true }] }),
   ],
+  ["a fifth more nodes than the requests cover", [ofNodes(30)], "", true, inCluster({ sizedForNodes: 25 })],
+  ["outgrown requests", [ofNodes(31)], "RequestsOutgrown", true, inCluster({ sizedForNodes: 25 }), INSTALLATION],
+  ["requests that the user has set", [ofNodes(5000)], "", true, inCluster({})],
   ["outdated agents", [OK], "AgentRollout", true, inCluster({ pendingRollout: "old" })],
 
   [

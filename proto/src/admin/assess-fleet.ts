@@ -29,6 +29,8 @@ export interface ClusterFacts {
   readonly unreadyAgents: readonly { readonly pod: string; readonly reason: string; readonly node: string }[];
   /** Why some agents may not be up to date. */
   readonly pendingRollout?: string | undefined;
+  /** The most nodes that the chart's resource requests cover. Undefined if the user has set them. */
+  readonly sizedForNodes?: number | undefined;
 }
 
 /** The question to assess. By default, it is whether all nodes and all objects are healthy. */
@@ -55,6 +57,8 @@ const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
 const MAX_PROBLEMS_PER_KIND = 50;
 const MAX_PROBLEMS = 500;
 const MAX_NAMES = 20;
+/** The requests have this much headroom, so an autoscaled cluster may exceed its size a little without a warning. */
+const SIZE_TOLERANCE = 1.2;
 const LAG_REMEDY = "Check the agent's log and CPU usage";
 const CAPACITY_REMEDY =
   "Add replicas, or raise the limit with bulrushctl limits set. Run bulrushctl limits for the recommended values";
@@ -94,6 +98,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const missing = new Set(isComplete ? absent : []);
   const rejected = rejectedHosts(states).filter(isSelected);
   const bgp = assessBgp(states, isComplete ? [...expected] : [], isSelected);
+  const usage = usageOf(states, clients);
   const all = [
     ...discoveryProblems(facts),
     ...replicas.flatMap(replicaProblems),
@@ -109,6 +114,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     // Routing does not decide whether manifests are enforced.
     ...(bgp?.problems ?? []).map((problem) => (scope.manifests ? withinScope(problem, scope) : problem)),
     ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
+    ...outgrownRequests(cluster, usage.size?.nodes ?? 0),
     ...ofObjects.map((problem) => withinScope(problem, scope)),
     ...(scope.manifests === undefined
       ? []
@@ -134,7 +140,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
       unprotected: sum(agents, ({ nodeReport }) => nodeReport?.unprotectedPods ?? 0),
     },
     ...(bgp && { bgp: bgp.totals }),
-    usage: usageOf(states, clients),
+    usage,
     rejectedObjects: new Set(objects.flatMap(({ severity, subject }) => (severity === "error" ? subject : []))).size,
     ...(rejected.length > 0 && { rejectedClients: rejected.length }),
     problems,
@@ -336,6 +342,13 @@ function agentProblems({ hostname, nodeReport, appliedSequence, unappliedMs = 0 
   return (nodeReport?.protection.problems ?? []).map(({ kind, subject, message, remedy }) =>
     error(kind, kind === "UnprotectedPod" ? subject : hostname, `Node ${hostname}: ${message}`, remedy),
   );
+}
+
+function outgrownRequests({ namespace, sizedForNodes = Infinity }: ClusterFacts, nodes: number): FleetProblem[] {
+  if (nodes <= sizedForNodes * SIZE_TOLERANCE) return [];
+  const message = `The cluster has ${nodes} nodes, but the chart set the resource requests for up to ${sizedForNodes}`;
+  const remedy = `Run helm upgrade RELEASE CHART -n ${namespace} --reset-then-reuse-values. If you set nodeCount, or use Argo CD or Flux, set nodeCount to ${nodes} or more`;
+  return [warning("RequestsOutgrown", "resource requests", message, remedy)];
 }
 
 function inspectPod(pod: string, { namespace }: ClusterFacts): string {

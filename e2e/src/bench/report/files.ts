@@ -5,7 +5,6 @@ import { comparisonSummary, comparisonTable, highlightsTable } from "./compariso
 import { fillBlocks, table } from "./markdown.ts";
 import { ratioPlot, scalePlot } from "./plots.ts";
 import { formatNumber, formatQuantity, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
-import { sizingGuide, withRequests } from "./sizing.ts";
 import { nodesTable, scaleTable } from "./scale-tables.ts";
 
 /** Describes when, where and on which commits a benchmark ran. */
@@ -74,8 +73,6 @@ export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
       manager: managerTable(),
     }),
     fill("README.md", { highlights: highlightsTable(processes) }),
-    fill("docs/how-to/scale-typha.md", { requests: sizingGuide(scale) }),
-    edit("deploy/helm/bulrush/values.yaml", (text) => withRequests(text, scale)),
     [`${RESULTS_DIRECTORY}/processes.svg`, await ratioPlot(processes)],
     [`${RESULTS_DIRECTORY}/scale.svg`, await scalePlot(scale)],
   ]);

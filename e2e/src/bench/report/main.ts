@@ -1,6 +1,4 @@
-/**
- * `npm run generate:performance`: writes the tables, plots and resource requests that follow from the stored results.
- */
+/** `npm run generate:performance`: writes the tables and plots that follow from the stored results. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { REPOSITORY } from "../../harness/paths.ts";

@@ -2,14 +2,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parseDocument } from "yaml";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { comparisons, highlightsTable } from "./comparison.ts";
 import { performanceFiles } from "./files.ts";
 import { fillBlocks } from "./markdown.ts";
 import { formatQuantity, parseResults, readResults, type Results } from "./results.ts";
 import { nodesTable, scaleTable } from "./scale-tables.ts";
-import { minimumLimitMiB, sizingGuide, withRequests } from "./sizing.ts";
 
 /** Returns the results of a `scale` run with one size. */
 function scaleResults(values: Readonly<Record<string, number>>): Results {
@@ -19,7 +17,7 @@ function scaleResults(values: Readonly<Record<string, number>>): Results {
   return parseResults("scale", ["> npm's banner", ...rows].join("\n"));
 }
 
-test("the tables, plots and resource requests match the stored results", async () => {
+test("the tables and plots match the stored results", async () => {
   for (const [path, text] of await performanceFiles())
     assert.ok(
       readFileSync(join(REPOSITORY, path), "utf8") === text,
@@ -47,17 +45,6 @@ test("the README's table has Bulrush's share of wins, rounded down, whichever me
       assert.ok(shownWins / 10 <= wins / all.length && wins / all.length < (shownWins + 1) / 10, text);
       assert.ok(text.includes(`in ${wins} of ${all.length} measurements, and in ${shownWins} of the 10 below`), text);
     }
-});
-
-test("requests cover the measured use, and the rest of values.yaml is kept", () => {
-  // 300 MB is 286.1 MiB, and 357.6 MiB with headroom. 100 MB is 95.4 MiB, and 119.2 MiB with headroom.
-  const results = scaleResults({ "typha peak RSS": 300, "typha CPU": 0.301, "agent peak RSS": 100, "agent CPU": 0.02 });
-  const values = (typha: string, agent: string): string =>
-    `typha:\n  # A comment\n  resources: {requests: {${typha}}, limits: {memory: 2Gi}}\nagent:\n  resources: {requests: {${agent}}}\n`;
-  assert.equal(
-    withRequests(values("cpu: 1, memory: 1Gi", "cpu: 1, memory: 1Gi"), results),
-    values("cpu: 350m, memory: 384Mi", "cpu: 50m, memory: 128Mi"),
-  );
 });
 
 test("refuses the results of a run that ended early", () => {
@@ -96,23 +83,6 @@ test("joins runs in any order, and keeps only the last run of a cluster", () => 
   assert.equal(sizes[1]?.has("CPU", { mix: "tenant", node: "typical" }), false);
   const quick = output("tenth", "tenant", { typical: { RSS: 1 } }, { form: "quick" });
   assert.throws(() => parseResults("scale", text + quick), /differ in "form"/);
-});
-
-test("a typical node of the costlier mix sets the agent's request, and a wide node its limit", () => {
-  const typical = { "typha peak RSS": 100, "typha CPU": 0.1, "agent peak RSS": 100, "agent CPU": 0.02 };
-  const text =
-    output("full", "uniform", { typical, wide: { "agent peak RSS": 400, "agent peak RSS at start": 500 } }) +
-    output("full", "tenant", { typical: { ...typical, "agent peak RSS": 300 } });
-  // Twice 500 MB is 953.7 MiB.
-  assert.match(sizingGuide(parseResults("scale", text)), /`agent` \| 50m \| 384Mi \| 960Mi/);
-});
-
-test("the chart's memory limits suffice for every measured cluster", () => {
-  const values = parseDocument(readFileSync(join(REPOSITORY, "deploy/helm/bulrush/values.yaml"), "utf8"));
-  for (const role of ["typha", "agent"] as const) {
-    const limitMiB = 1024 * Number(String(values.getIn([role, "resources", "limits", "memory"])).replace("Gi", ""));
-    for (const size of readResults("scale").sizes) assert.ok(minimumLimitMiB(size, role) <= limitMiB, role);
-  }
 });
 
 test("formats quantities with three significant digits", () => {

@@ -146,6 +146,8 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
       counts.push(await replicas());
     }
     assert.deepEqual(counts, [1, 1, 2, 2, 3]);
+    const sizedFor = String.raw`-o=jsonpath={.metadata.annotations.bulrush\.io/sized-for-nodes}`;
+    assert.equal(await kubectl("get", "daemonset/bulrush-agent", sizedFor), "25");
     const typhas = await scheduled("calico-typha", 3);
     for (const pod of typhas.values()) await markReady(pod);
     await kubectl("delete", "node", ...nodes.filter((node) => !typhas.has(node)));

@@ -3,7 +3,9 @@ import { helmBinary } from "../../harness/real-cluster/tools.ts";
 import { CHART, DEPLOY, template } from "./chart.ts";
 
 const HEADER = '# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.\n';
-const HELM_METADATA = /^(?: +annotations:\n)?(?: +(?:helm\.sh\/.*|app\.kubernetes\.io\/managed-by: Helm)\n)+/gm;
+/** Includes the annotation for which `bulrushctl status` would recommend a Helm command. */
+const HELM_METADATA =
+  /^(?: +annotations:\n)?(?: +(?:helm\.sh\/.*|bulrush\.io\/sized-for-nodes: .*|app\.kubernetes\.io\/managed-by: Helm)\n)+/gm;
 
 /** Chart templates to render into each manifest file. Hooks get their own files because they are applied separately. */
 const FILES = {

@@ -10,6 +10,7 @@ import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import type { V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
 import { parse } from "yaml";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { helmBinary, prometheusBinaries } from "../../harness/real-cluster/tools.ts";
 import { assertUsableCertificates, keyPairOf, webhookOf } from "./certificates.ts";
 import {
@@ -46,6 +47,9 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["certs.from=values", /certs.node.cert is required/],
   ["certs.typha.key=secret", /certs.typha.key/],
   ["certs.node.commonName=typha-server", /certs.node.commonName/],
+  ["nodeCount=0", /nodeCount/],
+  ["agent.resources.requests.memory=lots", /agent.resources.requests.memory/],
+  ["agent.resources.limits.memory=auto", /agent.resources.limits.memory/],
   ["typha.replicas=0", /typha.replicas/],
   ["typha.connectionLimit.upper=399", /typha.connectionLimit.lower \(400\) is above/],
   ["typha.connectionLimit.dropIntervalSeconds=0.001", /typha.connectionLimit.dropIntervalSeconds/],
@@ -421,6 +425,67 @@ test("scales Typha to nodes / 200 + 2, with at least 3 replicas from 5 nodes on"
     assert.equal(nodesToReplicas.findLast(([from]) => from <= nodes)?.[1], expected, `${nodes} nodes`);
   }
 });
+
+const SIZED = ["calico-typha", "bulrush-agent", "bulrush-manager"];
+const requestsOf = (objects: readonly KubeObject[]): string[] =>
+  SIZED.map((name) => Object.values(containerOf(objects, name).resources?.requests ?? {}).join(", "));
+const sizedForNodes = (objects: readonly KubeObject[]): string | undefined =>
+  find(objects, "DaemonSet", "bulrush-agent").metadata.annotations?.["bulrush.io/sized-for-nodes"];
+
+test("a default install on 5 nodes has 9 pods, which request at most 600m and 1400Mi", async () => {
+  const objects = parseObjects(await template(["--set=nodeCount=5", "--no-hooks"]));
+  const pods = [...podsOf(objects)].flatMap(([name, pod]) => {
+    const workload = objects.find((each) => each.metadata.name === name && /^(Deployment|DaemonSet)$/.test(each.kind));
+    const { replicas = 5 } = (workload ?? assert.fail(name))["spec"] as { replicas?: number };
+    return Array.from({ length: replicas }, () => pod);
+  });
+  const total = (resource: string, unit: string): number =>
+    pods
+      .flatMap(({ containers, initContainers = [] }) => [...containers, ...initContainers])
+      .reduce((sum, { resources }) => sum + Number(resources?.requests?.[resource]?.match(`^(\\d+)${unit}$`)?.[1]), 0);
+  assert.equal(pods.length, 9);
+  assert.ok(total("cpu", "m") <= 600, `${total("cpu", "m")}m`);
+  assert.ok(total("memory", "Mi") <= 1400, `${total("memory", "Mi")}Mi`);
+});
+
+test("the requests follow the sizing guide's table, and an unknown node count gets those for 500", async () => {
+  const guide = readFileSync(join(DEPLOY, "../docs/how-to/scale-typha.md"), "utf8");
+  const rows = [...guide.matchAll(/^\| ([\d,]+) \| (\d+m, .*) \|$/gm)];
+  const steps = new Map(rows.map(([, nodes = "", cells = ""]) => [Number(nodes.replace(",", "")), cells.split(" | ")]));
+  const cases = [
+    [25, 25],
+    [26, 100],
+    [500, 500],
+    [501, 2000],
+    [9000, 5000],
+    ["auto", 500],
+  ] as const;
+  assert.deepEqual(new Set(steps.keys()), new Set(cases.map(([, step]) => step)));
+  for (const [nodes, step] of cases) {
+    const objects = await render([`--set=nodeCount=${nodes}`]);
+    assert.deepEqual(requestsOf(objects), steps.get(step), `${nodes} nodes`);
+    assert.equal(sizedForNodes(objects), step === 5000 ? undefined : String(step));
+  }
+});
+
+for (const [version, helm] of HELM_VERSIONS)
+  test(`${version}: explicit requests win, and an automatic one never exceeds its limit`, async () => {
+    const mixed = await render(
+      [
+        "--set=nodeCount=5000,typha.resources.requests.cpu=2,typha.resources.limits.memory=1Gi",
+        "--set=agent.resources.limits.cpu=0.1,agent.resources.limits.memory=400M",
+        "--set=manager.resources.requests.cpu=null,manager.resources.limits.memory=1000000000",
+      ],
+      helm,
+    );
+    assert.deepEqual(requestsOf(mixed), ["2, 1Gi", "0.1, 320Mi", "1000000000"]);
+    const settings = ["typha", "agent", "manager"].map(
+      (name) => `--set=${name}.resources.requests.cpu=1,${name}.resources.requests.memory=1Gi`,
+    );
+    const explicit = await render(settings, helm);
+    assert.deepEqual(requestsOf(explicit), ["1, 1Gi", "1, 1Gi", "1, 1Gi"]);
+    assert.equal(sizedForNodes(explicit), undefined);
+  });
 
 test("accepts the output of make-secrets.sh as existing Secrets and as values", async () => {
   const secrets = parseObjects((await execa(join(DEPLOY, "certificates", "make-secrets.sh"))).stdout);

@@ -123,9 +123,11 @@ async function readCluster({ transport, namespace }: Installation, typhas: reado
       hasCrashed: pod.status?.containerStatuses?.some(({ restartCount }) => restartCount > 0) === true,
     }));
   try {
-    const { unready, rolledOut } = await readDaemonSetState(new TypedKubeClient(transport), namespace, "bulrush-agent");
+    const kube = new TypedKubeClient(transport);
+    const { unready, rolledOut, annotations } = await readDaemonSetState(kube, namespace, "bulrush-agent");
     const pendingRollout = rolledOut ? undefined : "DaemonSet bulrush-agent has not finished its rollout";
-    return { namespace, unreadyTyphas, unreadyAgents: unready, pendingRollout };
+    const sizedForNodes = Number(annotations["bulrush.io/sized-for-nodes"]) || undefined;
+    return { namespace, unreadyTyphas, unreadyAgents: unready, pendingRollout, sizedForNodes };
   } catch (error) {
     return { namespace, unreadyTyphas, unreadyAgents: [], pendingRollout: messageOf(error) };
   }

@@ -11,6 +11,7 @@ export interface DaemonSetState {
   readonly unready: readonly { readonly node: string; readonly pod: string; readonly reason: string }[];
   /** False while the DaemonSet controller has pods left to create or replace. */
   readonly rolledOut: boolean;
+  readonly annotations: Readonly<Record<string, string>>;
 }
 
 /** Reads a DaemonSet, and its pods unless all are ready. @throws CtlError if a request fails. */
@@ -24,10 +25,11 @@ export async function readDaemonSetState(
     kube.makeApiClient(AppsV1Api).readNamespacedDaemonSet({ namespace, name }),
   );
   const { desiredNumberScheduled: desired = 0, updatedNumberScheduled = 0, numberReady = 0 } = status ?? {};
+  const annotations = metadata?.annotations ?? {};
   const isObserved = status?.observedGeneration === metadata?.generation;
   // Listing the pods of a large cluster is expensive.
   if (isObserved && Math.min(updatedNumberScheduled, numberReady) >= desired)
-    return { desired, ready: desired, unready: [], rolledOut: true };
+    return { desired, ready: desired, unready: [], rolledOut: true, annotations };
   const labels = Object.entries(spec?.selector.matchLabels ?? {}).map(([key, value]) => `${key}=${value}`);
   const { items } = await request(
     `list the pods of DaemonSet ${namespace}/${name}`,
@@ -39,5 +41,5 @@ export async function readDaemonSetState(
     .filter((pod) => !isReady(pod))
     .map((pod) => ({ node: nodeOf(pod), pod: podName(pod), reason: unreadyReason(pod) }));
   const rolledOut = isObserved && Math.min(pods.length, updatedNumberScheduled) >= desired;
-  return { desired, ready: pods.length - unready.length, unready, rolledOut };
+  return { desired, ready: pods.length - unready.length, unready, rolledOut, annotations };
 }

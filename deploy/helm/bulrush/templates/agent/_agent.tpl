@@ -46,7 +46,7 @@ tolerations:
 image: {{ include "bulrush.image" (list . "bulrush-agent") }}
 {{ include "bulrush.containerDefaults" (list . $capabilities) }}
 resources:
-  {{- toYaml .Values.agent.resources | nindent 2 }}
+  {{- include "bulrush.resources" (list . "agent") | nindent 2 }}
 {{- end }}
 
 {{/* Settings that describe the node and its dataplane. */}}

@@ -3,6 +3,11 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   {{- include "bulrush.metadata" (list . "bulrush-agent") | nindent 2 }}
+  {{- /* "bulrushctl status" compares this with the number of nodes. */}}
+  {{- with include "bulrush.sizedForNodes" . }}
+  annotations:
+    bulrush.io/sized-for-nodes: {{ quote . }}
+  {{- end }}
 spec:
   revisionHistoryLimit: 2
   selector:

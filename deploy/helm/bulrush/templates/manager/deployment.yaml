@@ -65,7 +65,7 @@ spec:
             {{- end }}
           {{- include "bulrush.probes" 9086 | nindent 10 }}
           resources:
-            {{- toYaml $manager.resources | nindent 12 }}
+            {{- include "bulrush.resources" (list . "manager") | nindent 12 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: client-tls, mountPath: /etc/bulrush/client-tls, readOnly: true}

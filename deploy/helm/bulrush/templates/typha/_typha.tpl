@@ -40,15 +40,16 @@ would put an evicted replica back on the node that is being drained, and leave a
 {{- end }}
 
 {{/*
-The replica count. "auto" resolves to 1 with a required affinity, and to 0 in "helm template", which cannot see the nodes.
-The Deployment then has no count, so that applying it does not scale Typha down.
+The replica count. "auto" follows the lower of nodeCount and the nodes that can run Typha, and is 1 with a required affinity.
+If neither is known, as in "helm template", it is 0. The Deployment then has no count, so that applying it does not scale Typha down.
 */}}
 {{- define "bulrush.typha.replicas" -}}
 {{- $typha := .Values.typha }}
+{{- $stated := int .Values.nodeCount }}
 {{- $replicas := 1 }}
 {{- if ne (toString $typha.replicas) "auto" }}
   {{- $replicas = $typha.replicas }}
-{{- else if not (include "bulrush.seesCluster" .) }}
+{{- else if not (or $stated (include "bulrush.seesCluster" .)) }}
   {{- $replicas = 0 }}
 {{- else if not (toJson $typha.affinity | contains "requiredDuringScheduling") }}
   {{- $tolerations := include "bulrush.typha.tolerations" . | fromYamlArray }}
@@ -58,6 +59,7 @@ The Deployment then has no count, so that applying it does not scale Typha down.
       {{- $nodes = add1 $nodes }}
     {{- end }}
   {{- end }}
+  {{- if $stated }}{{ $nodes = min $stated ($nodes | default $stated) }}{{ end }}
   {{- range include "bulrush.typha.ladder" . | fromJsonArray }}
     {{- if ge $nodes (int (first .)) }}{{ $replicas = last . }}{{ end }}
   {{- end }}

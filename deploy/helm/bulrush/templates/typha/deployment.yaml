@@ -65,7 +65,7 @@ spec:
             {{- end }}
           {{- include "bulrush.probes" $typha.healthPort | nindent 10 }}
           resources:
-            {{- toYaml $typha.resources | nindent 12 }}
+            {{- include "bulrush.resources" (list . "typha") | nindent 12 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
