@@ -35,12 +35,13 @@ const MANAGER_BUILD = Object.fromEntries(
  * run on many nodes, so they are built separately. The code that starts a worker expects its script beside it, under this name.
  */
 const BUILDS: readonly Record<string, string>[] = [
-  // Built separately, these two would duplicate 6 MB of libraries.
+  // Built separately, these two would duplicate their libraries.
   { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts", "bulrush-bgp": "packages/bgp/bin/bulrush-bgp.ts" },
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
   { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
   { "review-worker": "packages/typha/src/webhook/review-worker.ts" },
   { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts" },
+  { "kubeconfig-library": "packages/kube/node_modules/@kubernetes/client-node/dist/config.js" },
   { ...MANAGER_BUILD, ...CTL_BUILD },
 ];
 const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-manager", "bulrush-typha", "bulrushctl"];
@@ -74,6 +75,15 @@ const LAZY_BUILTINS: Plugin = {
     bundler.onLoad({ filter: /./, namespace: "builtin" }, ({ path }) => ({
       contents: `module.exports = process.getBuiltinModule("${path}")`,
     }));
+  },
+};
+
+/** Typha and the agent need only client-node's `KubeConfig`, and only outside a pod. They share one copy of its 4 MB. */
+const SHARED_KUBECONFIG: Plugin = {
+  name: "shared-kubeconfig",
+  setup(bundler) {
+    const shared = { path: "./kubeconfig-library.js", external: true };
+    bundler.onResolve({ filter: /^@kubernetes\/client-node$/ }, () => shared);
   },
 };
 
@@ -155,6 +165,7 @@ async function bundle(builds: typeof BUILDS, target: string): Promise<string[]> 
       build({
         ...OPTIONS,
         entryPoints,
+        plugins: "bulrushctl" in entryPoints ? OPTIONS.plugins : [...OPTIONS.plugins, SHARED_KUBECONFIG],
         outdir: join(target, "lib"),
         format: "esm",
         // Splitting keeps dynamic imports lazy, so a program parses only the commands and datastore driver that it

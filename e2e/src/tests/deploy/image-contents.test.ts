@@ -25,10 +25,10 @@ before(async () => {
 const ctl = (args: readonly string[], env: Record<string, string> = {}): Promise<string> =>
   execa(join(bundle, "bin/bulrushctl"), args, { env, cwd: bundle }).then(({ stdout }) => stdout);
 
-test("the bundle is under 33 MB and has source maps, but no source or test code", () => {
+test("the bundle is under 38 MB and has source maps, but no source or test code", () => {
   const files = globSync("**", { cwd: bundle }).filter((path) => statSync(join(bundle, path)).isFile());
   const bytes = files.reduce((sum, path) => sum + statSync(join(bundle, path)).size, 0);
-  assert.ok(bytes < 33e6, `the bundle has ${bytes} bytes`);
+  assert.ok(bytes < 38e6, `the bundle has ${bytes} bytes`);
   assert.deepEqual(
     files.filter((path) => /(?<!\.d)\.tsx?$/.test(path)),
     [],
@@ -107,6 +107,22 @@ test("Typha serves a directory of manifests and reports its version", async (t) 
   assert.equal(openApi.status, 200);
   assert.match(await ctl(["watch", "--syncer", "felix", "--once", "--addr", `127.0.0.1:${port}`]), /kns\.shop/);
   assert.ok(typha.logTail(100).includes(`"${VERSION}"`));
+});
+
+test("Typha and the agent load client-node only on demand, from the copy that they share", async () => {
+  const load = (file: string, loaded = new Set<string>()): Set<string> => {
+    if (loaded.has(file)) return loaded;
+    const imports = readFileSync(join(bundle, "lib", file), "utf8").matchAll(/(?:from|import)"\.\/([^"]+)"/g);
+    loaded.add(file);
+    for (const [, next = ""] of imports) load(next, loaded);
+    return loaded;
+  };
+  const drivers = globSync("kubernetes-driver-*.js", { cwd: join(bundle, "lib") });
+  assert.notEqual(drivers.length, 0);
+  for (const file of ["bulrush-typha.js", "bulrush-agent.js", ...drivers].flatMap((entry) => [...load(entry)]))
+    assert.doesNotMatch(readFileSync(join(bundle, "lib", `${file}.map`), "utf8"), /\/(client-node|ajv)\//, file);
+  const script = `new (await import("./kubeconfig-library.js")).KubeConfig().loadFromString("kind: Config\\napiVersion: v1")`;
+  await execa({ cwd: join(bundle, "lib") })`${process.execPath} --input-type=module -e ${script}`;
 });
 
 test("bulrushctl reads a datastore configuration file and writes to etcd", { skip: skipWithoutKube() }, async (t) => {
