@@ -10,7 +10,7 @@ import {
 import { KubeClient } from "./client.ts";
 import { readBody } from "./transport.ts";
 
-/** Adds the typed clients of @kubernetes/client-node. The library takes 20 MiB, so Typha and the agent do without it. */
+/** Adds the typed clients of @kubernetes/client-node. The library is large, so Typha and the agent do without it. */
 export class TypedKubeClient extends KubeClient {
   /**
    * Creates a client whose requests go over the KubeTransport and fail with its errors. The library's default transport

@@ -89,7 +89,10 @@ const inCluster = (facts: Partial<ClusterFacts>) => ({
 });
 
 const ofNodes = (nodes: number) =>
-  replica({ clients: [agent("a")], usage: { size: { nodes, pods: 0, services: 0, policies: 0 }, features: [] } });
+  replica({
+    clients: [agent("a")],
+    usage: { size: { nodes, pods: 0, services: 0, hostEndpoints: 0, policies: 0, tiers: 0 }, features: [] },
+  });
 
 const INSTALLATION = { isInstallation: true };
 const rollout = (name: string) => ({ manifests: { objects: new Set([name]), policies: new Set([name]) } });

@@ -7,7 +7,7 @@ import { programVersion } from "@bulrush/base/version";
 import { FELIX_TABLE, loadConfig } from "@bulrush/config";
 import { MANAGER_TABLE } from "@bulrush/manager/testing";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
-import type { V1PolicyRule } from "@kubernetes/client-node";
+import type { V1ObjectMeta, V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
 import { parse } from "yaml";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
@@ -430,7 +430,7 @@ const SIZED = ["calico-typha", "bulrush-agent", "bulrush-manager"];
 const requestsOf = (objects: readonly KubeObject[]): string[] =>
   SIZED.map((name) => Object.values(containerOf(objects, name).resources?.requests ?? {}).join(", "));
 const sizedForNodes = (objects: readonly KubeObject[]): string | undefined =>
-  find(objects, "DaemonSet", "bulrush-agent").metadata.annotations?.["bulrush.io/sized-for-nodes"];
+  (find(objects, "DaemonSet", "bulrush-agent").metadata as V1ObjectMeta).annotations?.["bulrush.io/sized-for-nodes"];
 
 test("a default install on 5 nodes has 9 pods, which request at most 600m and 1400Mi", async () => {
   const objects = parseObjects(await template(["--set=nodeCount=5", "--no-hooks"]));
