@@ -105,7 +105,7 @@ export class ScopeIndex {
         ...this.#dependencies.ofLocalEndpoint({ profile_ids }),
         this.#nodeTopic(node),
       ]);
-      this.#topics.sendJoined();
+      this.#topics.endRun();
       subscriber({ path: SCOPE_PATH, value: { namespaces }, revision: "", updateType: "updated" });
       this.#topics.settle();
     };

@@ -4,8 +4,8 @@ import type { KV } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 import { Buckets } from "./buckets.ts";
 
-/** The mean number of keys in a bucket. Smaller buckets compress less well, and larger ones cost more to encode again. */
-const BUCKET_SIZE = 128;
+/** The mean number of keys in a bucket. Smaller buckets compress less well, and larger ones need two delta messages. */
+const BUCKET_SIZE = 80;
 /** Time for which a subscriber keeps a large topic that it no longer needs, in case the next pod needs it again. */
 const RETENTION_MS = 300_000;
 /** The number of large topics that one subscriber keeps in that way. */
@@ -78,8 +78,8 @@ export class Topics {
    */
   readonly #unneeded = new Map<Subscriber, Map<Topic, number | undefined>>();
   #pruneAtMs = Infinity;
-  /** The keys that last joined one topic, to be sent as one list before anything else is sent or subscribed. */
-  #joined: { readonly topic: Topic; readonly kvs: KV[] } | undefined;
+  /** The keys that last joined or left one topic, to be sent as one list before anything else changes hands. */
+  #run: { readonly topic: Topic; readonly isJoining: boolean; readonly kvs: KV[] } | undefined;
   /** The keys of the current change, which are sent only at its end. */
   #changing: readonly string[] = [];
   readonly #removals: (() => void)[] = [];
@@ -89,8 +89,8 @@ export class Topics {
   constructor(kvAt: (path: string) => KV | undefined, bucketSize: number = BUCKET_SIZE) {
     this.#kvAt = kvAt;
     this.#bucketSize = bucketSize;
-    this.#smallSize = bucketSize / 8;
-    this.#largeSize = bucketSize * 2;
+    this.#smallSize = bucketSize / 5;
+    this.#largeSize = bucketSize * 3;
   }
 
   /** The number of open topics. */
@@ -125,11 +125,11 @@ export class Topics {
 
   /** Sends the new values of keys. `update` must store them and adjust the topics. Several keys take effect together. */
   change(paths: readonly string[], revision: string, update: () => void): void {
-    this.sendJoined();
+    this.endRun();
     const audiences = paths.map((path) => this.#touch(path));
     this.#changing = paths;
     update();
-    this.sendJoined();
+    this.endRun();
     this.#changing = [];
     const lists = new Map<Subscriber, KV[]>();
     const send = (subscriber: Subscriber, kv: KV): void =>
@@ -146,18 +146,20 @@ export class Topics {
     this.settle();
   }
 
-  /** Sends the keys that `include` has deferred. Call it before sending a subscriber anything directly. */
-  sendJoined(): void {
-    if (this.#joined === undefined) return;
-    const { topic, kvs } = this.#joined;
-    this.#joined = undefined;
-    for (const subscriber of topic.subscribers.keys()) this.#send(subscriber, topic, kvs);
+  /** Sends the KVs that have been held to form a list. Call it before sending a subscriber anything directly. */
+  endRun(): void {
+    if (this.#run === undefined) return;
+    const { topic, isJoining, kvs } = this.#run;
+    this.#run = undefined;
+    if (!isJoining && kvs.length > this.#smallSize) this.#sendDeletions(topic, kvs);
+    else for (const subscriber of topic.subscribers.keys()) this.#send(subscriber, topic, kvs);
   }
 
   /** Runs the removals that `include`, `exclude` and `unlink` have deferred. `change` ends with it. */
   settle(): void {
     for (const remove of this.#removals) remove();
     this.#removals.length = 0;
+    this.endRun();
     if (this.#deletions.size > 0) this.#deletions.clear();
   }
 
@@ -256,6 +258,24 @@ export class Topics {
     else for (const kv of kvs) if (!this.#has(subscriber, kv.path, topic)) subscriber(kv);
   }
 
+  /** A subscriber keeps the keys that it has through another topic. Those that keep the same keys share a list. */
+  #sendDeletions(topic: Topic, kvs: readonly KV[]): void {
+    const elsewhere = kvs.filter(({ path }) => this.#byPath.has(path));
+    const lists = new Map<string, readonly KV[]>();
+    for (const subscriber of topic.subscribers.keys()) {
+      const kept = new Set(elsewhere.filter(({ path }) => this.#has(subscriber, path, topic)));
+      if (kept.size === kvs.length) continue;
+      const id = [...kept].map(({ path }) => path).join("\n");
+      subscriber(getOrInsert(lists, id, () => kvs.filter((kv) => !kept.has(kv))));
+    }
+  }
+
+  /** Call it before `#byPath` changes, so that the previous run is compared with the keys that subscribers had then. */
+  #extendRun(topic: Topic, isJoining: boolean, kv: KV): void {
+    if (this.#run?.topic !== topic || this.#run.isJoining !== isJoining) this.endRun();
+    (this.#run ??= { topic, isJoining, kvs: [] }).kvs.push(kv);
+  }
+
   #sendable(path: string): KV | undefined {
     return this.#changing.includes(path) ? undefined : this.#kvAt(path);
   }
@@ -269,21 +289,16 @@ export class Topics {
     if (addCount(topic.paths, path, 1) > 1) return;
     topic.buckets?.invalidate(path).add(path);
     const kv = topic.subscribers.size === 0 ? undefined : this.#sendable(path);
-    if (kv !== undefined) {
-      if (this.#joined?.topic !== topic) this.sendJoined();
-      (this.#joined ??= { topic, kvs: [] }).kvs.push(kv);
-    }
+    if (kv !== undefined) this.#extendRun(topic, true, kv);
     addToBag(this.#byPath, path, topic);
   }
 
   #removePath(topic: Topic, path: string): void {
     if (addCount(topic.paths, path, -1) > 0) return;
-    this.sendJoined();
     topic.buckets?.invalidate(path).delete(path);
+    if (topic.subscribers.size > 0 && this.#sendable(path) !== undefined)
+      this.#extendRun(topic, false, this.#deletionOf(path));
     removeFromBag(this.#byPath, path, topic);
-    if (this.#sendable(path) === undefined) return;
-    for (const subscriber of topic.subscribers.keys())
-      if (!this.#has(subscriber, path, topic)) subscriber(this.#deletionOf(path));
   }
 
   #release(topic: Topic, dependencies: readonly Dependency[]): void {
@@ -306,7 +321,7 @@ export class Topics {
     // A retained topic already has its reference.
     if (this.#unneeded.get(subscriber)?.delete(topic)) return;
     if (!topic.subscribers.has(subscriber)) {
-      this.sendJoined();
+      this.endRun();
       for (const child of topic.children.keys()) this.#subscribe(subscriber, child);
       for (const kvs of this.#listsOf(topic)) this.#send(subscriber, topic, kvs);
     }
@@ -322,7 +337,7 @@ export class Topics {
   }
 
   #unsubscribe(subscriber: Subscriber, topic: Topic, isDisconnected: boolean): void {
-    this.sendJoined();
+    this.endRun();
     if (addCount(topic.subscribers, subscriber, -1) > 0) return;
     if (!isDisconnected) {
       for (const kvs of this.#listsOf(topic).reverse())

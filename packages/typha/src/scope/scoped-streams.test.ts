@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { seededRandom } from "@bulrush/base";
 import { type KV, labelMap, networkSet, policy, update, workload } from "@bulrush/calc/testing";
-import { formatKey, NAMESPACE_LABEL, parseKey, type PeerGroup, type Update } from "@bulrush/model";
+import { formatKey, NAMESPACE_LABEL, type NetworkSet, parseKey, type PeerGroup, type Update } from "@bulrush/model";
 import { ADDRESS_CHANGES, type Hello } from "@bulrush/proto";
 import { createMetrics, silentLogger } from "@bulrush/service";
 import { Choices, ManualClock } from "@bulrush/testkit";
@@ -488,6 +488,12 @@ test("gives all nodes the same buffer for the peers that a namespace label adds,
   await typha.publish(profile({ shared: "yes" }));
   assert.deepEqual([a.peers.length, c.peers.length], [40, 40]);
   assert.ok(a.buffers.every((buffer) => c.buffers.includes(buffer)));
+  const d = await typha.connect("d");
+  const b = await typha.connect("b");
+  a.buffers.length = 0;
+  await typha.publish(profile({}));
+  assert.deepEqual([a.peers, c.peers, d.peers], [["10.3.0.1/32"], [], []]);
+  assert.ok(a.buffers.every((buffer) => b.buffers.includes(buffer)));
 });
 
 test("batches pod churn only for the clients that get many writes, and never a policy or a node's own pod", async () => {
@@ -523,4 +529,28 @@ test("pings a node whose snapshot is queued, so that its read timeout does not e
   busy.resolve();
   await settle();
   assert.deepEqual(b.peers, ["10.0.3.1/32"]);
+});
+
+test("does not encode a bucket's values again for the next node that turns wide", async () => {
+  let reads = 0;
+  const counted = (i: number): Update => {
+    const { key, value } = networkSet(`set-${i}`, [], { app: "x" });
+    const nets = new Proxy([`1.0.${i >> 8}.${i & 255}/32`], {
+      get(list, name) {
+        reads++;
+        return Reflect.get(list, name);
+      },
+    });
+    return update(key, { ...(value as NetworkSet), nets });
+  };
+  const typha = start([...WIDE, ...Array.from({ length: 300 }, (_, i) => counted(i))]);
+  const [d, e] = [await typha.connect("d"), await typha.connect("e")];
+  reads = 0;
+  await typha.publish(set(pod("job-d", "d", "db", "10.0.9.1")));
+  await settle();
+  const firstReads = reads;
+  await typha.publish(set(pod("job-e", "e", "db", "10.0.9.2")));
+  await settle();
+  assert.deepEqual([d.held("NetworkSet").size, e.held("NetworkSet").size], [300, 300]);
+  assert.ok(reads - firstReads < firstReads / 4);
 });

@@ -7,7 +7,7 @@ import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cach
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Opening } from "../server/opening.ts";
 import { churnedNodes } from "../server/pod-churn.ts";
-import { type Batch, estimateFrameBytes, toBatches } from "./batches.ts";
+import { type Batch, estimateFrameBytes, sliceBatch, toBatches } from "./batches.ts";
 import { type LazyFrames, ScopedCursor, type Span } from "./scoped-cursor.ts";
 
 /** Address changes and cluster counts wake every node, so after a burst they are sent once per interval. */
@@ -308,12 +308,8 @@ function deltaEncoder(
 function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean, isBulk: boolean, maxKVs: number): LazyFrames {
   let encoded: readonly Buffer[] | undefined;
   const encodePart = (kvs: Batch, isEnd: boolean): Buffer => deltaFrame(header, isEnd, kvs, [], isBulk);
-  const encode = (): Buffer[] => {
-    const frames: Buffer[] = [];
-    for (let i = 0; i < batch.length; i += maxKVs)
-      pushAll(frames, encodeInFrames(batch.slice(i, i + maxKVs), encodePart, isLast && i + maxKVs >= batch.length));
-    return frames;
-  };
+  const encode = (): Buffer[] =>
+    sliceBatch(batch, maxKVs).flatMap((kvs, i, all) => encodeInFrames(kvs, encodePart, isLast && i === all.length - 1));
   return { length: estimateFrameBytes(batch), encode: () => (encoded ??= encode()) };
 }
 

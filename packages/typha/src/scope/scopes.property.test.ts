@@ -147,7 +147,7 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
   const index = new ScopeIndex({
     maxGroupSize: d.pick([1, 2, 32]),
     maxExactSelectors: d.pick([0, 1, 3, 128]),
-    bucketSize: d.pick([1, 2, 8, 128]),
+    bucketSize: d.pick([1, 2, 8, 80]),
   });
   let clockMs = 0;
   const lists = new Set<unknown>();
