@@ -92,21 +92,21 @@ export class CidrTrie<V> {
     return undefined;
   }
 
-  /** Yields the entries whose CIDR contains or equals `cidr`, shortest prefix first. */
-  *ancestors(cidr: Cidr): Generator<readonly [Cidr, V]> {
+  /** Returns the entries whose CIDR contains or equals `cidr`, shortest prefix first. */
+  ancestors(cidr: Cidr): (readonly [Cidr, V])[] {
+    const entries: (readonly [Cidr, V])[] = [];
     let node = this.#roots[cidr.family];
     while (node !== undefined && containsCidr(node.cidr, cidr)) {
-      if (node.present) yield [node.cidr, node.value as V];
-      if (node.cidr.prefixLength === cidr.prefixLength) return;
+      if (node.present) entries.push([node.cidr, node.value as V]);
+      if (node.cidr.prefixLength === cidr.prefixLength) break;
       node = bitAt(cidr.words, node.cidr.prefixLength) === 0 ? node.zero : node.one;
     }
+    return entries;
   }
 
   /** Returns the longest-prefix match for an address, or undefined if no CIDR contains it. */
   lookup(address: Address): readonly [Cidr, V] | undefined {
-    let best: readonly [Cidr, V] | undefined;
-    for (const entry of this.ancestors(cidrOf(address))) best = entry;
-    return best;
+    return this.ancestors(cidrOf(address)).at(-1);
   }
 
   /** Yields the entries whose CIDR is within or equal to `cidr`, sorted by address and then by prefix length. */

@@ -32,27 +32,28 @@ export function checkSendable({ key, value }: KeyValue): number {
   return bytes;
 }
 
+/** The replicas in a list share one map of labels. */
+let lastMap: { readonly map: object | undefined; readonly bytes: number } = { map: undefined, bytes: 0 };
+
 /** Returns an upper bound of a value's encoded size. Throws as soon as a part exceeds a limit. */
 function encodedBytes(value: unknown, depth: number): number {
   if (typeof value === "string")
     return withinLimit(STRING_HEADER_BYTES + value.length * (/[\u0080-\uffff]/.test(value) ? 3 : 1));
   if (typeof value !== "object" || value === null) return NUMBER_BYTES;
   if (depth >= MAX_DEPTH) throw new RangeError("The value is nested too deeply");
+  if (value instanceof Map) {
+    if (value !== lastMap.map)
+      lastMap = { map: value, bytes: encodedBytes([...value.keys(), ...value.values()], depth) };
+    return lastMap.bytes;
+  }
   let bytes = CONTAINER_BYTES;
-  const add = (part: unknown): void => {
-    bytes = withinLimit(bytes + encodedBytes(part, depth + 1));
-  };
-  if (Array.isArray(value)) value.forEach(add);
-  else if (value instanceof Map) {
-    for (const name of value.keys()) add(name);
-    value.forEach(add);
-  } else {
+  if (Array.isArray(value)) for (const entry of value) bytes = withinLimit(bytes + encodedBytes(entry, depth + 1));
+  else {
     const names = Object.keys(value);
     if (names.length > MAX_FIELDS) throw new RangeError(`An object has more than ${MAX_FIELDS} fields`);
     for (const name of names) {
       if (name === "__keys__") throw new RangeError(`The field name ${name} is reserved`);
-      add(name);
-      add(Reflect.get(value, name));
+      bytes = withinLimit(bytes + encodedBytes(name, depth) + encodedBytes(Reflect.get(value, name), depth + 1));
     }
   }
   return bytes;

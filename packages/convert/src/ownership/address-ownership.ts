@@ -161,7 +161,7 @@ export class AddressOwnership {
     const gains: Update[] = [];
     for (const claimant of this.#staleClaimants)
       if (claimant !== cause) (claimant.claims.every(isGranted) ? gains : out).push(withGrantedClaims(claimant));
-    this.#staleClaimants = new Set();
+    if (this.#staleClaimants.size > 0) this.#staleClaimants = new Set();
     if (cause !== undefined) out.push("claims" in cause ? withGrantedClaims(cause) : cause);
     for (const gain of gains) out.push(gain);
   }

@@ -105,6 +105,8 @@ function canonicalClaim(use: Use, text: string): string | undefined {
   if (use === "wireguard-key") return text;
   const cidr = parseCidr(text);
   if (cidr === undefined) return undefined;
+  // An IPv4 address has only one spelling.
+  if (cidr.family === 4 && text.endsWith("/32")) return text;
   const canonical = formatCidr(isRange(use) ? maskCidr(cidr) : cidrOf(cidr));
   // Sharing the object's string saves a copy for every pod in the cluster.
   return canonical === text ? text : canonical;

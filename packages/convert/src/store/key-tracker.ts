@@ -23,7 +23,8 @@ import type { Converter, KeyValue } from "../v1/converter.ts";
 interface Entry {
   revision: string;
   readonly validity: Validity;
-  readonly keys: readonly Key[];
+  /** A single key is not wrapped, which saves an array for every pod. */
+  readonly keys: Key | readonly Key[];
   /** The number of the most recent datastore resync in which the resource was seen. */
   generation: number;
 }
@@ -126,7 +127,8 @@ export class KeyTracker {
     this.#emittedBytes += bytes;
     const updates = this.#replace(id, pairs, revision, lifetimeOf(item) ?? rejectionOf(item, issues));
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
-    this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
+    const keys = (pairs.length === 1 && pairs[0]?.key) || pairs.map(({ key }) => key);
+    this.#entries.set(id, { revision, validity, keys, generation });
     return item.facts === undefined ? updates : updates.map((update) => ({ ...update, ...item.facts }));
   }
 
@@ -164,7 +166,12 @@ export class KeyTracker {
 
   /** Returns the v1 keys that an item has produced, or undefined if the item does not exist. */
   keysOf(item: ItemKey): readonly Key[] | undefined {
-    return this.#entries.get(itemId(item))?.keys;
+    return this.#keysOf(itemId(item));
+  }
+
+  #keysOf(id: string): readonly Key[] | undefined {
+    const keys = this.#entries.get(id)?.keys;
+    return keys !== undefined && "type" in keys ? [keys] : keys;
   }
 
   /** Starts a resync. No key is deleted until `finishResync`, so a failed resync can be restarted. */
@@ -214,23 +221,24 @@ export class KeyTracker {
 
   /** Returns the updates that replace a resource's current v1 keys with `pairs`. */
   #replace(id: string, pairs: readonly KeyValue[], revision: string, details?: Details): Update[] {
-    const obsolete = new Map(this.#entries.get(id)?.keys.map((key) => [formatKey(key), key]));
-    const writes = pairs.map(({ key, value }): Update => {
+    const old = this.#keysOf(id);
+    const obsolete = old && new Map(old.map((key) => [formatKey(key), key]));
+    let updates = pairs.map(({ key, value }): Update => {
       // The copy is flat. The cache would otherwise keep a wrapper around every concatenated path.
       const path = copyString(formatKey(key));
-      return { key, path, value, revision, type: obsolete.delete(path) ? "updated" : "new", ...details };
+      return { key, path, value, revision, type: obsolete?.delete(path) ? "updated" : "new", ...details };
     });
-    const deletions = [...obsolete].map(
-      ([path, key]): Update => ({ key, path, value: undefined, revision, type: "deleted" }),
-    );
-    // Deletions normally come first. But an address that moves between the keys of a large network set must keep matching
-    // deny rules, and a pod must have its labels again before its quarantine policy goes.
-    const ordered = deletions.some(({ key }) => key.type === "NetworkSet" || key.type === "Policy")
-      ? [...writes, ...deletions]
-      : [...deletions, ...writes];
-    const updates = ordered.flatMap((update) =>
-      SHARED_KEYS.has(update.key.type) ? this.#arbitrate(id, update) : update,
-    );
+    if (obsolete?.size) {
+      const deletions = [...obsolete].map(
+        ([path, key]): Update => ({ key, path, value: undefined, revision, type: "deleted" }),
+      );
+      // Deletions normally come first. But an address that moves between the keys of a large network set must keep
+      // matching deny rules, and a pod must have its labels again before its quarantine policy goes.
+      const comeLast = deletions.some(({ key }) => key.type === "NetworkSet" || key.type === "Policy");
+      updates = comeLast ? [...updates, ...deletions] : [...deletions, ...updates];
+    }
+    if (updates.some(isShared))
+      updates = updates.flatMap((update) => (isShared(update) ? this.#arbitrate(id, update) : update));
     for (const { type } of updates) {
       if (type === "new") this.#size++;
       if (type === "deleted") this.#size--;
@@ -256,6 +264,10 @@ export class KeyTracker {
 }
 
 type Details = Pick<Update, "createdAtMs" | "isTerminating" | "rejection">;
+
+function isShared({ key }: Update): boolean {
+  return SHARED_KEYS.has(key.type);
+}
 
 function rejectionOf({ kind }: ItemKey, issues: readonly Issue[]): Details | undefined {
   const issue = isPolicyKind(kind) ? issues.find(isBlocking) : undefined;

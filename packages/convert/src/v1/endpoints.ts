@@ -46,8 +46,14 @@ const compact = (list: string[]): readonly string[] => (list.length === 0 ? NONE
  */
 export function workloadEndpointConverter(): Converter<WorkloadEndpointResource> {
   const interner = new ValueInterner();
-  return ({ metadata, spec }, item) => {
-    const name = parseWorkloadName(item.name);
+  let last: { readonly resource: WorkloadEndpointResource; readonly parts: TemplateParts } | undefined;
+  return (resource, item) => {
+    const { metadata, spec } = resource;
+    const pod = item.subject?.kind === "Pod" ? item.subject.name : undefined;
+    const name =
+      pod && spec?.node
+        ? { node: spec.node, orchestrator: "k8s", workload: pod, endpoint: "eth0" }
+        : parseWorkloadName(item.name);
     if (!name?.endpoint)
       throw new RangeError("A WorkloadEndpoint name must have the form node-orchestrator-workload-endpoint");
     const isStarting = metadata.annotations?.[UNCONFIRMED_ADDRESSES_ANNOTATION] !== undefined;
@@ -60,37 +66,64 @@ export function workloadEndpointConverter(): Converter<WorkloadEndpointResource>
       workload: [item.namespace, name.workload].join("/"),
       endpoint: interner.text(name.endpoint),
     };
-    const value = workloadEndpointOf(metadata, spec, interner);
+    if (last === undefined || !sharesTemplateParts(last.resource, resource))
+      last = { resource, parts: templatePartsOf(metadata, spec, interner) };
+    const value = workloadEndpointOf(metadata, spec, last.parts, interner);
     // An endpoint that is stored as such has a UID of its own, which the container runtime does not know.
-    if (item.subject?.kind === "Pod" && metadata.uid) value.uid_hash = uidHash(metadata.uid);
+    if (pod && metadata.uid) value.uid_hash = uidHash(metadata.uid);
     return [{ key, value }];
   };
+}
+
+/** The interned parts of an endpoint. */
+type TemplateParts = Required<Pick<WorkloadEndpoint, "profile_ids" | "labels" | "ports">>;
+
+function templatePartsOf(
+  metadata: ResourceMetadata,
+  spec: WorkloadEndpointSpec,
+  interner: ValueInterner,
+): TemplateParts {
+  return {
+    profile_ids: interner.plain(spec.profiles ?? NONE),
+    labels: interner.map(workloadLabels(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "")),
+    ports: interner.plain(namedPorts(spec.ports ?? [])),
+  };
+}
+
+/** Returns whether two endpoints share the objects that {@link templatePartsOf} reads, as listed replicas do. */
+function sharesTemplateParts(a: WorkloadEndpointResource, b: WorkloadEndpointResource): boolean {
+  return (
+    a.metadata.labels === b.metadata.labels &&
+    a.spec?.profiles === b.spec?.profiles &&
+    a.spec?.ports === b.spec?.ports &&
+    a.spec?.serviceAccountName === b.spec?.serviceAccountName
+  );
 }
 
 function workloadEndpointOf(
   metadata: ResourceMetadata,
   spec: WorkloadEndpointSpec,
+  { profile_ids, labels, ports }: TemplateParts,
   interner: ValueInterner,
 ): Writable<WorkloadEndpoint> {
   const networks = (spec.ipNetworks ?? NONE).map(normalizeCidr);
   const endpoint: Writable<WorkloadEndpoint> = {
     state: "active",
     name: spec.interfaceName ?? "",
-    profile_ids: interner.plain(spec.profiles ?? NONE),
+    profile_ids,
     ipv4_nets: compact(networks.filter(isIPv4)),
     ipv6_nets: compact(networks.filter(isIPv6)),
-    labels: interner.map(workloadLabels(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "")),
+    labels,
   };
   if (spec.mac) endpoint.mac = spec.mac;
   if (spec.ipv4Gateway) endpoint.ipv4_gateway = normalizeAddress(spec.ipv4Gateway);
   if (spec.ipv6Gateway) endpoint.ipv6_gateway = normalizeAddress(spec.ipv6Gateway);
-  const ports = namedPorts(spec.ports ?? []);
-  if (ports.length > 0) endpoint.ports = interner.plain(ports);
+  if (ports.length > 0) endpoint.ports = ports;
   if (typeof metadata.generateName === "string") endpoint.generate_name = interner.text(metadata.generateName);
   if (spec.allowSpoofedSourcePrefixes?.length)
     endpoint.allow_spoofed_source_ips = spec.allowSpoofedSourcePrefixes.map(normalizeCidr);
-  const annotations = sortedMap(metadata.annotations ?? {});
-  if (annotations.size > 0) endpoint.annotations = annotations;
+  const annotations = metadata.annotations && sortedMap(metadata.annotations);
+  if (annotations?.size) endpoint.annotations = annotations;
   const controls = spec.qosControls && clampQosControls(spec.qosControls);
   if (controls) endpoint.qosControls = controls;
   return endpoint;
