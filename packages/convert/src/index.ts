@@ -48,6 +48,7 @@ export { builtInResources } from "./store/built-in.ts";
 export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";
 export { identityOf, mergeManifests } from "./store/merge.ts";
+export { replicaOf } from "./boundary/pod-replica.ts";
 export { type Converter, passThrough } from "./v1/converter.ts";
 export { converterOf, type ConverterOptions } from "./v1/converters.ts";
 export { isReservedLabel } from "./v1/endpoints.ts";

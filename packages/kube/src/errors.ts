@@ -93,3 +93,12 @@ export function networkError(op: string, cause: unknown): KubeError {
   const isUnreachable = first instanceof Error && "code" in first && UNREACHABLE.test(String(first.code));
   return new KubeError(isUnreachable ? "KUBE_UNAVAILABLE" : "KUBE_FAILED", op, messageOf(first), { cause });
 }
+
+/** Calls a decoder, and throws its errors as KUBE_MALFORMED. */
+export function decodeResponse<T>(op: string, decode: () => T): T {
+  try {
+    return decode();
+  } catch (cause) {
+    throw new KubeError("KUBE_MALFORMED", op, `invalid response: ${messageOf(cause)}`, { cause });
+  }
+}

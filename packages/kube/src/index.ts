@@ -1,5 +1,6 @@
 // This entry point loads no third-party library, which saves memory in agents that only use it to discover Typha.
 export { contextNamespace, hasKubeconfig, openTransport } from "./connect.ts";
+export { EncodedPod } from "./encoding/encoded-pod.ts";
 export { KubeError, type KubeErrorCode } from "./errors.ts";
 export {
   type Collection,

@@ -1,7 +1,9 @@
+import { setImmediate } from "node:timers/promises";
 import { hasCode, messageOf } from "@bulrush/base";
 import { isObject, type JsonObject } from "@bulrush/model";
 import { type Codec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
-import { KubeError, statusError } from "./errors.ts";
+import { EncodedPod } from "./encoding/encoded-pod.ts";
+import { decodeResponse, KubeError, statusError } from "./errors.ts";
 import type { KubeRequest, KubeTransport } from "./transport.ts";
 
 /** The objects of one resource type, or a subset of them. */
@@ -12,7 +14,7 @@ export interface Collection {
   readonly namespace?: string;
   readonly name?: string;
   readonly labelSelector?: string;
-  /** Allows objects to lack the fields that network policy does not need. Pods are then requested as protobuf. */
+  /** Allows objects to lack the fields that network policy does not need. A Pod may then be an {@link EncodedPod}. */
   readonly allowPartial?: boolean;
   /** Requests only the `metadata` of each object. */
   readonly isMetadataOnly?: boolean;
@@ -45,8 +47,8 @@ export type WatchEnd = "completed" | "interrupted" | "idle";
 export type Watch = AsyncGenerator<readonly KubeEvent[], WatchEnd>;
 
 interface ListOptions {
-  /** Maximum number of objects per page. Defaults to 500. */
-  readonly pageSize?: number | undefined;
+  /** Maximum number of objects per request. Defaults to 10,000. */
+  readonly pageSize?: number;
   readonly signal: AbortSignal;
 }
 
@@ -64,8 +66,14 @@ interface WatchOptions {
 
 /** Maximum size of a watch event, well above the API server's 3 MiB request limit. */
 const MAX_EVENT_BYTES = 32 * 1024 * 1024;
-/** Maximum size of a list page with several objects. A page is decoded and converted in one step. */
+/** Maximum size of a list response with several objects. */
 const MAX_PAGE_BYTES = 8 * 1024 * 1024;
+/** The size that a request aims for. The rest is room for objects that are larger than those before them. */
+const TARGET_RESPONSE_BYTES = 5 * 1024 * 1024;
+/** The number of objects in the first request, when their size is unknown. */
+const FIRST_LIMIT = 500;
+/** The number of objects that a caller gets between two turns of the event loop. */
+const PAGE_OBJECTS = 100;
 
 /** Returns `/apis/GROUP/VERSION[/namespaces/NAMESPACE]/PLURAL`. */
 export function collectionPath({ apiVersion, plural, namespace }: Collection): string {
@@ -79,41 +87,76 @@ export function operationName(verb: string, { plural, namespace, name }: Collect
 }
 
 /**
- * Lists the latest state of a collection, holding one page in memory at a time.
+ * Lists the latest state of a collection. Requests are sized by bytes, because the API server visits all remaining
+ * objects for each one. The next response is fetched while the caller reads the current one, so two are in memory.
  *
- * @throws KubeError; KUBE_EXPIRED if the list's revision is compacted between two pages.
+ * @throws KubeError; KUBE_EXPIRED if the list's revision is compacted between two requests.
  */
 export async function* listPages(
   transport: KubeTransport,
   collection: Collection,
   options: ListOptions,
 ): AsyncGenerator<ObjectPage> {
-  const { pageSize = 500, signal } = options;
-  let limit = pageSize;
-  let token = "";
-  for (;;) {
-    const request = collectionRequest("List", collection, {
-      limit: String(limit),
-      continue: token || undefined,
-    });
-    let list: unknown;
-    try {
-      const maxBytes = limit === 1 ? undefined : MAX_PAGE_BYTES;
-      const page = await transport.fetchBounded({ ...request, signal, skipRateLimit: token !== "" }, maxBytes);
-      list = page.value;
-      // Raise the page size again after large objects forced it down. Small pages would slow the rest of the list.
-      if (page.bytes < MAX_PAGE_BYTES / 4) limit = Math.min(pageSize, limit * 2);
-    } catch (error) {
-      if (!hasCode(error, "KUBE_RESPONSE_TOO_LARGE") || limit === 1) throw error;
-      limit = Math.ceil(limit / 4);
-      continue;
+  const { pageSize = 10_000 } = options;
+  const abandoned = new AbortController();
+  const signal = AbortSignal.any([options.signal, abandoned.signal]);
+  let next: Promise<ListResponse> | undefined;
+  next = fetchList(transport, collection, "", Math.min(FIRST_LIMIT, pageSize), signal);
+  try {
+    while (next !== undefined) {
+      const { items, decode, token, revision, nextLimit }: ListResponse = await next;
+      next = token ? fetchList(transport, collection, token, Math.min(nextLimit, pageSize), signal) : undefined;
+      // A failure is thrown when the response is needed.
+      next?.catch(() => {});
+      do {
+        const objects = decode(items.splice(0, PAGE_OBJECTS));
+        yield { objects, revision: token || items.length > 0 ? "" : revision };
+        if (items.length > 0) await setImmediate();
+      } while (items.length > 0);
     }
-    const { metadata, items } = fieldsOf(list);
+  } finally {
+    if (next !== undefined) abandoned.abort();
+  }
+}
+
+interface ListResponse {
+  readonly items: unknown[];
+  /** Turns some of `items` into objects. Throws KUBE_MALFORMED. */
+  readonly decode: (items: readonly unknown[]) => unknown[];
+  /** The continue token, or "" in the last response. */
+  readonly token: string;
+  readonly revision: string;
+  /** The number of objects to request next. */
+  readonly nextLimit: number;
+}
+
+/** Requests up to `limit` objects, and fewer if that response is too large. */
+async function fetchList(
+  transport: KubeTransport,
+  collection: Collection,
+  token: string,
+  limit: number,
+  signal: AbortSignal,
+): Promise<ListResponse> {
+  const request = collectionRequest("List", collection, { limit: String(limit), continue: token || undefined });
+  try {
+    const maxBytes = limit === 1 ? undefined : MAX_PAGE_BYTES;
+    const response = await transport.fetchBounded({ ...request, signal, skipRateLimit: token !== "" }, maxBytes);
+    const { bytes, codec, value } = response;
+    const { metadata, items } = fieldsOf(value);
     if (!isObject(metadata) || !(items === null || Array.isArray(items)))
       throw new KubeError("KUBE_MALFORMED", request.op, "the response is not a list");
-    token = textOf(metadata["continue"]);
-    yield { objects: items ?? [], revision: token ? "" : textOf(metadata["resourceVersion"]) };
-    if (token === "") return;
+    return {
+      items: items ?? [],
+      decode: (some) => decodeResponse(request.op, () => some.map(codec.decodeItem)),
+      token: textOf(metadata["continue"]),
+      revision: textOf(metadata["resourceVersion"]),
+      // Growing gradually keeps a run of large objects from making every other response too large.
+      nextLimit: Math.ceil(limit * Math.min(2, TARGET_RESPONSE_BYTES / bytes)),
+    };
+  } catch (error) {
+    if (!hasCode(error, "KUBE_RESPONSE_TOO_LARGE") || limit === 1) throw error;
+    return fetchList(transport, collection, token, Math.ceil(limit / 4), signal);
   }
 }
 
@@ -210,7 +253,10 @@ function toEvent(op: string, event: unknown, frame: Frame): KubeEvent {
     case "DELETED":
       return { type: "deleted", object, frame };
     case "BOOKMARK": {
-      const revision = textOf(fieldsOf(fieldsOf(object)["metadata"])["resourceVersion"]);
+      const revision =
+        object instanceof EncodedPod
+          ? object.revision
+          : textOf(fieldsOf(fieldsOf(object)["metadata"])["resourceVersion"]);
       if (revision === "") throw new Error("bookmark without a resourceVersion");
       return { type: "bookmark", revision };
     }

@@ -5,7 +5,7 @@ import { gunzip } from "node:zlib";
 import { abortable, type Clock, hasCode, messageOf, readAtMost, sleep, type Throttle } from "@bulrush/base";
 import type { Credentials, CredentialSource } from "./credentials.ts";
 import { type Codec, jsonCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
-import { KubeError, networkError, statusError } from "./errors.ts";
+import { decodeResponse, KubeError, networkError, statusError } from "./errors.ts";
 
 export interface KubeRequest {
   /** Names the operation in errors: "List pods". */
@@ -126,14 +126,14 @@ export class KubeTransport {
    * Like {@link fetch}, but also returns the uncompressed size of the body, which must not exceed `maxBytes` (default
    * 64 MiB). The API server compresses responses of 128 KiB or more.
    */
-  async fetchBounded(request: KubeRequest, maxBytes?: number): Promise<{ value: unknown; bytes: number }> {
+  async fetchBounded(
+    request: KubeRequest,
+    maxBytes?: number,
+  ): Promise<{ value: unknown; bytes: number; codec: Codec }> {
     const response = await this.open({ ...request, headers: { ...request.headers, "accept-encoding": "gzip" } });
     const bytes = await readBody(request.op, response, maxBytes);
-    try {
-      return { value: response.codec.decode(bytes), bytes: bytes.length };
-    } catch (cause) {
-      throw new KubeError("KUBE_MALFORMED", request.op, `invalid response: ${messageOf(cause)}`, { cause });
-    }
+    const { codec } = response;
+    return { value: decodeResponse(request.op, () => codec.decode(bytes)), bytes: bytes.length, codec };
   }
 
   /** Returns the current address and credentials, for a request that this class cannot send, such as a WebSocket. */

@@ -179,3 +179,4 @@ export { validateEnvelope, validateResource } from "./validation/validate-resour
 export { validateV1 } from "./validation/validate-v1.ts";
 export { canonicalDomain, isDomainPattern, matchesDomain, patternsMatching } from "./v1/domain-name.ts";
 export { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "./standard-tunnels.ts";
+export { dnsSubdomain } from "./schema/formats.ts";

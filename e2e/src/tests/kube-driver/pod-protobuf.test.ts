@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { toItem } from "@bulrush/convert";
-import { type Collection, type KubeEvent, listPages, openTransport, openWatch } from "@bulrush/kube";
+import { type Collection, EncodedPod, type KubeEvent, listPages, openTransport, openWatch } from "@bulrush/kube";
 import type { PodResource, Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
@@ -46,11 +46,30 @@ const EVERY_FIELD: Complete<Pick<PodResource, "spec" | "status">> = {
 const FULL = pod("full", EVERY_FIELD.spec, {
   generateName: "web-",
   labels: { app: "web", empty: "", constructor: "x" },
-  annotations: { note: "é😀" },
+  annotations: { note: "é😀", "cni.projectcalico.org/containerID": "c0ffee" },
 });
 
 /** Asserts that Pods decoded from protobuf are a subset of their JSON form and convert to the same endpoints. */
-function assertEquivalent(protobuf: readonly unknown[], json: readonly unknown[]): void {
+function assertEquivalent(encoded: readonly unknown[], json: readonly unknown[]): void {
+  const protobuf = encoded.map((each, i) => {
+    assert.ok(each instanceof EncodedPod);
+    const { metadata, spec, status } = json[i] as PodResource;
+    assert.partialDeepStrictEqual(
+      { ...each },
+      {
+        name: metadata.name,
+        namespace: metadata.namespace,
+        uid: metadata.uid,
+        revision: metadata.resourceVersion,
+        createdAt: Date.parse(metadata.creationTimestamp ?? "") / 1000,
+        containerID: metadata.annotations?.["cni.projectcalico.org/containerID"] ?? "",
+        node: spec?.nodeName ?? "",
+        podIP: status?.podIP ?? "",
+        podIPs: status?.podIPs?.map(({ ip }) => ip) ?? [],
+      },
+    );
+    return each.decode();
+  });
   assert.partialDeepStrictEqual(json, protobuf);
   assert.doesNotMatch(JSON.stringify(protobuf), /managedFields|image/);
   const convert = (object: unknown): unknown => toItem({ ...(object as Resource), apiVersion: "v1", kind: "Pod" }, {});

@@ -28,6 +28,8 @@ interface Floor {
  * Clients receive `position.revision`. A client is admitted only if its own position is not ahead of `complete`.
  */
 export class KindProgress {
+  /** Called after a bookmark, which advances `read` without an update. */
+  onBookmark?: () => void;
   readonly #options: KindProgressOptions;
   readonly #floors = new Set<Floor>();
   #read: Revision = [];
@@ -88,6 +90,7 @@ export class KindProgress {
     if (type === "written") this.#modified = newest(this.#modified, own);
     this.#read = newest(this.#read, revision);
     this.#summary = undefined;
+    if (type === "bookmark") this.onBookmark?.();
   }
 
   /** Records that the event at a revision has been applied. */
@@ -110,7 +113,7 @@ export class KindProgress {
 
   /** Records a listed item before it is applied. `part` is the index of its resource type. */
   onListed(text: string, part = 0): void {
-    const revision = [...Array.from({ length: part }, () => 0), ...parseRevision(text)];
+    const revision = parseRevision("0/".repeat(part) + text);
     this.#listed = newest(this.#listed ?? [], revision);
     this.#applied = newest(this.#applied, revision);
     this.#summary = undefined;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { EncodedPod } from "./encoded-pod.ts";
 import { protobufCodec } from "./protobuf.ts";
 
 // These tests cover values that the JSON API cannot create. The e2e suite checks the codec against a real API server.
@@ -10,9 +11,8 @@ function field(id: number, content: string): string {
 }
 
 function decodePod(metadata: string): unknown {
-  return protobufCodec.decode(
-    Buffer.from(`k8s\0${field(1, field(2, "Pod"))}${field(2, field(1, metadata))}`, "latin1"),
-  );
+  const bytes = Buffer.from(`k8s\0${field(1, field(2, "Pod"))}${field(2, field(1, metadata))}`, "latin1");
+  return (protobufCodec.decode(bytes) as EncodedPod).decode();
 }
 
 test("replaces invalid UTF-8 in an annotation", () => {
@@ -23,4 +23,8 @@ test("replaces invalid UTF-8 in an annotation", () => {
 test("tolerates a zero timestamp and a timestamp beyond the range of Date", () => {
   const pod = decodePod(field(8, "") + field(9, `\x08${"\xff".repeat(8)}\x01`));
   assert.deepEqual(pod, { metadata: { creationTimestamp: null, deletionTimestamp: "9999-12-31T23:59:59Z" } });
+});
+
+test("rejects a field that extends beyond its message", () => {
+  assert.throws(() => decodePod(field(1, "name").slice(0, -1)), /truncated Pod/);
 });

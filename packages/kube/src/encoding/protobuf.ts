@@ -1,5 +1,6 @@
 import protobuf from "protobufjs";
 import type { Codec } from "./codec.ts";
+import { EncodedPod, type Layout, OWN_FIELDS } from "./encoded-pod.ts";
 
 /**
  * The fields of a Pod that network policy needs; the decoder skips the others. Numbers are from `generated.proto` in
@@ -32,7 +33,7 @@ const { root } = protobuf.parse(
     map<string, string> annotations = 12;
   }
 
-  message PodList { ListMeta metadata = 1; repeated Pod items = 2; }
+  message PodList { ListMeta metadata = 1; repeated bytes items = 2; }
   message Pod { ObjectMeta metadata = 1; PodSpec spec = 2; PodStatus status = 3; }
   message PodSpec {
     repeated Container containers = 2;
@@ -71,10 +72,25 @@ function decodeMessage(name: string, bytes: Buffer): object {
   return type.toObject(type.decode(bytes));
 }
 
+/** Derives a layout from the schema, so that a field that is added there becomes part of the template. */
+function layoutOf({ name: message, fieldsArray }: protobuf.Type): Layout {
+  const layout: Layout[number][] = [];
+  for (const { id, name, resolvedType: type } of fieldsArray) {
+    const own = OWN_FIELDS.find((field) => field === `${message}.${name}`);
+    layout[id] = own ?? (type instanceof protobuf.Type ? layoutOf(type) : "shared");
+  }
+  return layout;
+}
+
+const POD_LAYOUT = layoutOf(root.lookupType("Pod"));
+const decodePod = (bytes: Buffer): object => decodeMessage("Pod", bytes);
+const splitPod = (bytes: unknown): EncodedPod => new EncodedPod(bytes as Buffer, POD_LAYOUT, decodePod);
+
 function decode(bytes: Buffer): unknown {
   if (bytes.toString("latin1", 0, MAGIC.length) !== MAGIC) throw new Error("missing protobuf envelope");
   const envelope = decodeMessage("Unknown", bytes.subarray(MAGIC.length));
   const { typeMeta, raw } = envelope as { typeMeta: { kind: string }; raw: Buffer };
+  if (typeMeta.kind === "Pod") return splitPod(raw);
   const object = decodeMessage(typeMeta.kind, raw);
   return typeMeta.kind === "PodList" ? { items: [], ...object } : object;
 }
@@ -82,6 +98,7 @@ function decode(bytes: Buffer): unknown {
 /** Decodes Pods, PodLists and Statuses (https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding). */
 export const protobufCodec: Codec = {
   decode,
+  decodeItem: splitPod,
   frameLength(bytes) {
     if (bytes.length < LENGTH_PREFIX_BYTES) return 0;
     const length = LENGTH_PREFIX_BYTES + bytes.readUInt32BE();

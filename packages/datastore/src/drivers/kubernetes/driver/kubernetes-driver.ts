@@ -1,14 +1,7 @@
 import { type Clock, getOrInsert, messageOf } from "@bulrush/base";
 import type { ConversionOptions, Problem } from "@bulrush/convert";
 import { CALICO_CRD_V1, type DatastoreKind, isObject } from "@bulrush/model";
-import {
-  collectionPath,
-  type KubeTransport,
-  type ObjectPage,
-  openTransport,
-  openWatch,
-  operationName,
-} from "@bulrush/kube";
+import { collectionPath, type KubeTransport, openTransport, openWatch, operationName } from "@bulrush/kube";
 import { KubeClient } from "@bulrush/kube/client";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchRequest, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
@@ -20,7 +13,8 @@ import { ALLOW_PROFILE } from "../../common/allow-profile.ts";
 import { KubernetesWatch, type SourceWatch } from "./kubernetes-watch.ts";
 import { ListReader } from "./list-reader.ts";
 import { Pacer } from "../../common/pacer.ts";
-import { readObject } from "./read-object.ts";
+import { PodDigests } from "./pod-digests.ts";
+import { listedObjectReader } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import { collectionOf, isCalicoKind, joinRevisions, type Selection, sourcesOf } from "./source.ts";
@@ -52,6 +46,8 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #probeSemaphore = new Semaphore(2);
   readonly #pacers = new Map<DatastoreKind, Pacer>();
   readonly #skipped: SkippedObjects;
+  /** The digests that the last list or watch of all pods left, for a watch that continues at their revision. */
+  #pods: PodDigests | undefined;
 
   private constructor(transport: KubeTransport, config: KubernetesDatastoreConfig, context: DatastoreContext) {
     this.usePodCIDR = config.usePodCIDR ?? false;
@@ -119,7 +115,14 @@ export class KubernetesDriver implements DatastoreDriver {
       if (!signal.aborted) pacer.failed(error);
       throw error;
     }
+    let pods: PodDigests | undefined;
+    if (kind === "WorkloadEndpoint" && name === undefined) {
+      pods = this.#pods?.revision === revision ? this.#pods : new PodDigests();
+      this.#pods = undefined;
+    }
     return new KubernetesWatch({
+      pods,
+      onClosed: () => (this.#pods = pods ?? this.#pods),
       watches,
       controller,
       conversion: this.#conversion,
@@ -172,30 +175,26 @@ export class KubernetesDriver implements DatastoreDriver {
   async *#pages(request: ListRequest, selections: readonly Selection[]): AsyncGenerator<ListPage, void, undefined> {
     const { kind, name, signal } = request;
     const revisions: string[] = [];
+    const pods = kind === "WorkloadEndpoint" && name === undefined ? new PodDigests() : undefined;
     for (const [i, selection] of selections.entries()) {
-      this.#skipped.startList(selection.source.plural);
-      let last = "";
-      for await (const page of this.#reader.read(selection, signal)) {
-        last = page.revision;
-        const items = this.#itemsOf(page, selection);
-        yield { items: name === undefined ? items : items.filter((item) => item.name === name), revision: "", part: i };
+      const { source } = selection;
+      const read = listedObjectReader(source, this.#conversion);
+      this.#skipped.startList(source.plural);
+      for await (const { objects, revision } of this.#reader.read(selection, signal)) {
+        revisions[i] = revision;
+        const items: Item[] = [];
+        for (const object of objects) {
+          pods?.update(object);
+          const result = read(object);
+          if (result.type === "malformed") this.#skipped.add(source.plural, source.kind, result.message);
+          else if (result.type === "item" && (name === undefined || result.item.name === name)) items.push(result.item);
+        }
+        yield { items, revision: "", part: i };
       }
-      revisions.push(last);
     }
-    yield {
-      items: kind === "Profile" && name === undefined ? [ALLOW_PROFILE] : [],
-      revision: joinRevisions(revisions),
-    };
-  }
-
-  #itemsOf({ objects }: ObjectPage, { source }: Selection): Item[] {
-    const items: Item[] = [];
-    for (const object of objects) {
-      const result = readObject(object, source, this.#conversion);
-      if (result.type === "item") items.push(result.item);
-      else if (result.type === "malformed") this.#skipped.add(source.plural, source.kind, result.message);
-    }
-    return items;
+    const revision = joinRevisions(revisions);
+    if (pods !== undefined) this.#pods = Object.assign(pods, { revision });
+    yield { items: kind === "Profile" && name === undefined ? [ALLOW_PROFILE] : [], revision };
   }
 
   #pacerOf(kind: DatastoreKind): Pacer {

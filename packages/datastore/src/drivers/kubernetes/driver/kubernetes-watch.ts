@@ -5,6 +5,7 @@ import { type EncodedItem, type Item, LazyItemEvent, type WatchEvent, type Watch
 import { DatastoreError } from "../../../api/errors.ts";
 import type { SkippedObjects } from "../../common/skipped-objects.ts";
 import { toDatastoreError } from "../errors.ts";
+import type { PodDigests } from "./pod-digests.ts";
 import { peekObject, readObject, type ReadResult } from "./read-object.ts";
 import { joinRevisions, type Selection, type Source } from "./source.ts";
 
@@ -26,6 +27,9 @@ interface KubernetesWatchOptions {
   readonly name: string | undefined;
   /** Returns whether the time has come at which the server must end all of `watches`. */
   readonly isDue: () => boolean;
+  /** The pods as of the watch's first revision. The watch keeps the digests current until it calls `onClosed`. */
+  readonly pods: PodDigests | undefined;
+  readonly onClosed: () => void;
 }
 
 /**
@@ -77,7 +81,11 @@ export class KubernetesWatch implements WatchStream {
   }
 
   close(): void {
-    this.#options.controller.abort();
+    const { controller, onClosed, pods, watches } = this.#options;
+    if (controller.signal.aborted) return;
+    controller.abort();
+    if (pods !== undefined) pods.revision = joinRevisions(watches.map(({ revision }) => revision));
+    onClosed();
   }
 
   async #prefetch(watch: SourceWatch): Promise<void> {
@@ -100,9 +108,12 @@ export class KubernetesWatch implements WatchStream {
   #convert(watch: SourceWatch, event: KubeEvent): WatchEvent | undefined {
     if (event.type === "error") return { type: "error", error: toDatastoreError(event.error) };
     if (event.type === "bookmark") return { type: "bookmark", revision: this.#advance(watch, event.revision) };
-    const { conversion, skipped, name } = this.#options;
+    const { conversion, skipped, name, pods } = this.#options;
     const { source } = watch.selection;
     const { object, frame } = event;
+    const unchangedAt = pods?.update(object);
+    if (unchangedAt && event.type === "modified")
+      return { type: "bookmark", revision: this.#advance(watch, unchangedAt) };
     const result = peekObject(object, source) ?? readObject(object, source, conversion);
     if (result.type === "malformed") {
       skipped.add(source.plural, source.kind, result.message);

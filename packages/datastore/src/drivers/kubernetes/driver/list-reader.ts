@@ -5,9 +5,6 @@ import type { Discovery } from "../discovery.ts";
 import { notServed, toDatastoreError } from "../errors.ts";
 import { collectionOf, type Selection } from "./source.ts";
 
-/** The page size used after a continue token expires, so that the retry finishes in fewer requests. */
-const LARGE_PAGE_SIZE = 5000;
-
 /**
  * Lists a collection in pages. A list that fails after its first page fails as a whole, because the objects already
  * returned may be stale.
@@ -17,11 +14,8 @@ const LARGE_PAGE_SIZE = 5000;
 export class ListReader {
   readonly #transport: KubeTransport;
   readonly #discovery: Discovery;
-  /**
-   * Why the last list request for each API path failed. The reason determines how the request is retried. A successful
-   * list removes the entry.
-   */
-  readonly #lastFailure = new Map<string, "not-served" | "expired">();
+  /** The API paths whose last list found that the type is not served. Only discovery is polled for them. */
+  readonly #notServed = new Set<string>();
 
   constructor(transport: KubeTransport, discovery: Discovery) {
     this.#transport = transport;
@@ -34,26 +28,22 @@ export class ListReader {
   async *read(selection: Selection, signal: AbortSignal): AsyncGenerator<ObjectPage> {
     const collection = collectionOf(selection);
     const path = collectionPath(collection);
-    const lastFailure = this.#lastFailure.get(path);
-    if (lastFailure === "not-served" && (await this.#isServed(selection, signal)) === false)
-      throw notServed(collection);
-    const pageSize = lastFailure === "expired" ? LARGE_PAGE_SIZE : undefined;
+    if (this.#notServed.has(path) && (await this.#isServed(selection, signal)) === false) throw notServed(collection);
     let hasPages = false;
     try {
-      for await (const page of listPages(this.#transport, collection, { signal, pageSize })) {
+      for await (const page of listPages(this.#transport, collection, { signal })) {
         hasPages = true;
         yield page;
       }
-      this.#lastFailure.delete(path);
+      this.#notServed.delete(path);
     } catch (cause) {
-      if (hasPages && hasCode(cause, "KUBE_EXPIRED")) this.#lastFailure.set(path, "expired");
       if (!hasCode(cause, "KUBE_NOT_FOUND")) throw toDatastoreError(cause);
       // Confirm a 404 through API discovery, because treating a kind as absent deletes all of its objects downstream.
       if (hasPages || (await this.#isServed(selection, signal))) {
         const message = `${operationName("List", collection)}: 404 Not Found, although discovery lists the resource`;
         throw new DatastoreError(message, { code: "DATASTORE_FAILED", cause });
       }
-      this.#lastFailure.set(path, "not-served");
+      this.#notServed.add(path);
       if (selection.source.isCalico) this.#discovery.resetGroup();
       throw notServed(collection);
     }

@@ -42,40 +42,29 @@ for (const [code, reason] of [
     assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_FAILED");
     await clock.advance(1000);
     assert.equal((await listAll(driver, "Tier")).items.length, 501);
-    const attempt = ["list limit=500", "list limit=500 continue"];
+    const attempt = ["list limit=500", "list limit=1000 continue"];
     assert.deepEqual(requestsFor(server.requests, TIERS), [...attempt, ...attempt]);
   });
 }
 
-test("list() reads all pages, fails on an expired continue token and then uses larger pages", async (t) => {
+test("list() reads all pages, and fails on an expired continue token", async (t) => {
   const { server, driver } = await driverFixture(t);
-  for (let i = 0; i < 1200; i++) server.put(service(`s-${i}`));
-  await listAll(driver, "KubernetesService");
-  const all = await listAll(driver, "KubernetesService");
-  assert.equal(all.items.length, 1200);
-  assert.deepEqual(requestsFor(server.requests, SERVICES).slice(3), [
+  for (let i = 0; i < 1600; i++) server.put(service(`s-${i}`));
+  assert.equal((await listAll(driver, "KubernetesService")).items.length, 1600);
+  assert.deepEqual(requestsFor(server.requests, SERVICES), [
     "list limit=500",
-    "list limit=500 continue",
-    "list limit=500 continue",
+    "list limit=1000 continue",
+    "list limit=2000 continue",
   ]);
-  let pages = 0;
-  await assert.rejects(
-    async () => {
-      const { signal } = new AbortController();
-      for await (const _ of driver.list({ kind: "KubernetesService", signal })) {
-        if (++pages === 1) {
-          server.put(service("new"));
-          server.objects.compact();
-        }
-      }
-    },
-    { code: "DATASTORE_EXPIRED" },
-  );
-  assert.ok(pages >= 1);
-  assert.equal((await listAll(driver, "KubernetesService")).items.length, 1201);
-  assert.equal(requestsFor(server.requests, SERVICES).at(-1), "list limit=5000");
-  await listAll(driver, "KubernetesService");
-  assert.ok(requestsFor(server.requests, SERVICES).at(-3) === "list limit=500");
+  const compact: Fault = ({ query }) => {
+    if (!query.has("continue")) return undefined;
+    server.put(service("new"));
+    server.objects.compact();
+    return undefined;
+  };
+  server.faults.push(faultOn(SERVICES, compact, 2));
+  assert.equal(await codeOf(listAll(driver, "KubernetesService")), "DATASTORE_EXPIRED");
+  assert.equal((await listAll(driver, "KubernetesService")).items.length, 1601);
 });
 
 test("list() treats a 404 as a failure when discovery still lists the resource", async (t) => {

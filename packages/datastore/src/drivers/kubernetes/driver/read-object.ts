@@ -1,4 +1,5 @@
-import { type ConversionOptions, type ConvertedItem, toItem } from "@bulrush/convert";
+import { type ConversionOptions, type ConvertedItem, replicaOf, toItem } from "@bulrush/convert";
+import { EncodedPod } from "@bulrush/kube";
 import {
   applyDefaults,
   errorAt,
@@ -10,6 +11,7 @@ import {
 } from "@bulrush/model";
 import type { Item } from "../../../api/driver.ts";
 import { readStored } from "../../../manifest/crd-codec.ts";
+import { toDatastoreError } from "../errors.ts";
 import type { Source } from "./source.ts";
 import { withoutNulls } from "../../../api/without-nulls.ts";
 
@@ -41,10 +43,28 @@ export function peekObject(raw: unknown, source: Source): PeekResult | undefined
 }
 
 /**
- * Converts an object from a list or watch to an item. Takes ownership of `raw`, which it mutates and reuses. Never
- * throws.
+ * Creates a function that returns what {@link readObject} returns, but converts a pod template only once. It remembers
+ * only the last template, because a list is sorted by name.
  */
-export function readObject(raw: unknown, source: Source, options: ConversionOptions): ReadResult {
+export function listedObjectReader(source: Source, options: ConversionOptions): (raw: unknown) => ReadResult {
+  let last: { readonly template: string; readonly item: Item } | undefined;
+  return (raw) => {
+    if (!(raw instanceof EncodedPod) || raw.template === undefined || raw.own === undefined)
+      return readObject(raw, source, options);
+    const replica = last?.template === raw.template && replicaOf(last.item, raw, options);
+    if (replica) return { type: "item", item: Object.assign(replica, { revision: raw.revision }) };
+    const result = readObject(raw, source, options);
+    if (result.type === "item") last = { template: raw.template, item: result.item };
+    return result;
+  };
+}
+
+/**
+ * Converts an object from a list or watch to an item. Takes ownership of `object`, which it mutates and reuses. Throws
+ * only DATASTORE_MALFORMED, for invalid protobuf.
+ */
+export function readObject(object: unknown, source: Source, options: ConversionOptions): ReadResult {
+  const raw = object instanceof EncodedPod ? decodePod(object) : object;
   const metadata = isObject(raw) ? raw["metadata"] : undefined;
   if (!isObject(raw) || !isObject(metadata))
     return { type: "malformed", message: "Object is missing metadata", revision: "" };
@@ -56,6 +76,14 @@ export function readObject(raw: unknown, source: Source, options: ConversionOpti
   const converted = convert(raw, metadata, source, options);
   if (converted === undefined) return { type: "hidden", revision };
   return { type: "item", item: { ...converted, revision } };
+}
+
+function decodePod(pod: EncodedPod): object {
+  try {
+    return pod.decode();
+  } catch (error) {
+    throw toDatastoreError(error);
+  }
 }
 
 function convert(
