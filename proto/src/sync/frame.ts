@@ -15,9 +15,13 @@ const ZSTD_MAGIC = 0xfd2fb528;
 const DESCRIPTOR_OFFSET = 4;
 const CHECKSUM_FLAG = 0x04;
 
-const COMPRESS_OPTIONS = {
-  params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 },
-};
+const PARAMS = { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 };
+/**
+ * For a body of up to `SMALL_BODY_BYTES`, mapping the compressor's memory costs as much as compressing. These limits keep
+ * that memory below malloc's mmap threshold of 128 KiB, and make the result about 1% larger.
+ */
+const SMALL_BODY_PARAMS = { ...PARAMS, [constants.ZSTD_c_windowLog]: 14, [constants.ZSTD_c_hashLog]: 11 };
+const SMALL_BODY_BYTES = 32 * 1024;
 
 /** Limits on the compressor's output chunk size. Most bodies shrink to less than a third. */
 const MIN_CHUNK_BYTES = 1024;
@@ -26,7 +30,7 @@ const MAX_CHUNK_BYTES = 64 * 1024;
 /** Compresses with zstd. Sizes output chunks to the body, because allocation dominates the cost for small frames. */
 export function compressBody(body: Uint8Array): Buffer {
   const chunkSize = Math.min(MAX_CHUNK_BYTES, Math.max(MIN_CHUNK_BYTES, body.length >> 1));
-  return zstdCompressSync(body, { ...COMPRESS_OPTIONS, chunkSize });
+  return zstdCompressSync(body, { params: body.length <= SMALL_BODY_BYTES ? SMALL_BODY_PARAMS : PARAMS, chunkSize });
 }
 
 /** Returns the body of a frame, decompressed if necessary. An uncompressed body is a view of `frame`. */
