@@ -135,10 +135,6 @@ export function targetsOf(baseline: Run, runs: Runs): Target[] {
     atMost("longestLookupMs", Math.floor(Math.max(...durations(all, LOOKUP))), 999),
     percent("datagramsDeliveredPercent", packetShare(runs.get("no-policy") ?? [], false, "datagram"), 100),
     percent("withoutRetransmissionPercent", cleanConnections(isolated, CONNECT), 99),
-    atMost(
-      "addedPodStartMs",
-      added((run) => startTimes(singly(run))),
-      100,
-    ),
+    atMost("agentCpuPerPodMs", Math.round(median(singly(all).map(({ agentCpuMs }) => agentCpuMs))), 150),
   ];
 }

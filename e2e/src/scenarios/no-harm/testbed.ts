@@ -38,6 +38,8 @@ export interface Observation {
   readonly stage: Stage;
   /** Milliseconds from the start of `kubectl create` to the main container's first output. NaN if there was none. */
   readonly startMs: number;
+  /** The CPU time in milliseconds that the node's agent used per client until they finished. NaN without an agent. */
+  readonly agentCpuMs: number;
   readonly results: readonly Result[];
   /** Those of the client's packets that the server has logged. */
   readonly delivered: readonly string[];
@@ -57,6 +59,17 @@ function readLog({ sandbox }: ClusterNode, pod: string): { timeMs: number; text:
   return globSync(join(sandbox.directory, `disk/var/log/pods/*_${pod}[_-]*/*/*.log`))
     .flatMap((file) => [...readFileSync(file, "utf8").matchAll(/^(\S+) stdout F (.*)\n/gm)])
     .map(([, time = "", text = ""]) => ({ timeMs: Date.parse(time), text }));
+}
+
+/** Returns the CPU time of all threads of a node's agent in milliseconds, or NaN if the node has no agent. */
+async function agentCpuMsOf({ sandbox }: ClusterNode): Promise<number> {
+  // The brackets keep the pattern from matching this command.
+  const stat = await sandbox.shell(
+    `for file in $(grep -ls 'bulrush-agent[.]js' /proc/[0-9]*/cmdline); do cat "$(dirname "$file")/stat" || true; done`,
+  );
+  // Fields 14 and 15 of proc_pid_stat(5), in ticks of 10 ms.
+  const [user, system] = stat.split(") ")[1]?.split(" ").slice(11, 13) ?? [];
+  return 10 * (Number(user) + Number(system));
 }
 
 /** Runs the clients against one server, on a cluster of two nodes that has a pod network. */
@@ -158,6 +171,7 @@ export class Testbed {
   async #start(stage: Stage, kinds: readonly Kind[]): Promise<Omit<Observation, "delivered">[]> {
     const node = this.#node;
     const clients = kinds.map((kind) => describeClient(kind, this.#nextId++, this.#server));
+    const startCpuMs = await agentCpuMsOf(node);
     const createdMs = Date.now();
     for (const { name, manifest } of clients.filter(isStatic)) {
       // The kubelet must not see a half-written manifest.
@@ -174,11 +188,12 @@ export class Testbed {
         await sleep(stage === "burst" ? 250 : FILE_WAIT.intervalMs);
       if (performance.now() >= deadline) break;
     }
+    const agentCpuMs = ((await agentCpuMsOf(node)) - startCpuMs) / clients.length;
     return clients.map((client) => {
       const log = readLog(node, client.name);
       const startMs = (log.find(({ text }) => text === "started")?.timeMs ?? Number.NaN) - createdMs;
       const results = log.filter(({ text }) => text.startsWith("{")).map(({ text }) => JSON.parse(text) as Result);
-      return { client, stage, startMs, results };
+      return { client, stage, startMs, agentCpuMs, results };
     });
   }
 
