@@ -49,6 +49,8 @@ export class PeerGrouper {
   readonly #groups = new Map<string, Group>();
   readonly #splitSizes = new Map<string, number>();
   readonly #maxSize: number;
+  /** The identity that was last hashed. A list has the replicas of a workload in a row. */
+  #last: { readonly identity?: PeerIdentity; readonly path: string } = { path: "" };
 
   constructor(maxSize: number = MAX_GROUP_SIZE) {
     this.#maxSize = maxSize;
@@ -90,8 +92,8 @@ export class PeerGrouper {
       for (const [bit, half] of Map.groupBy(workloads, (each) => bitOf(each, depth))) put(path + bit, depth + 1, half);
     };
 
-    const hash = btoa(hashValue("", identity)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-    let path = formatKey({ type: "PeerGroup", name: `${hash}.` });
+    if (!sameValue(this.#last.identity, identity)) this.#last = { identity, path: rootPathOf(identity) };
+    let { path } = this.#last;
     let depth = 0;
     for (; (this.#splitSizes.get(path) ?? 0) + change > this.#maxSize; path += bitOf(workload, depth++))
       addCount(this.#splitSizes, path, change);
@@ -103,6 +105,12 @@ export class PeerGrouper {
 /** Returns the node in the path of a workload endpoint. */
 export function nodeOf(path: string): string {
   return must(path.split("/", 5)[4], "the host of a workload");
+}
+
+/** Returns the path of the group that has all workloads of an identity, unless they are too many. */
+function rootPathOf(identity: PeerIdentity): string {
+  const hash = btoa(hashValue("", identity)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  return formatKey({ type: "PeerGroup", name: `${hash}.` });
 }
 
 function bitOf({ path }: KV, depth: number): number {
