@@ -98,7 +98,7 @@ test("encodes a pod's change for the full stream only when a client reads it, an
   let encodings = 0;
   const cache = createCache({ encodeFrame: (message) => (encodings++, encodeMessage(message)) });
   const key = { type: "WorkloadEndpoint", hostname: "n", orchestrator: "k8s", workload: "a/b", endpoint: "e" } as const;
-  const kv = { path: formatKey(key), value: { name: "cali1" }, revision: "7" };
+  const kv = { path: formatKey(key), value: "endpoint", revision: "7" };
   cache.publish({ updates: [{ ...kv, key, type: "new" }], nowMs: 0 });
   assert.equal(encodings, 0);
   assert.equal(cache.head.frame(), cache.head.frame());

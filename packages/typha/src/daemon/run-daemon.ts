@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
-import { tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
+import { collectGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { changedSettings } from "@bulrush/config";
 import { readLocalSources } from "@bulrush/config/node";
 import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
@@ -73,7 +73,12 @@ function startTypha(env: NodeJS.ProcessEnv, daemon: Daemon<TyphaConfig>): Typha 
     openKubernetes: async () => openTransport(kubernetesConfig(env, datastore), clock),
     isInCluster: datastore.type === "kubernetes" || (datastore.type !== "file" && "KUBERNETES_SERVICE_HOST" in env),
     serverName: config.ReplicaName || hostname(),
-    onInSync: () => tuneForSteadyState("heavy"),
+    onInSync() {
+      tuneForSteadyState("heavy");
+      // No agent follows this replica yet, so the pause delays no update. It returns the startup garbage, and replaces
+      // the heap limit of the startup, which is twice the live size.
+      void collectGarbage();
+    },
   });
   // An invalid limit does not block startup, but must appear in the status.
   typha.reload(loaded);
