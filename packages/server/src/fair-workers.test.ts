@@ -5,10 +5,10 @@ import { silentLogger } from "@bulrush/service";
 import { ManualClock } from "@bulrush/testkit";
 import { FairWorkers } from "./fair-workers.ts";
 
-function start(t: TestContext, options: { readonly idleMs?: number } = {}) {
+function start(t: TestContext) {
   const clock = new ManualClock();
   const script = new URL("testing/unruly-worker.ts", import.meta.url);
-  const workers = new FairWorkers({ script, heapMiB: 32, clock, logger: silentLogger, ...options });
+  const workers = new FairWorkers({ script, heapMiB: 32, clock, logger: silentLogger });
   t.after(() => workers.stop());
   const run = (owner: string, action: string, signal = t.signal) =>
     workers.run<string>({ owner, timeoutMs: 1000, signal, input: () => [action] });
@@ -53,21 +53,4 @@ test("bounds the tasks of one owner, and skips those that were canceled", async 
   clock.advance(1000);
   await Promise.all([ended, ...waiting]);
   assert.equal(await run("guest", "next"), "next");
-});
-
-test("with idleMs, ends a thread that has had no task for that long, but not a busy one", async (t) => {
-  const { clock, workers, run, spin } = start(t, { idleMs: 500 });
-  const first = await run("shop", "thread");
-  for (let i = 0; i < 2; i++) {
-    await clock.advance(499);
-    assert.equal(await run("shop", "thread"), first);
-  }
-  await clock.advance(500);
-  assert.notEqual(await run("shop", "thread"), first);
-  const { ended } = await spin("guest");
-  await clock.advance(999);
-  assert.equal(await run("shop", "other"), "other");
-  assert.ok(workers.isRunning("guest"));
-  await clock.advance(1);
-  await ended;
 });

@@ -11,8 +11,6 @@ export interface FairWorkersOptions {
   readonly script: URL;
   /** The limit of each thread's heap. A task that exceeds it fails, and its thread is replaced. */
   readonly heapMiB: number;
-  /** If set, no thread starts before the first task, and the threads end after this long without one. */
-  readonly idleMs?: number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -46,14 +44,13 @@ export class FairWorkers {
   readonly #idle: Pool[] = [];
   readonly #waiting: ((thread: Pool) => void)[] = [];
   readonly #owners = new Map<string, { last: Promise<unknown>; tasks: number; isRunning: boolean }>();
-  #cancelIdleTimer = (): void => {};
   #isStopped = false;
 
   constructor(options: FairWorkersOptions) {
     this.#options = options;
     // The main thread's heap is already sized. A value in NODE_OPTIONS would override `resourceLimits`.
     setFlagsFromString("--max-old-space-size=0");
-    if (options.idleMs === undefined) void this.#start();
+    void this.#start();
   }
 
   /** Returns whether an owner has a thread now. If not, its tasks are waiting for those of others. */
@@ -97,7 +94,6 @@ export class FairWorkers {
   /** Terminates the threads. Waiting tasks end only through their signals. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#cancelIdleTimer();
     this.#idle.length = 0;
     for (const thread of this.#threads) await thread.terminate(true);
   }
@@ -112,16 +108,6 @@ export class FairWorkers {
     const next = this.#waiting.shift();
     if (next === undefined) this.#idle.push(thread);
     else next(thread);
-    const { clock, idleMs } = this.#options;
-    this.#cancelIdleTimer();
-    if (idleMs !== undefined) this.#cancelIdleTimer = clock.after(idleMs, () => this.#endIdleThreads());
-  }
-
-  #endIdleThreads(): void {
-    for (const thread of this.#idle.splice(0)) {
-      this.#threads.delete(thread);
-      void thread.terminate(true);
-    }
   }
 
   /** The owner's next task waits for this, so that it cannot end the other thread meanwhile. */

@@ -18,8 +18,6 @@ export interface RefusalOptions {
 
 /** Fits the validation of the largest valid object, and the parsing of any body. */
 const WORKER_HEAP_MIB = 256;
-/** A thread takes 20 MiB, and 0.2 s of CPU time to start. Policies are written in bursts, and most replicas see none. */
-const WORKER_IDLE_MS = 300_000;
 
 /** Serves the webhook that refuses invalid and over-budget objects. Only the budget is checked on the main thread. */
 export function serveRefusals({ config, pipeline, budget, clock, logger, metrics }: RefusalOptions): HttpServerHandle {
@@ -48,7 +46,6 @@ export function serveRefusals({ config, pipeline, budget, clock, logger, metrics
     path: "/validate",
     script: new URL(`review-worker.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url),
     heapMiB: WORKER_HEAP_MIB,
-    idleMs: WORKER_IDLE_MS,
     decide,
     onUnauthorized: () => count("unauthorized"),
     clock,
