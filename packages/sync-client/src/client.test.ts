@@ -281,6 +281,18 @@ test("applies the read timeout when the server does not respond to the hello", a
   assert.equal(client.state().lastError?.code, "SYNC_CLIENT_TIMEOUT");
 });
 
+test("restarts the read timeout when the server pings before the welcome", async (t) => {
+  const { client, clock, server } = await startFixture(t);
+  const peer = await server.accept();
+  await peer.next("hello");
+  await clock.advance(20_000);
+  await new Promise((resolve) => peer.websocket.once("pong", resolve).ping());
+  await clock.advance(29_999);
+  assert.equal(client.state().phase, "handshake");
+  await clock.advance(1);
+  assert.equal(client.state().lastError?.code, "SYNC_CLIENT_TIMEOUT");
+});
+
 test("applies the dial timeout when a host accepts TCP but never responds", async (t) => {
   const silentServer = createServer(() => undefined);
   await new Promise<void>((resolve) => silentServer.listen(0, "127.0.0.1", resolve));

@@ -531,6 +531,25 @@ test("pings a node whose snapshot is queued, so that its read timeout does not e
   assert.deepEqual(b.peers, ["10.0.3.1/32"]);
 });
 
+test("stops pinging a node whose snapshot never comes, so that it moves to another replica", async () => {
+  const typha = start(CLUSTER.map(set), { writeTimeoutMs: 45_000 }, 100, () => new Promise(() => {}));
+  await typha.connect("a");
+  const b = await typha.connect("b");
+  await typha.advance(100_000);
+  assert.deepEqual([b.pings, b.messages.length], [4, 0]);
+});
+
+test("does not batch an address's new owner, even if it comes with a periodic broadcast", async () => {
+  const typha = start(CLUSTER.map(set), { churnIntervalMs: 60_000 });
+  const a = await typha.connect("a");
+  // This uses up the node's burst of writes.
+  for (let i = 0; i < 20; i++) await typha.publish(set(pod(`w${i}`, "far", "web", `10.0.6.${i}`)));
+  await typha.publish(drop(BATCH));
+  await typha.advance(3000);
+  await typha.publish(set(pod("heir", "c", "job", "10.0.3.2")));
+  assert.deepEqual(a.addresses.at(-1), { address: "10.0.3.2", isOwned: true });
+});
+
 test("does not encode a bucket's values again for the next node that turns wide", async () => {
   let reads = 0;
   const counted = (i: number): Update => {

@@ -205,7 +205,8 @@ export class ScopedStreams {
     const isDue = this.#hasPendingBroadcast && this.#broadcasts.take(nowMs) === 0;
     const { hasHandover } = this.#addresses;
     const isForAll = isDue || hasHandover;
-    const changes = isForAll ? this.#addresses.take(this.#clock.nowMs()) : this.#addresses.takeReused();
+    const reused = this.#addresses.takeReused();
+    const changes = isForAll ? this.#addresses.take(this.#clock.nowMs()) : reused;
     if (changes.some(({ releasedBy }) => releasedBy !== undefined)) this.#releasedAfter = previous.sequence;
     const broadcast =
       isForAll || changes.length > 0 ? broadcastFrames(header, isDue ? this.#takeCounts() : [], changes) : [];
@@ -221,7 +222,7 @@ export class ScopedStreams {
       const lazy = batches.map((batch, i) => framesOf(batch, tail.length === 0 && i === batches.length - 1, isBulk));
       const frames = isBulk ? lazy : lazy.flatMap((each) => each.encode());
       // An address with a new owner is urgent, because the node may still have flows of the previous one.
-      const isReused = hasHandover || (tail.length > 0 && !isDue);
+      const isReused = hasHandover || (tail.length > 0 && reused.length > 0);
       client.cursor.isUrgent ||= isReused || churn.some((nodes) => nodes?.has(client.node) ?? true);
       client.cursor.push([...frames, ...tail], span);
     }

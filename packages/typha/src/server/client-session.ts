@@ -73,7 +73,7 @@ type State =
   | { readonly type: "hello"; readonly deadlineMs: number }
   | { readonly type: "waiting" }
   /** The snapshot is queued or being encoded. `silentSinceMs` is when that began, or the time of the last ping. */
-  | { readonly type: "opening"; silentSinceMs: number }
+  | { readonly type: "opening"; readonly sinceMs: number; silentSinceMs: number }
   /**
    * The client is receiving updates. Once it has been asked to move to another server, `leaveByMs` is its deadline to
    * disconnect.
@@ -224,12 +224,15 @@ export class ClientSession {
       case "hello":
         if (nowMs >= state.deadlineMs) this.reject("handshake-timeout", "Timed out waiting for the hello message");
         return;
-      case "opening":
-        // In a reconnect storm, the queue of snapshots can be longer than the client's read timeout.
-        if (nowMs - state.silentSinceMs < this.#context.settings.pingIntervalMs) return;
+      case "opening": {
+        // In a reconnect storm, the queue of snapshots can be longer than the client's read timeout. The pings end
+        // eventually, so that a replica whose pipeline is stuck loses the client to another one.
+        const { pingIntervalMs, writeTimeoutMs } = this.#context.settings;
+        if (nowMs - state.silentSinceMs < pingIntervalMs || nowMs - state.sinceMs > writeTimeoutMs) return;
         state.silentSinceMs = nowMs;
         this.transport.ping?.();
         return;
+      }
       case "closing":
         if (nowMs >= state.deadlineMs) this.transport.destroy();
         return;
@@ -332,7 +335,8 @@ export class ClientSession {
   }
 
   async #open(hello: Hello, cache: SnapshotCache, { addressesAfter }: ClientPosition): Promise<void> {
-    this.#state = { type: "opening", silentSinceMs: this.#context.clock.monotonicMs() };
+    const sinceMs = this.#context.clock.monotonicMs();
+    this.#state = { type: "opening", sinceMs, silentSinceMs: sinceMs };
     try {
       const opening = await this.#context.open(hello, cache, () => this.state !== "opening", addressesAfter);
       if (opening === undefined || this.state !== "opening") return opening?.cursor.close?.();
