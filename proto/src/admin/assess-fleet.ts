@@ -347,7 +347,7 @@ function agentProblems({ hostname, nodeReport, appliedSequence, unappliedMs = 0 
 function outgrownRequests({ namespace, sizedForNodes = Infinity }: ClusterFacts, nodes: number): FleetProblem[] {
   if (nodes <= sizedForNodes * SIZE_TOLERANCE) return [];
   const message = `The cluster has ${nodes} nodes, but the chart set the resource requests for up to ${sizedForNodes}`;
-  const remedy = `Run helm upgrade RELEASE CHART -n ${namespace} --reset-then-reuse-values. If you set nodeCount, or use Argo CD or Flux, set nodeCount to ${nodes} or more`;
+  const remedy = `Run helm upgrade RELEASE CHART -n ${namespace} --reset-then-reuse-values with the installed chart version. If you set nodeCount, or use Argo CD or Flux, set nodeCount to ${nodes} or more`;
   return [warning("RequestsOutgrown", "resource requests", message, remedy)];
 }
 
