@@ -188,3 +188,12 @@ test("delivers a regrouping as one batch, and nothing of one that a disconnect i
   assert.deepEqual(client.receive(rest).drain(), ["deleted group, new other"]);
   assert.throws(() => client.receive(deltaOf(11, 11, begin, ...Array(2000).fill(kv("a")))), /regrouping/);
 });
+
+test("applies a snapshot message between deltas as a part of the change, also within a regrouping", () => {
+  const begin: KV = { ...kv("", true), path: "/bulrush/v1/regrouping" };
+  const client = new Client().connect(...OPENING, IN_SYNC);
+  client.drain();
+  assert.deepEqual(client.receive({ type: "snapshot", kvs: [kv("peer"), begin, kv("moved")] }).drain(), ["new peer"]);
+  const rest = deltaOf(10, 11, deletedKV("group"), { ...begin, value: undefined });
+  assert.deepEqual(client.receive(rest).drain(), ["new moved, deleted group"]);
+});

@@ -64,7 +64,7 @@ type Phase = "handshake" | "snapshot" | "streaming";
 const EXPECTED: Readonly<Record<Phase, ReadonlySet<ServerMessage["type"]>>> = {
   handshake: new Set(["welcome", "reject", "goodbye"]),
   snapshot: new Set(["snapshot", "snapshot-end", "ping", "position", "goodbye"]),
-  streaming: new Set(["delta", "status", "ping", "position", "goodbye"]),
+  streaming: new Set(["delta", "snapshot", "status", "ping", "position", "goodbye"]),
 };
 
 /**
@@ -177,8 +177,11 @@ export class Session {
   }
 
   #onSnapshotChunk(chunk: SnapshotChunk): void {
+    const isPartOfDelta = this.#phase === "streaming";
+    if (isPartOfDelta && this.#sentScope === undefined)
+      throw protocolError("Server sent an unexpected snapshot message during the streaming phase");
     this.#snapshotKVs += chunk.kvs.length;
-    this.#stream.buffer.onKVs(chunk.kvs);
+    this.#stream.buffer.onKVs(isPartOfDelta ? this.#finished(chunk.kvs) : chunk.kvs);
   }
 
   /**

@@ -421,17 +421,3 @@ test("long keys and records with many fields survive a round trip", () => {
   const message = deltaOf([kvOf(new Map([[key, "v"]])), kvOf({ [key]: 1 }), kvOf(wide)]);
   assert.deepEqual(decodeServerMessage(encodeMessage(message)), message);
 });
-
-test("cached KVs decode the same in deltas with other headers and address changes", () => {
-  const kvs = [1, 2].map((n) => ({
-    path: `/k${n}`,
-    value: { n, nested: { n } },
-    revision: "1",
-    updateType: "new" as const,
-  }));
-  for (const sequence of [1, 64, 70_000]) {
-    const addresses = sequence === 64 && { addresses: [{ address: "10.0.0.1", isOwned: true }] };
-    const delta = { type: "delta", fromSequence: sequence - 1, sequence, kvs, seenAtMs: 1.5, ...addresses } as const;
-    assert.deepEqual(decodeServerMessage(encodeMessage(delta, { cachesKVs: true })), delta);
-  }
-});

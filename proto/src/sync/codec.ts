@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { must } from "@bulrush/base";
 import { badField, ProtoError, tooManyItems } from "./errors.ts";
 import { readFrameBody, CODEC_PLAIN, CODEC_ZSTD, compressBody } from "./frame.ts";
-import { decodeKVs, encodeKVs, type KV } from "./kv.ts";
+import { decodeKVs, encodeKVs } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import { type ClientMessage, MESSAGES, PROTOCOL_VERSION, type ServerMessage, type SyncMessage } from "./message.ts";
 import { packBody, unpackBody } from "./msgpack.ts";
@@ -20,13 +20,7 @@ import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
 export interface EncodeOptions {
   /** Compress bodies of at least this many bytes if that shrinks them. By default, nothing is compressed. */
   readonly compressFromBytes?: number;
-  /** Keep the encoded KVs while their array is alive, for later messages with that array. It must not be modified. */
-  readonly cachesKVs?: boolean;
 }
-
-/** The first byte of a MessagePack array with up to 15 items, less their number. No message has more. */
-const FIXARRAY = 0x90;
-const packedKVs = new WeakMap<readonly KV[], Uint8Array>();
 
 const LAYOUTS = Object.entries(MESSAGES).flatMap(([from, messages]) =>
   Object.entries(messages).map(([id, schema]) => {
@@ -64,11 +58,8 @@ function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: b
   // Frames of KVs alone are the hot path, and have nothing to truncate.
   const hasOnlyKVs = "kvs" in message && !("addresses" in message);
   const fields = (hasOnlyKVs ? message : v.safeParse(schema, message).output) as Record<string, unknown>;
-  const items = [id, ...names.map((name) => fields[name] ?? null)];
-  const packed =
-    "kvs" in message
-      ? packWithKVs(items, message.kvs, `${message.type}.kvs`, 1 + names.indexOf("kvs"), options)
-      : packBody(items);
+  const kvs = "kvs" in message && encodeKVs(message.kvs, `${message.type}.kvs`);
+  const packed = packBody([id, ...names.map((name) => (name === "kvs" ? kvs : (fields[name] ?? null)))]);
   if (1 + packed.length > SERVER_MESSAGE_LIMITS.maxFrameBytes)
     throw new ProtoError("PROTO_TOO_BIG", `The ${message.type} message is too large: ${packed.length} bytes`, {
       data: { bytes: packed.length, limit: SERVER_MESSAGE_LIMITS.maxFrameBytes },
@@ -83,22 +74,6 @@ function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: b
   out[headerBytes] = body === packed ? CODEC_PLAIN : CODEC_ZSTD;
   out.set(body, headerBytes + 1);
   return out;
-}
-
-/** Encodes a body whose item at `index` is `kvs`. Parts can be joined, because each defines the records that it uses. */
-function packWithKVs(
-  items: unknown[],
-  kvs: readonly KV[],
-  field: string,
-  index: number,
-  options: EncodeOptions,
-): Uint8Array {
-  if (!options.cachesKVs) return packBody(items.with(index, encodeKVs(kvs, field)));
-  const packItems = (part: unknown[]): Uint8Array => new Uint8Array(packBody(part).subarray(1));
-  const packed = packedKVs.get(kvs) ?? packItems([encodeKVs(kvs, field)]);
-  packedKVs.set(kvs, packed);
-  const header = Uint8Array.of(FIXARRAY + items.length);
-  return Buffer.concat([header, packItems(items.slice(0, index)), packed, packItems(items.slice(index + 1))]);
 }
 
 /**

@@ -28,9 +28,9 @@ export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
 /** The default sync port, the same as in Calico's Typha. */
 export const SYNC_PORT = 5473;
 /** Increment when a message or a value changes shape. See "Versions" in proto/README.md. */
-export const PROTOCOL_VERSION = 5;
+export const PROTOCOL_VERSION = 6;
 /** The oldest protocol version that clients and servers still support. */
-export const MIN_PROTOCOL_VERSION = 5;
+export const MIN_PROTOCOL_VERSION = 6;
 /** The maximum length of `ScopeRequest.namespaces`. */
 export const MAX_SCOPE_NAMESPACES = 32;
 /** The maximum length of `Delta.addresses`. */
@@ -160,7 +160,10 @@ const welcome = v.object({
 export type Welcome = Infer<typeof welcome>;
 
 const snapshotChunk = v.object({ type: v.literal("snapshot"), kvs });
-/** A chunk of a snapshot. Keys are in no particular order, and repeat only in a scoped stream. */
+/**
+ * A chunk of a snapshot. Keys are in no particular order, and repeat only in a scoped stream. There, a chunk may also be
+ * a part of the next delta.
+ */
 export type SnapshotChunk = Infer<typeof snapshotChunk>;
 
 const snapshotEnd = v.object({ type: v.literal("snapshot-end"), sequence: uint(), count: uint() });

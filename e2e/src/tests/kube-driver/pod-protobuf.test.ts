@@ -54,20 +54,17 @@ function assertEquivalent(encoded: readonly unknown[], json: readonly unknown[])
   const protobuf = encoded.map((each, i) => {
     assert.ok(each instanceof EncodedPod);
     const { metadata, spec, status } = json[i] as PodResource;
-    assert.partialDeepStrictEqual(
-      { ...each },
-      {
-        name: metadata.name,
-        namespace: metadata.namespace,
-        uid: metadata.uid,
-        revision: metadata.resourceVersion,
-        createdAt: Date.parse(metadata.creationTimestamp ?? "") / 1000,
-        containerID: metadata.annotations?.["cni.projectcalico.org/containerID"] ?? "",
-        node: spec?.nodeName ?? "",
-        podIP: status?.podIP ?? "",
-        podIPs: status?.podIPs?.map(({ ip }) => ip) ?? [],
-      },
-    );
+    assert.partialDeepStrictEqual(each, {
+      name: metadata.name,
+      namespace: metadata.namespace,
+      uid: metadata.uid,
+      revision: metadata.resourceVersion,
+      createdAt: Date.parse(metadata.creationTimestamp ?? "") / 1000,
+      containerID: metadata.annotations?.["cni.projectcalico.org/containerID"] ?? "",
+      node: spec?.nodeName ?? "",
+      podIP: status?.podIP ?? "",
+      podIPs: status?.podIPs?.map(({ ip }) => ip) ?? [],
+    });
     return each.decode();
   });
   assert.partialDeepStrictEqual(json, protobuf);

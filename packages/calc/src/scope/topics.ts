@@ -4,7 +4,7 @@ import type { KV } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 import { Buckets } from "./buckets.ts";
 
-/** The mean number of keys in a bucket. Smaller buckets compress less well, and larger ones need two delta messages. */
+/** The mean number of keys in a bucket. Smaller buckets compress less well, and larger ones cost more to encode again. */
 const BUCKET_SIZE = 80;
 /** Time for which a subscriber keeps a large topic that it no longer needs, in case the next pod needs it again. */
 const RETENTION_MS = 300_000;

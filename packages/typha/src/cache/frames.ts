@@ -12,9 +12,7 @@ export const MAX_FRAME_BYTES: number = 1024 * 1024;
  * buffers that only a major collection frees.
  */
 export function encodeSharedFrame(message: ServerMessage, isBulk: boolean = message.type !== "delta"): Buffer {
-  // A bucket goes to one node after another, in deltas that differ only in their sequence numbers.
-  const cachesKVs = isBulk && message.type === "delta" && message.kvs.length > 1;
-  return frameMessage(message, { compressFromBytes: isBulk ? 4096 : 32_768, cachesKVs });
+  return frameMessage(message, { compressFromBytes: isBulk ? 4096 : 32_768 });
 }
 
 /** Returns an entry as the full stream has it. */

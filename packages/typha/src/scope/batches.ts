@@ -14,7 +14,6 @@ const HEAP_BYTES_PER_FRAME_BYTE = 16;
 export type Batch = readonly KV[];
 
 const sharedBatches = new WeakMap<StreamPart, readonly Batch[]>();
-const slices = new WeakMap<Batch, readonly Batch[]>();
 
 /** Cuts a stream into batches. A shared list or a large KV gives the same batch objects on every call. */
 export function toBatches(parts: readonly StreamPart[]): Batch[] {
@@ -37,15 +36,6 @@ export function toBatches(parts: readonly StreamPart[]): Batch[] {
     room = 0;
   }
   return batches;
-}
-
-/** Cuts a batch into parts of at most `maxKVs`. Later calls give the same arrays, and must pass the same limit. */
-export function sliceBatch(batch: Batch, maxKVs: number): readonly Batch[] {
-  if (batch.length <= maxKVs) return [batch];
-  const length = Math.ceil(batch.length / maxKVs);
-  const parts = slices.get(batch) ?? Array.from({ length }, (_, i) => batch.slice(i * maxKVs, (i + 1) * maxKVs));
-  slices.set(batch, parts);
-  return parts;
 }
 
 /** Estimates the encoded size of a batch. */

@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
+import { type CancelTimer, type Clock, getOrInsert, pushAll, Throttle } from "@bulrush/base";
 import { AddressLog, ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
 import { formatKey, sameValue } from "@bulrush/model";
 import { type AddressChange, type KindPosition, type KV, MAX_ADDRESS_CHANGES, type ScopeRequest } from "@bulrush/proto";
@@ -7,7 +7,7 @@ import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cach
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Opening } from "../server/opening.ts";
 import { churnedNodes } from "../server/pod-churn.ts";
-import { type Batch, estimateFrameBytes, sliceBatch, toBatches } from "./batches.ts";
+import { type Batch, estimateFrameBytes, toBatches } from "./batches.ts";
 import { type LazyFrames, ScopedCursor, type Span } from "./scoped-cursor.ts";
 
 /** Address changes and cluster counts wake every node, so after a burst they are sent once per interval. */
@@ -62,7 +62,6 @@ export class ScopedStreams {
   #parts = new Map<Client, StreamPart[]>();
   /** The requests that have not been applied. */
   readonly #requests = new Map<Client, ScopeRequest>();
-  readonly #snapshotFrames = new WeakMap<Batch, readonly Buffer[]>();
   readonly #broadcasts: Throttle;
   #crumb: Breadcrumb;
   #wasInSync = false;
@@ -134,12 +133,10 @@ export class ScopedStreams {
     let encodedKVs = 0;
     try {
       for (const batch of batches) {
-        if (!this.#snapshotFrames.has(batch)) {
-          this.#snapshotFrames.set(batch, encodeSnapshotFrames(batch, encodeSharedFrame));
-          encodedKVs += batch.length;
-          if (encodedKVs % KVS_PER_PAUSE < batch.length) await this.#pause();
-        }
-        pushAll(frames, this.#snapshotFrames.get(batch) ?? []);
+        const newKVs = snapshotFrames.has(batch) ? 0 : batch.length;
+        pushAll(frames, snapshotFramesOf(batch));
+        encodedKVs += newKVs;
+        if (encodedKVs % KVS_PER_PAUSE < newKVs) await this.#pause();
       }
     } catch (error) {
       cursor.close();
@@ -270,6 +267,13 @@ interface DeltaHeader {
   readonly seenAtMs: number;
 }
 
+const snapshotFrames = new WeakMap<Batch, readonly Buffer[]>();
+
+/** Encodes a batch without deletions once. The frames have no sequence number, so they suit any stream at any time. */
+function snapshotFramesOf(batch: Batch): readonly Buffer[] {
+  return getOrInsert(snapshotFrames, batch, () => encodeSnapshotFrames(batch, encodeSharedFrame));
+}
+
 function countKVs(batches: readonly Batch[]): number {
   return batches.reduce((sum, { length }) => sum + length, 0);
 }
@@ -289,7 +293,7 @@ function deltaFrame(
   );
 }
 
-/** Returns a function that encodes batches as deltas, and gives the same buffers for batches of the same KVs. */
+/** Returns a function that encodes the batches of a change, and gives the same buffers for batches of the same KVs. */
 function deltaEncoder(
   header: DeltaHeader,
   maxKVs: number,
@@ -298,6 +302,8 @@ function deltaEncoder(
   const idOf = (kv: KV): number => ids.get(kv) ?? ids.set(kv, ids.size).size - 1;
   const [inner, last] = [new Map<Batch | string, LazyFrames>(), new Map<Batch | string, LazyFrames>()];
   return (batch, isLast, isBulk) => {
+    if (isBulk && !isLast && batch.every(({ value }) => value !== undefined))
+      return { length: estimateFrameBytes(batch), encode: () => snapshotFramesOf(batch) };
     const known = isLast ? last : inner;
     const key = known.has(batch) ? batch : batch.map(idOf).join();
     const frames = known.get(key) ?? lazyDeltas(header, batch, isLast, isBulk, maxKVs);
@@ -309,8 +315,12 @@ function deltaEncoder(
 function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean, isBulk: boolean, maxKVs: number): LazyFrames {
   let encoded: readonly Buffer[] | undefined;
   const encodePart = (kvs: Batch, isEnd: boolean): Buffer => deltaFrame(header, isEnd, kvs, [], isBulk);
-  const encode = (): Buffer[] =>
-    sliceBatch(batch, maxKVs).flatMap((kvs, i, all) => encodeInFrames(kvs, encodePart, isLast && i === all.length - 1));
+  const encode = (): Buffer[] => {
+    const frames: Buffer[] = [];
+    for (let i = 0; i < batch.length; i += maxKVs)
+      pushAll(frames, encodeInFrames(batch.slice(i, i + maxKVs), encodePart, isLast && i + maxKVs >= batch.length));
+    return frames;
+  };
   return { length: estimateFrameBytes(batch), encode: () => (encoded ??= encode()) };
 }
 
