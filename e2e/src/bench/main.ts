@@ -30,15 +30,16 @@ const BENCHES: readonly Bench[] = [
 const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX] [--database NAME]
 
   --quick       Run the short form
-  --size SIZE   Run only one cluster size. scale and manager: tenth or full. processes: small or large.
+  --size SIZE   Run only one cluster size. scale and manager: tenth or full. processes: small, large or thousand.
   --mix MIX     Run only one mix of namespaces and policies. scale: uniform or tenant.
   --database NAME  Run only one database. manager: sqlite or postgres.
 
-Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?}.
+Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?,"valueLimit"?}.
   reference     Calico's result, measured in the same run
   floor         A baseline measured in the same run
   ratio         value / reference, or value / floor
   limit         Upper bound on ratio if present, otherwise on value
+  valueLimit    Upper bound on value, beside a ratio
 
 processes records BULRUSH_CALICO_COMMIT in its first row. See "Publish benchmark results" in e2e/README.md.
 

@@ -43,10 +43,11 @@ export class Dialer {
  * Returns a WebSocket upgrade request (RFC 6455 section 4.1). The nonce is fixed, because load clients do not verify
  * Sec-WebSocket-Accept.
  */
-export function upgradeRequest(address: ServerAddress): string {
+export function upgradeRequest(address: ServerAddress, token?: string): string {
   return (
     `GET ${SYNC_PATH} HTTP/1.1\r\nHost: ${formatServerAddress(address)}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n` +
     `Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n` +
+    (token === undefined ? "" : `Authorization: Bearer ${token}\r\n`) +
     `Sec-WebSocket-Protocol: ${SYNC_SUBPROTOCOL}\r\n\r\n`
   );
 }

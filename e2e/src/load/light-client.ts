@@ -30,6 +30,8 @@ export interface LightClientOptions {
   /** Index in `servers` of the first server to dial. */
   readonly firstServer: number;
   readonly dialer: Dialer;
+  /** A ServiceAccount token that proves the node's name. */
+  readonly token?: string;
   readonly decoder: FrameDecoder;
   readonly syncer: SyncerType;
   readonly record: LoadRecord;
@@ -136,7 +138,7 @@ export class LightClient {
     const address = this.#address;
     const socket = dialer.dial(address, () => {
       stream.phase = "upgrade";
-      socket.write(upgradeRequest(address));
+      socket.write(upgradeRequest(address, this.#options.token));
     });
     const stream: Stream = {
       socket,

@@ -19,6 +19,8 @@ export interface BenchRow {
   readonly ratio?: number;
   /** The maximum acceptable `ratio`. If the benchmark result has no ratio, the limit applies to `value`. */
   readonly limit?: number;
+  /** The maximum acceptable `value` of a result that has a ratio. */
+  readonly valueLimit?: number;
 }
 
 /** Returns the upper median, or NaN for an empty list. */

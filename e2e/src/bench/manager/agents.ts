@@ -1,4 +1,4 @@
-import { createPrivateKey, type KeyObject, sign } from "node:crypto";
+import { createPrivateKey } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
@@ -10,25 +10,13 @@ import { hasCode, must } from "@bulrush/base";
 import type { FlowUpload } from "@bulrush/proto/flows";
 import type { KubeFiles } from "../../harness/kube/kube-files.ts";
 import type { TlsFiles } from "../../harness/tls.ts";
+import { tokenOf } from "../processes/token.ts";
 import { nodeName } from "../processes/workload.ts";
 import type { Fleet } from "./fleet.ts";
 
-export const AGENT_ACCOUNT = "bulrush-agent";
 /** A flow is at least this old when it is uploaded. */
 export const FLOW_AGE_MS = 5000;
 const RETRY_MS = 1000;
-
-/** Returns the token that the API server would give to the agent of a node. */
-function tokenOf(node: string, key: KeyObject): string {
-  const claims = {
-    sub: `system:serviceaccount:kube-system:${AGENT_ACCOUNT}`,
-    aud: ["bulrush-manager"],
-    exp: Math.floor(Date.now() / 1000) + 86_400,
-    "kubernetes.io": { node: { name: node } },
-  };
-  const signed = [{ alg: "RS256" }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
-  return [...signed, sign("sha256", Buffer.from(signed.join(".")), key).toString("base64url")].join(".");
-}
 
 /** Uploads as the fleet's agents do: each has its own token and TLS connection, and one upload in flight. */
 export class Agents {
@@ -44,7 +32,7 @@ export class Agents {
     const [ca, cert, clientKey] = [client.caFile, client.certFile, client.keyFile].map((file) => readFileSync(file));
     const secureContext = createSecureContext({ ca, cert, key: clientKey });
     this.#nodes = Array.from({ length: fleet.size.nodes }, (_, number) => ({
-      token: tokenOf(nodeName(number), key),
+      token: tokenOf(key, "bulrush-manager", nodeName(number)),
       // The certificate has a common name and no address.
       agent: new Agent({ keepAlive: true, secureContext, checkServerIdentity: () => undefined }),
       sequence: 0,

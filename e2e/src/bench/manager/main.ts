@@ -21,9 +21,10 @@ import { issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 import { prepareWebhook } from "../../harness/webhook.ts";
 import { cpuMsOf } from "../processes/stack.ts";
 import { paced } from "../processes/testbed.ts";
+import { AGENT_ACCOUNT } from "../processes/token.ts";
 import { admit, ingressPolicy, type SizeName, SIZES } from "../processes/workload.ts";
 import { DATABASES } from "../row.ts";
-import { AGENT_ACCOUNT, Agents, FLOW_AGE_MS } from "./agents.ts";
+import { Agents, FLOW_AGE_MS } from "./agents.ts";
 import { CONNECTIONS_PER_POD, Fleet } from "./fleet.ts";
 
 const size = process.argv[2] as SizeName;

@@ -50,8 +50,10 @@ function onTestbed(name: string, sizes: readonly SizeName[], mixes: readonly Mix
       for (const cluster of clusters) {
         const flags = [...(quick ? ["--quick"] : []), ...(database === undefined ? [] : [`--database=${database}`])];
         const node = [process.execPath, "--conditions=bulrush-source", main, ...cluster, ...flags];
-        for await (const line of run`${unshareCommand()} ${PID_NAMESPACE} --mount-proc ${node}`)
-          print(JSON.parse(line) as BenchRow);
+        // A cluster that fails must not cost the results of the next ones.
+        const child = run({ reject: false })`${unshareCommand()} ${PID_NAMESPACE} --mount-proc ${node}`;
+        for await (const line of child) print(JSON.parse(line) as BenchRow);
+        if ((await child).failed) process.exitCode = 1;
       }
     },
   };
@@ -59,9 +61,9 @@ function onTestbed(name: string, sizes: readonly SizeName[], mixes: readonly Mix
 
 export const processesBench: Bench = onTestbed(
   "processes",
-  ["small", "large"],
+  ["small", "large", "thousand"],
   ["uniform"],
-  "CPU time, memory, bytes and latency of the shipped Typha and agent, beside Calico's if BULRUSH_CALICO_BIN is set",
+  "CPU time, memory, bytes and latency of the shipped Typha, agent and manager, beside Calico's if BULRUSH_CALICO_BIN is set",
 );
 
 export const scaleBench: Bench = onTestbed(

@@ -1,8 +1,10 @@
 /**
- * Stands for the other nodes of one Typha: `clients.ts PLAN`, with a {@link ClientsPlan} as JSON. Prints "in sync" when
- * all clients are, and a {@link ClientsSummary} on SIGINT.
+ * Stands for the other nodes of one Typha. Run it as `clients.ts PLAN`, with a {@link ClientsPlan} as JSON. It answers
+ * each {@link ClientsCommand} on the IPC channel with a {@link ClientsSummary}.
  */
-import { once } from "node:events";
+import { createPrivateKey } from "node:crypto";
+import { on } from "node:events";
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must, seededRandom } from "@bulrush/base";
 import { type TLSParameters, tlsFromParameters } from "@bulrush/sync-client";
@@ -11,25 +13,41 @@ import { FrameDecoder } from "../../load/frame-decoder.ts";
 import { LightClient } from "../../load/light-client.ts";
 import { LoadRecord } from "../../load/load-record.ts";
 import { CalicoClient } from "./calico-client.ts";
+import { tokenOf } from "./token.ts";
 
 export interface ClientsPlan {
   readonly isCalico: boolean;
   readonly port: number;
   readonly tls: TLSParameters;
+  /** The file with the key that signs ServiceAccount tokens. */
+  readonly keyFile: string;
   readonly hostnames: readonly string[];
+  /** The pause between two clients' first dials. */
+  readonly dialIntervalMs: number;
 }
 
+/** `reconnect` drops all connections at once, and is only for Bulrush. `wait` changes nothing. */
+export type ClientsCommand = "connect" | "reconnect" | "wait";
+
+/** Sent when all clients are in sync, or after two minutes. The counts are those since the previous summary. */
 export interface ClientsSummary {
+  /** The time since the command. */
+  readonly seconds: number;
+  readonly unsynced: number;
+  /** Timeouts, rejections and other lost connections, without those of `reconnect`. */
   readonly disconnects: number;
-  /** The mean number of bytes that a client has received since all were in sync. */
+  /** Deltas that were out of sequence. */
+  readonly gaps: number;
+  /** The mean number of bytes that a client has received. */
   readonly bytes: number;
 }
 
-const DIAL_INTERVAL_MS = 20;
 const ACK_INTERVAL_MS = 1000;
-const RECOVERY_TIMEOUT_MS = 180_000;
+const TIMEOUT_MS = 120_000;
 
-const { isCalico, port, tls, hostnames } = JSON.parse(must(process.argv[2], "a plan")) as ClientsPlan;
+const { isCalico, port, tls, keyFile, hostnames, dialIntervalMs } = JSON.parse(
+  must(process.argv[2], "a plan"),
+) as ClientsPlan;
 const server = { host: "127.0.0.1", port };
 const dialer = new Dialer(await tlsFromParameters(tls)?.());
 const record = new LoadRecord();
@@ -41,47 +59,61 @@ const shared = {
   record,
   random: seededRandom(1),
 };
-
-function startLightClient(name: string): LightClient {
-  const client = new LightClient({ ...shared, name, syncer: "felix", scoped: true });
-  client.start();
-  setInterval(() => {
-    client.tick(Date.now(), true);
-    client.ack();
-  }, ACK_INTERVAL_MS);
-  return client;
-}
-
-const [light, calico]: [LightClient[], CalicoClient[]] = [[], []];
-const receivedBytes = (): number => calico.reduce((sum, { bytes }) => sum + bytes, record.bytes);
+const key = createPrivateKey(readFileSync(keyFile));
+const light = (isCalico ? [] : hostnames).map(
+  (name) =>
+    new LightClient({ ...shared, name, syncer: "felix", scoped: true, token: tokenOf(key, "bulrush-typha", name) }),
+);
+const calico: CalicoClient[] = [];
 const countUnsynced = (): number => [...light, ...calico].filter(({ isInSync }) => !isInSync).length;
 
-for (const name of hostnames) {
-  if (isCalico)
-    calico.push(
-      new CalicoClient(
-        dialer.dial(server, () => {}),
-        name,
-      ),
-    );
-  else light.push(startLightClient(name));
-  await sleep(DIAL_INTERVAL_MS);
+async function connect(): Promise<void> {
+  for (const [i, name] of hostnames.entries()) {
+    const client = light[i];
+    if (client === undefined)
+      calico.push(
+        new CalicoClient(
+          dialer.dial(server, () => {}),
+          name,
+        ),
+      );
+    else {
+      client.start();
+      client.tick(Date.now(), true);
+      setInterval(() => {
+        client.tick(Date.now(), true);
+        client.ack();
+      }, ACK_INTERVAL_MS);
+    }
+    if (dialIntervalMs > 0) await sleep(dialIntervalMs);
+  }
 }
-while (countUnsynced() > 0) await sleep(100);
-const snapshotBytes = receivedBytes();
-console.log("in sync");
 
-await once(process, "SIGINT");
-// On a saturated machine, this idle-priority process can be starved until its connections time out.
-const deadlineMs = Date.now() + RECOVERY_TIMEOUT_MS;
-while (countUnsynced() > 0 && Date.now() < deadlineMs) await sleep(100);
-const reasons = `Disconnects by reason: ${JSON.stringify(record.disconnects)}`;
-if (record.gaps > 0) throw new Error(`${record.gaps} deltas were out of sequence. ${reasons}`);
-if (countUnsynced() > 0)
-  throw new Error(`${countUnsynced()} clients are not in sync after ${RECOVERY_TIMEOUT_MS} ms. ${reasons}`);
-const summary: ClientsSummary = {
-  disconnects: Math.max(0, record.dials - light.length),
-  bytes: (receivedBytes() - snapshotBytes) / hostnames.length,
-};
-console.log(JSON.stringify(summary));
-process.exit(0);
+let before = { disconnects: 0, gaps: 0, bytes: 0 };
+for await (const [command] of on(process, "message")) {
+  const startMs = performance.now();
+  if (command === "connect") await connect();
+  if (command === "reconnect")
+    for (const client of light) {
+      client.drop();
+      client.tick(Date.now(), true);
+    }
+  // On a saturated machine, an idle-priority process can be starved until its connections time out.
+  while (countUnsynced() > 0 && performance.now() < startMs + TIMEOUT_MS) await sleep(20);
+  const { "dropped by client": _, ...reasons } = record.disconnects;
+  const now = {
+    disconnects: Object.values(reasons).reduce((sum, count) => sum + count, 0),
+    gaps: record.gaps,
+    bytes: calico.reduce((sum, { bytes }) => sum + bytes, record.bytes),
+  };
+  if (now.disconnects > before.disconnects) console.error(`Disconnects so far: ${JSON.stringify(reasons)}`);
+  const summary: ClientsSummary = {
+    seconds: (performance.now() - startMs) / 1000,
+    unsynced: countUnsynced(),
+    disconnects: now.disconnects - before.disconnects,
+    gaps: now.gaps - before.gaps,
+    bytes: (now.bytes - before.bytes) / hostnames.length,
+  };
+  before = now;
+  process.send?.(summary);
+}

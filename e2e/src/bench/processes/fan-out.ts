@@ -1,11 +1,10 @@
 /** The load that the `processes` and `scale` benchmarks put on one Typha: many clients, and pod churn. */
-import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { seededRandom } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
-import { Program } from "../../harness/program.ts";
+import { execa } from "execa";
 import { clientTlsParameters } from "../../harness/tls.ts";
-import type { ClientsPlan, ClientsSummary } from "./clients.ts";
+import type { ClientsCommand, ClientsPlan, ClientsSummary } from "./clients.ts";
 import { KernelLatency } from "./kernel-latency.ts";
 import type { Stack } from "./stack.ts";
 import { CHURN_GROUP, churnOrder, paced, type Testbed } from "./testbed.ts";
@@ -20,37 +19,54 @@ export const CLIENTS = 250;
 const EVENTS_PER_SAMPLE = 10;
 /** Keeps the deletion and the recreation of a pod in order. */
 const MAX_WRITES_IN_FLIGHT = CHURN_GROUP;
-const WAIT = { timeoutMs: 300_000, intervalMs: 200 } as const;
+const WAIT = { timeoutMs: 120_000, intervalMs: 200 } as const;
 
-/**
- * Connects all clients but the agent to a stack's Typha. They stand for other nodes with pods, so they run in the idle
- * scheduling class and yield the cores at once to the measured processes.
- *
- * Returns a function that stops them. It throws if a client has missed a change.
- */
-export async function startLightClients(testbed: Testbed, stack: Stack): Promise<() => Promise<ClientsSummary>> {
-  testbed.progress(`connecting ${CLIENTS - 1} more clients to ${stack.name}'s Typha`);
-  const nodes = [...new Set(testbed.workload.pods.map(({ node }) => node))].filter((node) => node !== 0).map(nodeName);
-  const plan: ClientsPlan = {
-    isCalico: stack.name === "calico",
-    port: stack.syncPort,
-    tls: clientTlsParameters(stack.tls.client),
-    // In the small cluster, several clients share a node.
-    hostnames: Array.from({ length: CLIENTS - 1 }, (_, i) => nodes[i] ?? `${nodes[i % nodes.length]}/${i}`),
-  };
-  const main = join(import.meta.dirname, "clients.ts");
-  const args = ["--idle", "0", process.execPath, "--conditions=bulrush-source", main, JSON.stringify(plan)];
-  const logFile = "/run/light-clients.log";
-  rmSync(logFile, { force: true });
-  const program = new Program("chrt", { args, logFile });
-  await waitFor("all clients are in sync", () => program.logTail(1) === "in sync", {
-    ...program.whileRunning,
-    ...WAIT,
-  });
-  return async () => {
-    if ((await program.stop("SIGINT")) !== 0) throw new Error(`The light clients failed:\n${program.logTail()}`);
-    return program.log().at(-1) as unknown as ClientsSummary;
-  };
+/** The numbers of the first `count` nodes after the measured one. A cluster with fewer nodes gives all of them. */
+export function otherNodes({ workload }: Testbed, count: number): number[] {
+  return Array.from({ length: Math.min(count, workload.size.nodes - 1) }, (_, i) => i + 1);
+}
+
+/** A process whose clients read the streams of other nodes from a stack's Typha, and store nothing. */
+export class LightClients {
+  readonly #child;
+
+  /**
+   * @param isBackground Whether the clients are only load. They then connect one by one, and run in the idle scheduling
+   * class, which yields the cores at once to the measured processes.
+   */
+  constructor({ kube }: Testbed, stack: Stack, nodes: readonly number[], isBackground: boolean) {
+    const plan: ClientsPlan = {
+      isCalico: stack.name === "calico",
+      port: stack.syncPort,
+      tls: clientTlsParameters(stack.tls.client),
+      keyFile: kube.files.serviceAccountKey,
+      hostnames: nodes.map(nodeName),
+      dialIntervalMs: isBackground ? 20 : 0,
+    };
+    const node = [process.execPath, "--conditions=bulrush-source", join(import.meta.dirname, "clients.ts")];
+    const options = { ipc: true, stderr: "inherit", reject: false } as const;
+    this.#child = execa(options)`chrt ${isBackground ? "--idle" : "--other"} 0 ${node} ${JSON.stringify(plan)}`;
+  }
+
+  /** Runs a command, whether or not the clients get in sync. Throws if a client has missed a change. */
+  async attempt(command: ClientsCommand): Promise<ClientsSummary> {
+    const [reply] = await Promise.all([this.#child.getOneMessage(), this.#child.sendMessage(command)]);
+    const summary = reply as unknown as ClientsSummary;
+    if (summary.gaps > 0) throw new Error(`${summary.gaps} deltas were out of sequence`);
+    return summary;
+  }
+
+  /** Like {@link attempt}, but also throws unless all clients get in sync. */
+  async run(command: ClientsCommand): Promise<ClientsSummary> {
+    const summary = await this.attempt(command);
+    if (summary.unsynced > 0) throw new Error(`${summary.unsynced} clients are not in sync after "${command}"`);
+    return summary;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#child.kill("SIGKILL");
+    await this.#child;
+  }
 }
 
 interface ChurnResult {

@@ -33,6 +33,7 @@ export class KernelLatency {
   readonly #pending = new Map<string, { readonly type: number; readonly startMs: number }>();
   readonly #seen = new Set<string>();
   readonly #monitor: { close(): Promise<void> };
+  #error: unknown;
 
   constructor(host: NetNamespace) {
     this.#monitor = host.run(() =>
@@ -40,11 +41,11 @@ export class KernelLatency {
         protocol: NETLINK_NETFILTER,
         groups: 1 << (NFNLGRP_NFTABLES - 1),
         onDatagram: (messages) => this.#read(messages),
-        onBurst(lost) {
-          if (lost) throw new Error("Lost nftables notifications, so the latencies would be incomplete");
+        onBurst: (lost) => {
+          if (lost) this.#error = new Error("Lost nftables notifications, so the latencies would be incomplete");
         },
-        onError(error) {
-          throw error;
+        onError: (error) => {
+          this.#error = error;
         },
       }),
     );
@@ -68,8 +69,10 @@ export class KernelLatency {
     return (100 * pods.filter(({ address }) => this.#seen.has(address)).length) / pods.length;
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#monitor.close();
+  /** Rejects if notifications were lost. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#monitor.close();
+    if (this.#error !== undefined) throw this.#error;
   }
 
   #read(messages: MessageReader): void {

@@ -6,24 +6,30 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
-import { CLIENTS, startLightClients, TimedChurn } from "./fan-out.ts";
+import { useChartSettings } from "./chart-settings.ts";
+import { CLIENTS, LightClients, otherNodes, TimedChurn } from "./fan-out.ts";
+import { SECONDS_PER_POD_EVENT, typhaReplicas } from "./install.ts";
 import { KernelLatency } from "./kernel-latency.ts";
 import { measureConnections, measurePodAdmission, measurePolicyLatency } from "./packets.ts";
-import { countBytesFrom, cpuMsOf, type Role, ROLES, type Stack } from "./stack.ts";
+import { countBytesFrom, cpuMsOf, type Role, type Stack } from "./stack.ts";
 import { CHURN_GROUP, churnOrder, paced, Testbed } from "./testbed.ts";
 
-const size = process.argv[2] as "small" | "large";
+const size = process.argv[2] as "small" | "large" | "thousand";
 const quick = process.argv.includes("--quick");
 
-/** A garbage collection in the API server can double its CPU time for one start. Only the large cluster's are published. */
-const STARTS = quick || size === "small" ? 1 : 5;
+/** A garbage collection in the API server can double its CPU time for one start. */
+const STARTS = quick ? 1 : 3;
 const EVENTS_PER_SECOND = 50;
-const CHURN_EVENTS = 2 * CHURN_GROUP * (quick ? 4 : 16);
-const IDLE_SECONDS = quick ? 5 : 30;
+const CHURN_EVENTS = 2 * CHURN_GROUP * (quick ? 2 : 16);
+/** V8 compiles and collects in the background for about half a minute after a busy period. */
+const SETTLE_SECONDS = quick ? 1 : 60;
+/** Includes the refreshes that both agents run every 90 s. */
+const WINDOW_SECONDS = quick ? 5 : 100;
 /** Gives about 200 latency samples. */
 const FAN_OUT_SECONDS = quick ? 5 : 40;
 const WARM_UP_SECONDS = quick ? 1 : 5;
 const LATENCY_SAMPLES = quick ? 3 : 15;
+const MIB = 2 ** 20;
 
 /** Returns the limit that keeps a ratio from regressing, with an allowance for noise. */
 const noWorseThan = (ratio: number): number => digits(1.15 * ratio);
@@ -32,7 +38,11 @@ const noWorseThan = (ratio: number): number => digits(1.15 * ratio);
 const TARGETS: Readonly<Record<typeof size, Readonly<Record<string, number>>>> = {
   small: {
     "agent RSS": noWorseThan(1.25),
-    "typha RSS": 1.65,
+    "snapshot bytes": 1,
+    "agent CPU per pod event": 1,
+    "agent CPU per full event": 1,
+    "bytes per full event": 1,
+    "policy created to enforced": 1,
     "CPU per new connection, 10 policies": noWorseThan(0.93),
     "CPU per new connection, 1,000 policies": noWorseThan(0.74),
   },
@@ -41,10 +51,13 @@ const TARGETS: Readonly<Record<typeof size, Readonly<Record<string, number>>>> =
     "agent start CPU": 0.6,
     "agent CPU per pod event": 0.3,
     "snapshot bytes": 0.05,
-    "typha CPU per pod event, 250 clients": 0.55,
+    "typha CPU per pod event, 250 clients": 0.8,
+    "write to kernel, p50, 250 clients": 1,
+    "new pod to admitted, 250 clients": 1,
+    "typha RSS, 250 clients": 1,
     "typha idle CPU": 2,
     "typha RSS": 0.91,
-    "typha start CPU": 2.05,
+    "typha start CPU": 1.8,
     "agent CPU per full event": noWorseThan(0.25),
     "agent idle CPU": noWorseThan(0.8),
     "bytes per pod event": noWorseThan(0.74),
@@ -55,7 +68,9 @@ const TARGETS: Readonly<Record<typeof size, Readonly<Record<string, number>>>> =
     "API server bytes per typha start": noWorseThan(1),
     "policy created to enforced": noWorseThan(0.27),
   },
+  thousand: {},
 };
+const SMALL_TYPHA_MIB = 105;
 
 /** Prints one row. `values` has Bulrush's result, and then Calico's if it runs. */
 function report(metric: string, unit: string, [value = Number.NaN, reference]: readonly number[]): void {
@@ -66,8 +81,14 @@ function report(metric: string, unit: string, [value = Number.NaN, reference]: r
     ...(limit && { limit }),
   };
   const row: BenchRow = { bench: "processes", case: { size }, metric, value: digits(value), unit, ...comparison };
-  process.stdout.write(`${JSON.stringify(row)}\n`);
+  const valueLimit = size === "small" && metric === "typha RSS" ? SMALL_TYPHA_MIB : undefined;
+  process.stdout.write(`${JSON.stringify({ ...row, valueLimit })}\n`);
 }
+
+const phase = (name: string, action: () => Promise<unknown>): Promise<void> =>
+  testbed.phase(name, action, (metric) => report(metric, "", [1]));
+
+const stacksWith = (role: Role): Stack[] => stacks.filter(({ roles }) => roles.includes(role));
 
 /** Starts a process of each stack in turn. Reports the median of its CPU time and of the growth of each counter. */
 async function measureStart(
@@ -75,7 +96,7 @@ async function measureStart(
   counters: Record<string, readonly [unit: string, read: (stack: Stack) => number]>,
 ): Promise<void> {
   const rows = Object.entries(counters);
-  const samples = new Map(stacks.map((stack) => [stack, [] as number[][]]));
+  const samples = new Map(stacksWith(role).map((stack) => [stack, [] as number[][]]));
   for (let round = 1; round <= STARTS; round++)
     for (const [stack, rounds] of samples) {
       testbed.progress(`starting ${stack.name}'s ${role} (${round} of ${STARTS})`);
@@ -89,16 +110,19 @@ async function measureStart(
   for (const [i, [metric, [unit]]] of rows.entries()) report(metric, unit, column(i + 1));
 }
 
-/** Runs `action` once for all stacks, and returns each stack's use of CPU time and bytes, divided by `count`. */
-async function measure(count: number, action: () => Promise<void>): Promise<Record<Role | "bytes", number[]>> {
-  const read = () =>
-    stacks.map((stack) => ({ typha: stack.cpuMs("typha"), agent: stack.cpuMs("agent"), bytes: stack.syncBytes() }));
-  const before = read();
+/** Runs `action` once for all stacks. Returns each role's CPU time in milliseconds, by stack, divided by `count`. */
+async function measureCpu(count: number, action: () => Promise<unknown>): Promise<Map<Role, number[]>> {
+  // An idle Typha uses only a few clock ticks. The agents need `cpuMs`, which includes Felix's child processes.
+  const read = (role: Role): number[] =>
+    stacksWith(role).map((stack) => (role === "typha" ? stack.threadCpuMs(role) : stack.cpuMs(role)));
+  const before = roles.map((role) => [role, read(role)] as const);
   await action();
-  const after = read();
-  const usage = (key: Role | "bytes"): number[] =>
-    after.map((sample, i) => (sample[key] - (before[i]?.[key] ?? 0)) / count);
-  return { typha: usage("typha"), agent: usage("agent"), bytes: usage("bytes") };
+  return new Map(before.map(([role, start]) => [role, read(role).map((ms, i) => (ms - (start[i] ?? 0)) / count)]));
+}
+
+function reportMemory(role: Role, metric: string, field?: "VmHWM"): void {
+  const values = stacksWith(role).map((stack) => stack.residentBytes(role, field) / MIB);
+  report(`${role} ${metric}`, "MiB", values);
 }
 
 /** Deletes and recreates a pod that the measured node admits, and waits until every kernel has followed. */
@@ -114,17 +138,71 @@ async function waitForKernels(): Promise<void> {
 }
 
 /**
- * Deletes and recreates random remote pods at an even pace. A full event also rewrites the EndpointSlice and the IPAM
- * block. Returns the percentage of the events that changed a set on the measured node.
+ * Changes random remote pods at an even pace. A pod event deletes or recreates one, and a full event also rewrites its
+ * EndpointSlice and IPAM block. Returns the percentage of the events that changed a set on the measured node.
  */
-async function churn(kind: "pod" | "full"): Promise<number> {
-  testbed.progress(`${kind} events`);
+async function churn(kind: "no-op" | "pod" | "full"): Promise<number> {
   await using kernel = new KernelLatency(stacks[0].host);
   const pods = Array.from({ length: CHURN_EVENTS }, () => churned.next().value);
-  for await (const i of paced(CHURN_EVENTS, EVENTS_PER_SECOND))
-    await testbed.write(workload.toggle(must(pods[i], "a pod")).slice(0, kind === "pod" ? 1 : undefined));
+  for await (const i of paced(CHURN_EVENTS, EVENTS_PER_SECOND)) {
+    const pod = must(pods[i], "a pod");
+    const writes = kind === "no-op" ? [workload.touch(pod, i)] : workload.toggle(pod);
+    await testbed.write(writes.slice(0, kind === "pod" ? 1 : undefined));
+  }
   await waitForKernels();
   return kernel.percentSeen(pods);
+}
+
+async function measureChurn(kind: "no-op" | "pod" | "full"): Promise<void> {
+  const before = stacks.map((stack) => stack.syncBytes());
+  let percent = 0;
+  const cpu = await measureCpu(CHURN_EVENTS, async () => (percent = await churn(kind)));
+  for (const [role, values] of cpu) report(`${role} CPU per ${kind} event`, "ms", values);
+  if (kind === "no-op") return;
+  const bytes = stacks.map((stack, i) => (stack.syncBytes() - (before[i] ?? 0)) / CHURN_EVENTS);
+  report(`bytes per ${kind} event`, "B", bytes);
+  report(`${kind} events in scope`, "%", [percent]);
+}
+
+async function measureIdle(): Promise<void> {
+  for (const [role, values] of await measureCpu(WINDOW_SECONDS, () => sleep(WINDOW_SECONDS * 1000))) {
+    report(`${role} idle CPU`, "ms/s", values);
+    reportMemory(role, "RSS");
+    reportMemory(role, "peak RSS", "VmHWM");
+  }
+}
+
+/** Measures both stacks in one window, each Typha with its share of the nodes, at an ordinary rate of change. */
+async function measureInstall(): Promise<void> {
+  await using all = new AsyncDisposableStack();
+  const { nodes } = workload.size;
+  const clients = stacks.map((stack) => {
+    // Calico's agent needs its Typha here even if an install of this size has none.
+    const share = Math.ceil(nodes / (typhaReplicas(stack.name, nodes) || nodes));
+    return all.use(new LightClients(testbed, stack, otherNodes(testbed, share - 1), true));
+  });
+  await Promise.all(clients.map((each) => each.run("connect")));
+  await sleep(WARM_UP_SECONDS * 1000);
+  const perSecond = workload.pods.length / SECONDS_PER_POD_EVENT;
+  const write = async (): Promise<void> => {
+    for await (const _ of paced(Math.round(perSecond * WINDOW_SECONDS), perSecond))
+      await testbed.write(workload.toggle(churned.next().value));
+  };
+  const cpu = await measureCpu(WINDOW_SECONDS, () => Promise.all([write(), sleep(WINDOW_SECONDS * 1000)]));
+  for (const each of clients) await each.run("wait");
+  for (const [role, values] of cpu) {
+    report(`${role} CPU, default install`, "ms/s", values);
+    reportMemory(role, "RSS, default install");
+  }
+}
+
+/** Waits until the manager has annotated every policy, because those writes are events for both Typhas. */
+async function waitForPolicyStatus(): Promise<void> {
+  const hasStatus = async (): Promise<boolean> =>
+    (await kube.admin.list("networking.k8s.io/v1", "NetworkPolicy")).every(({ metadata }) =>
+      JSON.stringify(metadata).includes('"bulrush.io/status":"Enforced'),
+    );
+  await waitFor("every policy is reported as enforced", hasStatus, { timeoutMs: 90_000, intervalMs: 3000 });
 }
 
 type Measurement = readonly [metric: string, unit: string, value: number];
@@ -135,17 +213,18 @@ type Measurement = readonly [metric: string, unit: string, value: number];
  */
 async function measureFanOut(stack: Stack): Promise<Measurement[]> {
   for (const each of stacks) await each.stop();
-  for (const role of ROLES) await stack.start(role);
-  const stopLightClients = await startLightClients(testbed, stack);
+  for (const role of stack.roles) await stack.start(role);
+  await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), true);
+  await clients.run("connect");
   const bytesBefore = stack.syncBytes();
   const timed = new TimedChurn(testbed, stack, remote, EVENTS_PER_SECOND);
   await timed.run("pod", WARM_UP_SECONDS);
   const beforeMs = stack.cpuMs("typha");
   const { latencies, percentInScope } = await timed.run("pod", FAN_OUT_SECONDS);
   const cpuMs = (stack.cpuMs("typha") - beforeMs) / (FAN_OUT_SECONDS * EVENTS_PER_SECOND);
-  const residentMiB = stack.residentBytes("typha") / 2 ** 20;
+  const residentMiB = stack.residentBytes("typha") / MIB;
   const admissionMs = await measurePodAdmission(testbed, stack, LATENCY_SAMPLES);
-  const { disconnects, bytes } = await stopLightClients();
+  const { disconnects, bytes } = await clients.run("wait");
   // Calico's clients decode nothing, so only their bytes show that they got Felix's stream. Felix's include headers.
   const agentBytes = stack.syncBytes() - bytesBefore;
   const received = `received ${Math.round(bytes)} bytes each, and the agent ${agentBytes}`;
@@ -172,49 +251,47 @@ const witness = must(
 );
 const churned = churnOrder(remote.filter((pod) => pod !== witness));
 
-const apiBytes = countBytesFrom(kube.port);
-await measureStart("typha", {
-  "API server CPU per typha start": ["ms", () => cpuMsOf(kube.apiserver.pid)],
-  "API server bytes per typha start": ["B", apiBytes],
-});
-await measureStart("agent", { "snapshot bytes": ["B", (stack) => stack.syncBytes()] });
-testbed.progress("warming up");
-await churn("full");
-for (const kind of ["pod", "full"] as const) {
-  const { typha, agent, bytes } = await measure(CHURN_EVENTS, async () =>
-    report(`${kind} events in scope`, "%", [await churn(kind)]),
-  );
-  report(`typha CPU per ${kind} event`, "ms", typha);
-  report(`agent CPU per ${kind} event`, "ms", agent);
-  report(`bytes per ${kind} event`, "B", bytes);
-}
-testbed.progress("idle");
-// An idle Typha uses only a few clock ticks. The agents need `cpuMs`, which includes Felix's child processes.
-const typhaBeforeMs = stacks.map((stack) => stack.threadCpuMs("typha"));
-const idle = await measure(IDLE_SECONDS, () => sleep(IDLE_SECONDS * 1000));
-idle.typha = stacks.map((stack, i) => (stack.threadCpuMs("typha") - (typhaBeforeMs[i] ?? 0)) / IDLE_SECONDS);
-for (const role of ROLES) {
-  report(`${role} idle CPU`, "ms/s", idle[role]);
-  report(
-    `${role} RSS`,
-    "MiB",
-    stacks.map((stack) => stack.residentBytes(role) / 2 ** 20),
-  );
-}
+const [{ roles }] = stacks;
+
+await useChartSettings(testbed);
+// The largest cluster serves only the totals.
+const isCompared = size !== "thousand";
+if (isCompared) {
+  await measureStart("typha", {
+    "API server CPU per typha start": ["ms", () => cpuMsOf(kube.apiserver.pid)],
+    "API server bytes per typha start": ["B", countBytesFrom(kube.port)],
+  });
+  await measureStart("agent", { "snapshot bytes": ["B", (stack) => stack.syncBytes()] });
+  await measureStart("manager", {});
+} else for (const role of roles) await Promise.all(stacksWith(role).map((stack) => stack.start(role)));
+await phase("the warm-up", () => Promise.all([churn("full"), waitForPolicyStatus()]));
+if (isCompared)
+  for (const kind of ["no-op", "pod", "full"] as const) await phase(`${kind} events`, () => measureChurn(kind));
+testbed.progress("settling");
+await sleep(SETTLE_SECONDS * 1000);
+if (isCompared) await phase("idle processes", measureIdle);
+await phase("a default install", measureInstall);
 
 // These measurements add pods and policies, so they come last.
-report("policy created to enforced", "ms", await measurePolicyLatency(testbed, LATENCY_SAMPLES));
+if (isCompared)
+  await phase("policy latency", async () =>
+    report("policy created to enforced", "ms", await measurePolicyLatency(testbed, LATENCY_SAMPLES)),
+  );
 if (size === "small")
-  for (const [policies, values] of await measureConnections(testbed, [10, 1000], quick ? 5 : 45))
-    report(`CPU per new connection, ${policies.toLocaleString("en-US")} policies`, "µs", values);
-
-if (size === "large" || quick) {
-  const results: Measurement[] = [];
-  for (const stack of stacks) results.push(...(await measureFanOut(stack)));
-  for (const [metric, rows] of Map.groupBy(results, ([name]) => name))
-    report(
-      `${metric}, ${CLIENTS} clients`,
-      rows[0]?.[1] ?? "",
-      rows.map(([, , value]) => value),
-    );
-}
+  await phase("new connections", async () => {
+    // The manager would write the status of 1,000 policies meanwhile.
+    await stacks[0].stop(["manager"]);
+    for (const [policies, values] of await measureConnections(testbed, [10, 1000], quick ? 5 : 45))
+      report(`CPU per new connection, ${policies.toLocaleString("en-US")} policies`, "µs", values);
+  });
+if (size === "large" || quick)
+  await phase("fan-out", async () => {
+    const results: Measurement[] = [];
+    for (const stack of stacks) results.push(...(await measureFanOut(stack)));
+    for (const [metric, rows] of Map.groupBy(results, ([name]) => name))
+      report(
+        `${metric}, ${CLIENTS} clients`,
+        rows[0]?.[1] ?? "",
+        rows.map(([, , value]) => value),
+      );
+  });

@@ -35,6 +35,7 @@ import {
 const PORT = 8080;
 /** The time between two changes. It keeps Felix's rate limit on dataplane updates out of the latency. */
 const PAUSE_MS = 250;
+const POLICY_LEAD_MS = 2000;
 const CONNECTIONS_PER_ROUND = 300;
 const WAIT = { timeoutMs: 120_000, intervalMs: 200 } as const;
 
@@ -83,6 +84,8 @@ export async function measurePolicyLatency(testbed: Testbed, samples: number): P
     testbed.progress(`${stack.name}'s policy latency`);
     const others = stacks.filter((other) => other !== stack);
     for (const other of others) other.signal("SIGSTOP");
+    using thaw = new DisposableStack();
+    for (const other of others) thaw.defer(() => other.signal("SIGCONT"));
     const latencies = [];
     // The first sample is discarded, because it includes the setup of the pods.
     for (let sample = 0; sample <= samples; sample++) {
@@ -98,7 +101,6 @@ export async function measurePolicyLatency(testbed: Testbed, samples: number): P
       probe.close();
       await kube.admin.delete(policy);
     }
-    for (const other of others) other.signal("SIGCONT");
     medians.push(median(latencies));
   }
   return medians;
@@ -121,8 +123,10 @@ export async function measurePodAdmission(testbed: Testbed, stack: Stack, sample
   await testbed.write([
     ...isolatedNamespace(namespace),
     ingressPolicy(namespace, "own", {}, admit({ podSelector: {} }, PORT, "UDP")),
-    podWrite(server),
   ]);
+  // The policies come through another watch, and a pod that overtook them would admit everything.
+  await sleep(POLICY_LEAD_MS);
+  await testbed.write([podWrite(server)]);
 
   const latencies = [];
   for (const [sample, { pod, from }] of clients.entries()) {
@@ -218,7 +222,6 @@ export async function measureConnections(
   policyCounts: readonly number[],
   rounds: number,
 ): Promise<ReadonlyMap<number, number[]>> {
-  testbed.progress("new connections");
   const namespace = "connections";
   const client = localPod(namespace, "client");
   const remote = Array.from({ length: Math.max(...policyCounts) - 1 }, (_, i) => ({

@@ -1,20 +1,22 @@
-/** A Typha and one node agent, of Bulrush or of Calico. Each agent has a network namespace of its own. */
+/** A Typha, one node agent and any manager, of Bulrush or of Calico. Each agent has a network namespace of its own. */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { setPriority } from "node:os";
 import { join } from "node:path";
-import { waitFor } from "@bulrush/testkit";
+import { must } from "@bulrush/base";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { NetNamespace } from "../../harness/lab/namespace.ts";
 import { deviceOf } from "../../harness/lab/network.ts";
+import { MANAGER_HEALTH_PORT } from "../../harness/manager.ts";
 import { type Env, Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, type SyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 import { nodeAddress, nodeName, type Pod } from "./workload.ts";
 
-export type Role = "typha" | "agent";
-/** In the order in which they start. */
-export const ROLES: readonly Role[] = ["typha", "agent"];
+/** Only Bulrush has a manager. */
+export type Role = "typha" | "agent" | "manager";
 
 const START = { timeoutMs: 300_000, intervalMs: 100 } as const;
 /** The length of a clock tick in /proc, which is fixed on Linux. */
@@ -52,28 +54,33 @@ export class Stack {
   readonly name: string;
   /** The agent's network namespace. */
   readonly host: NetNamespace;
+  /** The roles that have a program, in the order in which they start. */
+  readonly roles: readonly Role[];
+  readonly typhaHost: string;
   readonly syncPort: number;
+  readonly typhaHealthPort: number;
   readonly tls: SyncTls = issueSyncTls();
   /** Returns the number of bytes that Typha has sent to the agent. */
   readonly syncBytes: () => number;
-  readonly #programs: Readonly<Record<Role, string>>;
-  readonly #env: Readonly<Record<Role, Env>>;
-  readonly #typhaHealthPort: number;
+  readonly #programs: Readonly<Partial<Record<Role, string>>>;
+  readonly #env: Record<Role, Env>;
   readonly #running = new Map<Role, Program>();
 
   /** `number` separates the ports and addresses of the stacks that run side by side. */
   constructor(
     name: string,
     number: number,
-    programs: Readonly<Record<Role, string>>,
+    programs: Readonly<Partial<Record<Role, string>>>,
     kube: KubeServer,
     pods: readonly Pod[],
   ) {
     this.name = name;
     this.#programs = programs;
+    this.roles = Object.keys(programs) as Role[];
     this.host = NetNamespace.create(name);
-    this.#typhaHealthPort = 9100 + number;
+    this.typhaHealthPort = 9100 + number;
     const [gateway, syncPort] = [`10.250.${number}.1`, 5500 + number];
+    this.typhaHost = gateway;
     this.syncPort = syncPort;
     this.syncBytes = countBytesFrom(syncPort, name);
     execFileSync("ip", ["-batch", "-"], {
@@ -99,16 +106,20 @@ export class Stack {
       contexts: [{ name, context: { cluster: name, user: name } }],
     };
     writeFileSync(kubeconfig, JSON.stringify({ apiVersion: "v1", kind: "Config", "current-context": name, ...config }));
+    const inPod = {
+      DATASTORE_TYPE: "kubernetes",
+      KUBERNETES_SERVICE_HOST: "127.0.0.1",
+      KUBERNETES_SERVICE_PORT: String(kube.port),
+    };
     this.#env = {
+      manager: { ...inPod, MANAGER_STATEDIR: tempDirectory() },
       typha: {
+        ...inPod,
         ...typhaTlsEnv(this.tls.server),
-        DATASTORE_TYPE: "kubernetes",
-        KUBERNETES_SERVICE_HOST: "127.0.0.1",
-        KUBERNETES_SERVICE_PORT: String(kube.port),
         TYPHA_DATASTORETYPE: "kubernetes",
         TYPHA_SERVERPORT: String(syncPort),
         TYPHA_HEALTHENABLED: "true",
-        TYPHA_HEALTHPORT: String(this.#typhaHealthPort),
+        TYPHA_HEALTHPORT: String(this.typhaHealthPort),
         TYPHA_LOGFILEPATH: "none",
         TYPHA_STATEDIR: "none",
         TYPHA_LOGSEVERITYSYS: "none",
@@ -134,9 +145,14 @@ export class Stack {
     };
   }
 
+  /** Adds settings to every later start of a process. */
+  configure(role: Role, env: Env): void {
+    this.#env[role] = { ...this.#env[role], ...env };
+  }
+
   /** Starts or restarts a process and waits until it is ready. An agent starts without rules or saved state. */
   async start(role: Role, env: Env = {}): Promise<void> {
-    await this.#running.get(role)?.stop("SIGKILL");
+    await this.stop([role]);
     const options = {
       env: { NODE_ENV: "production", ...this.#env[role], ...env },
       logFile: `/run/${this.name}-${role}.log`,
@@ -145,7 +161,7 @@ export class Stack {
       this.#nft("flush ruleset");
       rmSync(join("/run", this.name), { recursive: true, force: true });
     }
-    const program = new Program(this.#programs[role], {
+    const program = new Program(must(this.#programs[role], `a ${role}`), {
       ...options,
       ...(role === "agent" && { namespace: this.host }),
     });
@@ -153,7 +169,7 @@ export class Stack {
     const readiness = (): Promise<{ readonly status: number }> =>
       role === "agent"
         ? getInside(this.host, 9099, "/readiness")
-        : fetch(`http://localhost:${this.#typhaHealthPort}/readiness`);
+        : fetch(`http://localhost:${role === "typha" ? this.typhaHealthPort : MANAGER_HEALTH_PORT}/readiness`);
     await waitFor(`${this.name}'s ${role} is ready`, async () => (await readiness()).status === 200, {
       ...program.whileRunning,
       ...START,
@@ -162,7 +178,7 @@ export class Stack {
 
   /** Stops the agent and removes its VXLAN device, so that the next start must program the routes to all nodes. */
   async removeTunnel(): Promise<void> {
-    await this.#running.get("agent")?.stop("SIGKILL");
+    await this.stop(["agent"]);
     ip(this.host, ["link delete vxlan.calico"]);
   }
 
@@ -184,7 +200,12 @@ export class Stack {
     return Number(new RegExp(String.raw`${field}:\s*(\d+)`).exec(status)?.[1]) * 1024;
   }
 
-  /** Sends a signal to both processes. */
+  /** Lets a process's main thread yield to the other processes when the cores are busy. */
+  lowerPriority(role: Role): void {
+    setPriority(this.#pid(role), 10);
+  }
+
+  /** Sends a signal to all processes. */
   signal(signal: NodeJS.Signals): void {
     for (const program of this.#running.values()) program.child.kill(signal);
   }
@@ -213,8 +234,8 @@ export class Stack {
     return this.#nft("list tables").includes(` ${name}\n`);
   }
 
-  async stop(): Promise<void> {
-    await Promise.all([...this.#running.values()].map((program) => program.stop("SIGKILL")));
+  async stop(roles: readonly Role[] = this.roles): Promise<void> {
+    for (const role of roles) await this.#running.get(role)?.stop("SIGKILL");
   }
 
   /** Connects a new namespace to the host. Static neighbors keep ARP out of the results. */

@@ -6,8 +6,10 @@ import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
+import pMap from "p-map";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { prepareLab } from "../../harness/lab/enter.ts";
@@ -64,13 +66,12 @@ export class Testbed {
     this.kube = kube;
     this.workload = new Workload(SIZES[size], MIXES[mix](SIZES[size]));
     const local = this.workload.pods.filter(({ node }) => node === 0);
-    const programs = (directory: string, typha: string, agent: string) => ({
-      typha: join(directory, typha),
-      agent: join(directory, agent),
-    });
+    const bin = join(bundle, "bin");
+    const own = { typha: `${bin}/bulrush-typha`, agent: `${bin}/bulrush-agent`, manager: `${bin}/bulrush-manager` };
+    const other = { typha: `${calico}/calico-typha`, agent: `${calico}/calico-felix` };
     this.stacks = [
-      new Stack("bulrush", 0, programs(join(bundle, "bin"), "bulrush-typha", "bulrush-agent"), kube, local),
-      ...(calico ? [new Stack("calico", 1, programs(calico, "calico-typha", "calico-felix"), kube, local)] : []),
+      new Stack("bulrush", 0, own, kube, local),
+      ...(calico ? [new Stack("calico", 1, other, kube, local)] : []),
     ];
   }
 
@@ -109,6 +110,21 @@ export class Testbed {
     process.stderr.write(`${this.#name}, ${process.uptime().toFixed(0)} s: ${message}\n`);
   }
 
+  /**
+   * Runs one part of a benchmark. A failure is logged, fails the process at its end, and is passed to `report` as a row,
+   * so that the later parts still run and the published tables show the gap.
+   */
+  async phase(name: string, action: () => Promise<unknown>, report: (metric: string) => void): Promise<void> {
+    this.progress(name);
+    try {
+      await action();
+    } catch (error) {
+      this.progress(`failed to measure ${name}: ${inspect(error)}`);
+      process.exitCode = 1;
+      report(`failures to measure ${name}`);
+    }
+  }
+
   /** Writes objects straight to etcd, which spares the API server's write path and the two cores that it shares. */
   async write(writes: Iterable<Write>): Promise<void> {
     const base64 = (plain: string): string => Buffer.from(plain).toString("base64");
@@ -144,14 +160,20 @@ export class Testbed {
 
   async #load(): Promise<void> {
     const objects = this.workload.all();
-    let count = 0;
-    for (;;) {
-      // Unlike Iterator.take(), next() leaves the generator open.
-      const step = Array.from({ length: LOAD_STEP }, () => objects.next().value).filter((write) => write !== undefined);
-      if (step.length === 0) return;
-      await this.write(step);
+    // Unlike Iterator.take(), next() leaves the generator open.
+    const take = (length: number): Write[] =>
+      Array.from({ length }, () => objects.next().value).filter((write) => write !== undefined);
+    const transactions = Array.from({ length: LOAD_STEP / WRITES_PER_TRANSACTION });
+    for (let count = 0, isDone = false; !isDone; ) {
+      // Concurrent transactions keep both cores busy while one waits for the disk.
+      const write = async (): Promise<void> => {
+        const writes = take(WRITES_PER_TRANSACTION);
+        count += writes.length;
+        isDone = writes.length === 0;
+        await this.write(writes);
+      };
+      await pMap(transactions, write, { concurrency: 4 });
       await this.waitForApiServer();
-      count += step.length;
       this.progress(`wrote ${count} objects of a cluster with ${this.workload.pods.length} pods`);
     }
   }

@@ -13,12 +13,13 @@ export interface ClusterSize {
   readonly localPods: number;
 }
 
-export type SizeName = "small" | "large" | "tenth" | "full";
+export type SizeName = "small" | "large" | "thousand" | "tenth" | "full";
 
 /** `full` is the largest cluster that Kubernetes supports: 5,000 nodes and 150,000 pods. */
 export const SIZES: Readonly<Record<SizeName, ClusterSize>> = {
   small: { namespaces: 2, nodes: 5, localPods: 30 },
   large: { namespaces: 200, nodes: 250, localPods: 100 },
+  thousand: { namespaces: 400, nodes: 1000, localPods: 100 },
   tenth: { namespaces: 200, nodes: 500, localPods: 100 },
   full: { namespaces: 2000, nodes: 5000, localPods: 100 },
 };
@@ -76,11 +77,11 @@ export interface Mix {
 
 /** A cluster that runs a mix. Pods are spread over the nodes at random, except for those of DaemonSets. */
 export class Workload {
+  readonly size: ClusterSize;
   readonly pods: readonly Pod[];
   readonly policyCount: number;
   /** A namespace whose pods the measured node admits. */
   readonly admittedNamespace: string;
-  readonly #size: ClusterSize;
   readonly #mix: Mix;
   readonly #deleted = new Set<Pod>();
   /** The pods of each app that has a Service, by the app's number. */
@@ -88,7 +89,7 @@ export class Workload {
   readonly #byBlock: ReadonlyMap<number, readonly Pod[]>;
 
   constructor(size: ClusterSize, mix: Mix) {
-    this.#size = size;
+    this.size = size;
     this.#mix = mix;
     this.policyCount = mix.objects.filter(([key]) => key.startsWith("/registry/networkpolicies/")).length;
     this.admittedNamespace = mix.admittedNamespace;
@@ -113,7 +114,7 @@ export class Workload {
   /** Returns every object of the cluster. */
   *all(): Generator<Write, undefined> {
     yield poolObject();
-    for (let node = 0; node < this.#size.nodes; node++) yield nodeObject(node);
+    for (let node = 0; node < this.size.nodes; node++) yield nodeObject(node);
     yield* this.#mix.objects;
     for (const app of this.#mix.apps) if (app.hasService) yield serviceObject(app);
     for (const pod of this.pods) yield this.#pod(pod);
@@ -129,6 +130,15 @@ export class Workload {
     if (!this.#deleted.delete(pod)) this.#deleted.add(pod);
     const slices = this.#byService.has(pod.appNumber) ? [this.#slice(pod)] : [];
     return [this.#pod(pod), ...slices, this.#block(blockOf(pod))];
+  }
+
+  /** Returns a write of a running pod that changes only its conditions, which no policy reads. `serial` makes it unique. */
+  touch(pod: Pod, serial: number): Write {
+    const [key, object] = this.#pod(pod);
+    const { status } = object as { readonly status: { readonly conditions: readonly object[] } };
+    const lastTransitionTime = new Date(Date.UTC(2026, 10, 1, 0, 0, serial)).toISOString();
+    const conditions = status.conditions.map((condition) => ({ ...condition, lastTransitionTime }));
+    return [key, { ...object, status: { ...status, conditions } }];
   }
 
   /** Returns the deletions of the IP pool and its blocks, which a cluster with another network plugin lacks. */
@@ -269,7 +279,9 @@ function nodeObject(node: number): Write {
     "projectcalico.org/IPv4VXLANTunnelAddr": podAddress(node * NODE_ADDRESSES),
   };
   const status = { addresses: [{ type: "InternalIP", address: nodeAddress(node) }] };
-  return stored("minions", "v1", "Node", { name: nodeName(node), annotations }, { status });
+  // The chart expects an agent on each Linux node, and a rollout would wait for the nodes that have none here.
+  const labels = node === 0 ? { "kubernetes.io/os": "linux" } : {};
+  return stored("minions", "v1", "Node", { name: nodeName(node), labels, annotations }, { status });
 }
 
 function serviceObject({ namespace, app }: App): Write {

@@ -1,11 +1,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { comparisonSummary, comparisonTable, highlightsTable } from "./comparison.ts";
-import { fillBlocks, table } from "./markdown.ts";
-import { ratioPlot, scalePlot } from "./plots.ts";
-import { formatNumber, formatQuantity, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
-import { nodesTable, scaleTable } from "./scale-tables.ts";
+import { comparisonTable, highlightsTable } from "./comparison.ts";
+import { fillBlocks } from "./markdown.ts";
+import { ratioPlot, scalePlot, totalsPlot } from "./plots.ts";
+import { formatNumber, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
+import { pairTable, pivotTable } from "./tables.ts";
+import { totalsTable } from "./totals.ts";
 
 /** Describes when, where and on which commits a benchmark ran. */
 function describeRun({ machine: { case: run, value: cores } }: Results): string {
@@ -19,39 +21,54 @@ function describeRun({ machine: { case: run, value: cores } }: Results): string 
   ].join("\n");
 }
 
-/** Compares an agent that records flows with one that does not. The rows with a limit only repeat the differences. */
-function flowsTable({ sizes }: Results): string {
-  const rows = sizes.flatMap((size) => size.rows).filter(({ limit }) => limit === undefined);
-  return table(
-    ["Measurement", "Recording", "Not recording"],
-    rows.map(({ metric, value, floor, unit }) => [
-      metric.replace(/^./, (first) => first.toUpperCase()),
-      formatQuantity(value, unit),
-      floor === undefined ? "" : formatQuantity(floor, unit),
-    ]),
-  );
+const rowsOf = ({ sizes }: Results): BenchRow[] => sizes.flatMap(({ rows }) => rows);
+
+/** Names a cluster by the counts in a row's parameters, such as "500 nodes, 15,000 pods". */
+const clusterOf = (row: BenchRow, ...names: string[]): string =>
+  names.map((name) => `${formatNumber(Number(row.case[name]))} ${name}`).join(", ");
+
+/** Returns one table for each title, with one column for each value of a parameter. */
+function tablesBy(rows: readonly BenchRow[], titleOf: (row: BenchRow) => string, parameter: string): string {
+  const names: Readonly<Record<string, string>> = { sqlite: "SQLite", postgres: "PostgreSQL" };
+  const columnOf = (row: BenchRow): string => {
+    const name = String(row.case[parameter]);
+    return names[name] ?? name.replace(/^./, (first) => first.toUpperCase());
+  };
+  return [...Map.groupBy(rows, titleOf)].map(([title, group]) => pivotTable(title, group, columnOf)).join("\n\n");
 }
 
-/** Compares the databases at the largest measured size. */
-function managerTable(): string {
-  const results = readResults("manager");
-  const { parameters, rows } = results.sizes.reduce((_, larger) => larger);
-  const lines = [...Map.groupBy(rows, ({ metric }) => metric)].map(([metric, group]) => {
-    const cell = (database: string): string => {
-      const row = group.find((each) => each.case["database"] === database);
-      return row === undefined ? "" : formatQuantity(row.value, row.unit);
-    };
-    const { limit, unit = "" } = group[0] ?? {};
-    const target = limit === undefined ? "" : formatQuantity(limit, unit);
-    return [metric.replace(/^./, (first) => first.toUpperCase()), cell("sqlite"), cell("postgres"), target];
-  });
-  const fleet = ["nodes", "pods", "connections"].map((name) => `${formatNumber(Number(parameters[name]))} ${name}`);
-  return `${table([fleet.join(", "), "SQLite", "PostgreSQL", "Target"], lines)}\n\n${describeRun(results)}`;
+/** Returns the generated blocks of docs/performance.md, which together show every row of the results. */
+export function performanceBlocks(read: (bench: string) => Results): Readonly<Record<string, string>> {
+  const [processes, scale, flows, manager] = [read("processes"), read("scale"), read("flows"), read("manager")];
+  const { nodes = [], events = [] } = Object.groupBy(rowsOf(scale), (row) =>
+    "event" in row.case ? "events" : "nodes",
+  );
+  const scaleTitle = (row: BenchRow): string => `${clusterOf(row, "nodes", "pods", "policies")}, ${row.case["mix"]}`;
+  const managerTitle = (row: BenchRow): string => clusterOf(row, "nodes", "pods", "connections");
+  return {
+    "processes-run": describeRun(processes),
+    totals: totalsTable(processes),
+    install: comparisonTable(processes, "default install"),
+    large: comparisonTable(processes, "one client", ["large", "thousand"]),
+    small: comparisonTable(processes, "one client", ["small"]),
+    "fan-out": comparisonTable(processes, "250 clients"),
+    "scale-run": describeRun(scale),
+    scale: tablesBy(nodes, scaleTitle, "node"),
+    events: pairTable(
+      ["Result", "Control"],
+      events.map((row) => ({
+        ...row,
+        metric: `${row.metric} (${clusterOf(row, "pods")}${row.case["mix"] === "tenant" ? ", tenant" : ""})`,
+      })),
+    ),
+    flows: `${pairTable(["Recording", "Not recording"], rowsOf(flows))}\n\n${describeRun(flows)}`,
+    manager: `${tablesBy(rowsOf(manager), managerTitle, "database")}\n\n${describeRun(manager)}`,
+  };
 }
 
 /** Returns the contents of every file that depends on the stored benchmark results, keyed by repository path. */
 export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
-  const [processes, scale, flows] = [readResults("processes"), readResults("scale"), readResults("flows")];
+  const [processes, scale] = [readResults("processes"), readResults("scale")];
   const edit = (path: string, change: (text: string) => string): [string, string] => [
     path,
     change(readFileSync(join(REPOSITORY, path), "utf8")),
@@ -59,21 +76,10 @@ export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
   const fill = (path: string, blocks: Readonly<Record<string, string>>) =>
     edit(path, (text) => fillBlocks(text, blocks));
   return new Map([
-    fill("docs/performance.md", {
-      "processes-summary": comparisonSummary(processes),
-      "processes-run": describeRun(processes),
-      typha: comparisonTable(processes, "Typha"),
-      agent: comparisonTable(processes, "Agent"),
-      enforcement: comparisonTable(processes, "Enforcement"),
-      "fan-out": comparisonTable(processes, "250 clients"),
-      "scale-run": describeRun(scale),
-      scale: scaleTable(scale),
-      nodes: nodesTable(scale),
-      flows: `${flowsTable(flows)}\n\n${describeRun(flows)}`,
-      manager: managerTable(),
-    }),
-    fill("README.md", { highlights: highlightsTable(processes) }),
+    fill("docs/performance.md", performanceBlocks(readResults)),
+    fill("README.md", { totals: totalsTable(processes), highlights: highlightsTable(processes) }),
     [`${RESULTS_DIRECTORY}/processes.svg`, await ratioPlot(processes)],
+    [`${RESULTS_DIRECTORY}/totals.svg`, await totalsPlot(processes)],
     [`${RESULTS_DIRECTORY}/scale.svg`, await scalePlot(scale)],
   ]);
 }

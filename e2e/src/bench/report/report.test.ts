@@ -2,20 +2,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { comparisons, highlightsTable } from "./comparison.ts";
-import { performanceFiles } from "./files.ts";
+import { performanceBlocks, performanceFiles } from "./files.ts";
 import { fillBlocks } from "./markdown.ts";
-import { formatQuantity, parseResults, readResults, type Results } from "./results.ts";
-import { nodesTable, scaleTable } from "./scale-tables.ts";
-
-/** Returns the results of a `scale` run with one size. */
-function scaleResults(values: Readonly<Record<string, number>>): Results {
-  const rows = Object.entries({ machine: 2, ...values }).map(([metric, value]) =>
-    JSON.stringify({ bench: "scale", case: { size: "tenth" }, metric, value, unit: "" }),
-  );
-  return parseResults("scale", ["> npm's banner", ...rows].join("\n"));
-}
+import { formatQuantity, parseResults, readResults } from "./results.ts";
+import { pairTable, pivotTable } from "./tables.ts";
+import { totalsOf } from "./totals.ts";
 
 test("the tables and plots match the stored results", async () => {
   for (const [path, text] of await performanceFiles())
@@ -25,35 +18,75 @@ test("the tables and plots match the stored results", async () => {
     );
 });
 
-test("the README's table has Bulrush's share of wins, rounded down, whichever measurements it wins", () => {
-  const stored = readResults("processes");
-  const all = comparisons(stored);
-  for (const order of [all, all.toReversed()])
-    for (let wins = 0; wins <= all.length; wins++) {
-      const sizes = stored.sizes.map((size) => ({
-        ...size,
-        row(metric: string) {
-          const row = size.row(metric);
-          const ratio = order.slice(0, wins).some((won) => won.case === row.case) ? 0.5 : 2;
-          return { ...row, value: 10 * ratio, reference: 10, ratio };
-        },
-      }));
-      const text = highlightsTable({ ...stored, sizes });
-      const rows = text.match(/^\|.*\*\*.*$/gm) ?? [];
-      const shownWins = rows.filter((row) => /^\|[^|]+\| \*\*/.test(row)).length;
-      assert.equal(new Set(rows).size, 10, text);
-      assert.ok(shownWins / 10 <= wins / all.length && wins / all.length < (shownWins + 1) / 10, text);
-      assert.ok(text.includes(`in ${wins} of ${all.length} measurements, and in ${shownWins} of the 10 below`), text);
+test("every stored measurement is published", () => {
+  // Each figure is replaced by a unique marker without a unit, which no rounding changes.
+  const markers = new Map<number, string>();
+  const blocks = performanceBlocks((bench) => {
+    const results = readResults(bench);
+    for (const row of results.sizes.flatMap(({ rows }) => rows)) {
+      const original = JSON.stringify(row);
+      for (const field of ["value", "reference", "floor"] as const) {
+        if (row[field] === undefined) continue;
+        const marker = 7_000_000 + markers.size;
+        markers.set(marker, `The ${field} of ${original} is not published`);
+        Object.assign(row, { [field]: marker, unit: "" });
+      }
     }
+    return results;
+  });
+  const page = Object.values(blocks).join("\n");
+  for (const [marker, message] of markers) assert.ok(page.includes(`| ${marker.toLocaleString("en-US")} `), message);
 });
 
-test("refuses the results of a run that ended early", () => {
-  assert.throws(() => scaleTable(scaleResults({ "typha start time": 1 })), /no "typha RSS" for size tenth/);
-  assert.throws(() => scaleResults({}), /not the output of/);
-  const typicalOnly = scaleResults({ "typha start time": 1, "snapshot bytes": 1, "agent RSS": 1 });
-  assert.throws(() => nodesTable(typicalOnly), /no "agent RSS" .*policy only node/);
-  const processes = readResults("processes");
-  assert.throws(() => comparisons({ ...processes, sizes: processes.sizes.slice(1) }), /--size small/);
+test("marks a target as missed only if the ratio, or else the value, exceeds it", () => {
+  const row = (fields: object): BenchRow => ({ bench: "", case: {}, metric: "m", value: 120, unit: "MiB", ...fields });
+  const beside = { reference: 60, ratio: 2 };
+  for (const [fields, target] of [
+    [{ limit: 120 }, "120 MiB"],
+    [{ limit: 0 }, "0 MiB (**missed**)"],
+    [{ ...beside, limit: 2 }, "ratio 2"],
+    [{ ...beside, limit: 1.8 }, "ratio 1.8 (**missed**)"],
+    [{ ...beside, valueLimit: 105 }, "105 MiB (**missed**)"],
+  ] as const)
+    assert.ok(pairTable(["A", "B"], [row(fields)]).endsWith(`| ${target} |`), target);
+  const rows = [row({ case: { node: "A" }, limit: 100 }), row({ case: { node: "B" }, limit: 200 })];
+  assert.equal(
+    pivotTable("", rows, (each) => String(each.case["node"])).split("\n")[2],
+    "| M | 120 MiB (**missed**) | 120 MiB | A: 100 MiB; B: 200 MiB |",
+  );
+});
+
+test("totals count every process of an install, interpolate between measured sizes and never extrapolate", () => {
+  const cluster = (size: string, agent: number) =>
+    Object.entries({ agent, typha: 100, manager: 1000 }).flatMap(([role, value]) =>
+      ["CPU", "RSS"].map((name) => ({
+        case: { size },
+        metric: `${role} ${name}, default install`,
+        value,
+        reference: 2 * value,
+      })),
+    );
+  const rows = [{ case: {}, metric: "machine" }, ...cluster("small", 1), ...cluster("large", 246)];
+  const text = rows.map((row) => JSON.stringify({ bench: "processes", ...row })).join("\n");
+  assert.deepEqual(
+    totalsOf(parseResults("processes", text)).map(({ stack, nodes, mebibytes }) => [
+      stack,
+      nodes,
+      Math.round(mebibytes),
+    ]),
+    [
+      ["bulrush", 5, 5 + 300 + 1000],
+      ["calico", 5, 5 * 2],
+      ["bulrush", 50, 50 * 46 + 300 + 1000],
+      ["calico", 50, 50 * 92],
+      ["bulrush", 250, 250 * 246 + 300 + 1000],
+      ["calico", 250, 250 * 492 + 600],
+    ],
+  );
+});
+
+test("refuses a file without measurements", () => {
+  assert.throws(() => parseResults("scale", `> npm's banner\n${output("full", "uniform", {})}`), /not the output of/);
 });
 
 /** Returns the output of a `scale` run on one cluster. `nodes` has the values by kind of node and metric. */
@@ -75,12 +108,9 @@ test("joins runs in any order, and keeps only the last run of a cluster", () => 
   const { machine, sizes } = parseResults("scale", text);
   assert.equal(machine.case["bulrush"], "a, b");
   assert.deepEqual(
-    sizes.map((size) => size.row("RSS").value),
-    [5, 30],
+    sizes.map(({ rows }) => rows.map(({ value }) => value)),
+    [[5], [10, 20, 30]],
   );
-  assert.equal(sizes[1]?.row("RSS", { mix: "uniform", node: "wide" }).value, 20);
-  assert.equal(sizes[1]?.row("RSS", { mix: "tenant", node: "typical" }).value, 10);
-  assert.equal(sizes[1]?.has("CPU", { mix: "tenant", node: "typical" }), false);
   const quick = output("tenth", "tenant", { typical: { RSS: 1 } }, { form: "quick" });
   assert.throws(() => parseResults("scale", text + quick), /differ in "form"/);
 });

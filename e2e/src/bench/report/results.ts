@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "@bulrush/base";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { type SizeName, SIZES } from "../processes/workload.ts";
@@ -11,27 +10,12 @@ export const RESULTS_DIRECTORY = "docs/performance";
 export interface Results {
   /** The row that describes the runs. It lists all their dates and commits. */
   readonly machine: BenchRow;
-  /** The rows of each cluster size by metric, from the smallest size to the largest. */
+  /** The rows of each cluster size, from the smallest size to the largest. */
   readonly sizes: readonly SizeResults[];
 }
 
-/** A wide node has a pod that admits all namespaces, so it needs the address of every pod. */
-export type NodeKind = "typical" | "wide" | "domain names" | "policy only";
-
-/** One of the clusters and nodes that `scale` measures at each size. */
-export interface Variant {
-  readonly mix: "uniform" | "tenant";
-  readonly node: NodeKind;
-}
-
-/** The variant of a row that names none. */
-const DEFAULT_VARIANT: Variant = { mix: "uniform", node: "typical" };
-
-export interface SizeResults {
-  readonly parameters: BenchRow["case"];
-  /** Returns the row of a metric. Throws if there is none, as after a run that failed. */
-  row(metric: string, variant?: Variant): BenchRow;
-  has(metric: string, variant?: Variant): boolean;
+interface SizeResults {
+  readonly size: SizeName;
   readonly rows: readonly BenchRow[];
 }
 
@@ -67,25 +51,8 @@ export function parseResults(bench: string, text: string): Results {
   if (runs[0] === undefined) throw invalid;
   const machine = mergeMachines(runs[0], runs);
   const nodesOf = (row: BenchRow): number => Number(row.case["nodes"] ?? SIZES[row.case["size"] as SizeName].nodes);
-  const rows = [...clusters.values()].flatMap((cluster) => cluster.rows).sort((a, b) => nodesOf(a) - nodesOf(b));
-  const sizes = [...Map.groupBy(rows, (row) => row.case["size"])].map(([size, group]): SizeResults => {
-    const find = (metric: string, variant: Variant): BenchRow | undefined =>
-      group.find((row) => {
-        const { mix, node } = { ...DEFAULT_VARIANT, ...row.case };
-        return row.metric === metric && mix === variant.mix && node === variant.node;
-      });
-    return {
-      parameters: must(group[0], "a row").case,
-      row(metric, variant = DEFAULT_VARIANT) {
-        const row = find(metric, variant);
-        if (row !== undefined) return row;
-        const cluster = `size ${size} (${variant.mix} mix, ${variant.node} node)`;
-        throw new Error(`${bench}.jsonl has no "${metric}" for ${cluster}. Repeat the run.`);
-      },
-      has: (metric, variant = DEFAULT_VARIANT) => find(metric, variant) !== undefined,
-      rows: group,
-    };
-  });
+  const all = [...clusters.values()].flatMap((cluster) => cluster.rows).sort((a, b) => nodesOf(a) - nodesOf(b));
+  const sizes = [...Map.groupBy(all, (row) => row.case["size"] as SizeName)].map(([size, rows]) => ({ size, rows }));
   return { machine, sizes };
 }
 

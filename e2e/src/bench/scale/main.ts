@@ -5,13 +5,17 @@
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
-import { CLIENTS, startLightClients, TimedChurn } from "../processes/fan-out.ts";
+import { useChartSettings } from "../processes/chart-settings.ts";
+import { CLIENTS, LightClients, otherNodes, TimedChurn } from "../processes/fan-out.ts";
 import type { MixName } from "../processes/mixes.ts";
 import { prepareWidePod } from "../processes/packets.ts";
-import { cpuMsOf, machineCpuMs, type Role, ROLES } from "../processes/stack.ts";
+import { cpuMsOf, machineCpuMs, type Role } from "../processes/stack.ts";
 import { Testbed } from "../processes/testbed.ts";
 import { CALICO, deletionOf, type SizeName, SIZES, stored } from "../processes/workload.ts";
-import type { NodeKind } from "../report/results.ts";
+import { namespaceLabels, type Result, shortLivedPods, storm, wideReconnects } from "./events.ts";
+
+/** A wide node has a pod that admits all namespaces, so it needs the address of every pod. */
+type NodeKind = "typical" | "wide" | "domain names" | "policy only";
 
 const size = process.argv[2] as SizeName;
 const mix = process.argv[4] as MixName;
@@ -35,9 +39,10 @@ const TARGETS: Readonly<Partial<Record<NodeKind, Readonly<Record<string, number>
     "agent start CPU": 4,
     "snapshot bytes": 600_000,
     "write to kernel, p99": 250,
-    "typha RSS": 800,
+    "typha RSS": 550,
+    "typha start time": 45,
   },
-  wide: { "agent RSS": 380, "write to kernel, p99": 250, "typha RSS": 800 },
+  wide: { "agent RSS": 380, "write to kernel, p99": 250, "typha RSS": 550 },
   "policy only": { "agent RSS": 135 },
 };
 
@@ -50,19 +55,28 @@ const POLICY_ONLY = {
 /** Exists only while a rule with domain names selects a local pod. */
 const DNS_TABLE = "calico-dns";
 
+function print(parameters: BenchRow["case"], result: Result): void {
+  const counts = { nodes: SIZES[size].nodes, pods: workload.pods.length, policies: workload.policyCount };
+  const row: BenchRow = { bench: "scale", case: { size, mix, ...counts, ...parameters }, ...result };
+  process.stdout.write(`${JSON.stringify({ ...row, value: digits(row.value) })}\n`);
+}
+
+const hasClients = (node: NodeKind): boolean => node === "typical" || node === "wide";
+
 function report(node: NodeKind, metric: string, unit: string, value: number): void {
   const limit = size === "full" ? TARGETS[node]?.[metric] : undefined;
-  const counts = { nodes: SIZES[size].nodes, pods: workload.pods.length, policies: workload.policyCount };
-  const clients = node === "typical" || node === "wide" ? CLIENTS : 1;
-  const row: BenchRow = {
-    bench: "scale",
-    case: { size, mix, node, ...counts, clients, eventsPerSecond: EVENTS_PER_SECOND },
-    metric,
-    value: digits(value),
-    unit,
-    ...(limit && { limit }),
+  const parameters = { node, clients: hasClients(node) ? CLIENTS : 1, eventsPerSecond: EVENTS_PER_SECOND };
+  print(parameters, { metric, value, unit, ...(limit && { limit }) });
+}
+
+const phase = (node: NodeKind, action: () => Promise<unknown>): Promise<void> =>
+  testbed.phase(`the ${node} node`, action, (metric) => report(node, metric, "", 1));
+
+function measureEvent(event: string, measure: (testbed: Testbed) => AsyncIterable<Result>): Promise<void> {
+  const run = async (): Promise<void> => {
+    for await (const result of measure(testbed)) print({ event }, result);
   };
-  process.stdout.write(`${JSON.stringify(row)}\n`);
+  return testbed.phase(event, run, (metric) => print({ event }, { metric, value: 1, unit: "" }));
 }
 
 async function measureStart(node: NodeKind, role: Role): Promise<void> {
@@ -83,22 +97,23 @@ async function measureChurn(node: NodeKind): Promise<void> {
   testbed.progress(`warming up (${node})`);
   await churn.run(kind, WARM_UP_SECONDS);
 
+  // Without clients, the other processes say nothing about a cluster.
+  const roles: readonly Role[] = hasClients(node) ? stack.roles : ["agent"];
   const cpuClocks = Object.entries({
-    typha: () => stack.cpuMs("typha"),
-    agent: () => stack.cpuMs("agent"),
+    ...Object.fromEntries(roles.map((role) => [role, () => stack.cpuMs(role)])),
     "API server and etcd": () => cpuMsOf(kube.apiserver.pid) + cpuMsOf(kube.etcd.daemon.pid),
     machine: machineCpuMs,
   }).map(([name, read]) => ({ name, read, beforeMs: read() }));
-  const resident = { typha: [] as number[], agent: [] as number[] };
+  const resident: Record<Role, number[]> = { typha: [], agent: [], manager: [] };
   const startMs = performance.now();
   const { eventsPerSecond, latencies, percentInScope } = await churn.run(kind, seconds, () => {
-    for (const role of ROLES) resident[role].push(stack.residentBytes(role));
+    for (const role of roles) resident[role].push(stack.residentBytes(role));
   });
   const elapsedMs = performance.now() - startMs;
 
   for (const { name, read, beforeMs } of cpuClocks)
     report(node, `${name} CPU`, "cores", (read() - beforeMs) / elapsedMs);
-  for (const role of ROLES) {
+  for (const role of roles) {
     report(node, `${role} RSS`, "MB", median(resident[role].slice(seconds / 2)) / 1e6);
     report(node, `${role} peak RSS`, "MB", stack.residentBytes(role, "VmHWM") / 1e6);
   }
@@ -145,32 +160,55 @@ const witness = must(
 const churned = remote.filter((pod) => pod !== witness);
 const churn = new TimedChurn(testbed, stack, churned, EVENTS_PER_SECOND);
 
-for (const role of ROLES) await measureStart("typical", role);
-const stopLightClients = await startLightClients(testbed, stack);
-await measureChurn("typical");
+await useChartSettings(testbed);
+// Writing the status of 10,000 new policies would take minutes.
+stack.configure("manager", { MANAGER_POLICYSTATUS: "off" });
 
-testbed.progress("adding a pod that admits all namespaces");
-const widePod = await prepareWidePod(testbed, witness);
-const cpuBeforeMs = stack.cpuMs("agent");
-report("wide", "time to become wide", "s", (await widePod.create()) / 1000);
-report("wide", "agent CPU to become wide", "s", (stack.cpuMs("agent") - cpuBeforeMs) / 1000);
-await widePod.verify();
-await measureChurn("wide");
-await stack.removeTunnel();
-await measureStart("wide", "agent");
-await widePod.verify();
-report("typical", "client disconnects", "", (await stopLightClients()).disconnects);
+for (const role of stack.roles) await measureStart("typical", role);
+stack.lowerPriority("manager");
+{
+  await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), true);
+  await phase("typical", async () => {
+    await clients.run("connect");
+    await measureChurn("typical");
+    report("typical", "client disconnects", "", (await clients.run("wait")).disconnects);
+  });
+  await phase("wide", async () => {
+    const widePod = await prepareWidePod(testbed, witness);
+    await using _ = { [Symbol.asyncDispose]: () => widePod.delete() };
+    const cpuBeforeMs = stack.cpuMs("agent");
+    report("wide", "time to become wide", "s", (await widePod.create()) / 1000);
+    report("wide", "agent CPU to become wide", "s", (stack.cpuMs("agent") - cpuBeforeMs) / 1000);
+    await widePod.verify();
+    await measureChurn("wide");
+    await stack.removeTunnel();
+    await measureStart("wide", "agent");
+    await widePod.verify();
+    report("wide", "client disconnects", "", (await clients.run("wait")).disconnects);
+  });
+}
+await stack.stop(["agent"]);
 
+if (size !== "full" && mix === "uniform") {
+  // A new Typha has nothing cached for wide nodes.
+  for (const role of ["typha", "manager"] as const) await stack.start(role);
+  await measureEvent("short-lived pods", shortLivedPods);
+  await measureEvent("namespace labels", namespaceLabels);
+  await measureEvent("wide reconnects", wideReconnects);
+}
 if (size === "full" || quick) {
+  await measureEvent("the storm", storm);
   // Each kind of node gets a new agent, which has no memory left over from the previous kind.
-  await widePod.delete();
-  await testbed.waitForApiServer();
-  await stack.start("agent");
-  await measureDomainNames();
-
-  await stack.removeTunnel();
-  await testbed.write(workload.withoutIpam());
-  await testbed.waitForApiServer();
-  await measureStart("policy only", "agent");
-  await measureChurn("policy only");
+  await phase("domain names", async () => {
+    await testbed.waitForApiServer();
+    await stack.start("agent");
+    await measureDomainNames();
+  });
+  await phase("policy only", async () => {
+    await stack.removeTunnel();
+    await testbed.write(workload.withoutIpam());
+    await testbed.waitForApiServer();
+    await measureStart("policy only", "agent");
+    await measureChurn("policy only");
+  });
 }

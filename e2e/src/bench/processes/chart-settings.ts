@@ -1,0 +1,67 @@
+/** The settings and objects of a default install of the chart, for processes that run outside pods. */
+import { createPrivateKey } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { managerEnv } from "../../harness/manager.ts";
+import type { Env } from "../../harness/program.ts";
+import { prepareWebhook } from "../../harness/webhook.ts";
+import type { Role, Stack } from "./stack.ts";
+import type { Testbed } from "./testbed.ts";
+import { AGENT_ACCOUNT, tokenOf } from "./token.ts";
+import { nodeName, stored } from "./workload.ts";
+
+const NAMESPACE = "kube-system";
+
+/** Makes each stack the only replica of its own Service, with rebalancing, as both projects' manifests enable it. */
+async function rebalance(testbed: Testbed, stack: Stack): Promise<void> {
+  const name = `${stack.name}-typha`;
+  const metadata = { namespace: NAMESPACE, name, labels: { "kubernetes.io/service-name": name } };
+  const slice = {
+    addressType: "IPv4",
+    endpoints: [{ addresses: [stack.typhaHost], conditions: { ready: true } }],
+    ports: [{ name: "calico-typha", protocol: "TCP", port: stack.syncPort }],
+  };
+  await testbed.write([stored("endpointslices", "discovery.k8s.io/v1", "EndpointSlice", metadata, slice)]);
+  stack.configure("typha", { TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes", TYPHA_K8SSERVICENAME: name });
+}
+
+/** Configures the stacks' next starts. Bulrush gets the webhooks, the limits ConfigMap, node identity and a manager. */
+export async function useChartSettings(testbed: Testbed): Promise<void> {
+  const { kube, stacks } = testbed;
+  const [stack] = stacks;
+  for (const each of stacks) await rebalance(testbed, each);
+  const data = { connectionsPerNode: "0", dropIntervalSeconds: "1", lower: "400", upper: "10000" };
+  const limits = { namespace: NAMESPACE, name: "bulrush-typha-limits" };
+  await testbed.write([
+    stored("configmaps", "v1", "ConfigMap", limits, { data }),
+    stored("leases", "coordination.k8s.io/v1", "Lease", { namespace: NAMESPACE, name: "bulrush-manager" }),
+  ]);
+
+  const key = createPrivateKey(readFileSync(kube.files.serviceAccountKey));
+  const tokenFile = (audience: string, account: string): string => {
+    const file = `/run/${account}-${audience}.token`;
+    writeFileSync(file, tokenOf(key, audience, nodeName(0), account));
+    return file;
+  };
+  const webhook = await prepareWebhook(5475);
+  const settings: Readonly<Record<Role, Env>> = {
+    typha: {
+      ...webhook.env,
+      TYPHA_INITIALIZEDATASTORE: "never",
+      TYPHA_LIMITSCONFIGMAPENABLED: "true",
+      TYPHA_AGENTNODESELECTOR: "kubernetes.io/os == 'linux'",
+      TYPHA_AGENTSERVICEACCOUNT: AGENT_ACCOUNT,
+    },
+    agent: {
+      FELIX_TYPHATOKENFILE: tokenFile("bulrush-typha", AGENT_ACCOUNT),
+      FELIX_MANAGERTOKENFILE: tokenFile("bulrush-manager", AGENT_ACCOUNT),
+    },
+    manager: {
+      ...managerEnv({ host: "127.0.0.1", port: stack.syncPort }, stack.tls),
+      ...webhook.managerEnv,
+      MANAGER_TYPHATOKENFILE: tokenFile("bulrush-typha", "bulrush-manager"),
+      MANAGER_AGENTSERVICEACCOUNT: AGENT_ACCOUNT,
+      MANAGER_POLICYSTATUS: "annotations",
+    },
+  };
+  for (const [role, env] of Object.entries(settings)) stack.configure(role as Role, env);
+}

@@ -1,0 +1,65 @@
+/** Tables that show every row they are given, with its target and whether it misses that target. */
+import type { BenchRow } from "@bulrush/testkit/bench";
+import { NOT_MEASURED, table } from "./markdown.ts";
+import { formatNumber, formatQuantity } from "./results.ts";
+
+/** Returns a metric's name for readers. */
+export function labelOf({ metric }: BenchRow): string {
+  return metric
+    .replace("p50", "median")
+    .replace("start CPU", "CPU per start")
+    .replace("start time", "time to readiness")
+    .replace("snapshot bytes", "agent snapshot size")
+    .replace(/^bytes per/, "agent data received per")
+    .replace(/^(.*)events in scope/, "share of $1events that changed a set")
+    .replace("typha", "Typha")
+    .replace(/^./, (first) => first.toUpperCase());
+}
+
+function missesTarget({ value, ratio = value, limit = Infinity, valueLimit = Infinity }: BenchRow): boolean {
+  return ratio > limit || value > valueLimit;
+}
+
+function targetOf({ ratio, limit, valueLimit, unit }: BenchRow): string {
+  if (valueLimit !== undefined) return formatQuantity(valueLimit, unit);
+  if (limit === undefined) return "";
+  return ratio === undefined ? formatQuantity(limit, unit) : `ratio ${formatNumber(limit)}`;
+}
+
+const MISSED = " (**missed**)";
+
+/** Formats a value and its baseline, if it has one, in the same unit. */
+export function valueCells({ value, unit, floor, reference = floor }: BenchRow): string[] {
+  const scale = Math.min(value, reference ?? value);
+  return [formatQuantity(value, unit, scale), reference === undefined ? "" : formatQuantity(reference, unit, scale)];
+}
+
+/** Returns a table with one line per row. `header` names the columns of the value and of its baseline. */
+export function pairTable(header: readonly [string, string], rows: readonly BenchRow[]): string {
+  if (rows.length === 0) return NOT_MEASURED;
+  const lines = rows.map((row) => [
+    labelOf(row),
+    ...valueCells(row),
+    row.ratio === undefined ? "" : formatNumber(row.ratio),
+    targetOf(row) + (missesTarget(row) ? MISSED : ""),
+  ]);
+  const all = [["Measurement", ...header, "Ratio", "Target"], ...lines];
+  const [used = [], ...cells] = all.map((line) => line.filter((_, i) => lines.some((other) => other[i] !== "")));
+  return table(used, cells);
+}
+
+/** Returns a table with one line per metric, and one column for each name that `columnOf` returns. */
+export function pivotTable(title: string, rows: readonly BenchRow[], columnOf: (row: BenchRow) => string): string {
+  const columns = [...new Set(rows.map(columnOf))];
+  const hasTargets = rows.some((row) => targetOf(row) !== "");
+  const lines = [...Map.groupBy(rows, labelOf)].map(([label, group]) => {
+    const cells = columns.map((column) => {
+      const row = group.find((each) => columnOf(each) === column);
+      return row === undefined ? "" : formatQuantity(row.value, row.unit) + (missesTarget(row) ? MISSED : "");
+    });
+    const targets = new Set(group.map(targetOf));
+    const each = group.filter((row) => targetOf(row) !== "").map((row) => `${columnOf(row)}: ${targetOf(row)}`);
+    return [label, ...cells, ...(hasTargets ? [targets.size === 1 ? [...targets].join() : each.join("; ")] : [])];
+  });
+  return table([title, ...columns, ...(hasTargets ? ["Target"] : [])], lines);
+}
