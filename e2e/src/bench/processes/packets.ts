@@ -35,7 +35,8 @@ import {
 const PORT = 8080;
 /** The time between two changes. It keeps Felix's rate limit on dataplane updates out of the latency. */
 const PAUSE_MS = 250;
-const POLICY_LEAD_MS = 2000;
+/** Policies come through another watch than pods, and a pod that overtook its policies would admit everything. */
+const POLICY_LEAD_MS = 5000;
 const CONNECTIONS_PER_ROUND = 300;
 const WAIT = { timeoutMs: 120_000, intervalMs: 200 } as const;
 
@@ -124,7 +125,6 @@ export async function measurePodAdmission(testbed: Testbed, stack: Stack, sample
     ...isolatedNamespace(namespace),
     ingressPolicy(namespace, "own", {}, admit({ podSelector: {} }, PORT, "UDP")),
   ]);
-  // The policies come through another watch, and a pod that overtook them would admit everything.
   await sleep(POLICY_LEAD_MS);
   await testbed.write([podWrite(server)]);
 
@@ -165,6 +165,7 @@ export async function prepareWidePod(testbed: Testbed, peer: TestPod): Promise<W
     ...isolatedNamespace(namespace),
     ingressPolicy(namespace, "all", {}, admit({ namespaceSelector: {} }, PORT, "UDP")),
   ]);
+  await sleep(POLICY_LEAD_MS);
   // Each probe has a new source port, so no earlier conntrack entry admits it.
   const withProbe = async <T>(from: NetNamespace, use: (probe: FirstArrival) => Promise<T>): Promise<T> => {
     const probe = new FirstArrival(from, to, addressOf(pod), PORT);

@@ -106,7 +106,8 @@ export async function* wideReconnects(testbed: Testbed): AsyncIterable<Result> {
   for (const each of [resident, clients]) await each.run("connect");
   const run = async (): Promise<number[]> => {
     const costs = [];
-    for (let round = 0; round < ROUNDS; round++) {
+    const endMs = performance.now() + 60_000;
+    while (costs.length < ROUNDS && performance.now() < endMs) {
       await sleep(1000);
       const beforeMs = stack.threadCpuMs("typha");
       const { bytes } = await clients.run("reconnect");
