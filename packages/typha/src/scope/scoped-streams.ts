@@ -28,6 +28,8 @@ const KVS_PER_PAUSE = 512;
  * each, the last nodes of a reconnect storm would time out in the listen queue.
  */
 const TURNS_PER_PAUSE = 16;
+/** A pause also ends after this time, so that the long iterations of heavy churn do not starve the snapshots. */
+const MAX_PAUSE_MS = 10;
 const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
 
 interface Client {
@@ -118,7 +120,8 @@ export class ScopedStreams {
   }
 
   async #pause(): Promise<void> {
-    for (let i = 0; i < TURNS_PER_PAUSE; i++) await this.#yieldToEventLoop();
+    const endMs = this.#clock.monotonicMs() + MAX_PAUSE_MS;
+    for (let i = 0; i < TURNS_PER_PAUSE && this.#clock.monotonicMs() < endMs; i++) await this.#yieldToEventLoop();
   }
 
   async #open(node: string, request: ScopeRequest, addressesAfter?: KindPosition): Promise<Opening> {
