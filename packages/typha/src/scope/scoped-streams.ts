@@ -21,6 +21,8 @@ const REQUEST_BURST = 5;
 const REQUEST_INTERVAL_MS = 2000;
 /** A change with more KVs for a node is encoded as the node reads it, so that it does not delay the other nodes. */
 const MAX_EAGER_KVS = 256;
+/** Pod churn changes at most this many of a node's KVs at a time. A larger delta is worth compressing. */
+const MAX_CHURN_KVS = 4;
 /** Number of KVs that a snapshot encodes between pauses. */
 const KVS_PER_PAUSE = 512;
 /**
@@ -309,13 +311,14 @@ function deltaEncoder(
       return { length: estimateFrameBytes(batch), encode: () => snapshotFramesOf(batch) };
     const known = isLast ? last : inner;
     const key = known.has(batch) ? batch : batch.map(idOf).join();
-    const frames = known.get(key) ?? lazyDeltas(header, batch, isLast, isBulk, maxKVs);
+    const frames = known.get(key) ?? lazyDeltas(header, batch, isLast, maxKVs);
     known.set(key, frames).set(batch, frames);
     return frames;
   };
 }
 
-function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean, isBulk: boolean, maxKVs: number): LazyFrames {
+function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean, maxKVs: number): LazyFrames {
+  const isBulk = batch.length > MAX_CHURN_KVS;
   let encoded: readonly Buffer[] | undefined;
   const encodePart = (kvs: Batch, isEnd: boolean): Buffer => deltaFrame(header, isEnd, kvs, [], isBulk);
   const encode = (): Buffer[] => {
