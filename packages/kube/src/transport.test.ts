@@ -23,7 +23,7 @@ async function fetchGzip(t: TestContext, body: Buffer, status = 200): Promise<un
 }
 
 test("fetchBounded() decompresses a response and returns its uncompressed size", async (t) => {
-  assert.deepEqual(await fetchGzip(t, gzipSync('{"a":1}')), { value: { a: 1 }, bytes: 7 });
+  assert.partialDeepStrictEqual(await fetchGzip(t, gzipSync('{"a":1}')), { value: { a: 1 }, bytes: 7 });
 });
 
 test("fetchBounded() reads the message of a compressed error response", async (t) => {

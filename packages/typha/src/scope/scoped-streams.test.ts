@@ -573,3 +573,14 @@ test("does not encode a bucket's values again for the next node that turns wide"
   assert.deepEqual([d.held("NetworkSet").size, e.held("NetworkSet").size], [300, 300]);
   assert.ok(reads - firstReads < firstReads / 4);
 });
+
+test("gives all nodes the same buffers for a large change whose keys they get one by one", async () => {
+  const everyNode = policy("shared", { inbound_rules: [{ src_selector: "app starts with 'app-'" }] });
+  const typha = start([...CLUSTER, everyNode].map(set));
+  const [a, c] = [await typha.connect("a"), await typha.connect("c")];
+  a.buffers.length = c.buffers.length = 0;
+  await typha.publish(...distinctPods(2000).map(set));
+  await settle();
+  assert.ok(a.peers.length >= 2000);
+  assert.ok(a.buffers.every((buffer) => c.buffers.includes(buffer)));
+});

@@ -307,11 +307,13 @@ function deltaEncoder(
   const idOf = (kv: KV): number => ids.get(kv) ?? ids.set(kv, ids.size).size - 1;
   const [inner, last] = [new Map<Batch | string, LazyFrames>(), new Map<Batch | string, LazyFrames>()];
   return (batch, isLast, isBulk) => {
-    if (isBulk && !isLast && batch.every(({ value }) => value !== undefined))
-      return { length: estimateFrameBytes(batch), encode: () => snapshotFramesOf(batch) };
     const known = isLast ? last : inner;
     const key = known.has(batch) ? batch : batch.map(idOf).join();
-    const frames = known.get(key) ?? lazyDeltas(header, batch, isLast, maxKVs);
+    const frames =
+      known.get(key) ??
+      (isBulk && !isLast && batch.every(({ value }) => value !== undefined)
+        ? { length: estimateFrameBytes(batch), encode: () => snapshotFramesOf(batch) }
+        : lazyDeltas(header, batch, isLast, maxKVs));
     known.set(key, frames).set(batch, frames);
     return frames;
   };
