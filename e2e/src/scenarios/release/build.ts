@@ -13,7 +13,7 @@ import { RELEASE_REGISTRY } from "./registry.ts";
  * The release that the upgrade starts from. After each release, set it to that release's commit and version. The
  * version must differ from the one in package.json.
  */
-const EARLIER = { commit: "a65910390c64b263fbf8c38041906d1d8bac9036", version: "0.0.1" };
+const EARLIER = { commit: "7a535143e767cab972756e32e1870b5fae6e980e", version: "0.0.1" };
 
 /** The images that the upgrade runs. A release may have more. */
 export const COMPONENTS = ["typha", "agent"] as const;
