@@ -16,10 +16,10 @@ import type { AttachedPod, Discovery } from "./pod-attachments.ts";
 export const MAX_HOLD_MS = 3000;
 /**
  * How long a new pod's packets still wait once the datastore has its address, so that the other nodes can apply the same
- * update. The minimum is a busy agent's interval between applies. Within the range, the time is as long as publishing
- * took, which reflects the load on the cluster.
+ * update. The minimum is the time for which Typha batches a busy node's pod changes by default, plus that agent's interval
+ * between applies. Within the range, the time is as long as publishing took, which reflects the load on the cluster.
  */
-export const SETTLE_MS = { min: 100, max: 500 } as const;
+export const SETTLE_MS = { min: 150, max: 500 } as const;
 /** Maximum number of waiting packets per interface. The kernel also bounds their total. */
 export const MAX_HELD_PACKETS = 256;
 /** Enough for an IPv6 header and the ports. */
