@@ -30,6 +30,8 @@ export interface FirstPacket {
    * Returns true if the source has resolved the destination for a list of domain names. If absent, it always has.
    */
   readonly isResolved?: (listId: string) => boolean;
+  /** The destination port before DNAT. Defaults to `destinationPort`. */
+  readonly originalPort?: number | undefined;
 }
 
 /** The verdict for a packet. `unknown` means that a rule depends on information that the evaluator lacks. */
@@ -221,7 +223,7 @@ export class PacketEvaluator {
         if (operand.key === "state") return CT_STATE.new;
         if (operand.key === "status") return packet.status;
         if (operand.key === "direction") return "original";
-        if (operand.key === "original proto-dst") return packet.destinationPort;
+        if (operand.key === "original proto-dst") return packet.originalPort ?? packet.destinationPort;
         // A connection starts without a conntrack mark.
         return operand.key === "mark" ? 0 : packet.destination;
       case "raw":

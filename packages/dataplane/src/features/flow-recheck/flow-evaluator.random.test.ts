@@ -150,6 +150,7 @@ function ruleVerdict(rules: PacketEvaluator, { original, protocol, reply, status
     sourcePort: original.sourcePort ?? 80,
     destination: reply.source,
     destinationPort: reply.sourcePort ?? 80,
+    originalPort: original.destinationPort,
     isLocal: (address) => PLACES[address] === "",
     isResolved: (list) => list === listId(["a.example"]),
   };
