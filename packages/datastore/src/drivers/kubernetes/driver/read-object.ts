@@ -71,7 +71,11 @@ export function readObject(object: unknown, source: Source, options: ConversionO
   const { name, namespace, resourceVersion: revision } = metadata;
   if (typeof revision !== "string" || revision === "")
     return { type: "malformed", message: `Object is missing a resourceVersion: ${formatName(name)}`, revision: "" };
-  if (typeof name !== "string" || name === "" || (source.namespaced && typeof namespace !== "string"))
+  if (
+    typeof name !== "string" ||
+    name === "" ||
+    typeof (source.namespaced ? namespace : (namespace ?? "")) !== "string"
+  )
     return { type: "malformed", message: `Object is missing a name or namespace: ${formatName(name)}`, revision };
   const converted = convert(raw, metadata, source, options);
   if (converted === undefined) return { type: "hidden", revision };
