@@ -184,6 +184,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
         metrics: cacheMetrics(type),
         epoch: newEpoch(),
         yieldToEventLoop,
+        yieldToNewConnections: (): Promise<void> => listener.yieldToNewConnections(),
         maxBatch: Math.max(1, config.SnapshotCacheMaxBatchSize),
         maxMessageKVs: Math.max(1, config.ServerMaxMessageSize),
       }),

@@ -60,7 +60,7 @@ const MAX_CHECKS = 1000;
 const MAX_WRITES = 20;
 const MAX_NAMESPACES = 10_000;
 /** Interval at which Typha is asked for new problems while no policy is due. */
-const IDLE_MS = 1000;
+const IDLE_MS = 2000;
 /** An unsettled policy is checked again after a tenth of the time for which its status has not changed. */
 const MAX_RECHECK_MS = 10_000;
 /** How long a change may roll out before its progress is written. Most changes then need one write. */

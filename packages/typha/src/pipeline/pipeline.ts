@@ -25,6 +25,8 @@ export interface PipelineOptions {
   /** Random identifier of this cache instance. */
   readonly epoch: string;
   readonly yieldToEventLoop: () => Promise<void>;
+  /** Used instead between scoped snapshots, which can wait longer than updates. */
+  readonly yieldToNewConnections?: () => Promise<void>;
   /** Maximum number of key-value updates that the cache publishes as one batch (a breadcrumb). */
   readonly maxBatch: number;
   /** Maximum number of KVs per delta message. */
@@ -70,7 +72,7 @@ export class Pipeline {
   #cancelNote: CancelTimer | undefined = undefined;
 
   constructor(options: PipelineOptions) {
-    const { type, clock, yieldToEventLoop, logger, metrics } = options;
+    const { type, clock, yieldToEventLoop, yieldToNewConnections = yieldToEventLoop, logger, metrics } = options;
     this.#options = options;
     this.type = type;
     this.#startedAtMs = clock.monotonicMs();
@@ -91,7 +93,7 @@ export class Pipeline {
       },
     });
     const scopes =
-      type === "felix" ? new ScopedStreams(this.cache, clock, yieldToEventLoop, options.maxMessageKVs) : undefined;
+      type === "felix" ? new ScopedStreams(this.cache, clock, yieldToNewConnections, options.maxMessageKVs) : undefined;
     this.policies = new PolicyVersions(this.cache);
     this.#feeder = new CacheFeeder({
       cache: this.cache,

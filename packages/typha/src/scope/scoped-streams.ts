@@ -25,13 +25,6 @@ const MAX_EAGER_KVS = 256;
 const MAX_CHURN_KVS = 4;
 /** Number of KVs that a snapshot encodes between pauses. */
 const KVS_PER_PAUSE = 512;
-/**
- * Iterations of the event loop in a pause. Node.js accepts only one connection per iteration, so with one snapshot in
- * each, the last nodes of a reconnect storm would time out in the listen queue.
- */
-const TURNS_PER_PAUSE = 16;
-/** A pause also ends after this time, so that the long iterations of heavy churn do not starve the snapshots. */
-const MAX_PAUSE_MS = 10;
 const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
 
 interface Client {
@@ -55,7 +48,7 @@ export class ScopedStreams {
   onQueued: () => void = () => {};
   readonly #cache: SnapshotCache;
   readonly #clock: Clock;
-  readonly #yieldToEventLoop: () => Promise<void>;
+  readonly #pause: () => Promise<void>;
   readonly #maxMessageKVs: number;
   readonly #addresses = new AddressLog();
   readonly #index = new ScopeIndex({
@@ -78,11 +71,14 @@ export class ScopedStreams {
   /** The next tick. After `stop`, its time is -Infinity, so that no other is scheduled. */
   #tick: { readonly atMs: number; readonly cancel?: CancelTimer } = { atMs: Infinity };
 
-  /** `cache` must be empty, and must have no other listener that reads the cursors. */
-  constructor(cache: SnapshotCache, clock: Clock, yieldToEventLoop: () => Promise<void>, maxMessageKVs: number) {
+  /**
+   * @param cache Must be empty, and must have no other listener that reads the cursors.
+   * @param pause Lets more urgent work run between snapshots, and between the parts of a large one.
+   */
+  constructor(cache: SnapshotCache, clock: Clock, pause: () => Promise<void>, maxMessageKVs: number) {
     this.#cache = cache;
     this.#clock = clock;
-    this.#yieldToEventLoop = yieldToEventLoop;
+    this.#pause = pause;
     this.#maxMessageKVs = maxMessageKVs;
     this.#crumb = cache.head;
     this.#broadcasts = new Throttle(clock.monotonicMs(), BROADCAST_BURST, BROADCAST_INTERVAL_MS, BROADCAST_BURST);
@@ -119,11 +115,6 @@ export class ScopedStreams {
   stop(): void {
     this.#tick.cancel?.();
     this.#tick = { atMs: -Infinity };
-  }
-
-  async #pause(): Promise<void> {
-    const endMs = this.#clock.monotonicMs() + MAX_PAUSE_MS;
-    for (let i = 0; i < TURNS_PER_PAUSE && this.#clock.monotonicMs() < endMs; i++) await this.#yieldToEventLoop();
   }
 
   async #open(node: string, request: ScopeRequest, addressesAfter?: KindPosition): Promise<Opening> {

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { connect as tlsConnect, type TLSSocket } from "node:tls";
 import { systemClock } from "@bulrush/base";
 import { encodeMessage, type IdentityRule, SYNC_SUBPROTOCOL } from "@bulrush/proto";
@@ -381,4 +383,44 @@ test("SyncListener accepts a new client while many peers stall in their handshak
   await client.next("status");
   assert.match(await metrics.text(), /typha_connections_active 201/);
   for (const socket of stalled) socket.destroy();
+});
+
+test("SyncListener accepts the queued connections while its caller yields, but not a flood of them", async (t) => {
+  const { port, listener } = await serve(undefined);
+  const onAccepted = t.mock.fn();
+  subscribe("net.server.socket", onAccepted);
+  t.after(() => unsubscribe("net.server.socket", onAccepted));
+  const acceptedDuringYield = async (length: number): Promise<number> => {
+    await turn();
+    const sockets = Array.from({ length }, () => connect(port, "127.0.0.1").on("error", () => {}));
+    t.after(() => sockets.forEach((socket) => void socket.destroy()));
+    onAccepted.mock.resetCalls();
+    await listener.yieldToNewConnections();
+    return onAccepted.mock.callCount();
+  };
+  assert.equal(await acceptedDuringYield(20), 20);
+  assert.equal(await acceptedDuringYield(100), 32);
+});
+
+test("SyncListener lets only the manager reuse a connection, for one request at a time", async () => {
+  const clock = new ManualClock(Date.now());
+  const { port, logger } = await serve(CN_RULE, { handshakeTimeoutMs: 100_000 }, clock);
+  const open = (name: string): TLSSocket =>
+    tlsConnect({ port, host: "127.0.0.1", ...clientTls(name) }).on("error", () => {});
+  const request = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: typha\r\n\r\n`;
+  const send = (socket: TLSSocket, text: string): Promise<string> =>
+    new Promise((resolve) => {
+      socket.once("data", (data) => resolve(String(data))).once("close", () => resolve("closed"));
+      socket.write(text);
+    });
+  const manager = open("client-cn");
+  for (let i = 0; i < 3; i++) {
+    assert.match(await send(manager, request("/manager")), /^HTTP.1.1 200/);
+    await clock.advance(60_000);
+  }
+  assert.deepEqual(warnings(logger), []);
+  await Promise.all([once(manager, "close"), clock.advance(40_000)]);
+  assert.match(await send(open("client-bad"), request("/manager")), /^HTTP.1.1 403.*connection: close/is);
+  assert.match(await send(open("client-cn"), request("/v1/load")), /connection: close/i);
+  assert.equal(await send(open("client-cn"), request("/manager").repeat(2)), "closed");
 });

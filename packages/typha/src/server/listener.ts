@@ -1,4 +1,5 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
 import { AcceptProbe } from "./accept-probe.ts";
 import { HandshakeLimiter } from "./handshake-limiter.ts";
@@ -26,12 +27,16 @@ type State =
 
 interface Handshake {
   readonly deadlineMs: number;
+  /** Restarts the timeout, so that the manager can send another request. */
+  readonly extend: () => void;
   /** Cancels the handshake timeout and releases the concurrency slot. Idempotent. */
   readonly finish: () => void;
 }
 
 /** Holds a reconnect storm. With the default of 511, the other nodes would wait for their SYN retransmissions. */
 const LISTEN_BACKLOG = 4096;
+/** Bounds `yieldToNewConnections`, so that a flood of connections cannot hold up its caller. */
+const MAX_ACCEPTS_PER_YIELD = 32;
 /** Connections start paused, so that data stays in the kernel while the handshake is queued. */
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000, pauseOnConnect: true };
 
@@ -57,6 +62,7 @@ export class SyncListener {
   #state: State = { name: "closed", problem: "Not listening yet" };
   /** The HTTP(S) server of the sync port. Undefined until the certificates have loaded. */
   #endpoint: SyncEndpoint | undefined;
+  #accepted = 0;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
@@ -85,10 +91,24 @@ export class SyncListener {
     return this.#endpoint?.certificates?.problem();
   }
 
+  /**
+   * Yields to the event loop until the listen queue is empty. Node.js accepts only one connection per iteration, so if each
+   * iteration also encoded a snapshot, the last nodes of a reconnect storm would time out before their handshake.
+   */
+  async yieldToNewConnections(): Promise<void> {
+    for (let i = 0, before = -1; i < MAX_ACCEPTS_PER_YIELD && before !== this.#accepted; i++) {
+      before = this.#accepted;
+      await yieldToEventLoop();
+    }
+  }
+
   /** Starts listening on the sync port. Retries failures until `close` is called. */
   start(): void {
     try {
-      this.#endpoint ??= new SyncEndpoint(this.#options, (transport, refusal) => this.#onUpgraded(transport, refusal));
+      this.#endpoint ??= new SyncEndpoint(this.#options, {
+        onUpgraded: (transport, refusal) => this.#onUpgraded(transport, refusal),
+        onManagerRequest: (peer) => this.#handshakes.get(peer)?.extend(),
+      });
       this.#listen(this.#endpoint);
     } catch (error) {
       this.#retryLater(error);
@@ -150,6 +170,7 @@ export class SyncListener {
   }
 
   #onConnection(socket: Socket, endpoint: SyncEndpoint): void {
+    this.#accepted++;
     if (this.#probe.isOwn(socket)) return;
     if (socket.remoteAddress === undefined) {
       socket.destroy();
@@ -173,13 +194,18 @@ export class SyncListener {
       socket.destroy();
     };
     const permit = this.#limiter.enqueue(socket.remoteAddress, () => setImmediate(start), evict);
-    const cancelTimeout = clock.after(timeoutMs, () => {
+    const onTimeout = (): void => {
       metrics.rejected("handshake-timeout");
       log.warn("Handshake timed out", { peer, code: "handshake-timeout", timeoutMs });
       socket.destroy();
-    });
+    };
+    let cancelTimeout = clock.after(timeoutMs, onTimeout);
     const handshake: Handshake = {
       deadlineMs: clock.monotonicMs() + timeoutMs,
+      extend: () => {
+        cancelTimeout();
+        cancelTimeout = clock.after(timeoutMs, onTimeout);
+      },
       finish: () => {
         cancelTimeout();
         permit.done();

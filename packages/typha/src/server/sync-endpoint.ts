@@ -39,6 +39,13 @@ export interface SyncEndpointOptions {
   readonly addManagerRoutes?: (app: HttpApp) => void;
 }
 
+interface EndpointEvents {
+  /** Also receives peers with a refused certificate or token, so that the reason can be sent to them. */
+  readonly onUpgraded: (transport: Transport, refusal: string | undefined) => void;
+  /** Called for each authorized request of the manager, whose connection then stays open for the next one. */
+  readonly onManagerRequest: (peer: string) => void;
+}
+
 interface Peer {
   readonly name: string;
   readonly certificate?: CertificateExpiry | undefined;
@@ -59,7 +66,8 @@ const MAX_HEAD_BYTES = 8 * 1024;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
- * upgrade, `/v1/load`, or a route for replicas or the manager. `SyncListener` listens and enforces deadlines.
+ * upgrade, `/v1/load`, or a route for replicas or the manager. Only the manager, which polls, may reuse its connection.
+ * `SyncListener` listens and enforces deadlines.
  *
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
@@ -70,11 +78,8 @@ export class SyncEndpoint {
   readonly #server: Server;
   readonly #peers = new WeakMap<Socket, Peer>();
 
-  /**
-   * @param onUpgraded Also receives peers with a refused certificate or token, so that the reason can be sent to them.
-   * @throws TyphaError TYPHA_TLS_FILE if the certificate files cannot be loaded.
-   */
-  constructor(options: SyncEndpointOptions, onUpgraded: (transport: Transport, refusal: string | undefined) => void) {
+  /** @throws TyphaError TYPHA_TLS_FILE if the certificate files cannot be loaded. */
+  constructor(options: SyncEndpointOptions, { onUpgraded, onManagerRequest }: EndpointEvents) {
     this.#options = options;
     if (options.tls === undefined) {
       this.#server = createServer({ maxHeaderSize: MAX_HEAD_BYTES });
@@ -85,8 +90,14 @@ export class SyncEndpoint {
     } else [this.#server, this.certificates] = this.#createHttpsServer(options.tls);
 
     const upgrade = createWebsocketUpgrader();
-    this.#server.maxRequestsPerSocket = 1;
-    this.#server.on("request", this.#createRoutes());
+    const route = this.#createRoutes(onManagerRequest);
+    // An idle connection then closes before its deadline, which would be logged.
+    this.#server.keepAliveTimeout = options.handshakeTimeoutMs / 2;
+    this.#server.on("request", (request, response) => {
+      // A pipelined request has no socket for its response yet. Serving it would let one connection queue any amount of work.
+      if (response.socket === null) request.socket.destroy();
+      else route(request, response);
+    });
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
       const finish = ({ refusal, ...identity }: NodeIdentity): void => {
@@ -149,7 +160,7 @@ export class SyncEndpoint {
     return [server, certificates];
   }
 
-  #createRoutes(): RequestListener {
+  #createRoutes(onManagerRequest: EndpointEvents["onManagerRequest"]): RequestListener {
     const { load, peerViews, addManagerRoutes, identifyNode, logger } = this.#options;
     const app = createHttpApp(logger);
     takeTurns(app);
@@ -179,12 +190,14 @@ export class SyncEndpoint {
     }
     void app.register(async (routes: HttpApp) => {
       // The callers are those who may read the full stream. The body is read only after this hook has accepted one.
-      routes.addHook("onRequest", async ({ socket, headers }) => {
+      routes.addHook("onRequest", async ({ socket, headers }, reply) => {
         const peer = this.#peers.get(socket);
         if (peer === undefined || peer.refusal !== undefined) throw httpError(403, "A client certificate is required");
         const identity = await identifyNode?.(headers.authorization);
         if (identity !== undefined && identity.isManager !== true)
           throw httpError(403, identity.refusal ?? "A token of ManagerServiceAccount is required");
+        onManagerRequest(peer.name);
+        void reply.removeHeader("connection");
       });
       addManagerRoutes?.(routes);
     });
