@@ -3,12 +3,15 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Clock } from "../clock.ts";
 
+/** A `heavy` workload keeps the same code busy for minutes, as Typha does in a large cluster. */
+type Workload = "light" | "heavy";
+
 /**
  * Configures V8 for a daemon that is about to load a cluster's state. Call it first. The options apply to all threads.
  */
-export function tuneForStartup(): void {
-  // Most code runs too briefly to repay the top-tier compiler. Maglev still optimizes hot functions.
-  setFlagsFromString("--no-turbofan");
+export function tuneForStartup(workload: Workload = "light"): void {
+  // Most code runs too briefly to repay the top-tier compiler, whose default threshold is 3,000. Maglev still optimizes it.
+  setFlagsFromString(workload === "light" ? "--no-turbofan" : "--invocation-count-for-turbofan=150000");
   // Waking helper threads costs more than collecting a small young generation.
   setFlagsFromString("--no-parallel-scavenge");
   // More threads would take the cores from the main thread while it marks.
@@ -24,7 +27,7 @@ export function tuneForStartup(): void {
  * @param workload `light` also stops the young generation from growing again after an idle period has shrunk it. Under
  *   a `heavy` workload, that would promote short-lived objects and cause frequent major collections.
  */
-export function tuneForSteadyState(workload: "light" | "heavy"): void {
+export function tuneForSteadyState(workload: Workload): void {
   if (workload === "light") setFlagsFromString("--semi-space-growth-factor=1");
   setFlagsFromString("--heap-growing-percent=30");
 }

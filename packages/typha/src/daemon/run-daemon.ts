@@ -19,7 +19,7 @@ import { createTypha, type Typha } from "../create-typha.ts";
 export function runTypha(env: NodeJS.ProcessEnv, configFile: string = DEFAULT_CONFIG_FILE): Promise<number> {
   // Until Typha starts, the settings are reread every second anyway.
   process.on("SIGHUP", () => {});
-  tuneForStartup();
+  tuneForStartup("heavy");
   const readSettings = () => loadTyphaConfig(readLocalSources(env, configFile));
 
   function reloadOnSignal(typha: Typha, { loaded, logger }: Daemon<TyphaConfig>): void {
