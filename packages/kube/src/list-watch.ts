@@ -68,8 +68,10 @@ interface WatchOptions {
 const MAX_EVENT_BYTES = 32 * 1024 * 1024;
 /** Maximum size of a list response with several objects. */
 const MAX_PAGE_BYTES = 8 * 1024 * 1024;
-/** The size that a request aims for. The rest is room for objects that are larger than those before them. */
-const TARGET_RESPONSE_BYTES = 5 * 1024 * 1024;
+/** The same for pods in protobuf, which are decoded a page at a time, whereas JSON is parsed at once. */
+const MAX_PROTOBUF_PAGE_BYTES = 20 * 1024 * 1024;
+/** The share of the maximum that a request aims for. The rest is room for objects that are larger than those before them. */
+const TARGET_SHARE = 5 / 8;
 /** The number of objects in the first request, when their size is unknown. */
 const FIRST_LIMIT = 500;
 /** The number of objects that a caller gets between two turns of the event loop. */
@@ -140,7 +142,8 @@ async function fetchList(
 ): Promise<ListResponse> {
   const request = collectionRequest("List", collection, { limit: String(limit), continue: token || undefined });
   try {
-    const maxBytes = limit === 1 ? undefined : MAX_PAGE_BYTES;
+    const pageBytes = usesProtobuf(collection) ? MAX_PROTOBUF_PAGE_BYTES : MAX_PAGE_BYTES;
+    const maxBytes = limit === 1 ? undefined : pageBytes;
     const response = await transport.fetchBounded({ ...request, signal, skipRateLimit: token !== "" }, maxBytes);
     const { bytes, codec, value } = response;
     const { metadata, items } = fieldsOf(value);
@@ -152,7 +155,7 @@ async function fetchList(
       token: textOf(metadata["continue"]),
       revision: textOf(metadata["resourceVersion"]),
       // Growing gradually keeps a run of large objects from making every other response too large.
-      nextLimit: Math.ceil(limit * Math.min(2, TARGET_RESPONSE_BYTES / bytes)),
+      nextLimit: Math.ceil(limit * Math.min(2, (TARGET_SHARE * pageBytes) / bytes)),
     };
   } catch (error) {
     if (!hasCode(error, "KUBE_RESPONSE_TOO_LARGE") || limit === 1) throw error;
@@ -192,9 +195,13 @@ export async function openWatch(
   return readEvents(request.op, body, codec);
 }
 
+function usesProtobuf({ apiVersion, plural, allowPartial }: Collection): boolean {
+  return allowPartial === true && apiVersion === "v1" && plural === "pods";
+}
+
 function collectionRequest(verb: string, collection: Collection, query: KubeRequest["query"]): KubeRequest {
-  const { apiVersion, plural, name, labelSelector, allowPartial, isMetadataOnly } = collection;
-  const useProtobuf = allowPartial === true && apiVersion === "v1" && plural === "pods";
+  const { name, labelSelector, isMetadataOnly } = collection;
+  const useProtobuf = usesProtobuf(collection);
   const metadata = `application/json;as=PartialObjectMetadata${verb === "List" ? "List" : ""};g=meta.k8s.io;v=v1`;
   const preferred = useProtobuf ? PROTOBUF_MEDIA_TYPE : metadata;
   return {
