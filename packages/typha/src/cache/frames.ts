@@ -1,4 +1,4 @@
-import { frameMessage, type KV, ProtoError, type ServerMessage } from "@bulrush/proto";
+import { frameMessage, type KV, lifetimeOf, ProtoError, type ServerMessage } from "@bulrush/proto";
 import type { Entry } from "./trie.ts";
 
 /** Encodes a message into a buffer that the caller owns. Throws a ProtoError if clients could not decode it. */
@@ -17,7 +17,8 @@ export function encodeSharedFrame(message: ServerMessage, isBulk: boolean = mess
 
 /** Returns an entry as the full stream has it. */
 export function withLifetime(entry: Entry): KV {
-  return entry.hidden === undefined ? entry : { ...entry, lifetime: entry.hidden };
+  const lifetime = entry.source && lifetimeOf(entry.source);
+  return lifetime === undefined ? entry : { ...entry, lifetime };
 }
 
 /** Encodes KVs as snapshot messages. */

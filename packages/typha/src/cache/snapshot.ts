@@ -45,12 +45,13 @@ export class Snapshot {
     for (const update of updates) {
       const { path, value, revision } = update;
       const position = locate(root, path);
-      const hidden = keepsLifetimes ? lifetimeOf(update) : undefined;
+      const lifetime = keepsLifetimes ? lifetimeOf(update) : undefined;
+      const previous = position.entry?.source;
       const isSameValue = sameValue(position.entry?.value, value);
-      if (isSameValue && (value === undefined || sameValue(position.entry?.hidden, hidden))) continue;
+      if (isSameValue && (value === undefined || sameValue(previous && lifetimeOf(previous), lifetime))) continue;
       const updateType = value === undefined ? "deleted" : position.entry === undefined ? "new" : "updated";
       const bytes = OBJECT_BYTES + heapBytes(path) + heapBytes(revision) + heapBytes(value);
-      const delta: Entry = { path, value, revision, updateType, bytes, hidden, isSameValue };
+      const delta: Entry = { path, value, revision, updateType, bytes, source: lifetime && update, isSameValue };
       const entry = value === undefined ? undefined : delta;
       root = replace(position, entry);
       unsharedBytes += replacedBytes(position, entry) + (entry === undefined ? bytes : 0);

@@ -5,14 +5,18 @@
  * A subtree is unchanged as long as it is the same object, which lets the encoder cache frames per node. A B-tree or a
  * library's persistent map would need a second index for that.
  */
-import type { KV, Lifetime } from "@bulrush/proto";
+import type { Update } from "@bulrush/model";
+import type { KV } from "@bulrush/proto";
 
 export interface Entry extends KV {
   /** Estimated heap size of this KV. */
   readonly bytes: number;
-  /** The KV's `lifetime`. It has another name here, so that a scoped stream can encode an entry as it is. */
-  readonly hidden?: Lifetime | undefined;
-  /** True if the update that wrote this entry changed only `hidden`. */
+  /**
+   * The update that has the KV's `lifetime`, if there is one. Address ownership keeps the same object, so this costs no
+   * copy. An entry has no `lifetime` itself, so that a scoped stream can encode it as it is.
+   */
+  readonly source?: Update | undefined;
+  /** True if the update that wrote this entry changed only the lifetime. */
   readonly isSameValue?: boolean;
 }
 
