@@ -136,11 +136,13 @@ export class AddressLog {
       Math.max(known ?? -1, holders?.[bucket] === listed.digests[bucket] ? listed.revision : -1);
     const oldest = minOf(listed.digests.map((_, bucket) => afterIn(bucket)));
     const changes: AddressChange[] = [];
-    for (const [net, { revision, release }] of oldest < 0 ? [] : this.#log) {
-      const after = revision > oldest ? afterIn(bucketOf(net)) : oldest;
+    // Every reconnect visits the whole log, and `forEach` allocates nothing per entry.
+    this.#log.forEach(({ revision, release }, net) => {
+      if (oldest < 0 || revision <= oldest) return;
+      const after = afterIn(bucketOf(net));
       if (revision > after)
         changes.push(this.#changeOf(net, release && release.revision > after ? release.node : undefined));
-    }
+    });
     return oldest < this.#forgotten ? [...changes, { address: ANY_ADDRESS, isOwned: true }] : changes;
   }
 

@@ -2,7 +2,17 @@ import { compareStrings, must } from "@bulrush/base";
 import { formatKey, uidHash } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 
-const PROFILE_PREFIX = formatKey({ type: "Resource", kind: "Profile", namespace: "", name: "" });
+/**
+ * The classes of keys that have their own buckets, in the order of sending, with the relative size of those buckets. A key
+ * is in the first class that matches. Small buckets compress less well, and large ones cost more to encode again.
+ */
+const CLASSES = [
+  // These come first, because a peer without its inherited labels could match a negated selector.
+  { prefix: formatKey({ type: "Resource", kind: "Profile", namespace: "", name: "" }), scale: 4 },
+  // A group changes with each of its pods.
+  { prefix: formatKey({ type: "PeerGroup", name: "" }), scale: 0.4 },
+  { prefix: "", scale: 4 },
+] as const;
 
 interface Bucket {
   readonly paths: Set<string>;
@@ -18,24 +28,22 @@ interface Bucket {
 export class Buckets {
   /** The number of keys that the buckets were sized for. */
   readonly capacity: number;
-  /** Profiles have buckets of their own, because a peer without its inherited labels could match a negated selector. */
-  readonly #profiles: Bucket[];
-  readonly #others: Bucket[];
+  /** The buckets of each of `CLASSES`. */
+  readonly #buckets: readonly (readonly Bucket[])[];
 
-  /** @param bucketSize The maximum mean number of keys in a bucket at first. */
+  /** @param bucketSize The maximum mean number of keys in a bucket at first, before it is scaled for a class. */
   constructor(paths: readonly string[], bucketSize: number) {
-    const create = (keys: number): Bucket[] =>
-      Array.from({ length: Math.ceil(keys / bucketSize) || 1 }, () => ({ paths: new Set(), kvs: undefined }));
-    const profiles = paths.filter(isProfile).length;
     this.capacity = Math.max(bucketSize, paths.length);
-    this.#profiles = create(profiles);
-    this.#others = create(paths.length - profiles);
+    this.#buckets = CLASSES.map(({ scale }, index) => {
+      const length = Math.ceil(paths.filter((path) => classOf(path) === index).length / (scale * bucketSize)) || 1;
+      return Array.from({ length }, () => ({ paths: new Set<string>(), kvs: undefined }));
+    });
     for (const path of paths) this.invalidate(path).add(path);
   }
 
   /** Drops the cached list of a key's bucket. Returns the bucket's paths, for the caller to add or delete the key. */
   invalidate(path: string): Set<string> {
-    const buckets = isProfile(path) ? this.#profiles : this.#others;
+    const buckets = must(this.#buckets[classOf(path)], "a class");
     const bucket = must(buckets[buckets.length === 1 ? 0 : uidHash(path) % buckets.length], "a bucket");
     bucket.kvs = undefined;
     return bucket.paths;
@@ -43,12 +51,17 @@ export class Buckets {
 
   /** Returns the KVs of each bucket, profiles first. A bucket that has not been invalidated gives the same array. */
   lists(kvAt: (path: string) => KV | undefined): (readonly KV[])[] {
-    return [...this.#profiles, ...this.#others].map(
-      (bucket) => (bucket.kvs ??= [...bucket.paths].sort(compareStrings).flatMap((path) => kvAt(path) ?? [])),
-    );
+    return this.#buckets.flat().map((bucket) => (bucket.kvs ??= listOf(bucket.paths, kvAt)));
   }
 }
 
-function isProfile(path: string): boolean {
-  return path.startsWith(PROFILE_PREFIX);
+/** Returns the existing KVs of some keys, in the order of sending. */
+export function listOf(paths: Iterable<string>, kvAt: (path: string) => KV | undefined): readonly KV[] {
+  const sorted = [...paths].map((path) => ({ path, rank: classOf(path) }));
+  sorted.sort((a, b) => a.rank - b.rank || compareStrings(a.path, b.path));
+  return sorted.map(({ path }) => kvAt(path)).filter((kv) => kv !== undefined);
+}
+
+function classOf(path: string): number {
+  return CLASSES.findIndex(({ prefix }) => path.startsWith(prefix));
 }

@@ -1,10 +1,10 @@
-import { addCount, getOrInsert, must } from "@bulrush/base";
+import { addCount, addMember, getOrInsert, must } from "@bulrush/base";
 import { formatKey } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
-import { Buckets } from "./buckets.ts";
+import { Buckets, listOf } from "./buckets.ts";
 
-/** The mean number of keys in a bucket. Smaller buckets compress less well, and larger ones cost more to encode again. */
+/** The number of keys from which the sizes of buckets, and of small and large topics, are derived. */
 const BUCKET_SIZE = 80;
 /** Time for which a subscriber keeps a large topic that it no longer needs, in case the next pod needs it again. */
 const RETENTION_MS = 300_000;
@@ -42,7 +42,7 @@ export class Topic {
   readonly children: Map<Topic, number> = new Map();
   readonly subscribers: Map<Subscriber, number> = new Map();
   parents = 0;
-  /** Has the keys of `paths`. Created when the topic is first sent. */
+  /** Has the keys of `paths`. Created when the topic is first sent, unless it is small. */
   buckets: Buckets | undefined;
   onClose: (() => void) | undefined;
 
@@ -58,8 +58,8 @@ export class Topic {
  * Each change reaches a subscriber in three steps: what the new state depends on, the changed key, and the deletion of
  * what only the old state depended on. Only the middle step affects the subscriber's calculation graph.
  *
- * A long list of KVs goes to all its subscribers as it is, although some may already have a part of it. Repeating a
- * current value has no effect, and is cheaper than comparing and encoding the list for each subscriber.
+ * A long list of KVs, or one for many subscribers, goes to all of them as it is, although some may have a part of it.
+ * Repeating a current value has no effect, and is cheaper than comparing and encoding the list for each subscriber.
  *
  * Invariant: between changes, a subscriber has the current KV of exactly the paths of the topics that list it.
  */
@@ -151,8 +151,12 @@ export class Topics {
     if (this.#run === undefined) return;
     const { topic, isJoining, kvs } = this.#run;
     this.#run = undefined;
-    if (!isJoining && kvs.length > this.#smallSize) this.#sendDeletions(topic, kvs);
-    else for (const subscriber of topic.subscribers.keys()) this.#send(subscriber, topic, kvs);
+    if (!isJoining) return this.#sendDeletions(topic, kvs);
+    // Comparing would give each of many subscribers a different change to encode.
+    const isRepeated = kvs.length <= this.#smallSize && topic.subscribers.size > this.#smallSize;
+    for (const subscriber of topic.subscribers.keys())
+      if (isRepeated) for (const kv of kvs) subscriber(kv);
+      else this.#send(subscriber, topic, kvs);
   }
 
   /** Runs the removals that `include`, `exclude` and `unlink` have deferred. `change` ends with it. */
@@ -260,13 +264,18 @@ export class Topics {
 
   /** A subscriber keeps the keys that it has through another topic. Those that keep the same keys share a list. */
   #sendDeletions(topic: Topic, kvs: readonly KV[]): void {
-    const elsewhere = kvs.filter(({ path }) => this.#byPath.has(path));
+    const keptBy = new Map<Subscriber, Set<number>>();
+    for (const [i, { path }] of kvs.entries())
+      forEachIn(this.#byPath.get(path), (other) => {
+        if (other === topic) return;
+        for (const subscriber of commonSubscribers(topic, other)) addMember(keptBy, subscriber, i);
+      });
     const lists = new Map<string, readonly KV[]>();
     for (const subscriber of topic.subscribers.keys()) {
-      const kept = new Set(elsewhere.filter(({ path }) => this.#has(subscriber, path, topic)));
-      if (kept.size === kvs.length) continue;
-      const id = [...kept].map(({ path }) => path).join("\n");
-      subscriber(getOrInsert(lists, id, () => kvs.filter((kv) => !kept.has(kv))));
+      const kept = keptBy.get(subscriber);
+      const list = kept ? getOrInsert(lists, [...kept].join(), () => kvs.filter((_, i) => !kept.has(i))) : kvs;
+      if (list.length > this.#smallSize) subscriber(list);
+      else for (const kv of list) subscriber(kv);
     }
   }
 
@@ -309,12 +318,12 @@ export class Topics {
 
   #listsOf(topic: Topic): (readonly KV[])[] {
     const { buckets, paths } = topic;
+    const kvAt = (path: string): KV | undefined => this.#sendable(path);
+    // Most topics are small and have one subscriber, so their buckets would only use memory.
+    if (paths.size <= this.#smallSize) return [listOf(paths.keys(), kvAt)];
     const fits = buckets !== undefined && paths.size <= 2 * buckets.capacity;
     topic.buckets = fits ? buckets : new Buckets([...paths.keys()], this.#bucketSize);
-    const lists = topic.buckets.lists((path) => this.#sendable(path));
-    // Most topics are small and have one subscriber, so their buckets would only use memory.
-    if (paths.size <= this.#smallSize) topic.buckets = undefined;
-    return lists;
+    return topic.buckets.lists(kvAt);
   }
 
   #subscribe(subscriber: Subscriber, topic: Topic): void {
@@ -364,6 +373,12 @@ export class Topics {
     topic.children.clear();
     topic.onClose?.();
   }
+}
+
+/** Takes time in proportion to the smaller topic's subscribers. */
+function commonSubscribers(a: Topic, b: Topic): Subscriber[] {
+  if (a.subscribers.size > b.subscribers.size) return commonSubscribers(b, a);
+  return [...a.subscribers.keys()].filter((subscriber) => b.subscribers.has(subscriber));
 }
 
 function deletion(path: string, revision: string): KV {
