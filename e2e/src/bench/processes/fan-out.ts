@@ -1,6 +1,7 @@
 /** The load that the `processes` and `scale` benchmarks put on one Typha: many clients, and pod churn. */
+import { setPriority } from "node:os";
 import { join } from "node:path";
-import { seededRandom } from "@bulrush/base";
+import { must, seededRandom } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { clientTlsParameters } from "../../harness/tls.ts";
@@ -46,6 +47,11 @@ export class LightClients {
     const node = [process.execPath, "--conditions=bulrush-source", join(import.meta.dirname, "clients.ts")];
     const options = { ipc: true, stderr: "inherit", reject: false } as const;
     this.#child = execa(options)`chrt ${isBackground ? "--idle" : "--other"} 0 ${node} ${JSON.stringify(plan)}`;
+  }
+
+  /** Sets the nice value of the clients' main thread. */
+  setPriority(nice: number): void {
+    setPriority(must(this.#child.pid, "the clients' process"), nice);
   }
 
   /** Runs a command, whether or not the clients get in sync. Throws if a client has missed a change. */

@@ -200,9 +200,9 @@ export class Stack {
     return Number(new RegExp(String.raw`${field}:\s*(\d+)`).exec(status)?.[1]) * 1024;
   }
 
-  /** Lets a process's main thread yield to the other processes when the cores are busy. */
-  lowerPriority(role: Role): void {
-    setPriority(this.#pid(role), 10);
+  /** Sets the nice value of a process's main thread, which decides its share when the cores are busy. */
+  setPriority(role: Role, nice: number): void {
+    setPriority(this.#pid(role), nice);
   }
 
   /** Sends a signal to all processes. */

@@ -162,6 +162,11 @@ export async function* storm(testbed: Testbed): AsyncIterable<Result> {
   await testbed.write(widePods(nodes.filter((node) => node % 5 === 1)));
   await costOf(testbed, () => testbed.waitForApiServer());
   await using clients = new LightClients(testbed, stack, nodes, false);
+  // In a cluster, neither would share its cores with the API server, whose garbage collection takes both for many seconds.
+  using priorities = new DisposableStack();
+  priorities.defer(() => stack.setPriority("typha", 0));
+  stack.setPriority("typha", -10);
+  clients.setPriority(-10);
   await using _ = startChurn(testbed);
   for (const command of ["connect", "reconnect"] as const) {
     await sleep(2000);

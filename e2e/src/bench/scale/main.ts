@@ -2,6 +2,7 @@
  * Measures one cluster: `main.ts SIZE BUNDLE MIX [--quick]`. Must run as root in new network, mount and PID
  * namespaces. Prints benchmark rows as JSON lines.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
@@ -124,6 +125,17 @@ async function measureChurn(node: NodeKind): Promise<void> {
   report(node, "events in scope", "%", percentInScope);
 }
 
+/** After it is ready, the manager still writes every pod to its database, which would take a core from the churn. */
+async function waitUntilSettled(): Promise<void> {
+  testbed.progress("waiting for the manager to settle");
+  const isIdle = async (): Promise<boolean> => {
+    const beforeMs = stack.cpuMs("manager");
+    await sleep(2000);
+    return stack.cpuMs("manager") - beforeMs < 200;
+  };
+  await waitFor("the manager is idle", isIdle, { timeoutMs: 300_000 });
+}
+
 /** Measures the running agent while a rule with a domain name selects one of its pods. */
 async function measureDomainNames(): Promise<void> {
   const { namespace, app } = must(
@@ -165,7 +177,8 @@ await useChartSettings(testbed);
 stack.configure("manager", { MANAGER_POLICYSTATUS: "off" });
 
 for (const role of stack.roles) await measureStart("typical", role);
-stack.lowerPriority("manager");
+await waitUntilSettled();
+stack.setPriority("manager", 10);
 {
   await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), true);
   await phase("typical", async () => {
@@ -192,6 +205,7 @@ await stack.stop(["agent"]);
 if (size !== "full" && mix === "uniform") {
   // A new Typha has nothing cached for wide nodes.
   for (const role of ["typha", "manager"] as const) await stack.start(role);
+  await waitUntilSettled();
   await measureEvent("short-lived pods", shortLivedPods);
   await measureEvent("namespace labels", namespaceLabels);
   await measureEvent("wide reconnects", wideReconnects);
