@@ -25,6 +25,7 @@ import { NodeCounter } from "./rebalance/node-counter.ts";
 import { balancerSettings, createTyphaBalancer } from "./rebalance/typha-balancer.ts";
 import { SyncListener } from "./server/listener.ts";
 import { createServerMetrics } from "./server/server-metrics.ts";
+import { DEFAULT_SERVER_SETTINGS } from "./server/settings.ts";
 import { SyncServer } from "./server/sync-server.ts";
 import type { TlsMaterial } from "./server/tls-material.ts";
 
@@ -168,6 +169,11 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     balancer?.configure(balancerSettings(config, changed));
   });
   const settings = { ...syncServerSettings(config, deps.serverName), maxConnections: limits.settings.upper };
+  // Agents hold a new pod's packets long enough for the default.
+  if (settings.churnIntervalMs > DEFAULT_SERVER_SETTINGS.churnIntervalMs)
+    logger.warn(
+      "ServerMinBatchingAgeThresholdSecs is above its default, so busy nodes may deny a new pod's first packet",
+    );
   const cacheMetrics = createPipelineMetrics(metrics, () => pipelines.map(({ cache }) => cache));
   const serverMetrics = createServerMetrics(metrics);
   const instance = newEpoch();

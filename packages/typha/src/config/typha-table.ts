@@ -51,7 +51,7 @@ export const TYPHA_TABLE = {
   ServerMaxMessageSize: {
     type: int({ min: 1 }),
     default: 100,
-    doc: "Maximum number of KVs per delta message. Snapshot messages are limited by size instead.",
+    doc: "Maximum number of KVs per delta message. Snapshots, and the shared lists of peers in a large change, are limited by size instead.",
   },
   ServerMaxFallBehindSecs: {
     type: seconds(),
