@@ -55,9 +55,10 @@ export function frameMessage(message: ServerMessage, options: EncodeOptions = {}
 
 function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: boolean): Buffer {
   const { id, names, schema } = must(LAYOUTS_BY_TYPE.get(message.type), "the layout of a message");
-  // Frames of KVs alone are the hot path, and have nothing to truncate.
-  const hasOnlyKVs = "kvs" in message && !("addresses" in message);
-  const fields = (hasOnlyKVs ? message : v.safeParse(schema, message).output) as Record<string, unknown>;
+  // Snapshots and deltas are the hot path. All that they could need truncated is a node name that Kubernetes would refuse.
+  const addresses = (message.type === "delta" && message.addresses) || [];
+  const fits = "kvs" in message && addresses.every(({ releasedBy = "" }) => releasedBy.length <= 253);
+  const fields = (fits ? message : v.safeParse(schema, message).output) as Record<string, unknown>;
   const kvs = "kvs" in message && encodeKVs(message.kvs, `${message.type}.kvs`);
   const packed = packBody([id, ...names.map((name) => (name === "kvs" ? kvs : (fields[name] ?? null)))]);
   if (1 + packed.length > SERVER_MESSAGE_LIMITS.maxFrameBytes)

@@ -9,6 +9,7 @@ import type { Opening } from "../server/opening.ts";
 import { churnedNodes } from "../server/pod-churn.ts";
 import { type Batch, estimateFrameBytes, toBatches } from "./batches.ts";
 import { type LazyFrames, ScopedCursor, type Span } from "./scoped-cursor.ts";
+import { WorkQueue } from "./work-queue.ts";
 
 /** Address changes and cluster counts wake every node, so after a burst they are sent once per interval. */
 const BROADCAST_BURST = 10;
@@ -23,8 +24,6 @@ const REQUEST_INTERVAL_MS = 2000;
 const MAX_EAGER_KVS = 256;
 /** Pod churn changes at most this many of a node's KVs at a time. A larger delta is worth compressing. */
 const MAX_CHURN_KVS = 4;
-/** Number of KVs that a snapshot encodes between pauses. */
-const KVS_PER_PAUSE = 512;
 const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
 
 interface Client {
@@ -48,7 +47,8 @@ export class ScopedStreams {
   onQueued: () => void = () => {};
   readonly #cache: SnapshotCache;
   readonly #clock: Clock;
-  readonly #pause: () => Promise<void>;
+  /** Opens and closes the streams, so that a burst of connections does not delay the updates of connected nodes. */
+  readonly #work: WorkQueue;
   readonly #maxMessageKVs: number;
   readonly #addresses = new AddressLog();
   readonly #index = new ScopeIndex({
@@ -66,8 +66,6 @@ export class ScopedStreams {
   #releasedAfter = 0;
   /** The cluster counts as last broadcast. */
   #counts: KV | undefined;
-  /** Settles when the last requested snapshot has been encoded. */
-  #encoding: Promise<unknown> = Promise.resolve();
   /** The next tick. After `stop`, its time is -Infinity, so that no other is scheduled. */
   #tick: { readonly atMs: number; readonly cancel?: CancelTimer } = { atMs: Infinity };
 
@@ -78,7 +76,7 @@ export class ScopedStreams {
   constructor(cache: SnapshotCache, clock: Clock, pause: () => Promise<void>, maxMessageKVs: number) {
     this.#cache = cache;
     this.#clock = clock;
-    this.#pause = pause;
+    this.#work = new WorkQueue(clock, pause);
     this.#maxMessageKVs = maxMessageKVs;
     this.#crumb = cache.head;
     this.#broadcasts = new Throttle(clock.monotonicMs(), BROADCAST_BURST, BROADCAST_INTERVAL_MS, BROADCAST_BURST);
@@ -103,13 +101,7 @@ export class ScopedStreams {
     isAbandoned: () => boolean,
     addressesAfter?: KindPosition,
   ): Promise<Opening | undefined> {
-    // One at a time, so that a burst of connections does not delay the updates of connected nodes.
-    const opening = this.#encoding.then(() => (isAbandoned() ? undefined : this.#open(node, request, addressesAfter)));
-    this.#encoding = opening.then(
-      () => this.#pause(),
-      () => {},
-    );
-    return opening;
+    return this.#work.run(() => (isAbandoned() ? undefined : this.#open(node, request, addressesAfter)));
   }
 
   stop(): void {
@@ -132,7 +124,7 @@ export class ScopedStreams {
         const newKVs = snapshotFrames.has(batch) ? 0 : batch.length;
         pushAll(frames, snapshotFramesOf(batch));
         encodedKVs += newKVs;
-        if (encodedKVs % KVS_PER_PAUSE < newKVs) await this.#pause();
+        if (newKVs > 0) await this.#work.pauseIfDue();
       }
     } catch (error) {
       cursor.close();
@@ -157,8 +149,11 @@ export class ScopedStreams {
     };
     const close = (): void => {
       this.#requests.delete(client);
-      if (this.#clients.delete(client)) client.subscription.close();
-      this.#scheduleTick();
+      if (!this.#clients.delete(client)) return;
+      void this.#work.run(() => {
+        client.subscription.close();
+        this.#scheduleTick();
+      });
     };
     const client: Client = {
       node,
@@ -167,10 +162,9 @@ export class ScopedStreams {
         addressPosition: () => this.#addresses.position,
         close,
       }),
-      subscription: this.#index.subscribe(
-        node,
-        (part) => void (this.#parts.get(client)?.push(part) ?? this.#parts.set(client, [part])),
-      ),
+      subscription: this.#index.subscribe(node, (part) => {
+        if (this.#clients.has(client)) getOrInsert(this.#parts, client, () => []).push(part);
+      }),
       requests: new Throttle(this.#clock.monotonicMs(), REQUEST_BURST, REQUEST_INTERVAL_MS, REQUEST_BURST),
     };
     this.#clients.add(client);

@@ -1,4 +1,4 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, getOrInsert } from "@bulrush/base";
 import type { SyncedKind } from "@bulrush/datastore";
 import { ADDRESS_CHANGES, frameMessage, type Hello, type KindPosition, newest, type Revision } from "@bulrush/proto";
 
@@ -43,7 +43,9 @@ export class ClientPosition {
   /** The client's revisions that this replica had not reached when it admitted the client. */
   readonly #floors = new Map<string, Revision>();
   readonly #cancelGuards: (() => void)[] = [];
-  readonly #sent = new Map<string, KindPosition>();
+  /** The last position that was sent for each of the source's kinds, in their order. */
+  readonly #sentKinds: KindPosition[] = [];
+  #sentAddresses: KindPosition | undefined;
   #isRestored = false;
 
   constructor(options: ClientPositionOptions) {
@@ -89,23 +91,34 @@ export class ClientPosition {
 
   /** Returns the frames of the kinds whose position has changed. Send them before any KV that is in the cache now. */
   kindFrames(): Buffer[] {
-    return this.#options.source.kinds().flatMap(({ progress }) => this.framesOf(progress.position));
+    const kinds = this.#options.source.kinds();
+    const changed: Buffer[] = [];
+    // This runs for every write, and nearly every kind is unchanged.
+    for (let i = 0; i < kinds.length; i++) {
+      const { position } = (kinds[i] as SyncedKind).progress;
+      if (position !== this.#sentKinds[i]) changed.push(this.#frameOf(position));
+      this.#sentKinds[i] = position;
+    }
+    return changed;
   }
 
-  /** Returns the frame of a position, unless it was returned before. */
-  framesOf(position: KindPosition | undefined): Buffer[] {
-    if (position === undefined || this.#sent.get(position.kind) === position) return [];
-    this.#sent.set(position.kind, position);
-    const floor = this.#floors.get(position.kind) ?? [];
+  /** Returns the frame of the position of address changes, unless it was returned before. */
+  addressFrames(position: KindPosition | undefined): Buffer[] {
+    if (position === undefined || position === this.#sentAddresses) return [];
+    this.#sentAddresses = position;
+    return [this.#frameOf(position)];
+  }
+
+  #frameOf(position: KindPosition): Buffer {
+    const floor = this.#floors.get(position.kind);
     // The client keeps the higher revision, so that a third replica cannot take it back to one in between.
-    const revision = newest(position.revision, floor);
-    if (revision.some((number, i) => number !== position.revision[i]))
-      return [frameMessage({ type: "position", position: { ...position, revision } })];
+    const revision = floor && newest(position.revision, floor);
+    if (revision?.some((number, i) => number !== position.revision[i]))
+      return frameMessage({ type: "position", position: { ...position, revision } });
     this.#floors.delete(position.kind);
     const { epoch } = this.#options;
-    const byEpoch = frames.get(position) ?? {};
-    frames.set(position, byEpoch);
-    return [(byEpoch[epoch] ??= frameMessage({ type: "position", position: { ...position, epoch } }))];
+    const byEpoch = getOrInsert(frames, position, (): Record<string, Buffer> => ({}));
+    return (byEpoch[epoch] ??= frameMessage({ type: "position", position: { ...position, epoch } }));
   }
 
   close(): void {

@@ -179,7 +179,7 @@ export class ClientStream {
 
   /** Returns the frame that states up to which pod revision the client has been sent address changes, if that is new. */
   addressFrames(): Buffer[] {
-    return this.#cursor?.atHead ? this.#position.framesOf(this.#cursor.addressPosition?.()) : [];
+    return this.#cursor?.atHead ? this.#position.addressFrames(this.#cursor.addressPosition?.()) : [];
   }
 
   onPong(): void {

@@ -399,7 +399,7 @@ test("SyncListener accepts the queued connections while its caller yields, but n
     return onAccepted.mock.callCount();
   };
   assert.equal(await acceptedDuringYield(20), 20);
-  assert.equal(await acceptedDuringYield(100), 32);
+  assert.equal(await acceptedDuringYield(150), 128);
 });
 
 test("SyncListener lets only the manager reuse a connection, for one request at a time", async () => {

@@ -36,7 +36,7 @@ interface Handshake {
 /** Holds a reconnect storm. With the default of 511, the other nodes would wait for their SYN retransmissions. */
 const LISTEN_BACKLOG = 4096;
 /** Bounds `yieldToNewConnections`, so that a flood of connections cannot hold up its caller. */
-const MAX_ACCEPTS_PER_YIELD = 32;
+const MAX_ACCEPTS_PER_YIELD = 128;
 /** Connections start paused, so that data stays in the kernel while the handshake is queued. */
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000, pauseOnConnect: true };
 

@@ -1,4 +1,4 @@
-import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer, type RequestListener, type Server, type ServerResponse } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -56,6 +56,8 @@ interface Peer {
    * without TLS.
    */
   readonly isReplica: boolean;
+  /** The response to the peer's last request. */
+  response?: ServerResponse;
   /** Why the peer's HTTP request was refused. */
   requestProblem?: string;
   /** True if the peer sent Calico's sync protocol instead of HTTP. */
@@ -94,9 +96,11 @@ export class SyncEndpoint {
     // An idle connection then closes before its deadline, which would be logged.
     this.#server.keepAliveTimeout = options.handshakeTimeoutMs / 2;
     this.#server.on("request", (request, response) => {
-      // A pipelined request has no socket for its response yet. Serving it would let one connection queue any amount of work.
-      if (response.socket === null) request.socket.destroy();
-      else route(request, response);
+      const peer = this.#peers.get(request.socket);
+      // Pipelined requests would let one connection queue any amount of work.
+      if (peer === undefined || peer.response?.writableEnded === false) return void request.socket.destroy();
+      peer.response = response;
+      route(request, response);
     });
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
