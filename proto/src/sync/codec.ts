@@ -4,7 +4,14 @@ import { badField, ProtoError, tooManyItems } from "./errors.ts";
 import { readFrameBody, CODEC_PLAIN, CODEC_ZSTD, compressBody } from "./frame.ts";
 import { decodeKVs, encodeKVs } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
-import { type ClientMessage, MESSAGES, PROTOCOL_VERSION, type ServerMessage, type SyncMessage } from "./message.ts";
+import {
+  type ClientMessage,
+  MAX_NODE_NAME,
+  MESSAGES,
+  PROTOCOL_VERSION,
+  type ServerMessage,
+  type SyncMessage,
+} from "./message.ts";
 import { packBody, unpackBody } from "./msgpack.ts";
 import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
 
@@ -55,9 +62,9 @@ export function frameMessage(message: ServerMessage, options: EncodeOptions = {}
 
 function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: boolean): Buffer {
   const { id, names, schema } = must(LAYOUTS_BY_TYPE.get(message.type), "the layout of a message");
-  // Snapshots and deltas are the hot path. All that they could need truncated is a node name that Kubernetes would refuse.
+  // Snapshots and deltas are the hot path, so they skip the schema unless a `releasedBy` needs truncation.
   const addresses = (message.type === "delta" && message.addresses) || [];
-  const fits = "kvs" in message && addresses.every(({ releasedBy = "" }) => releasedBy.length <= 253);
+  const fits = "kvs" in message && addresses.every(({ releasedBy = "" }) => releasedBy.length <= MAX_NODE_NAME);
   const fields = (fits ? message : v.safeParse(schema, message).output) as Record<string, unknown>;
   const kvs = "kvs" in message && encodeKVs(message.kvs, `${message.type}.kvs`);
   const packed = packBody([id, ...names.map((name) => (name === "kvs" ? kvs : (fields[name] ?? null)))]);

@@ -33,6 +33,8 @@ export const PROTOCOL_VERSION = 6;
 export const MIN_PROTOCOL_VERSION = 6;
 /** The maximum length of `ScopeRequest.namespaces`. */
 export const MAX_SCOPE_NAMESPACES = 32;
+/** The maximum length of a Node's name, which is a DNS subdomain. */
+export const MAX_NODE_NAME = 253;
 /** The maximum length of `Delta.addresses`. */
 export const MAX_ADDRESS_CHANGES = 10_000;
 
@@ -99,7 +101,7 @@ const hello = v.object({
   /** The highest protocol version that the client supports. It is the first field in every version. */
   version: uint(65_535),
   /** The name of the client's Node. */
-  hostname: text(1, 253),
+  hostname: text(1, MAX_NODE_NAME),
   syncer,
   /** The client's program name and mode. */
   info: text(0, 512),
@@ -127,7 +129,7 @@ const addressChange = v.object({
   /** Whether a workload has the address now. */
   isOwned: v.boolean(),
   /** The node of the workload that lost the address; "" if unknown or several. Absent if it was only assigned. */
-  releasedBy: v.exactOptional(truncated(text(0, 253), 253)),
+  releasedBy: v.exactOptional(truncated(text(0, MAX_NODE_NAME), MAX_NODE_NAME)),
 });
 /** Reports that a workload anywhere in the cluster gained or lost an IP address. */
 export type AddressChange = Infer<typeof addressChange>;

@@ -20,7 +20,7 @@ export class WorkQueue {
     this.#pause = pause;
   }
 
-  /** Queues a task, and settles as it does. The caller bounds the number of tasks. */
+  /** Queues a task, and settles as it does. */
   run<T>(task: () => T | Promise<T>): Promise<T> {
     const turn = this.#last.then(() => this.pauseIfDue());
     const { promise, resolve } = Promise.withResolvers<void>();

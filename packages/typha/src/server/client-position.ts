@@ -7,7 +7,7 @@ const WATCH_WAIT_MS = 2000;
 
 /** The datastore kinds behind one stream. */
 export interface StreamSource {
-  /** Empty until the syncer has started. */
+  /** Empty until the syncer has started, and then always in the same order. */
   kinds(): readonly SyncedKind[];
   /** Whether other replicas have the same revisions. Those of a directory are local to each replica. */
   hasSharedRevisions(): boolean;

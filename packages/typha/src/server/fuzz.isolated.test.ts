@@ -118,12 +118,9 @@ test("a mutated handshake or stream affects only its own connection and uses bou
   const outcomes = { failed: 0, upgraded: 0 };
   const metrics = { ...createServerMetrics(createMetrics()), rejected: () => outcomes.failed++ };
   const options = { tls: undefined, handshakeTimeoutMs: 1000, clock, logger: silentLogger, log: server.log, metrics };
-  const endpoint = new SyncEndpoint(options, {
-    onUpgraded(transport) {
-      outcomes.upgraded++;
-      server.accept(transport);
-    },
-    onManagerRequest() {},
+  const endpoint = new SyncEndpoint(options, (transport) => {
+    outcomes.upgraded++;
+    server.accept(transport);
   });
   await fc.assert(
     fc.asyncProperty(connection, async ({ frames, headEdits, frameEdits, cuts }) => {

@@ -1,4 +1,4 @@
-import { createServer, type RequestListener, type Server, type ServerResponse } from "node:http";
+import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -39,13 +39,6 @@ export interface SyncEndpointOptions {
   readonly addManagerRoutes?: (app: HttpApp) => void;
 }
 
-interface EndpointEvents {
-  /** Also receives peers with a refused certificate or token, so that the reason can be sent to them. */
-  readonly onUpgraded: (transport: Transport, refusal: string | undefined) => void;
-  /** Called for each authorized request of the manager, whose connection then stays open for the next one. */
-  readonly onManagerRequest: (peer: string) => void;
-}
-
 interface Peer {
   readonly name: string;
   readonly certificate?: CertificateExpiry | undefined;
@@ -56,8 +49,6 @@ interface Peer {
    * without TLS.
    */
   readonly isReplica: boolean;
-  /** The response to the peer's last request. */
-  response?: ServerResponse;
   /** Why the peer's HTTP request was refused. */
   requestProblem?: string;
   /** True if the peer sent Calico's sync protocol instead of HTTP. */
@@ -68,8 +59,7 @@ const MAX_HEAD_BYTES = 8 * 1024;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
- * upgrade, `/v1/load`, or a route for replicas or the manager. Only the manager, which polls, may reuse its connection.
- * `SyncListener` listens and enforces deadlines.
+ * upgrade, `/v1/load`, or a route for replicas or the manager. `SyncListener` listens and enforces deadlines.
  *
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
@@ -80,8 +70,11 @@ export class SyncEndpoint {
   readonly #server: Server;
   readonly #peers = new WeakMap<Socket, Peer>();
 
-  /** @throws TyphaError TYPHA_TLS_FILE if the certificate files cannot be loaded. */
-  constructor(options: SyncEndpointOptions, { onUpgraded, onManagerRequest }: EndpointEvents) {
+  /**
+   * @param onUpgraded Also receives peers with a refused certificate or token, so that the reason can be sent to them.
+   * @throws TyphaError TYPHA_TLS_FILE if the certificate files cannot be loaded.
+   */
+  constructor(options: SyncEndpointOptions, onUpgraded: (transport: Transport, refusal: string | undefined) => void) {
     this.#options = options;
     if (options.tls === undefined) {
       this.#server = createServer({ maxHeaderSize: MAX_HEAD_BYTES });
@@ -92,16 +85,8 @@ export class SyncEndpoint {
     } else [this.#server, this.certificates] = this.#createHttpsServer(options.tls);
 
     const upgrade = createWebsocketUpgrader();
-    const route = this.#createRoutes(onManagerRequest);
-    // An idle connection then closes before its deadline, which would be logged.
-    this.#server.keepAliveTimeout = options.handshakeTimeoutMs / 2;
-    this.#server.on("request", (request, response) => {
-      const peer = this.#peers.get(request.socket);
-      // Pipelined requests would let one connection queue any amount of work.
-      if (peer === undefined || peer.response?.writableEnded === false) return void request.socket.destroy();
-      peer.response = response;
-      route(request, response);
-    });
+    this.#server.maxRequestsPerSocket = 1;
+    this.#server.on("request", this.#createRoutes());
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
       const finish = ({ refusal, ...identity }: NodeIdentity): void => {
@@ -164,7 +149,7 @@ export class SyncEndpoint {
     return [server, certificates];
   }
 
-  #createRoutes(onManagerRequest: EndpointEvents["onManagerRequest"]): RequestListener {
+  #createRoutes(): RequestListener {
     const { load, peerViews, addManagerRoutes, identifyNode, logger } = this.#options;
     const app = createHttpApp(logger);
     takeTurns(app);
@@ -194,14 +179,12 @@ export class SyncEndpoint {
     }
     void app.register(async (routes: HttpApp) => {
       // The callers are those who may read the full stream. The body is read only after this hook has accepted one.
-      routes.addHook("onRequest", async ({ socket, headers }, reply) => {
+      routes.addHook("onRequest", async ({ socket, headers }) => {
         const peer = this.#peers.get(socket);
         if (peer === undefined || peer.refusal !== undefined) throw httpError(403, "A client certificate is required");
         const identity = await identifyNode?.(headers.authorization);
         if (identity !== undefined && identity.isManager !== true)
           throw httpError(403, identity.refusal ?? "A token of ManagerServiceAccount is required");
-        onManagerRequest(peer.name);
-        void reply.removeHeader("connection");
       });
       addManagerRoutes?.(routes);
     });

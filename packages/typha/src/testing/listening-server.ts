@@ -67,7 +67,6 @@ export async function serve(
     logger,
     log: server.log,
     metrics,
-    addManagerRoutes: (app) => void app.get("/manager", () => ({})),
     onAccepted: (transport, deadlineMs) => server.accept(transport, deadlineMs),
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
   });
