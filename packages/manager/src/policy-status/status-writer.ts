@@ -60,7 +60,9 @@ const MAX_CHECKS = 1000;
 const MAX_WRITES = 20;
 const MAX_NAMESPACES = 10_000;
 /** Interval at which Typha is asked for new problems while no policy is due. */
-const IDLE_MS = 2000;
+const IDLE_MS = 1000;
+/** The same while every policy is settled. Each request costs a TLS handshake, which is most of an idle Typha's work. */
+const SETTLED_MS = 5000;
 /** An unsettled policy is checked again after a tenth of the time for which its status has not changed. */
 const MAX_RECHECK_MS = 10_000;
 /** How long a change may roll out before its progress is written. Most changes then need one write. */
@@ -144,7 +146,8 @@ export class StatusWriter {
       .values()
       .filter(({ policy, dueMs }) => dueMs <= startMs && !this.#writing.has(policy.name));
     const checked = fairShare([...due], MAX_CHECKS, this.#servedAtMs);
-    if (checked.length === 0 && Math.abs(startMs - this.#observedAtMs) < IDLE_MS) return;
+    const intervalMs = this.#active.size === 0 ? SETTLED_MS : IDLE_MS;
+    if (checked.length === 0 && Math.abs(startMs - this.#observedAtMs) < intervalMs) return;
     this.#observedAtMs = startMs;
     const replicas = await observe(checked.map(({ policy }) => policy.path));
     const assessment = new RolloutAssessment(replicas);

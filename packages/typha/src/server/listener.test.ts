@@ -401,26 +401,3 @@ test("SyncListener accepts the queued connections while its caller yields, but n
   assert.equal(await acceptedDuringYield(20), 20);
   assert.equal(await acceptedDuringYield(150), 128);
 });
-
-test("SyncListener lets only the manager reuse a connection, for one request at a time", async () => {
-  const clock = new ManualClock(Date.now());
-  const { port, logger } = await serve(CN_RULE, { handshakeTimeoutMs: 100_000 }, clock);
-  const open = (name: string): TLSSocket =>
-    tlsConnect({ port, host: "127.0.0.1", ...clientTls(name) }).on("error", () => {});
-  const request = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: typha\r\n\r\n`;
-  const send = (socket: TLSSocket, text: string): Promise<string> =>
-    new Promise((resolve) => {
-      socket.once("data", (data) => resolve(String(data))).once("close", () => resolve("closed"));
-      socket.write(text);
-    });
-  const manager = open("client-cn");
-  for (let i = 0; i < 3; i++) {
-    assert.match(await send(manager, request("/manager")), /^HTTP.1.1 200/);
-    await clock.advance(60_000);
-  }
-  assert.deepEqual(warnings(logger), []);
-  await Promise.all([once(manager, "close"), clock.advance(40_000)]);
-  assert.match(await send(open("client-bad"), request("/manager")), /^HTTP.1.1 403.*connection: close/is);
-  assert.match(await send(open("client-cn"), request("/v1/load")), /connection: close/i);
-  assert.equal(await send(open("client-cn"), request("/manager").repeat(2)), "closed");
-});

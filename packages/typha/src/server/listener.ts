@@ -27,8 +27,6 @@ type State =
 
 interface Handshake {
   readonly deadlineMs: number;
-  /** Restarts the timeout, so that the manager can send another request. */
-  readonly extend: () => void;
   /** Cancels the handshake timeout and releases the concurrency slot. Idempotent. */
   readonly finish: () => void;
 }
@@ -105,10 +103,7 @@ export class SyncListener {
   /** Starts listening on the sync port. Retries failures until `close` is called. */
   start(): void {
     try {
-      this.#endpoint ??= new SyncEndpoint(this.#options, {
-        onUpgraded: (transport, refusal) => this.#onUpgraded(transport, refusal),
-        onManagerRequest: (peer) => this.#handshakes.get(peer)?.extend(),
-      });
+      this.#endpoint ??= new SyncEndpoint(this.#options, (transport, refusal) => this.#onUpgraded(transport, refusal));
       this.#listen(this.#endpoint);
     } catch (error) {
       this.#retryLater(error);
@@ -194,18 +189,13 @@ export class SyncListener {
       socket.destroy();
     };
     const permit = this.#limiter.enqueue(socket.remoteAddress, () => setImmediate(start), evict);
-    const onTimeout = (): void => {
+    const cancelTimeout = clock.after(timeoutMs, () => {
       metrics.rejected("handshake-timeout");
       log.warn("Handshake timed out", { peer, code: "handshake-timeout", timeoutMs });
       socket.destroy();
-    };
-    let cancelTimeout = clock.after(timeoutMs, onTimeout);
+    });
     const handshake: Handshake = {
       deadlineMs: clock.monotonicMs() + timeoutMs,
-      extend: () => {
-        cancelTimeout();
-        cancelTimeout = clock.after(timeoutMs, onTimeout);
-      },
       finish: () => {
         cancelTimeout();
         permit.done();
