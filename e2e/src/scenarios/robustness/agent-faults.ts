@@ -83,6 +83,8 @@ export const AGENT_FAULTS: readonly Fault[] = [
     const file = (name: string): string => join(run.topology.stateDir(node), name);
     const fill = (): void => assert.throws(() => writeFileSync(file("filler"), Buffer.alloc(2 ** 25 + 1)), /ENOSPC/);
     await run.stopAgent(node, "SIGTERM");
+    // The agent deletes its flow spool before its first upload, which would make room for its state.
+    rmSync(file("flows"), { recursive: true, force: true });
     fill();
     run.startAgent(node);
     await run.until("saving fails", () => !existsSync(file("base")));
