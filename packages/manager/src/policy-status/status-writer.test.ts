@@ -14,6 +14,7 @@ class Cluster {
   readonly policies = new Map<string, PolicyObject>();
   writes: { name: string; message: string; atMs: number }[] = [];
   checks = 0;
+  requests = 0;
   nowMs = 0;
   revision = 0;
   isTyphaUp = true;
@@ -62,6 +63,7 @@ class Cluster {
   async run(durationMs: number, beforeTick = (): void => {}, stepMs = TICK_MS): Promise<string[]> {
     this.writes = [];
     this.checks = 0;
+    this.requests = 0;
     for (const endMs = this.nowMs + durationMs; this.nowMs < endMs; ) {
       beforeTick();
       this.nowMs += stepMs;
@@ -71,6 +73,7 @@ class Cluster {
   }
 
   #rollout(paths: readonly string[]): Rollout | undefined {
+    this.requests++;
     if (!this.isTyphaUp) return undefined;
     this.checks += paths.length;
     const agents = this.nodes
@@ -159,6 +162,15 @@ test("backs off from a controller that removes the status after each write, unti
   assert.ok((await cluster.run(600_000, reconcile)).length <= 5);
   cluster.apply("a/b", {}, { expires: false });
   assert.deepEqual(await cluster.run(TICK_MS), ["Enforced on 1 of 1 node (generation 2)"]);
+});
+
+test("asks Typha every five seconds while all policies are settled, and at once after a change", async () => {
+  const cluster = await enforced(1);
+  await cluster.run(1000);
+  await cluster.run(60_000);
+  assert.equal(cluster.requests, 12);
+  cluster.apply("new/policy");
+  assert.deepEqual(await cluster.run(TICK_MS), ["Enforced on 3 of 3 nodes (generation 1)"]);
 });
 
 test("withdraws Enforced while Typha is unreachable, and restores it afterward", async () => {
