@@ -13,7 +13,7 @@ test("the support matrix has a row with a status for every feature folder, recon
   ];
   // A row names its parts in a comment.
   const row = /^\| [^|]+<!-- (.+) --> \| (?:Supported|Experimental) \|/gm;
-  const listed = captures(readFileSync(pathOf("../../../../README.md"), "utf8"), row).flatMap((text) =>
+  const listed = captures(readFileSync(pathOf("../../../../docs/reference/features.md"), "utf8"), row).flatMap((text) =>
     text.split(" "),
   );
   assert.deepEqual(new Set(listed), new Set(parts));
