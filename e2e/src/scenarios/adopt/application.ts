@@ -114,13 +114,18 @@ export class Application {
         if (!OUTCOMES[outcome].test(lines[index] ?? ""))
           failures.push(`${describeCall(call)} (${pod?.metadata.name ?? from} to ${target}): ${lines[index]}`);
     };
+    const sources = new Set(calls.map(({ from }) => from));
+    const { jobs = [], running = [] } = Object.groupBy(sources, (from) => (isJob(from) ? "jobs" : "running"));
     await Promise.all(
-      [...new Set(calls.map(({ from }) => from))].flatMap((from) => {
-        const pods = from in EXTERNAL || isJob(from) ? [undefined] : this.#podsOf(from);
+      running.flatMap((from) => {
+        const pods = from in EXTERNAL ? [undefined] : this.#podsOf(from);
         assert.ok(pods.length > 0, `${from} has no pods`);
         return pods.map((pod) => callFrom(from, pod));
       }),
     );
+    // A Job's first packet passes only if the server's agent has had the CPU time to learn of the Job's pod.
+    // An exec in every pod at once takes all the cores of a small machine, so the Jobs start afterwards.
+    for (const from of jobs) await callFrom(from, undefined);
     assert.ok(failures.length === 0, `These connections were not ${outcome}:\n${failures.join("\n")}`);
   }
 

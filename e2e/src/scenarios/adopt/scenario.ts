@@ -60,7 +60,8 @@ async function waitForFleet(cluster: Cluster): Promise<void> {
 
 /** Asserts that each call succeeds on its first attempt, and that the one-way datagrams arrive. */
 async function expectWorking(application: Application, calls: readonly Call[]): Promise<void> {
-  await Promise.all([application.expect("open", calls), application.expectDelivered()]);
+  await application.expect("open", calls);
+  await application.expectDelivered();
 }
 
 /** Records the application's traffic, and checks that the record survives a restart of Typha and the manager. */
