@@ -3,7 +3,13 @@
  *
  * A session's filter is one expression, because BIRD 2.0 takes quadratic time to parse many blocks. It chains functions
  * with `&&`, so a route passes if each returns true, or if a BGPFilter on the way accepts it. `&&` and `||` have the same
- * precedence in BIRD.
+ * precedence in BIRD. For example, the export filter toward another node reads "set the priority, pass only this node's
+ * own routes, and add their communities":
+ *
+ *     set_priority4() && is_own4() && advertise4()
+ *
+ * In BIRD's language, `net` is the route's prefix, `from` the peer that sent it, `gw` the resolved next hop, and `source`
+ * its origin: RTS_BGP for a peer, RTS_DEVICE for an interface, and RTS_INHERIT for the kernel.
  *
  * BIRD exchanges a session's routes again when its filter changes. Only the import filters of routers and reflectors
  * therefore depend on the list of nodes; other filters recognize a route by the preference that it got on import.
@@ -113,6 +119,10 @@ export class RoutePolicy {
     return isRelay ? `((${own}) || ((${hasKnownHop}) && import_from_router${family}()))` : own;
   }
 
+  /**
+   * Routers and reflectors pass on the routes of others. They may send another node's whole pod CIDR, which ranks by how
+   * directly it leads to that node, and networks outside the cluster. A reflector may also send Services.
+   */
   #relayFunctions(): string[] {
     const { nodes, self, serviceRanges } = this.#cluster;
     const family = this.#family;

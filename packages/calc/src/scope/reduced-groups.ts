@@ -34,6 +34,21 @@ export class ReducedGroups {
     return path;
   }
 
+  /**
+   * Applies the half of an object's change that can only add groups and labels: a Service's new selector needs more
+   * labels, and a pod network that goes uncovers addresses. No object has both. Returns the paths that need a `refresh`.
+   */
+  grow(before: Partial<Claims>, after: Partial<Claims>): string[] {
+    if (sameValue(before.podNetworks, after.podNetworks)) return this.countSelector(after, 1);
+    return this.countNetworks(before, -1);
+  }
+
+  /** Applies the other half, after {@link grow}: removes the old selector, or adds the new pod networks. */
+  shrink(before: Partial<Claims>, after: Partial<Claims>): string[] {
+    if (sameValue(before.podNetworks, after.podNetworks)) return this.countSelector(before, -1);
+    return this.countNetworks(after, 1);
+  }
+
   /** Adds or removes a Service's selector. Returns the paths that need a `refresh`. */
   countSelector({ namespace = "", selector = "" }: Partial<Claims>, change: 1 | -1): string[] {
     const changed = termsOf(selector).filter((term) => this.#count(`${namespace} ${term}`, change));

@@ -9,10 +9,9 @@ import {
   type Policy,
   type Resource,
   type ProfileResource,
-  sameValue,
 } from "@bulrush/model";
 import type { KV, ScopeRequest } from "@bulrush/proto";
-import { type Claims, claimsOf } from "../domains/claims.ts";
+import { claimsOf } from "../domains/claims.ts";
 import { makeLabelSet } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
@@ -128,27 +127,22 @@ export class ScopeIndex {
     // This precedes the change, so that a node gets a new peer together with the profile's old labels.
     if (key.type === "Resource" && key.kind === "Profile")
       this.#relabel(key.name, value as ProfileResource | undefined);
-    const [before, after] = this.#reduced === undefined ? [] : [claimsOf(key, old?.value), claimsOf(key, value)];
+    const [before = {}, after = {}] = this.#reduced ? [claimsOf(key, old?.value), claimsOf(key, value)] : [];
     // Surplus reduced groups and labels have no effect, so they grow before the change and shrink after it.
-    this.#countClaims(after, before, 1, revision);
+    this.#refreshReduced(this.#reduced?.grow(before, after), revision);
     this.#topics.change([path], revision, () => {
       const oldTags = [...tagsOf(key, old?.value), ...this.#policies.tagsOf(path)];
       setOrDelete(this.#kvs, path, value === undefined ? undefined : withoutUnreadMetadata(key, kv));
       this.#match(key, path, value);
       this.#retag(path, oldTags, [...tagsOf(key, value), ...this.#policies.tagsOf(path)]);
     });
-    this.#countClaims(before, after, -1, revision);
+    this.#refreshReduced(this.#reduced?.shrink(before, after), revision);
   }
 
-  /** Adds the selector of `selecting` and removes the pod networks of `covering`, or with -1 does the opposite. */
-  #countClaims(selecting: Claims | undefined, covering: Claims | undefined, change: 1 | -1, revision: string): void {
-    const reduced = this.#reduced;
-    if (reduced === undefined) return;
-    const paths = sameValue(selecting?.podNetworks, covering?.podNetworks)
-      ? reduced.countSelector(selecting ?? {}, change)
-      : reduced.countNetworks(covering ?? {}, change > 0 ? -1 : 1);
-    for (const path of paths)
-      if (reduced.refresh(path, revision)) this.#topics.change([path], revision, () => this.#retagReduced(path));
+  /** Recomputes reduced groups, and publishes those that changed. */
+  #refreshReduced(paths: readonly string[] | undefined, revision: string): void {
+    for (const path of paths ?? [])
+      if (this.#reduced?.refresh(path, revision)) this.#topics.change([path], revision, () => this.#retagReduced(path));
   }
 
   #startReducing(): void {

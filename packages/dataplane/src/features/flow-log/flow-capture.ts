@@ -9,17 +9,31 @@ import { FlowWindow } from "./flow-window.ts";
 import { LocalPods } from "./local-pods.ts";
 import { addressAt, FIRST_UNPRIVILEGED_PORT, isTranslated, packetKey, type Tally, toObservedFlow } from "./tally.ts";
 
+// Pacing. The capture shares its thread with enforcement, so it works in short slices.
+
+/** Connections are summed for this long before they are reported. */
 const WINDOW_MS = 1000;
-/** The pause between polls, and the shorter one after a poll that found more than one chunk of events. */
-const POLL_MS = { idle: 250, busy: 50 } as const;
+/** The pause after a poll that found at most one chunk of events, that found more, and that could not read them all. */
+const POLL_MS = { idle: 250, busy: 50, behind: 0 } as const;
 /** The time after which a poll lets other work run. It is checked after each chunk of events. */
 const SLICE_MS = 3;
 const CHUNK_EVENTS = 32;
+/** The most flows that one slice reports. */
 const BATCH_FLOWS = 250;
+
+// Attribution. An event has only addresses, so it must be matched with the pod that had them at the time.
+
 /** The most time to spend on waiting events when a pod gains or loses an address, and at a stop. */
 const DRAIN_MS = { handover: 20, stop: 500 } as const;
 /** A handover reads this many events whatever the time, which a busy host may have spent on other processes. */
 const HANDOVER_EVENTS = 256;
+/** How long the flows of an unknown local address wait for its endpoint, and how many may wait. */
+const WAIT_MS = 15_000;
+const MAX_WAITING = 2000;
+
+// Recovery. Dumps find the connections whose events were lost, or that are older than the capture.
+
+/** The time between attempts to open a source that failed. */
 const RETRY_MS = 10_000;
 /**
  * The time between dumps of the conntrack table. It is the least after lost events, and doubles from there after a
@@ -28,9 +42,7 @@ const RETRY_MS = 10_000;
 const DUMP_MS = { least: 30_000, most: 300_000 } as const;
 /** A dump pauses while the window has this many flows, for the rest of the window. */
 const DUMP_FLOWS = 1000;
-/** How long the flows of an unknown local address wait for its endpoint, and how many may wait. */
-const WAIT_MS = 15_000;
-const MAX_WAITING = 2000;
+
 const EVENTS_SYSCTL = "net/netfilter/nf_conntrack_events";
 /** IPS_SEEN_REPLY (enum ip_conntrack_status). */
 const SEEN_REPLY = 2;
@@ -77,7 +89,11 @@ export class FlowCapture {
   /** Whether each host endpoint has untracked policy. */
   readonly #hostEndpoints = new Map<string, boolean>();
   readonly #gaps = new Map<string, FlowBatch["gaps"][number]>();
+  /** The Unix times at which the sockets were last empty, and at which the latest read began. */
+  readonly #period = { fromMs: 0, toMs: 0 };
+  /** The tallies of closed windows that are not reported yet. */
   #outbox: Tally[] = [];
+  /** The tallies of local addresses that have no endpoint yet. */
   #waiting: Tally[] = [];
   #dump: { readonly flows: Generator<Flow>; readonly includesClosed: boolean } | undefined;
   /** The monotonic times at which each periodic task last ran. */
@@ -106,6 +122,7 @@ export class FlowCapture {
           namespace,
         ),
       onTally,
+      period: () => this.#period,
     });
     this.#sources = [{ name: "conntrack events", open: (onLost) => this.#openEvents(onLost) }, ...sources];
   }
@@ -122,7 +139,7 @@ export class FlowCapture {
   onBatchEnd(): void {
     this.#hasDrained = undefined;
     if (this.#cancel !== undefined) return;
-    this.window.caughtUpMs = this.#options.clock.nowMs();
+    this.#period.fromMs = this.#options.clock.nowMs();
     this.#openSources();
     this.#schedule(0);
   }
@@ -134,7 +151,7 @@ export class FlowCapture {
     this.#cancel = undefined;
     this.#guard(() => {
       if (this.judge.refresh()) this.#closeWindow();
-      if (this.#read(DRAIN_MS.stop) === 0) this.#addGap("lost-events", "The agent stopped with unread events");
+      if (this.#read(DRAIN_MS.stop) === "behind") this.#addGap("lost-events", "The agent stopped with unread events");
       this.#closeWindow();
       do this.#send();
       while (this.#outbox.length > 0);
@@ -158,7 +175,7 @@ export class FlowCapture {
       return 0;
     }
     if (nowMs - this.#lastMs.open >= RETRY_MS) this.#openSources();
-    const delayMs = this.#read(SLICE_MS);
+    const delayMs = POLL_MS[this.#read(SLICE_MS)];
     if (nowMs - this.#lastMs.close < WINDOW_MS) return delayMs > 0 && this.#continueDump(nowMs) ? 0 : delayMs;
     this.#closeWindow();
     this.#send();
@@ -166,14 +183,14 @@ export class FlowCapture {
   }
 
   /**
-   * Reads `minEvents`, and more until about `limitMs` have passed. Returns the delay until the next poll, which is 0 if
-   * some are left.
+   * Reads `minEvents`, and more until about `limitMs` have passed. Returns "behind" if events may be left, and otherwise
+   * whether there were few or many.
    */
-  #read(limitMs: number, minEvents = 0): number {
+  #read(limitMs: number, minEvents = 0): keyof typeof POLL_MS {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + limitMs;
-    const wasBehind = this.window.caughtUpMs < this.window.nowMs;
-    this.window.nowMs = clock.nowMs();
+    const wasBehind = this.#period.fromMs < this.#period.toMs;
+    this.#period.toMs = clock.nowMs();
     if (this.window.contested.size > 0) this.#addGap("lost-events", "A pod was deleted before its events were read");
     let events = 0;
     for (let hasMore = true; hasMore; ) {
@@ -186,11 +203,11 @@ export class FlowCapture {
         hasMore ||= count > 0;
         events += count;
       }
-      if (hasMore && events >= minEvents && clock.monotonicMs() >= endMs) return 0;
+      if (hasMore && events >= minEvents && clock.monotonicMs() >= endMs) return "behind";
     }
     this.window.contested.clear();
-    this.window.caughtUpMs = this.window.nowMs;
-    return wasBehind || events > CHUNK_EVENTS ? POLL_MS.busy : POLL_MS.idle;
+    this.#period.fromMs = this.#period.toMs;
+    return wasBehind || events > CHUNK_EVENTS ? "busy" : "idle";
   }
 
   /** Events carry no time, so those that wait must be read while their pod still has its address and its policies. */
@@ -198,15 +215,17 @@ export class FlowCapture {
     if (this.#cancel === undefined) return;
     this.#hasDrained ??= this.#guard(() => {
       if (this.judge.refresh()) this.#closeWindow();
-      return this.#read(DRAIN_MS.handover, HANDOVER_EVENTS) > 0;
+      return this.#read(DRAIN_MS.handover, HANDOVER_EVENTS) !== "behind";
     });
     if (this.#hasDrained !== true) for (const address of addresses) this.window.contested.add(address);
   }
 
   #closeWindow(): void {
     const { clock } = this.#options;
-    const [nowMs, tallies] = [clock.nowMs(), [...this.#waiting, ...this.window.close()]];
-    [this.#lastMs.close, this.#dumpedInWindow, this.#waiting] = [clock.monotonicMs(), 0, []];
+    const nowMs = clock.nowMs();
+    const tallies = [...this.#waiting.splice(0), ...this.window.close()];
+    this.#lastMs.close = clock.monotonicMs();
+    this.#dumpedInWindow = 0;
     for (const tally of tallies) {
       if (!tally.isWaiting) this.#outbox.push(tally);
       // An unanswered connection may have been meant for the address's previous pod.
@@ -342,7 +361,7 @@ export class FlowCapture {
     kind: FlowBatch["gaps"][number]["kind"],
     message: string,
     namespace?: string,
-    sinceMs = this.window.caughtUpMs,
+    sinceMs = this.#period.fromMs,
   ): void {
     const key = `${namespace} ${message}`;
     const fromMs = this.#gaps.get(key)?.fromMs ?? sinceMs;

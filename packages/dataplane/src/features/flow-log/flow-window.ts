@@ -61,13 +61,12 @@ interface WindowOptions {
   readonly onOverLimit: (kind: string, namespace: string | undefined) => void;
   /** Called for each new tally. */
   readonly onTally: (tally: Tally) => void;
+  /** Events carry no time. Returns the Unix times between which those that are being added happened. */
+  readonly period: () => { readonly fromMs: number; readonly toMs: number };
 }
 
 /** Assigns connections to their local ends and sums them, until {@link close} starts the next window. */
 export class FlowWindow {
-  /** Events carry no time. The following ones happened between these Unix times: when none was waiting, and now. */
-  caughtUpMs = 0;
-  nowMs = 0;
   /** The addresses whose events are discarded, because they may be a previous pod's. */
   readonly contested: Set<string> = new Set();
   readonly #options: WindowOptions;
@@ -129,7 +128,7 @@ export class FlowWindow {
     }
     tally.count = origin === "dump" ? 1 : tally.count + count;
     tally.answered = origin === "dump" ? Math.max(tally.answered, answered) : tally.answered + answered;
-    tally.lastMs = this.nowMs;
+    tally.lastMs = this.#options.period().toMs;
     if (!tally.isWaiting) tally.verdicts ??= this.#options.judge.decide(tally);
   }
 
@@ -151,6 +150,7 @@ export class FlowWindow {
       quota.isExceeded = true;
       return "over-limit";
     }
+    const { fromMs, toMs } = this.#options.period();
     const tally: Tally = {
       key,
       flow,
@@ -163,8 +163,8 @@ export class FlowWindow {
       loggedBy: isLogged && origin.verdict === "log" ? judge.denialBy(origin).policy : undefined,
       count: 0,
       answered: 0,
-      firstMs: Math.min(this.caughtUpMs, this.nowMs),
-      lastMs: this.nowMs,
+      firstMs: Math.min(fromMs, toMs),
+      lastMs: toMs,
     };
     this.#tallies.push(tally);
     onTally(tally);
