@@ -1,8 +1,7 @@
 /** The presentation of the `processes` results. */
 import type { BenchRow } from "@bulrush/testkit/bench";
-import { table } from "./markdown.ts";
 import type { Results } from "./results.ts";
-import { labelOf, pairTable, valueCells } from "./tables.ts";
+import { labelOf, pairTable } from "./tables.ts";
 
 export const CLUSTERS: Readonly<Record<string, string>> = {
   small: "5 nodes",
@@ -36,23 +35,4 @@ export function comparisonTable(
   const suffixOf = (row: BenchRow): string => (isMixed ? `, ${CLUSTERS[String(row.case["size"])]}` : "");
   const named = rows.map((row) => ({ ...row, metric: row.metric.replace(SUFFIX, "") + suffixOf(row) }));
   return pairTable(["Bulrush", "Calico"], named);
-}
-
-/** The README's measurements in the large cluster. The list is fixed, whatever the results are. */
-const HIGHLIGHTS: Readonly<Record<string, string>> = {
-  "policy created to enforced": "Time from creating a policy to its enforcement",
-  "bytes per full event": "Data sent to an agent per remote pod change",
-  "agent CPU per full event": "Agent CPU time for that change",
-  "typha CPU per full event": "Typha CPU time for that change",
-  "typha start CPU": "Typha CPU time per start",
-  "typha idle CPU": "Typha CPU time when idle",
-};
-
-export function highlightsTable(results: Results): string {
-  const rows = sortedRows(results, "large");
-  const lines = Object.entries(HIGHLIGHTS).map(([metric, label]) => {
-    const row = rows.find((each) => each.metric === metric);
-    return [label, ...(row === undefined ? ["Not measured", ""] : valueCells(row))];
-  });
-  return table(["With 15,000 pods", "Bulrush", "Calico"], lines);
 }

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { comparisonTable, highlightsTable } from "./comparison.ts";
+import { comparisonTable } from "./comparison.ts";
 import { fillBlocks } from "./markdown.ts";
 import { ratioPlot, scalePlot, totalsPlot } from "./plots.ts";
 import { formatNumber, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
@@ -69,15 +69,9 @@ export function performanceBlocks(read: (bench: string) => Results): Readonly<Re
 /** Returns the contents of every file that depends on the stored benchmark results, keyed by repository path. */
 export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
   const [processes, scale] = [readResults("processes"), readResults("scale")];
-  const edit = (path: string, change: (text: string) => string): [string, string] => [
-    path,
-    change(readFileSync(join(REPOSITORY, path), "utf8")),
-  ];
-  const fill = (path: string, blocks: Readonly<Record<string, string>>) =>
-    edit(path, (text) => fillBlocks(text, blocks));
+  const page = "docs/performance.md";
   return new Map([
-    fill("docs/performance.md", performanceBlocks(readResults)),
-    fill("README.md", { totals: totalsTable(processes), highlights: highlightsTable(processes) }),
+    [page, fillBlocks(readFileSync(join(REPOSITORY, page), "utf8"), performanceBlocks(readResults))],
     [`${RESULTS_DIRECTORY}/processes.svg`, await ratioPlot(processes)],
     [`${RESULTS_DIRECTORY}/totals.svg`, await totalsPlot(processes)],
     [`${RESULTS_DIRECTORY}/scale.svg`, await scalePlot(scale)],

@@ -29,7 +29,7 @@ function targetOf({ ratio, limit, valueLimit, unit }: BenchRow): string {
 const MISSED = " (**missed**)";
 
 /** Formats a value and its baseline, if it has one, in the same unit. */
-export function valueCells({ value, unit, floor, reference = floor }: BenchRow): string[] {
+function valueCells({ value, unit, floor, reference = floor }: BenchRow): string[] {
   const scale = Math.min(value, reference ?? value);
   return [formatQuantity(value, unit, scale), reference === undefined ? "" : formatQuantity(reference, unit, scale)];
 }
