@@ -1,3 +1,8 @@
+/**
+ * Follows the getting-started and uninstall guides on each pod network. In between, it probes every path of
+ * harness/real-cluster/traffic.ts under no policy, deny and allow, replaces every pod under traffic, checks the logs,
+ * alerts and `helm test`, drains Typha's node, and reboots with the CNI gate. The uninstall must leave nothing behind.
+ */
 import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import { expectReadiness, survivesWrongPluginDirectory } from "../harness/real-cluster/gate.ts";

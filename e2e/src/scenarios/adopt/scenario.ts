@@ -1,3 +1,10 @@
+/**
+ * Follows the adoption guide for a shop that Helm installs. All expectations come from the table of calls in shop.ts.
+ *
+ * The record must have exactly those calls and the kubelets' probes. The drafted policies must survive a new version, a
+ * replaced node and new outside addresses: every call succeeds on its first attempt, and 200 others time out. As a
+ * control, all 200 succeed once the policies are deleted.
+ */
 import assert from "node:assert/strict";
 import { seededRandom } from "@bulrush/base";
 import { whyIncomplete } from "@bulrush/proto/flows";

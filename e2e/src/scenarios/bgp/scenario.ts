@@ -1,3 +1,11 @@
+/**
+ * Follows the BGP guide on three dual-stack nodes that peer with FRR. A client behind that router and the nodes reach
+ * each other only through routes from BGP. The scenario checks a mesh, a reflector, Services, refused routes, status,
+ * BFD, an upgrade that loses no datagram, and the uninstall.
+ *
+ * The full form first checks two IPv4 designs in network namespaces: two racks with two switches each, and a Service
+ * range that equals the LAN.
+ */
 import { join } from "node:path";
 import { execa } from "execa";
 import { PID_NAMESPACE } from "../../harness/lab/enter.ts";

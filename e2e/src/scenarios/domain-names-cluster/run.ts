@@ -1,4 +1,9 @@
-/** The part of the `domain-names` scenario that runs on the real cluster. */
+/**
+ * The part of the `domain-names` scenario that runs on the real cluster, with glibc, musl and Go clients, for each
+ * kube-proxy mode, through CoreDNS and through a node-local cache. Every first connection to an allowed name must
+ * succeed without a retransmitted SYN, and no packet may reach an unlisted address. As a control, a pod without policy
+ * must connect on every path of fixture.ts. Without the module ip_vs, the IPVS stages are skipped.
+ */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
 import { CLUSTER_DNS, CONTROL_PLANE } from "../../harness/real-cluster/addresses.ts";

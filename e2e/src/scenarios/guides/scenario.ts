@@ -1,3 +1,10 @@
+/**
+ * Pastes the marked blocks of each how-to guide into a shell, unchanged, and checks their documented output and their
+ * effect. It supplies only what the page asks of the reader, such as $NODE. Policies are deleted after each page, and
+ * chart values are kept.
+ *
+ * To add a page, write a function in this directory and list it here.
+ */
 import assert from "node:assert/strict";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import { addNodes, skipWithoutRoot } from "../../harness/real-cluster/install.ts";

@@ -1,3 +1,14 @@
+/**
+ * Tests the threat models of a pod and a compromised node in SECURITY.md. node-1 runs the victim, node-2 runs Typha and
+ * the client that the victim admits, and node-3 is hostile.
+ *
+ * No packet that forges the client's address may arrive, and each such attack has a control that does. The credentials
+ * of the hostile agent and kubelet then upload false flows and claim foreign addresses. The other nodes must keep
+ * enforcing changes, and send none of their traffic to node-3. An agent permission without an attack fails the
+ * scenario.
+ *
+ * Root on a node can send any source address through its own tunnel. That residual risk is not checked.
+ */
 import { messageOf } from "@bulrush/base";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";

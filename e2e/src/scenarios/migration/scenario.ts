@@ -1,3 +1,8 @@
+/**
+ * Follows the migration guide beside real Calico, with dual-stack VXLAN and without BIRD. A node moves to Bulrush and
+ * back from iptables-nft and from nftables. On iptables-legacy, preflight must fail until its remedy has been run.
+ * During every change, no allowed connection loses a SYN, nothing denied arrives, and a new pod starts.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { waitFor } from "@bulrush/testkit";

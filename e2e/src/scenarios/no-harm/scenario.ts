@@ -1,3 +1,12 @@
+/**
+ * Compares the first packets of new pods without Bulrush and after a default install, in each mode of policies.ts.
+ * Bulrush's own network is compared with `ptp`. Clients start one by one, on a reused address, as special pods, and all
+ * at once.
+ *
+ * The scenario fails if an allowed client fails, if a first datagram is lost without a policy, or if a denied client's
+ * packet arrives. As controls, those packets must arrive without a policy, and denied clients must reach a port that is
+ * open to everyone. Timing targets assume a quiet machine, so a miss is only printed.
+ */
 import assert from "node:assert/strict";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import { addNodes, install, isBuiltIn, NETWORKS, skipWithoutRoot } from "../../harness/real-cluster/install.ts";

@@ -1,7 +1,16 @@
+/**
+ * Builds and signs a release, pushes it to a local registry and verifies it as the guides do. The arm64 images are
+ * inspected but not run.
+ *
+ * It then installs the earlier release (see build.ts), which needs the Git history, and follows the upgrade guide there
+ * and back. Typha or the agents are held back until policy changes have taken effect in the mixed state. Throughout, no
+ * allowed connection may lose a SYN and no denied one may open.
+ */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { execa } from "execa";
 import { REPOSITORY } from "../../harness/paths.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
@@ -9,7 +18,7 @@ import { addNodes, skipWithoutRoot } from "../../harness/real-cluster/install.ts
 import { installClusterTools } from "../../harness/real-cluster/tools.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
-import { checkBinaries, checkCli, checkSboms, checkSignatures } from "./artifacts.ts";
+import { checkBinaries, checkCli, checkProvenance, checkSboms, checkSignatures } from "./artifacts.ts";
 import {
   type Architecture,
   buildRelease,
@@ -31,10 +40,12 @@ async function checkRelease(
   const earlier = await pushEarlierRelease();
   const { privateKey, publicKey } = await generateKeys(join(scratch, "cosign"));
   const current = await buildRelease(REPOSITORY, join(scratch, "release"), privateKey, architectures);
+  const { stdout: commit } = await execa({ cwd: REPOSITORY })`git rev-parse HEAD`;
   assert.notEqual(current.version, earlier.version, "Raise the version in package.json above the earlier release's");
 
   const figures: Record<string, number | string> = { from: earlier.version, to: current.version };
   await checkSignatures(current, publicKey, scratch);
+  await checkProvenance(current, publicKey, commit);
   figures["sbomPackages"] = await checkSboms(current, publicKey, architectures);
   for (const architecture of architectures)
     figures[`${architecture}Binaries`] = await checkBinaries(current, architecture, scratch);
