@@ -1,7 +1,6 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
-import { AcceptProbe } from "./accept-probe.ts";
 import { HandshakeLimiter } from "./handshake-limiter.ts";
 import { peerName } from "./peer-name.ts";
 import { SyncEndpoint, type SyncEndpointOptions } from "./sync-endpoint.ts";
@@ -54,7 +53,6 @@ export class SyncListener {
   readonly #options: ListenerOptions;
   readonly #backoff: Backoff;
   readonly #limiter: HandshakeLimiter;
-  readonly #probe: AcceptProbe;
   readonly #handshakes = new Map<string, Handshake>();
   readonly #listening = Promise.withResolvers<AddressInfo>();
   #state: State = { name: "closed", problem: "Not listening yet" };
@@ -66,7 +64,6 @@ export class SyncListener {
     this.#options = options;
     this.#limiter = new HandshakeLimiter(options.clock);
     this.#backoff = new Backoff({ initialMs: 100, maxMs: 5000 }, options.random);
-    this.#probe = new AcceptProbe({ clock: options.clock, onResult: (problem) => this.#onProbed(problem) });
   }
 
   /** Resolves once the port is open. Never rejects. */
@@ -130,12 +127,10 @@ export class SyncListener {
       this.#backoff.reset();
       logger.info("Listening for sync clients", { address: address.address, port: address.port });
       this.#listening.resolve(address);
-      this.#probe.start(address);
     });
   }
 
   #release(): void {
-    this.#probe.stop();
     if (this.#state.name === "open") this.#state.server.close();
     if (this.#state.name === "backoff") this.#state.cancelRetry();
   }
@@ -153,20 +148,8 @@ export class SyncListener {
     };
   }
 
-  #onProbed(failure: string | undefined): void {
-    if (this.#state.name !== "open") return;
-    const problem = failure === undefined ? undefined : `Cannot accept sync clients: ${failure}`;
-    if (problem !== undefined) {
-      this.#options.metrics.acceptErrors.inc();
-      if (problem !== this.#state.problem)
-        this.#options.logger.error("Cannot accept sync clients", { problem: failure });
-    }
-    this.#state = { ...this.#state, problem };
-  }
-
   #onConnection(socket: Socket, endpoint: SyncEndpoint): void {
     this.#accepted++;
-    if (this.#probe.isOwn(socket)) return;
     if (socket.remoteAddress === undefined) {
       socket.destroy();
       return;
