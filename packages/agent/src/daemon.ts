@@ -1,7 +1,6 @@
 import { systemClock } from "@bulrush/base";
 import { releaseGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { changedSettings, type FelixConfig } from "@bulrush/config";
-import { removedSettingWarnings } from "@bulrush/datastore";
 import { trimNativeHeap } from "@bulrush/netlink";
 import {
   createLogger,
@@ -108,7 +107,6 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     [...loaded.origins].map(([name, { source: from, text }]) => [name, `${text} (${from})`]),
   );
   logger.info("Starting", { hostname: config.FelixHostname, settings: explicit });
-  for (const problem of removedSettingWarnings(options.env)) logger.warn("Ignoring a removed setting", { problem });
 
   const metrics = createMetrics();
   const metricsServer = startMetrics(config, { metrics, clock, logger });

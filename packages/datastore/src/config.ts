@@ -50,13 +50,6 @@ export function budgetFromEnvironment(env: Env): Budget | undefined {
   return { ...DEFAULT_BUDGET, ...Object.fromEntries(limits) };
 }
 
-/** Returns a warning for each variable that BULRUSH_BUDGET replaced and that is still set. */
-export function removedSettingWarnings(env: Env): string[] {
-  return Object.keys(env)
-    .filter((name) => /^(?:BULRUSH_(?:OBJECT|NAMESPACE)_BUDGET|FELIX_NAMESPACEMAX\w+)$/.test(name) && env[name])
-    .map((name) => `${name} was removed and has no effect; use ${BUDGET_VARIABLE} (docs/reference/budgets.md)`);
-}
-
 function connectionFromEnvironment(env: Env, prefix: string): DatastoreConfig {
   const prefixes = env["FELIX_INTERFACEPREFIX"] ?? "";
   // Pod interface names derive from FELIX_INTERFACEPREFIX, so validate it with the agent's configuration parser.

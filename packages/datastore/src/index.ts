@@ -2,7 +2,6 @@ export {
   budgetFromEnvironment,
   type DatastoreConfig,
   datastoreConfigFromEnvironment,
-  removedSettingWarnings,
 } from "./config.ts";
 export {
   applyResource,

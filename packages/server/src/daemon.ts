@@ -1,6 +1,6 @@
 import { type Clock, systemClock } from "@bulrush/base";
 import type { commonSettings, LoadedConfig, ValuesOf } from "@bulrush/config";
-import { type DatastoreConfig, removedSettingWarnings } from "@bulrush/datastore";
+import type { DatastoreConfig } from "@bulrush/datastore";
 import {
   createLogger,
   createMetrics,
@@ -104,7 +104,6 @@ export async function runDaemon<Config extends DaemonSettings>(options: DaemonOp
     ]),
   );
   logger.info("Starting", { version: programVersion(), datastore: datastore.type, settings });
-  for (const problem of removedSettingWarnings(env)) logger.warn("Ignoring a removed setting", { problem });
 
   const profiling = { path: loaded.values.DebugMemoryProfilePath, clock, logger, signals: process };
   shutdown.onStop("heap profile", writeHeapProfileOnSignal(profiling));

@@ -201,9 +201,8 @@ test("validate prints a namespace's usage, warns from 80% of the budget, and fai
     spec: { nets: ["10.0.1.0/24", "10.0.2.0/24", "10.0.3.0/24", "10.0.4.0/24"] },
   });
   const run = (env: Record<string, string>, ...args: string[]) => runCli(["validate", "-f", "-", ...args], stdin, env);
-  const small = await run({ BULRUSH_OBJECT_BUDGET: "1000" });
+  const small = await run({});
   assert.doesNotMatch(small.out, /Budget/);
-  assert.match(small.err, /warning: BULRUSH_OBJECT_BUDGET was removed .* use BULRUSH_BUDGET/);
   assert.match((await run({}, "--show-usage")).out, /^Budget of namespace shop: 1 of 10,000 rules, 0 of 4,000 sets/);
 
   const near = await run({ BULRUSH_BUDGET: "addresses=5" }, "-o", "json");

@@ -1,6 +1,5 @@
 import { addCount, nearestName, pluralize, printable } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
-import { removedSettingWarnings } from "@bulrush/datastore";
 import { ALL_WARNING_CODES } from "@bulrush/analysis/lint";
 import { assumeCluster } from "@bulrush/analysis/repository";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -62,7 +61,6 @@ export const validate: Command = withOutputFormat({
     requireContent(repository, "the input");
     const input = convertRepository(assumeCluster(repository), io);
     const resources = input.resources.filter(({ isAssumed }) => !isAssumed);
-    for (const message of removedSettingWarnings(io.env)) await reportProblems([{ severity: "warning", message }], io);
     const usages = budgetUsage(resources, input.ledger, args.has("show-usage"));
     const found = [...input.problems, ...usages.flatMap(usageWarnings)];
     const { validations, problems } = validateManifests(
