@@ -98,7 +98,6 @@ const REACHING_ARGUMENTS: Readonly<Record<string, string>> = {
   connectivity: "--live",
   rules: "--live",
   watch: "--syncer felix --once --timeout 1s",
-  "tunnel-addresses": "--node a",
   "cleanup-nodes": "-f shop/policy.yaml",
   diagnostics: "/dev/null",
 };

@@ -24,8 +24,6 @@ export interface TunnelAddressOptions {
   readonly now: () => number;
   /** Releases every tunnel address of the node, regardless of the pools. Default false. */
   readonly releaseAll?: boolean;
-  /** Returns the planned changes without writing them. Defaults to false. */
-  readonly dryRun?: boolean;
 }
 
 /** The outcome of reconciling one tunnel device's address. */
@@ -34,8 +32,8 @@ export interface TunnelAddressResult {
   readonly plan: TunnelPlan;
   /** The Node's previous tunnel address, or "" if it was unset. */
   readonly before: string;
-  /** The Node's new tunnel address, or "" if unset. Undefined if a dry run would assign a new address. */
-  readonly after: string | undefined;
+  /** The Node's new tunnel address, or "" if unset. */
+  readonly after: string;
 }
 
 /**
@@ -50,7 +48,7 @@ export async function reconcileTunnelAddresses(
   writer: DatastoreWriter,
   options: TunnelAddressOptions,
 ): Promise<readonly TunnelAddressResult[]> {
-  const { node: name, signal, now, dryRun = false } = options;
+  const { node: name, signal, now } = options;
   const context: IpamContext = { writer, signal, now };
   const node = await readNode(context, name);
   const pools = (await listAll(context, "IPPool")).map(({ resource }) => resource);
@@ -66,12 +64,10 @@ export async function reconcileTunnelAddresses(
       const allocation = address && (await findAllocation(context, allPools, address));
       const device = { kind, node: name, pools: eligible, address: before, assignment: allocation?.observed };
       const plan = planTunnelAddress(device);
-      const after = dryRun
-        ? { keep: before, reclaim: before, clear: "", assign: undefined }[plan.action]
-        : await executePlan(context, { ...device, plan, allocation, settings }, assigned);
+      const after = await executePlan(context, { ...device, plan, allocation, settings }, assigned);
       results.push({ kind, plan, before, after });
     }
-    if (!dryRun) await writeNode(context, name, results);
+    await writeNode(context, name, results);
     return results;
   } catch (error) {
     // Releasing the new addresses is best effort. The next reconciliation finds leftovers through their IPAM handles.
@@ -140,7 +136,7 @@ async function writeNode(
       throw new DatastoreError(message, { code: "DATASTORE_FAILED", data: { node: name } });
     }
     let desired = node;
-    for (const { kind, after = "" } of results) {
+    for (const { kind, after } of results) {
       if (after !== tunnelAddressOf(kind, node)) desired = withTunnelAddress(kind, desired, after);
     }
     if (!sameValue(desired.spec, isObject(node.spec) ? node.spec : {}))

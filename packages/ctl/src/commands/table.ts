@@ -183,11 +183,6 @@ const HIDDEN: Groups = {
       load: async () => (await import("./initialize.ts")).initialize,
     },
     {
-      name: "tunnel-addresses",
-      summary: "Assign a node's tunnel addresses from the IP pools",
-      load: async () => (await import("../tunnel-addresses/tunnel-addresses.ts")).tunnelAddresses,
-    },
-    {
       name: "cleanup-nodes",
       summary: "Run bulrush-agent cleanup on every node after an uninstall",
       load: async () => (await import("../install/cleanup-nodes.ts")).cleanupNodes,
