@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { Backoff, type Clock, messageOf, sleep } from "@bulrush/base";
+import { Backoff, messageOf, sleep } from "@bulrush/base";
 import { probeGraphConfig, probeSettings, type Rejection } from "@bulrush/calc";
 import { datastoreLayers, type FelixConfig } from "@bulrush/config";
 import { createWireValidator } from "@bulrush/convert";
@@ -32,7 +32,7 @@ import {
   type KindPosition,
   type Sandbox,
 } from "@bulrush/proto";
-import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
+import type { DaemonRuntime, LiveLog, LogFields, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
 import { AgentError } from "./errors.ts";
 import { CalcDriver, type CalcDriverEvents, type GraphSetup } from "./pipeline/calc-driver.ts";
@@ -72,19 +72,13 @@ const HUNG_START_MS = 15_000;
  * Dependencies of the agent. The agent closes `state` and stops the update source and dataplanes that it creates. The
  * caller owns the other dependencies.
  */
-export interface AgentOptions {
+export interface AgentOptions extends DaemonRuntime {
   readonly settings: EffectiveSettings;
   readonly source: SourceFactory;
   /** Starts a dataplane once the datastore's settings are known, and again when they change. Failures are retried. */
   readonly startDataplane: StartDataplane;
-  readonly clock: Clock;
-  /** Returns numbers in [0, 1), for jitter. */
-  readonly random: () => number;
-  readonly logger: Logger;
   /** Counts of dropped log lines and logged errors, exported as metrics. */
   readonly log?: Pick<LiveLog, "dropped" | "errors">;
-  readonly health: HealthAggregator;
-  readonly metrics: Metrics;
   /**
    * Lets the agent end the process. It requests exit code {@link EXIT_RESTART} when it needs a restart, and 1 if the
    * dataplane fails or the datastore stops being ready.

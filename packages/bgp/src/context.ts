@@ -1,13 +1,9 @@
-import type { Clock } from "@bulrush/base";
 import type { KubeTransport } from "@bulrush/kube";
-import type { Logger } from "@bulrush/service";
+import type { Runtime } from "@bulrush/service";
 
 /** The dependencies that all components share. */
-export interface Context {
+export interface Context extends Runtime {
   readonly node: string;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
   /** Aborts when the process stops. */
   readonly signal: AbortSignal;
   /** Opens the transport on first use. Rejects if no API server is configured. */

@@ -1,22 +1,15 @@
-import type { Clock } from "@bulrush/base";
 import type { DatastoreConfig } from "@bulrush/datastore";
 import type { Auth, AuthDependencies } from "@bulrush/server";
-import type { HealthAggregator, Logger, Metrics } from "@bulrush/service";
+import type { DaemonRuntime } from "@bulrush/service";
 import type { ClusterState } from "./cluster-state.ts";
 import type { ManagerConfig } from "./config/manager-table.ts";
 
 /** The dependencies that the host process provides. The caller owns them. */
-export interface ManagerDependencies extends AuthDependencies {
+export interface ManagerDependencies extends AuthDependencies, DaemonRuntime {
   /** The process's environment, for the standard `OTEL_*` variables and the Kubernetes client. */
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Where expired policies are restored. The state is read from it only if no Typha is configured. */
   readonly datastore: DatastoreConfig;
-  readonly clock: Clock;
-  /** Returns a number in [0, 1). */
-  readonly random: () => number;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly health: HealthAggregator;
 }
 
 /** The dependencies of every component of the manager. */

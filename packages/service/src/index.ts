@@ -33,4 +33,5 @@ export type {
 } from "./metrics/metrics.ts";
 export { createMetrics } from "./metrics/prometheus.ts";
 export { startMetrics } from "./metrics/start-metrics.ts";
+export type { DaemonRuntime, Runtime } from "./runtime.ts";
 export { programVersion } from "@bulrush/base/version";

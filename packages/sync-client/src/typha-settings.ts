@@ -1,7 +1,6 @@
 /** Turns the `Typha*` settings of the programs on a node into discovery and TLS. */
-import type { Clock } from "@bulrush/base";
 import type { KubeSettings } from "@bulrush/kube";
-import type { Logger } from "@bulrush/service";
+import type { Runtime } from "@bulrush/service";
 import { addressServers } from "./discovery/address-servers.ts";
 import { ServiceServers } from "./discovery/service-servers.ts";
 import { sliceFeed } from "./discovery/slice-feed.ts";
@@ -14,11 +13,8 @@ const PORT_NAME = "calico-typha";
 
 type Settings<Name extends string> = Readonly<Record<`Typha${Name}`, string>>;
 
-interface DiscoveryOptions {
+interface DiscoveryOptions extends Runtime {
   readonly config: Settings<"Addr" | "K8sServiceName" | "K8sNamespace">;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
 }
 
 interface Discovery {

@@ -1,12 +1,12 @@
 import type { AddressInfo } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { assert, type Clock, must } from "@bulrush/base";
+import { assert, must } from "@bulrush/base";
 import type { LoadedConfig } from "@bulrush/config";
 import { createSyncers, type DatastoreConfig, type DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { ROUTES } from "@bulrush/proto/admin";
 import { type AuthDependencies, createAuth } from "@bulrush/server";
-import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
+import type { DaemonRuntime, HttpServerHandle } from "@bulrush/service";
 import { addFleetRoutes, serveAdminApi } from "./admin/admin-api.ts";
 import { createFleet } from "./admin/create-fleet.ts";
 import { TyphaHealth } from "./admin/health.ts";
@@ -30,17 +30,11 @@ import { SyncServer } from "./server/sync-server.ts";
 import type { TlsMaterial } from "./server/tls-material.ts";
 
 /** Dependencies that the host process provides to Typha, such as the clock and logger. The caller owns them. */
-export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
+export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies, DaemonRuntime {
   /** The budget of each namespace, unless it is the default. */
   readonly budget?: DatastoreConfig["budget"];
-  readonly clock: Clock;
-  /** Returns a number in [0, 1). */
-  readonly random: () => number;
   /** Returns a unique, unguessable identifier. */
   readonly newEpoch: () => string;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly health: HealthAggregator;
   /**
    * Opens a Kubernetes client for listing Typha replicas. Typha closes the client. If this function is absent, the
    * connection limit is MaxConnectionsUpperLimit.

@@ -1,10 +1,10 @@
 import { hash } from "node:crypto";
-import { type CancelTimer, type Clock, withTimeout } from "@bulrush/base";
+import { type CancelTimer, withTimeout } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { FlowBatch, FromDataplane, ObservedFlow } from "@bulrush/dataplane";
 import type { Update, WorkloadEndpoint } from "@bulrush/model";
 import { type AddressChange, ANY_ADDRESS, type NodeProblem } from "@bulrush/proto";
-import type { Logger, Metrics } from "@bulrush/service";
+import type { Metrics, Runtime } from "@bulrush/service";
 import type { AgentListener } from "../agent.ts";
 import { FlowUploader, type Progress } from "./flow-uploader.ts";
 import type { Gap } from "./gaps.ts";
@@ -37,15 +37,12 @@ interface Saved {
   readonly skewMs: number;
 }
 
-interface FlowRecorderOptions {
+interface FlowRecorderOptions extends Runtime {
   readonly node: string;
   /** Empty to keep the spool only in memory. */
   readonly directory: string;
   /** The recorder closes it. */
   readonly client: Pick<ManagerClient, "upload" | "isExpected" | "close">;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
   readonly metrics: Metrics;
   /** Called when `notices` may have changed. */
   readonly onNotices: () => void;

@@ -1,5 +1,4 @@
-import type { Clock } from "@bulrush/base";
-import type { HealthAggregator, Logger, Metrics, Shutdown } from "@bulrush/service";
+import type { DaemonRuntime, Shutdown } from "@bulrush/service";
 import type { AdminSocketOptions } from "../admin/admin-socket.ts";
 import type { Agent, AgentOptions } from "../agent.ts";
 import type { EffectiveSettings } from "../config/effective-settings.ts";
@@ -7,14 +6,9 @@ import type { ProcessOptions } from "../config/local-settings.ts";
 import type { SourceFactory } from "../source/source.ts";
 
 /** The services of the agent's process that a mode can use. */
-export interface ModeContext extends Pick<ProcessOptions, "env"> {
+export interface ModeContext extends Pick<ProcessOptions, "env">, DaemonRuntime {
   readonly settings: EffectiveSettings;
   readonly source: SourceFactory;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
-  readonly health: HealthAggregator;
-  readonly metrics: Metrics;
   readonly shutdown: Shutdown;
 }
 

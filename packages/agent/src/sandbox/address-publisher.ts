@@ -1,10 +1,10 @@
-import { Backoff, type CancelTimer, type Clock, hasCode, messageOf, setOrDelete } from "@bulrush/base";
+import { Backoff, type CancelTimer, hasCode, messageOf, setOrDelete } from "@bulrush/base";
 import { hostNets, isPodOf, podCidrsOf, workloadNets } from "@bulrush/calc";
 import type { PodAddressWriter } from "@bulrush/datastore";
 import { areWithin } from "@bulrush/ip";
 import { hasEarlyAddresses, type NodeResource, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import type { Sandbox } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import type { Runtime } from "@bulrush/service";
 import { isStaticUid } from "./cni-result.ts";
 
 const RETRY = { initialMs: 200, maxMs: 10_000 } as const;
@@ -12,11 +12,8 @@ const RETRY = { initialMs: 200, maxMs: 10_000 } as const;
 export const FORBIDDEN_RETRY_MS = 30_000;
 const MAX_CONCURRENT_WRITES = 16;
 
-export interface AddressPublisherOptions {
+export interface AddressPublisherOptions extends Runtime {
   readonly hostname: string;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
   readonly write: PodAddressWriter["write"];
   /** Called when the API server says that it has no pod for a sandbox. */
   readonly onMissing: (sandbox: Sandbox) => void;

@@ -1,11 +1,11 @@
 import { uptime } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import type { CancelTimer, Clock } from "@bulrush/base";
+import type { CancelTimer } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import { DatastoreError, openPodAddressWriter, type PodAddressWriter } from "@bulrush/datastore";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { Sandbox } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import type { Runtime } from "@bulrush/service";
 import type { Agent, AgentListener } from "../agent.ts";
 import type { ProcessOptions } from "../config/local-settings.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
@@ -19,11 +19,8 @@ import { type LiveResult, ResultCache } from "./result-cache.ts";
  */
 const MIRROR_POD_WAIT_MS = 2000;
 
-interface TrackerContext extends Pick<ProcessOptions, "env"> {
+interface TrackerContext extends Pick<ProcessOptions, "env">, Runtime {
   readonly config: FelixConfig;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
 }
 
 export interface SandboxTracker extends AgentListener {

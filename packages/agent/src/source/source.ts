@@ -1,8 +1,7 @@
-import type { Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
 import type { AddressChange, KindPosition, NodeReport } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import type { Runtime } from "@bulrush/service";
 import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
 import type { DirectoryState } from "./directory-tracker.ts";
 
@@ -74,10 +73,7 @@ export interface Source {
 export type SourceFactory = (callbacks: SourceCallbacks, syncer?: SyncerType) => Source;
 
 /** The dependencies of a connection to Typha, the datastore or the manager. */
-export interface SourceOptions {
+export interface SourceOptions extends Runtime {
   readonly config: FelixConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
 }

@@ -1,8 +1,8 @@
-import { type CancelTimer, type Clock, messageOf, setOrDelete, withTimeout } from "@bulrush/base";
+import { type CancelTimer, messageOf, setOrDelete, withTimeout } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { FromDataplane } from "@bulrush/dataplane";
 import type { StatusStore } from "@bulrush/datastore";
-import type { Logger } from "@bulrush/service";
+import type { Runtime } from "@bulrush/service";
 import { endpointKey, isEndpointKey, statusPrefix } from "./status-keys.ts";
 
 export type StatusSettings = Pick<
@@ -14,12 +14,8 @@ export type StatusSettings = Pick<
   | "ReportingTTLSecs"
 >;
 
-export interface StatusReporterOptions {
+export interface StatusReporterOptions extends Runtime {
   readonly hostname: string;
-  readonly clock: Clock;
-  /** Returns a random number in [0, 1), for jitter. */
-  readonly random: () => number;
-  readonly logger: Logger;
   readonly settings: StatusSettings;
   /**
    * Opens the status store, or returns undefined if the datastore does not support status reports. Failures are

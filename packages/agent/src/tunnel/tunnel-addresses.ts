@@ -1,18 +1,14 @@
-import { Backoff, type CancelTimer, type Clock, setOrDelete } from "@bulrush/base";
+import { Backoff, type CancelTimer, setOrDelete } from "@bulrush/base";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
-import type { Logger, Metrics } from "@bulrush/service";
+import type { Metrics, Runtime } from "@bulrush/service";
 import type { Source, SourceFactory } from "../source/source.ts";
 
-export interface TunnelAddressesOptions {
+export interface TunnelAddressesOptions extends Runtime {
   readonly hostname: string;
   /** Opens the `tunnel-ip-allocation` stream, from Typha or the datastore. */
   readonly source: SourceFactory;
-  readonly clock: Clock;
-  /** Returns a random number in [0, 1), for jitter. */
-  readonly random: () => number;
-  readonly logger: Logger;
   readonly metrics: Metrics;
   /** Allocates or releases this node's tunnel addresses to match the IP pools. Idempotent; rejects on failure. */
   readonly reconcile: () => Promise<readonly TunnelAddressResult[]>;

@@ -1,12 +1,8 @@
-import { Backoff, type CancelTimer, type Clock } from "@bulrush/base";
+import { Backoff, type CancelTimer } from "@bulrush/base";
 import type { FromDataplane } from "@bulrush/dataplane";
-import type { Logger } from "@bulrush/service";
+import type { Runtime } from "@bulrush/service";
 
-export interface WireguardKeysOptions {
-  readonly clock: Clock;
-  /** Returns a random number in [0, 1), for jitter. */
-  readonly random: () => number;
-  readonly logger: Logger;
+export interface WireguardKeysOptions extends Runtime {
   /** Writes the public key to the local Node; "" removes it. Returns true if the Node changed; rejects on failure. */
   readonly publish: (family: 4 | 6, publicKey: string) => Promise<boolean>;
 }

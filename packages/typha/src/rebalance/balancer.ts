@@ -1,6 +1,6 @@
-import { addCount, assert, type CancelTimer, type Clock, messageOf, withTimeout } from "@bulrush/base";
+import { addCount, assert, type CancelTimer, messageOf, withTimeout } from "@bulrush/base";
 import { type BalanceView, type ConnectionLimit, connectionLimit, type ServerLoad } from "@bulrush/proto/admin";
-import type { Logger } from "@bulrush/service";
+import type { Runtime } from "@bulrush/service";
 import type { BalancerMetrics } from "./balancer-metrics.ts";
 import { PeerTable } from "./peer-table.ts";
 import { pickTargets, planShed, type ShedPlan } from "./plan-shed.ts";
@@ -36,12 +36,8 @@ export interface BalancedStream {
   goodbye(reason: string, peers: readonly string[], cause: "limit" | "imbalance"): void;
 }
 
-export interface BalancerOptions {
+export interface BalancerOptions extends Runtime {
   readonly settings: BalancerSettings;
-  readonly clock: Clock;
-  /** Returns a random number in [0, 1). */
-  readonly random: () => number;
-  readonly logger: Logger;
   readonly metrics: BalancerMetrics;
   /**
    * Random ID of this Typha process. When it queries the load of all replicas, it recognizes its own response by this

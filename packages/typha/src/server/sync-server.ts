@@ -1,4 +1,4 @@
-import { type Clock, getOrInsert, putRecent, Throttle } from "@bulrush/base";
+import { getOrInsert, putRecent, Throttle } from "@bulrush/base";
 import {
   frameMessage,
   type GoodbyeCode,
@@ -7,7 +7,7 @@ import {
   type RejectCode,
   type SyncerType,
 } from "@bulrush/proto";
-import { FairPool, type Logger } from "@bulrush/service";
+import { FairPool, type Runtime } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { StreamSource } from "./client-position.ts";
@@ -38,15 +38,11 @@ export interface ServedStream {
   readonly onFanOut?: (durationMs: number) => void;
 }
 
-export interface SyncServerOptions {
+export interface SyncServerOptions extends Runtime {
   readonly settings: SyncServerSettings;
   readonly streams: readonly ServedStream[];
-  readonly clock: Clock;
-  /** Returns a random number in [0, 1). */
-  readonly random: () => number;
   /** Runs the callback in a later event loop iteration, like `setImmediate`. */
   readonly defer: (callback: () => void) => void;
-  readonly logger: Logger;
   readonly metrics: ServerMetrics;
   /** Returns other replicas to suggest to a departing client, best first. By default none are suggested. */
   readonly suggestPeers?: () => readonly string[];
