@@ -1,8 +1,9 @@
 /** Accounts for every shell block in the README, tutorials and how-to guides, and runs those that need no cluster. */
 import assert from "node:assert/strict";
-import { globSync, readFileSync } from "node:fs";
+import { cpSync, globSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { describe, test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
 import { REPOSITORY } from "../harness/paths.ts";
 import { expectOutput, parseShellBlocks, readShellBlocks, readStep, type ShellBlock } from "../harness/shell-blocks.ts";
@@ -22,8 +23,18 @@ const RUNNERS = new Map(
     .flatMap((file) => findSteps(readFileSync(join(REPOSITORY, file), "utf8")).map((step) => [step, file] as const)),
 );
 
+/** The only page with offline commands whose reader has a clone. */
+const DEMO_PAGE = "docs/tutorials/local-demo.md";
+
+/** Returns a new directory with only the examples of a release. They are copies, so no path leads back to the clone. */
+function unpackExamples(): string {
+  const directory = tempDirectory();
+  cpSync(join(REPOSITORY, "deploy/examples"), join(directory, "deploy/examples"), { recursive: true });
+  return directory;
+}
+
 async function runOffline(block: ShellBlock): Promise<void> {
-  const { location, language, script, output } = block;
+  const { page, location, language, script, output } = block;
   const commands = script.replaceAll("\\\n", " ").split("\n");
   assert(
     language === "sh" &&
@@ -41,7 +52,7 @@ async function runOffline(block: ShellBlock): Promise<void> {
     ["--norc", "-euo", "pipefail", "-c", script],
     // A block that lacks its marker must not reach the developer's cluster or datastore.
     {
-      cwd: REPOSITORY,
+      cwd: page === DEMO_PAGE ? REPOSITORY : unpackExamples(),
       extendEnv: false,
       env: { PATH, NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"], KUBECONFIG: "/dev/null" },
       stdin: "ignore",
@@ -51,6 +62,12 @@ async function runOffline(block: ShellBlock): Promise<void> {
   expectOutput(block, all);
 }
 
+// This also covers prerequisites, and the blocks that only a cluster can run.
+test("no how-to guide needs a clone", () => {
+  for (const page of globSync("docs/how-to/*.md", { cwd: REPOSITORY }))
+    assert.doesNotMatch(readFileSync(join(REPOSITORY, page), "utf8"), /node_modules|(?<!\.\.\/)\be2e\/|npm run/, page);
+});
+
 describe("shell blocks", () => {
   test("are found in the README, the tutorials and the how-to guides", () => {
     for (const prefix of ["README.md", "docs/tutorials/", "docs/how-to/"])
@@ -58,6 +75,12 @@ describe("shell blocks", () => {
         BLOCKS.some(({ page }) => page.startsWith(prefix)),
         prefix,
       );
+  });
+
+  test("cannot read files that a release lacks", async () => {
+    const markdown = "```sh\nbulrushctl validate -f e2e/demo\n```\n```text\nall valid\n```";
+    const [block = assert.fail()] = parseShellBlocks("docs/how-to/page.md", markdown);
+    await assert.rejects(runOffline(block), /no such file|does not exist/i);
   });
 
   for (const block of BLOCKS) {

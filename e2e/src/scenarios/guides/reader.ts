@@ -12,7 +12,7 @@ import { quote } from "../../harness/real-cluster/sandbox.ts";
 /** The reader of the guides, who has a shell on the control plane and a directory for files such as `policy.yaml`. */
 export class Reader {
   readonly cluster: Cluster;
-  /** Stands for a clone of the repository, so that the commands write nothing to the real one. */
+  /** Has only `deploy`, like an unpacked release. The commands write their files here. */
   readonly directory: string;
 
   /** Creates the directory `name` on the control plane. */
@@ -20,8 +20,7 @@ export class Reader {
     this.cluster = cluster;
     this.directory = join(cluster.controlPlane.directory, name);
     mkdirSync(this.directory);
-    for (const entry of ["deploy", "e2e", "node_modules"])
-      symlinkSync(join(REPOSITORY, entry), join(this.directory, entry));
+    symlinkSync(join(REPOSITORY, "deploy"), join(this.directory, "deploy"));
   }
 
   /** Runs a step in the reader's directory, and returns its output. */

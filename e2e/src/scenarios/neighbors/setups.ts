@@ -29,7 +29,7 @@ export const SETUPS: readonly Setup[] = [
     title: "firewalld",
     isReal: true,
     details:
-      "The [pod CIDRs are trusted](../how-to/troubleshooting.md#forwardingblocked) and the overlay's port is open. Closed ports stay closed, and a reload causes no warning.",
+      "The [pod CIDRs are trusted](../how-to/troubleshooting.md#the-host-firewall-drops-pod-traffic) and the overlay's port is open. Closed ports stay closed, and a reload causes no warning.",
     packages: ["firewalld"],
     start: programs.firewalld,
   },
@@ -38,7 +38,7 @@ export const SETUPS: readonly Setup[] = [
     title: "ufw",
     isReal: true,
     details:
-      "The [pod CIDRs are allowed](../how-to/troubleshooting.md#forwardingblocked) and the overlay's port is open. Closed ports stay closed, and a reload causes no warning.",
+      "The [pod CIDRs are allowed](../how-to/troubleshooting.md#the-host-firewall-drops-pod-traffic) and the overlay's port is open. Closed ports stay closed, and a reload causes no warning.",
     packages: ["ufw"],
     start: programs.ufw,
   },

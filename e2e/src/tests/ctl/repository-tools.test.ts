@@ -12,7 +12,7 @@ import { REPOSITORY } from "../../harness/paths.ts";
 import { helmBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { expectOutput, readStep } from "../../harness/shell-blocks.ts";
 
-const EXAMPLE = join(REPOSITORY, "e2e/testdata/shop-repository");
+const EXAMPLE = join(REPOSITORY, "deploy/examples/shop");
 
 /** Returns a tree with a base, and a kustomization file for each entry of `overlays`. */
 function withOverlays(overlays: Readonly<Record<string, string>>): string {

@@ -25,15 +25,11 @@ function assertRunbooks(file: unknown, name: string, page: string): void {
   );
 }
 
-test("the runbooks have one section for each alert, with its meaning, impact, diagnosis and remedy", () => {
+test("the runbooks have one section for each alert, with its impact, diagnosis and remedy", () => {
   const sections = readFileSync(join(REPOSITORY, PAGE), "utf8").split(/^### /m).slice(1);
   assert.deepEqual(sections.map((section) => section.split("\n")[0] ?? "").sort(), ALERTS.toSorted());
   for (const section of sections)
-    assert.deepEqual(
-      section.match(/(?<=^- \*\*)\w+(?=:\*\* \S)/gm),
-      ["Meaning", "Impact", "Diagnosis", "Remedy"],
-      section,
-    );
+    assert.deepEqual(section.match(/(?<=^- \*\*)\w+(?=:\*\* \S)/gm), ["Impact", "Diagnosis", "Remedy"], section);
 });
 
 test("with monitoring.runbookUrl, each alert links to its section", async () => {
