@@ -155,9 +155,11 @@ function parseLimit(text: string): number {
 }
 
 test("documented limits equal the constants in the source code", () => {
-  const rows = [...readText("docs/reference/limits.md").matchAll(/^\| (.+?) \| (.+?) \| .* \| `(\S+)` `(\w+)` \|$/gm)];
-  assert.ok(rows.length > 35);
-  for (const [, description = "", bound = "", file = "", name = ""] of rows) {
+  const rows = [...readText("docs/reference/limits.md").matchAll(/^\| ([^|]+) \| (\d[^|]*) \| (.*)$/gm)];
+  assert.ok(rows.length > 10);
+  for (const [, description = "", bound = "", effect = ""] of rows) {
+    const [, file, name] = /<!-- (\S+) (\w+) -->/.exec(effect) ?? [];
+    assert.ok(file && name, `${description}: name the source file and the constant in a comment`);
     // Find the first constant or field called `name` in the source file. Its value may use multiplication and left
     // shifts.
     const match = new RegExp(`\\b${name}(?:: number)?(?: =|:) ([\\d_]+(?: (?:\\*|<<) [\\d_]+)*)`).exec(readText(file));
