@@ -474,9 +474,6 @@ importers:
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
-      '@bulrush/ipam':
-        specifier: workspace:*
-        version: link:../ipam
       '@bulrush/kube':
         specifier: workspace:*
         version: link:../kube
