@@ -1,15 +1,9 @@
-import { hash } from "node:crypto";
 import { copyString } from "@bulrush/base";
-import { CanonicalWriter } from "./canonical-writer.ts";
+import { canonicalDigest } from "./canonical-digest.ts";
 import { isResourcePath } from "./resource-maps.ts";
 
 /** SHA-256 is truncated to 16 bytes, which makes an accidental collision negligible. */
 const HASH_CHARACTERS = 16;
-
-/**
- * The CanonicalWriter is created on first use, because the web console imports this module and browsers have no Buffer.
- */
-let writer: CanonicalWriter | undefined;
 
 /**
  * Returns a 128-bit content hash of a KV as 16 Latin-1 characters. The hash ignores key order, undefined fields and the
@@ -18,9 +12,8 @@ let writer: CanonicalWriter | undefined;
  */
 export function hashValue(path: string, value: unknown): string {
   const content = isResourcePath(path) ? withoutRevision(value) : value;
-  writer ??= new CanonicalWriter();
   // Clients keep a hash per key, and a slice would keep the whole digest in memory.
-  return copyString(hash("sha256", writer.write([path, content]), "binary").slice(0, HASH_CHARACTERS));
+  return copyString(canonicalDigest([path, content]).slice(0, HASH_CHARACTERS));
 }
 
 function withoutRevision(value: unknown): unknown {
