@@ -34,7 +34,6 @@ export class OperationWriter {
   readonly #begin: BeginMessage;
   /** Batch-local set IDs let later messages refer to a set that is not committed yet. */
   #lastSetId = 0;
-  #lastRuleRef: { readonly table: string; readonly chain: string; readonly bytes: Uint8Array } | undefined;
 
   constructor(writer: MessageWriter, begin: BeginMessage) {
     this.#writer = writer;
@@ -120,7 +119,7 @@ export class OperationWriter {
     if (before === undefined && areIndependent(rule.statements, table.family)) {
       this.#begin(NFT_MSG.NEWRULE, NLM_F.CREATE | NLM_F.APPEND);
       writeNfgen(this.#writer, FAMILY_NUMBER[table.family]);
-      this.#writeRuleRef(table.name, chain);
+      writeRuleRef(this.#writer, { table: table.name, chain });
       writeRuleStatements(this.#writer, rule.statements, table.family);
       writeRuleComment(this.#writer, rule.comment);
       this.#writer.endMessage();
@@ -145,17 +144,6 @@ export class OperationWriter {
       if (before !== undefined) writeRulePosition(this.#writer, before);
       writeRuleBody(this.#writer, compiled, rule.comment, setIds);
     });
-  }
-
-  /** Writes a rule's table and chain attributes, reusing the previous rule's bytes if it is in the same chain. */
-  #writeRuleRef(table: string, chain: string): void {
-    if (this.#lastRuleRef?.table === table && this.#lastRuleRef.chain === chain) {
-      this.#writer.raw(this.#lastRuleRef.bytes);
-      return;
-    }
-    const start = this.#writer.length;
-    writeRuleRef(this.#writer, { table, chain });
-    this.#lastRuleRef = { table, chain, bytes: this.#writer.bytes.slice(start) };
   }
 
   #writeSetElements(type: number, flags: number, table: TableRef, set: SetShape, texts: readonly string[]): void {
