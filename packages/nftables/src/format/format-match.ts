@@ -1,29 +1,12 @@
 import { anonymousIntervals, isSingle } from "../compile/anonymous-set.ts";
 import { operandShape } from "../compile/operand-shape.ts";
-import type { Literal, Operand, Right, Statement } from "../statement.ts";
+import { CT_STATE, CT_STATUS, type Literal, type Operand, type Right, type Statement } from "../statement.ts";
 import { formatLiteral, hex32, quoted } from "./format-literal.ts";
 
 type Match = Extract<Statement, { kind: "match" }>;
 
 /** nft's names of the bits of `ct state` and `ct status`, low bits first. */
-const CT_BITS = {
-  state: new Map([
-    [1, "invalid"],
-    [2, "established"],
-    [4, "related"],
-    [8, "new"],
-    [64, "untracked"],
-  ]),
-  status: new Map([
-    [1, "expected"],
-    [2, "seen-reply"],
-    [4, "assured"],
-    [8, "confirmed"],
-    [0x10, "snat"],
-    [0x20, "dnat"],
-    [0x200, "dying"],
-  ]),
-} as const;
+const CT_BITS = { state: CT_STATE, status: CT_STATUS };
 
 export function formatOperand(operand: Operand): string {
   switch (operand.kind) {
@@ -87,10 +70,10 @@ function formatMasked(
 }
 
 /** Returns the names of the bits in `mask`, or `undefined` if the mask is empty or has an unnamed bit. */
-function bitNames(names: ReadonlyMap<number, string>, mask: number): string[] | undefined {
+function bitNames(bits: Readonly<Record<string, number>>, mask: number): string[] | undefined {
   const found: string[] = [];
   let rest = mask;
-  for (const [bit, name] of names)
+  for (const [name, bit] of Object.entries(bits))
     if ((rest & bit) !== 0) {
       found.push(name);
       rest &= ~bit;
