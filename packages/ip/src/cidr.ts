@@ -1,9 +1,7 @@
 import { type Address, compareAddresses, type Family, formatAddress, parseAddress } from "./address.ts";
 
 /** An IP address with a prefix length. Host bits may be set; {@link maskCidr} clears them. */
-export interface Cidr {
-  readonly family: Family;
-  readonly words: readonly number[];
+export interface Cidr extends Address {
   /** The prefix length in bits: 0 to 32 for IPv4, 0 to 128 for IPv6. */
   readonly prefixLength: number;
 }

@@ -1,4 +1,4 @@
-import type { BaseChain, KeyField, RuleState, TableFamily } from "./state.ts";
+import type { BaseChain, KeyField, RuleState, SetState, TableFamily } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
 /** Identifies a table by family and name. */
@@ -7,17 +7,8 @@ export interface TableRef {
   readonly name: string;
 }
 
-/** The definition of an nftables set, without its elements. */
-export interface SetShape {
-  readonly name: string;
-  readonly key: readonly KeyField[];
-  /** Whether the set holds ranges. Adding an existing set with a different key or interval flag fails with EEXIST. */
-  readonly interval: boolean;
-  /** The maximum number of elements. See {@link SetState.size}. */
-  readonly size?: number;
-  /** Whether the set's elements expire. See {@link SetState.timeout}. */
-  readonly timeout?: true;
-}
+/** A set without its elements. Adding an existing set with a different key or interval flag fails with EEXIST. */
+export type SetShape = Omit<SetState, "elements">;
 
 /** An element of a set with timeouts. */
 export interface ExpiringElement {

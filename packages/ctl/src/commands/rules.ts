@@ -1,4 +1,5 @@
 import { pluralize } from "@bulrush/base";
+import type { SourcedResource } from "@bulrush/convert";
 import { policyKeyOf } from "@bulrush/model";
 import { policyName } from "@bulrush/verdict";
 import { listStoredPolicies } from "@bulrush/datastore";
@@ -7,7 +8,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
-import { policyIdOf, type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
+import { policyIdOf, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
 import { minCoverage, readRecord, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
 import { ruleUsage } from "../flows/unused-rules.ts";
 import { readVisibleState } from "../flows/visible-state.ts";
@@ -77,7 +78,10 @@ async function printUnused(args: Arguments, io: CommandIo, format: "text" | Stru
 }
 
 /** Returns the policies that match any query, or all, with their IDs. Throws CTL_INPUT if a query matches none. */
-function selectPolicies(manifests: readonly PolicyManifest[], queries: readonly string[]): [string, PolicyManifest][] {
+function selectPolicies(
+  manifests: readonly SourcedResource[],
+  queries: readonly string[],
+): [string, SourcedResource][] {
   const all = [...new Map(manifests.map((manifest) => [policyIdOf(manifest), manifest]))];
   for (const query of queries)
     if (!all.some(([name]) => matchesName(name, query))) throw inputError(`Policy "${query}" not found`);
@@ -93,7 +97,7 @@ function matchesName(name: string, query: string): boolean {
   return name === query || name.endsWith(`/${query}`);
 }
 
-async function readPolicies(args: Arguments, io: CommandIo): Promise<readonly PolicyManifest[]> {
+async function readPolicies(args: Arguments, io: CommandIo): Promise<readonly SourcedResource[]> {
   if (args.has("live") === args.has("file")) throw usageError("Specify exactly one of -f PATH and --live");
   if (args.has("live")) return withWriter(io, (writer, signal) => listStoredPolicies(writer, signal));
   const { resources } = await readAnalysisState(args.all("file"), args, io);

@@ -1,4 +1,5 @@
 import { getOrInsert } from "@bulrush/base";
+import type { SourcedResource } from "@bulrush/convert";
 import type { Direction, FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
 import { DatastoreError } from "@bulrush/datastore";
 import { isPolicyKind, KIND_BY_KEY } from "@bulrush/model";
@@ -7,7 +8,7 @@ import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { type RuleSource, sourcedRules, policyIdOf, type PolicyManifest, positionOf } from "./rule-source.ts";
+import { type RuleSource, sourcedRules, policyIdOf, positionOf } from "./rule-source.ts";
 
 /** Maximum number of isolating policies that are looked up. */
 const MAX_LOCATED = 10;
@@ -32,7 +33,7 @@ export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" |
 }
 
 /** Looks up a policy by its ID. Returns undefined if the policy is missing or cannot be read. */
-export type PolicyReader = (policy: string) => Promise<PolicyManifest | undefined>;
+export type PolicyReader = (policy: string) => Promise<SourcedResource | undefined>;
 
 /** Returns a reader of the manifests, of which the first duplicate wins, or with --live of the datastore. */
 export function policyReader({ resources }: ClusterState, args: Arguments, io: CommandIo): PolicyReader {
@@ -42,7 +43,7 @@ export function policyReader({ resources }: ClusterState, args: Arguments, io: C
 }
 
 /** Ignores datastore errors, because the policy is needed only to show where a rule is defined. */
-async function readStored(policy: string, io: CommandIo): Promise<PolicyManifest | undefined> {
+async function readStored(policy: string, io: CommandIo): Promise<SourcedResource | undefined> {
   const [kind = "", ...rest] = policy.split("/");
   if (!isPolicyKind(kind)) return undefined;
   const [name = "", namespace = ""] = rest.toReversed();

@@ -1,5 +1,11 @@
 import { policyIdText } from "@bulrush/calc";
-import { convertResources, mergesPeers, singleRulePolicy, type SourcePosition } from "@bulrush/convert";
+import {
+  convertResources,
+  mergesPeers,
+  singleRulePolicy,
+  type SourcedResource,
+  type SourcePosition,
+} from "@bulrush/convert";
 import {
   formatKey,
   isCalicoKind,
@@ -10,12 +16,6 @@ import {
   type Resource,
 } from "@bulrush/model";
 import type { Direction } from "@bulrush/verdict";
-
-/** A policy resource before conversion, with its position in a manifest file if known. */
-export interface PolicyManifest {
-  readonly resource: Resource;
-  readonly source?: SourcePosition;
-}
 
 /** The location in a manifest that defines a rule. */
 export interface RuleSource {
@@ -39,7 +39,7 @@ export interface SourcedRule {
 }
 
 /** Returns the ID of a policy, as verdicts and counters have it, or "" for another resource. */
-export function policyIdOf({ resource }: PolicyManifest): string {
+export function policyIdOf({ resource }: SourcedResource): string {
   const key = policyKeyOf(resource);
   return key === undefined ? "" : policyIdText(key);
 }
@@ -50,7 +50,7 @@ export function positionOf({ file, line }: SourcePosition): Omit<RuleSource, "fi
 }
 
 /** Returns a policy's converted rules, numbered as in counters, flow logs and nftables comments. */
-export function sourcedRules({ resource, source }: PolicyManifest): readonly SourcedRule[] {
+export function sourcedRules({ resource, source }: SourcedResource): readonly SourcedRule[] {
   const key = policyKeyOf(resource);
   const policy = convertPolicy(resource);
   if (key === undefined || policy === undefined) return [];

@@ -1,9 +1,10 @@
 /** Finds the rules that no recorded flow matches. It replays the flows, because edits shift the recorded rule numbers. */
 import { Replayer } from "@bulrush/analysis/replay";
+import type { SourcedResource } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
 import { labelVariants, localEnd, type RecordedFlow, whyIncomplete } from "@bulrush/proto/flows";
-import { type PolicyManifest, type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
+import { type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
 import type { SavedRecord } from "./flow-file.ts";
 
 /** A rule as it is written in a manifest. */
@@ -17,7 +18,7 @@ export interface RuleUsage extends RuleSource {
 
 /** Returns the usage of every rule of `policies`, which are keyed by ID and are part of the state `updates`. */
 export function ruleUsage(
-  policies: readonly (readonly [string, PolicyManifest])[],
+  policies: readonly (readonly [string, SourcedResource])[],
   updates: readonly Update[],
   record: SavedRecord,
   minCoverage: number,

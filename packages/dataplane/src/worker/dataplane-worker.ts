@@ -1,14 +1,15 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { CodedError, must, seededRandom, systemClock } from "@bulrush/base";
 import { collectGarbage, tuneForSteadyState } from "@bulrush/base/heap";
+import type { DataplaneWorkerOptions } from "../api/handle.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import { createDataplane } from "../loop/dataplane.ts";
-import type { FromWorker, RelayedEvent, ToWorker, WorkerData } from "./protocol.ts";
+import type { FromWorker, RelayedEvent, ToWorker } from "./protocol.ts";
 
 /** Entry point of the worker thread. Runs the dataplane and relays messages to and from the main thread. */
 
 const port = must(parentPort, "the parent of the worker");
-const { options } = workerData as WorkerData;
+const options = workerData as DataplaneWorkerOptions;
 const post = (message: FromWorker): void => port.postMessage(message);
 const relay = (name: RelayedEvent, ...args: unknown[]): void => post({ kind: "event", name, args });
 

@@ -1,4 +1,4 @@
-import type { DataplaneWorkerOptions, InspectableDataplane } from "../api/handle.ts";
+import type { InspectableDataplane } from "../api/handle.ts";
 
 export type Method = keyof InspectableDataplane;
 
@@ -20,7 +20,3 @@ export type FromWorker =
   | { readonly kind: "event"; readonly name: RelayedEvent; readonly args: readonly unknown[] }
   | { readonly kind: "applied"; readonly sequence: number }
   | { readonly kind: "fatal"; readonly message: string; readonly code: string | undefined };
-
-export interface WorkerData {
-  readonly options: DataplaneWorkerOptions;
-}

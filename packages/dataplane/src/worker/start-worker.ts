@@ -7,7 +7,7 @@ import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane } from "../api/handle.ts";
 import type { Resolution } from "../api/resolution.ts";
-import type { FromWorker, Method, ToWorker, WorkerData } from "./protocol.ts";
+import type { FromWorker, Method, ToWorker } from "./protocol.ts";
 
 /**
  * Starts the dataplane in a worker thread, in the process's network namespace. Resolves once the worker is running.
@@ -24,7 +24,7 @@ export function startDataplaneWorker(
     import.meta.url,
   );
   const worker = new Worker(entry, {
-    workerData: { options } satisfies WorkerData,
+    workerData: options,
     name: "dataplane",
     // Limit V8's young generation heap, which a burst of updates can otherwise grow to more than 100 MB.
     resourceLimits: { maxOldGenerationSizeMb: workerHeapMiB(), maxYoungGenerationSizeMb: 24 },

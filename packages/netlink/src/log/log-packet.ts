@@ -1,20 +1,15 @@
-/** A packet that an nftables `log group N` rule sent to user space through NFLOG. */
-export interface LogPacket {
+import type { FlowTuple } from "../conntrack/flow.ts";
+
+/** A packet that an nftables `log group N` rule sent to user space through NFLOG. Non-initial fragments have no ports. */
+export interface LogPacket extends FlowTuple {
   /** The log prefix of the rule. */
   readonly prefix: string;
   /** The copied part of the IP packet. It shares the receive buffer, so it is valid only during the callback. */
   readonly bytes: Uint8Array;
   /** Index of the interface or bridge port on which the packet arrived. Absent for a packet of the host itself. */
   readonly inputDevice?: number;
-  readonly source: string;
-  readonly destination: string;
   /** IANA protocol number. For IPv6, the protocol that follows the extension headers. */
   readonly protocol: number;
-  /** Ports of a TCP, UDP, SCTP, DCCP or UDP-Lite packet. Absent in non-initial fragments. */
-  readonly sourcePort?: number;
-  readonly destinationPort?: number;
-  /** Type and code of an ICMP or ICMPv6 packet. */
-  readonly icmp?: { readonly type: number; readonly code: number };
 }
 
 /** Options of an NFLOG subscription. Callbacks run inside `read`. */

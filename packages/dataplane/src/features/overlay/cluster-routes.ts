@@ -9,6 +9,7 @@ import { IPIP_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import { transmits } from "../../kernel/uplinks.ts";
 import { singleAddress } from "../routes/address-owners.ts";
+import type { Candidate } from "../routes/route-candidates.ts";
 import { NO_INTERFACE, type RouteClass, type RouteTarget } from "../routes/route-class.ts";
 import { BIRD_PROTOCOL, OWN_PROTOCOL } from "../routes/route-ownership.ts";
 import type { RouteTable } from "../routes/route-table.ts";
@@ -16,13 +17,6 @@ import type { Underlay } from "./underlay.ts";
 import type { VxlanTunnel } from "./vxlan-tunnel.ts";
 
 const BOOT_PROTOCOL = 3;
-
-/** A desired route with its route class and output interface. */
-interface DesiredRoute {
-  readonly routeClass: RouteClass;
-  readonly interfaceName: string;
-  readonly target: RouteTarget;
-}
 
 /**
  * Translates the calculation graph's route updates into routes and blackholes, inside the IP pools only:
@@ -45,7 +39,7 @@ export class ClusterRoutes implements Reconciler {
   readonly #tables: ReadonlyMap<Family, RouteTable>;
   readonly #tunnels: ReadonlyMap<Family, VxlanTunnel>;
   readonly #routes = new Map<string, RouteUpdate>();
-  readonly #submitted = new Map<string, DesiredRoute>();
+  readonly #submitted = new Map<string, Candidate>();
   readonly #byNode = new Map<string, Set<string>>();
   readonly #dirty = new Set<string>();
   readonly #nodeAddresses = new Map<Family, string>();
@@ -187,7 +181,7 @@ export class ClusterRoutes implements Reconciler {
     this.#submitted.set(dst, next);
   }
 
-  #desiredRoute(route: RouteUpdate, family: Family): DesiredRoute | undefined {
+  #desiredRoute(route: RouteUpdate, family: Family): Candidate | undefined {
     const { ip_pool_type: poolType, types } = route;
     // A node can register with any pod CIDR, and take its tunnel address from there.
     if (poolType === "NONE") return undefined;
@@ -219,7 +213,7 @@ export class ClusterRoutes implements Reconciler {
     return isLocal || (node !== "" && node === this.#config.FelixHostname);
   }
 
-  #viaVxlan(route: RouteUpdate, family: Family, tunnel: VxlanTunnel | undefined): DesiredRoute | undefined {
+  #viaVxlan(route: RouteUpdate, family: Family, tunnel: VxlanTunnel | undefined): Candidate | undefined {
     if (tunnel?.isEnabled !== true) return undefined;
     const direct = route.same_subnet ? this.#viaParent("vxlan-same-subnet", route, family) : undefined;
     if (direct !== undefined) return direct;
@@ -229,7 +223,7 @@ export class ClusterRoutes implements Reconciler {
       : this.#onTunnel(route, tunnel, { via: peer.address, onlink: true, scope: "universe" });
   }
 
-  #viaIpip(route: RouteUpdate, family: Family): DesiredRoute | undefined {
+  #viaIpip(route: RouteUpdate, family: Family): Candidate | undefined {
     if (family === 6 || !this.#programsIpip() || route.dst_node_ip === "") return undefined;
     const direct = route.same_subnet ? this.#viaParent("ipip-same-subnet", route, family) : undefined;
     const { mtu } = this.#underlay.tunnelMtu("IPIP", 4);
@@ -237,14 +231,14 @@ export class ClusterRoutes implements Reconciler {
     return direct ?? { routeClass: "ipip-tunnel", interfaceName: IPIP_DEVICE, target: this.#target(route, via) };
   }
 
-  #viaParent(routeClass: RouteClass, route: RouteUpdate, family: Family): DesiredRoute | undefined {
+  #viaParent(routeClass: RouteClass, route: RouteUpdate, family: Family): Candidate | undefined {
     const parent = this.#parents.get(family);
     if (parent === undefined || route.dst_node_ip === "") return undefined;
     const via = { via: route.dst_node_ip, onlink: true, scope: "universe" } as const;
     return { routeClass, interfaceName: parent, target: this.#target(route, via) };
   }
 
-  #onTunnel(route: RouteUpdate, tunnel: VxlanTunnel, fields: Partial<RouteTarget>): DesiredRoute {
+  #onTunnel(route: RouteUpdate, tunnel: VxlanTunnel, fields: Partial<RouteTarget>): Candidate {
     const { mtu } = this.#underlay.tunnelMtu("VXLAN", familyOf(route.dst));
     return {
       routeClass: "vxlan-tunnel",
@@ -253,7 +247,7 @@ export class ClusterRoutes implements Reconciler {
     };
   }
 
-  #blackhole(routeClass: RouteClass, route: RouteUpdate): DesiredRoute {
+  #blackhole(routeClass: RouteClass, route: RouteUpdate): Candidate {
     const target = this.#target(route, { type: "blackhole", scope: "universe" });
     return { routeClass, interfaceName: NO_INTERFACE, target };
   }
@@ -281,6 +275,6 @@ export class ClusterRoutes implements Reconciler {
   }
 }
 
-function hasSameClassAndInterface(a: DesiredRoute, b: DesiredRoute): boolean {
+function hasSameClassAndInterface(a: Candidate, b: Candidate): boolean {
   return a.routeClass === b.routeClass && a.interfaceName === b.interfaceName;
 }
