@@ -35,10 +35,7 @@ export function systemClock(options: { keepAlive?: boolean } = {}): Clock {
 /** Resolves after `delayMs`, or rejects with the signal's reason when it aborts first. */
 export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (signal?.aborted === true) {
-      reject(signal.reason as Error);
-      return;
-    }
+    signal?.throwIfAborted();
     const onAbort = (): void => {
       cancel();
       reject(signal?.reason as Error);

@@ -27,22 +27,10 @@ export function parseCidr(text: string): Cidr | undefined {
   // Reject CIDRs such as "::ffff:10.0.0.0/104", which would combine an IPv4 address with an IPv6 prefix length.
   if (slash >= 0 && address.family === 4 && text.includes(":")) return undefined;
   if (slash < 0) return cidrOf(address);
-  const prefixLength = parseLength(text, slash + 1);
-  if (prefixLength === undefined || prefixLength > maxPrefixLength(address.family)) return undefined;
+  const digits = text.slice(slash + 1);
+  const prefixLength = Number(digits);
+  if (!/^(?:0|[1-9]\d{0,2})$/.test(digits) || prefixLength > maxPrefixLength(address.family)) return undefined;
   return { family: address.family, words: address.words, prefixLength };
-}
-
-/** Parses a prefix length of up to three decimal digits without a leading zero. */
-function parseLength(text: string, start: number): number | undefined {
-  const digits = text.length - start;
-  if (digits < 1 || digits > 3 || (digits > 1 && text.charCodeAt(start) === 48)) return undefined;
-  let value = 0;
-  for (let i = start; i < text.length; i++) {
-    const code = text.charCodeAt(i);
-    if (code < 48 || code > 57) return undefined;
-    value = value * 10 + code - 48;
-  }
-  return value;
 }
 
 /** Returns the CIDR with its host bits cleared. */

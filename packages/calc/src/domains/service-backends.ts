@@ -1,4 +1,4 @@
-import { compareStrings, pushAll, setOrDelete } from "@bulrush/base";
+import { compareStrings, getOrInsert, pushAll, setOrDelete } from "@bulrush/base";
 import { type Family, familyOf } from "@bulrush/ip";
 import { NAMESPACE_LABEL, sameValue, type StringMap } from "@bulrush/model";
 import { internLabel, type LabelSet, labelValue } from "../labels/label-set.ts";
@@ -178,11 +178,8 @@ export class ServiceBackends<Service extends Selecting> {
   }
 
   #touch(name: string): Namespace<Service> {
-    let namespace = this.#namespaces.get(name);
-    if (namespace === undefined)
-      this.#namespaces.set(name, (namespace = { pods: new Set(), groups: new Map(), index: undefined }));
     this.#dirtyNamespaces.add(name);
-    return namespace;
+    return getOrInsert(this.#namespaces, name, () => ({ pods: new Set(), groups: new Map(), index: undefined }));
   }
 
   #match(pod: Pod<Service>, index: TermIndex<Service>): void {

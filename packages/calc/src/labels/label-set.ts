@@ -1,4 +1,4 @@
-import { hashSuffix, InternPool, internString, memoize } from "@bulrush/base";
+import { getOrInsert, hashSuffix, InternPool, internString, memoize } from "@bulrush/base";
 import type { LabelMap } from "@bulrush/model";
 
 /**
@@ -49,7 +49,7 @@ export function sameLabels(a: LabelSet, b: LabelSet): boolean {
 
 /** Maximum length of a label set that is searched linearly. */
 const MAX_SCANNED = 64;
-const lookupTables = new WeakMap<LabelSet, Map<LabelKey, string>>();
+const lookupTables = new WeakMap<LabelSet, LabelMap>();
 
 /** Returns a label's value, in time that does not grow with the number of labels. */
 export function labelValue(labels: LabelSet, key: LabelKey): string | undefined {
@@ -58,11 +58,6 @@ export function labelValue(labels: LabelSet, key: LabelKey): string | undefined 
   return undefined;
 }
 
-function lookupTable(labels: LabelSet): Map<LabelKey, string> {
-  let table = lookupTables.get(labels);
-  if (table === undefined) {
-    lookupTables.set(labels, (table = new Map()));
-    for (let i = 0; i < labels.length; i += 2) table.set(labels[i] as LabelKey, labels[i + 1] as string);
-  }
-  return table;
+function lookupTable(labels: LabelSet): LabelMap {
+  return getOrInsert(lookupTables, labels, () => mergeLabelSets([labels]));
 }

@@ -78,9 +78,7 @@ export class ServiceIndex {
   }
 
   removeSet(set: ActiveIpSet): void {
-    const sets = this.#sets.get(serviceOf(set));
-    sets?.delete(set);
-    if (sets?.size === 0) this.#sets.delete(serviceOf(set));
+    removeMember(this.#sets, serviceOf(set), set);
   }
 
   /**

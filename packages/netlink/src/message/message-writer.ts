@@ -39,8 +39,7 @@ export class MessageWriter {
 
   /** Clears the writer but keeps its buffer. Invalidates earlier views of `bytes`. */
   reset(): void {
-    this.#length = 0;
-    this.#messageStart = -1;
+    this.truncate(0);
   }
 
   /** Preallocates `bytes` of additional capacity, to avoid repeated copying while a large batch is encoded. */
