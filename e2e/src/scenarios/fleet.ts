@@ -235,12 +235,15 @@ async function checkProblems(operator: Operator): Promise<void> {
     "--output=name",
   );
   await operator.kubectl("set", "image", agent, `bulrush-agent=${REGISTRY}/missing:1`);
-  await cluster.apply({
+  const mistyped = {
     apiVersion: "projectcalico.org/v3",
     kind: "NetworkPolicy",
     metadata: { name: "mistyped" },
     spec: { selector: "app == 'none'", ingress: [{ action: "Allow", source: { selector: "app ==" } }] },
-  });
+  };
+  // An invalid policy is stored only if no webhook sees it, as before the install.
+  await cluster.kubectl("delete", "validatingwebhookconfigurations", "--all");
+  await waitFor("the API server to stop calling the webhook", () => cluster.apply(mistyped), CLUSTER_WAIT);
   await operator.expectStatus(
     1,
     /AgentMissing: .*node-2: pod \S+ is not ready/,
