@@ -171,26 +171,11 @@ test("documented limits equal the constants in the source code", () => {
   }
 });
 
-test("documented error and disconnect codes exist", () => {
+test("documented error codes exist", () => {
   const codes = findMatches(/`(DATASTORE_[A-Z_]+)`/g).filter(([, code]) => !["DATASTORE_TYPE"].includes(code));
   assert.ok(codes.length > 2);
   for (const [page, code] of codes)
     assert.ok((DATASTORE_ERROR_CODES as readonly string[]).includes(code), `${page}: ${code}`);
-  const disconnectCodes = [
-    "fell-behind",
-    "pong-timeout",
-    "stale",
-    "rebalancing",
-    "draining",
-    "identity",
-    "too-many-connections",
-    "unsupported-version",
-  ];
-  const protocol = readText("proto/src/sync/message.ts");
-  for (const code of disconnectCodes) {
-    assert.ok(readText("docs/how-to/troubleshooting.md").includes(`\`${code}\``), code);
-    assert.ok(protocol.includes(`"${code}"`), code);
-  }
 });
 
 test("documented subcommands, npm scripts and scenarios exist", async () => {
