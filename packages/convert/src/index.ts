@@ -23,7 +23,13 @@ export {
   type SourcePosition,
   truncateProblem,
 } from "./item/problem.ts";
-export { type ManifestResource, type ResourceId, resourceIdOf, type ResourceType } from "./item/resource.ts";
+export {
+  type ManifestResource,
+  type ResourceId,
+  resourceIdOf,
+  type ResourceType,
+  type SourcedResource,
+} from "./item/resource.ts";
 export { namespaceSelectorText } from "./kubernetes/label-selector.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
