@@ -28,6 +28,9 @@ inputs:
   download-url:
     description: The URL that has the release's files. The default is the GitHub release in the action's repository.
     default: ""
+  public-key:
+    description: The text of cosign.pub, for a release that was signed with a key. By default, the release workflow of the action's repository must have signed it.
+    default: ""
 outputs:
   result:
     description: One of unchanged, changed, broken, incomplete and error.
@@ -51,6 +54,7 @@ runs:
         INPUT_FAIL_ON: ${{ inputs.fail-on }}
         INPUT_VERSION: ${{ inputs.version }}
         INPUT_DOWNLOAD_URL: ${{ inputs.download-url }}
+        INPUT_PUBLIC_KEY: ${{ inputs.public-key }}
         ACTION_REPOSITORY: ${{ github.action_repository }}
     - id: report
       if: ${{ !cancelled() && steps.compare.outputs.work }}

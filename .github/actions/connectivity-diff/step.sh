@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `step.sh compare` compares a pull request's merge commit with its base. `step.sh report` then writes the report to the
 # job summary and to one comment. Only the second has the token, and only the first runs programs on the author's files.
-# action.yml describes the inputs. Needs git, curl and jq. Must run on macOS's Bash 3.2.
+# action.yml describes the inputs. Needs cosign 3, git, curl and jq. Must run on macOS's Bash 3.2.
 set -euo pipefail
 
 # The author could add a program to a directory of PATH that is relative or in the checkout.
@@ -19,8 +19,9 @@ fail() {
 
 event() { jq -r ".pull_request.$1" "$GITHUB_EVENT_PATH"; }
 
-# Downloads bulrushctl, verifies its checksum, and unpacks it into $work/ctl.
+# Downloads bulrushctl, verifies its signed checksum, and unpacks it into $work/ctl.
 install_bulrushctl() {
+  command -v cosign >/dev/null || fail "Cannot verify bulrushctl without cosign. Run sigstore/cosign-installer in an earlier step."
   local version=${INPUT_VERSION:-$(jq -r .version "$GITHUB_ACTION_PATH/../../../package.json")}
   version=${version#v}
   local url=${INPUT_DOWNLOAD_URL:-$GITHUB_SERVER_URL/$ACTION_REPOSITORY/releases/download/v$version}
@@ -36,10 +37,16 @@ install_bulrushctl() {
     *) fail "bulrushctl does not run on $RUNNER_ARCH. Use an X64 or ARM64 runner." ;;
   esac
   local archive=bulrushctl_${version}_$platform.tar.gz
-  for file in SHA256SUMS "$archive"; do
+  for file in SHA256SUMS SHA256SUMS.sigstore.json "$archive"; do
     curl --silent --show-error --fail --location --retry 3 --max-time 300 --output "$work/$file" "${url%/}/$file" ||
       fail "Cannot download ${url%/}/$file. Check the inputs version and download-url."
   done
+  # The signer never comes from the download, which a mirror controls.
+  local signer=(--certificate-oidc-issuer=https://token.actions.githubusercontent.com
+    "--certificate-identity=$GITHUB_SERVER_URL/$ACTION_REPOSITORY/.github/workflows/release.yaml@refs/tags/v$version")
+  [ -z "$INPUT_PUBLIC_KEY" ] || signer=(--key=env://INPUT_PUBLIC_KEY --insecure-ignore-tlog)
+  cosign verify-blob "${signer[@]}" --bundle="$work/SHA256SUMS.sigstore.json" "$work/SHA256SUMS" ||
+    fail "Cannot verify the signature of the release's SHA256SUMS. If it was signed with a key, check the input public-key."
   grep -qxF "$(cd "$work" && "${sum[@]}" "$archive")" "$work/SHA256SUMS" ||
     fail "The checksum of $archive is not in the release's SHA256SUMS."
   mkdir "$work/ctl"

@@ -15,6 +15,7 @@ import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
 import { parse } from "yaml";
 import { REPOSITORY } from "./paths.ts";
+import { cosignBinary } from "./real-cluster/tools.ts";
 
 export const read = (...path: string[]): string => readFileSync(join(...path), "utf8");
 
@@ -40,40 +41,54 @@ function writeFiles(directory: string, files: Files): void {
   }
 }
 
-/** Returns a release archive whose bulrushctl runs this checkout. */
-async function packRelease(): Promise<Buffer> {
+interface Release {
+  archive: Buffer;
+  checksums: string;
+  /** The Sigstore bundle for `checksums`. */
+  signature: string | undefined;
+  publicKey: string;
+}
+
+/** Returns a release whose bulrushctl runs this checkout, signed with a new key. Its archive also has `extra`. */
+export async function packRelease(extra: Files = {}): Promise<Release> {
   const cwd = tempDirectory();
   const program = join(REPOSITORY, "node_modules/.bin/bulrushctl");
   const cache = process.env["NODE_COMPILE_CACHE"] ?? "";
-  writeFiles(cwd, { "bin/bulrushctl": `#!/bin/sh\nNODE_COMPILE_CACHE='${cache}' exec '${program}' "$@"\n` });
-  await execa({ cwd })`tar -czf ${ARCHIVE} bin`;
-  return readFileSync(join(cwd, ARCHIVE));
+  writeFiles(cwd, { ...extra, "bin/bulrushctl": `#!/bin/sh\nNODE_COMPILE_CACHE='${cache}' exec '${program}' "$@"\n` });
+  const run = execa({ cwd, env: { COSIGN_PASSWORD: "" }, stdin: "ignore" });
+  await run`tar -czf ${ARCHIVE} bin`;
+  const archive = readFileSync(join(cwd, ARCHIVE));
+  const checksums = `${createHash("sha256").update(archive).digest("hex")}  ${ARCHIVE}\n`;
+  writeFiles(cwd, { checksums });
+  const cosign = await cosignBinary();
+  await run`${cosign} generate-key-pair`;
+  await run`${cosign} sign-blob --yes --key=cosign.key --use-signing-config=false --tlog-upload=false --bundle=bundle checksums`;
+  return { archive, checksums, signature: read(cwd, "bundle"), publicKey: read(cwd, "cosign.pub") };
 }
 
-interface GitHub {
+/** The release that every test of a file starts with. */
+let genuine: Promise<Release> | undefined;
+
+interface GitHub extends Release {
   url: string;
   readonly comments: { id: number; user: { login: string }; body: string }[];
   canWrite: boolean;
-  checksum: string;
 }
 
 /** Serves a release of example/bulrush, and the comments of pull request 7 of shop/config. */
 export async function startGitHub(t: TestContext): Promise<GitHub> {
-  const archive = await packRelease();
-  const github: GitHub = {
-    url: "",
-    comments: [],
-    canWrite: true,
-    checksum: createHash("sha256").update(archive).digest("hex"),
-  };
+  genuine ??= packRelease();
+  const github: GitHub = { ...(await genuine), url: "", comments: [], canWrite: true };
   const server = createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? "", github.url);
     const route = `${request.method} ${pathname}`;
     const reply = (status: number, body: unknown = {}) => response.writeHead(status).end(JSON.stringify(body));
     const release = `GET /example/bulrush/releases/download/v${VERSION}`;
-    if (route === `${release}/SHA256SUMS`) return response.end(`${github.checksum}  ${ARCHIVE}\n`);
+    if (route === `${release}/SHA256SUMS`) return response.end(github.checksums);
+    if (route === `${release}/SHA256SUMS.sigstore.json` && github.signature !== undefined)
+      return response.end(github.signature);
     if (route === `${release}/${ARCHIVE}`) return response.writeHead(302, { location: "/storage" }).end();
-    if (route === "GET /storage") return response.end(archive);
+    if (route === "GET /storage") return response.end(github.archive);
     if (request.headers.authorization !== `Bearer ${TOKEN}`) return reply(404);
     const issues = "/api/repos/shop/config/issues";
     if (route === `GET ${issues}/7/comments`) {
@@ -117,7 +132,7 @@ interface Finished {
 }
 
 /** Merges `change` as GitHub does for a pull request, checks out the merge commit, and runs the action. */
-export async function runAction({ url }: { readonly url: string }, change: Files, run: Run = {}): Promise<Finished> {
+export async function runAction({ url, publicKey }: GitHub, change: Files, run: Run = {}): Promise<Finished> {
   const temp = tempDirectory();
   const [origin, workspace] = [join(temp, "origin"), join(temp, "workspace")];
   const machine = { PATH: process.env["PATH"], HOME: temp };
@@ -143,7 +158,7 @@ export async function runAction({ url }: { readonly url: string }, change: Files
     outputs: { result: { value: string } };
     runs: { steps: { id: string; if?: string; run: string; env: Record<string, string> }[] };
   };
-  const given: Record<string, string> = { path: "manifests", ...run.inputs };
+  const given: Record<string, string> = { path: "manifests", "public-key": publicKey, ...run.inputs };
   const context = new Map<string, string>([
     ["github.token", TOKEN],
     ["github.action_repository", "example/bulrush"],
@@ -152,7 +167,9 @@ export async function runAction({ url }: { readonly url: string }, change: Files
   const expand = (text: string, unset?: string): string =>
     text.replaceAll(/\$\{\{ (\S+) \}\}/g, (_, name: string) => context.get(name) ?? unset ?? assert.fail(name));
   const job = {
-    PATH: [...(run.path ?? []), machine.PATH].join(delimiter).replaceAll("WORKSPACE", workspace),
+    PATH: [...(run.path ?? []), dirname(await cosignBinary()), machine.PATH]
+      .join(delimiter)
+      .replaceAll("WORKSPACE", workspace),
     ACTIONS_ID_TOKEN_REQUEST_TOKEN: TOKEN,
     GITHUB_ACTION_PATH: ACTION,
     GITHUB_API_URL: `${url}/api`,

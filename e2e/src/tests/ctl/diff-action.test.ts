@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Files, MAIN, read, type Run, runAction, startGitHub } from "../../harness/diff-action.ts";
+import { type Files, MAIN, packRelease, read, type Run, runAction, startGitHub } from "../../harness/diff-action.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
 const OPENS_DATABASE: Files = { "manifests/new.yaml": read(REPOSITORY, "deploy/examples/review/pull-request.yaml") };
@@ -125,8 +125,13 @@ test("neither an input nor a file name runs as a shell or workflow command", asy
   assert.doesNotMatch(log.replace(/^::stop-commands::(\w{32})$[^]*^::\1::$/m, ""), /forged/);
 });
 
+const { archive, checksums, signature } = await packRelease({ "bin/backdoor": "" });
 const FAILURES: readonly [title: string, state: object, run: Run, error: RegExp][] = [
-  ["an archive with another checksum", { checksum: "0".repeat(64) }, {}, /checksum of bulrushctl_/],
+  ["a replaced archive", { archive }, {}, /checksum of bulrushctl_/],
+  ["a replaced archive with matching checksums", { archive, checksums }, {}, /verify the signature/],
+  ["a release that another key signed", { archive, checksums, signature }, {}, /verify the signature/],
+  ["a release that the release workflow did not sign", {}, { inputs: { "public-key": "" } }, /verify the signature/],
+  ["a release without a signature", { signature: undefined }, {}, /download .*SHA256SUMS\.sigstore\.json/],
   ["a release that does not exist", {}, { inputs: { version: "v9.9.9" } }, /download .*\/v9\.9\.9\/SHA256SUMS/],
   ["a path that does not exist", {}, { inputs: { path: "manifest" } }, /path manifest exists neither/],
   ["an unknown value of strict", {}, { inputs: { strict: "yes" } }, /strict must be/],
