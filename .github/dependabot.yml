@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directory: /
+    directories: [/, /site]
     schedule: { interval: weekly }
     # Most malicious releases are withdrawn within days. Security updates do not wait.
     cooldown: { default-days: 7 }
@@ -26,6 +26,12 @@ updates:
     directory: /deploy/docker
     schedule: { interval: weekly }
     commit-message: { prefix: deps }
+    groups:
+      images:
+        patterns: ["*"]
+    ignore:
+      - dependency-name: "*node"
+        update-types: ["version-update:semver-major"]
   - package-ecosystem: github-actions
     directory: /
     schedule: { interval: weekly }

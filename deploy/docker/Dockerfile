@@ -3,13 +3,14 @@
 #   docker build -f deploy/docker/Dockerfile --target agent -t REGISTRY/bulrush-agent:TAG .
 #   docker build -f deploy/docker/Dockerfile --target bgp -t REGISTRY/bulrush-bgp:TAG .
 # Commands run only in stages for $BUILDPLATFORM, so building for another architecture needs no emulation.
-ARG NODE_IMAGE=docker.io/library/node:24-bookworm-slim
-ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
+ARG NODE_IMAGE=docker.io/library/node:24.22.3-bookworm-slim@sha256:dc26ae92c9fb15cf6b1d63e20f0944b2efe0f115b20e00be48fb23fceb061c54
+ARG GO_IMAGE=docker.io/library/golang:1.26.11-bookworm@sha256:ea47ee45f1284d60f9cc09cb2c3bb4f508c256b640bd8bb30342ff13d1adcb52
 # Downloads BIRD. It must have apt, and the Debian release of NODE_IMAGE.
 ARG APT_IMAGE=${NODE_IMAGE}
 
-# Never built. Dependabot ignores ARG, so it updates this line, and a test fails until GO_IMAGE follows.
-FROM docker.io/library/golang:1.26-bookworm AS dependabot
+# Never built. Dependabot ignores ARG, so it updates these lines, and a test fails until the arguments follow.
+FROM docker.io/library/node:24.22.3-bookworm-slim@sha256:dc26ae92c9fb15cf6b1d63e20f0944b2efe0f115b20e00be48fb23fceb061c54 AS dependabot-node
+FROM docker.io/library/golang:1.26.11-bookworm@sha256:ea47ee45f1284d60f9cc09cb2c3bb4f508c256b640bd8bb30342ff13d1adcb52 AS dependabot-go
 
 # The standard CNI plugins and the gate. They are copied to the host, so they are linked statically.
 FROM --platform=$BUILDPLATFORM ${GO_IMAGE} AS cni

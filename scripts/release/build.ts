@@ -15,7 +15,7 @@ export interface Build extends Options {
   readonly notRun: string[];
 }
 
-/** An image or chart. `name` has no tag, and includes the registry if there is one. */
+/** An image. `name` has no tag, and includes the registry if there is one. */
 export interface Artifact {
   readonly name: string;
   readonly digest: string;

@@ -6,15 +6,6 @@ import { progress, withLock } from "../../e2e/src/harness/real-cluster/cache.ts"
 import { readBuildContext, writeBuildContext } from "../../e2e/src/harness/real-cluster/images.ts";
 import { type Artifact, type Build, checkVersion, exec, HOST_PLATFORM, writeSbom } from "./build.ts";
 
-export interface Image extends Artifact {
-  /** An OCI image layout whose only entry is the multi-platform index. */
-  readonly layout: string;
-  /** Paths of the SPDX documents, one per platform. */
-  readonly sboms: readonly string[];
-}
-
-export type Images = Readonly<Record<"typha" | "agent" | "bgp", Image>>;
-
 interface Index {
   readonly manifests: readonly { readonly digest: string; readonly platform?: { readonly architecture: string } }[];
 }
@@ -62,7 +53,7 @@ async function buildImage(build: Build, context: string, target: string, platfor
   return id;
 }
 
-async function buildIndex(build: Build, context: string, target: string): Promise<Image> {
+async function buildIndex(build: Build, context: string, target: string): Promise<Artifact> {
   const name = `bulrush-${target}`;
   const layout = join(build.work, name);
   await withLock("buildah", async () => {
@@ -80,7 +71,6 @@ async function buildIndex(build: Build, context: string, target: string): Promis
   });
   const digest = readIndex(join(layout, "index.json")).manifests[0]?.digest ?? "";
 
-  const sboms: string[] = [];
   for (const manifest of readIndex(join(layout, "blobs", digest.replace(":", "/"))).manifests) {
     const file = `${name}_${build.version}_linux_${manifest.platform?.architecture}.spdx.json`;
     progress(`Writing ${file}`);
@@ -91,14 +81,12 @@ async function buildIndex(build: Build, context: string, target: string): Promis
     cpSync(join(layout, "oci-layout"), join(single, "oci-layout"));
     writeFileSync(join(single, "index.json"), JSON.stringify({ schemaVersion: 2, manifests: [manifest] }));
     await writeSbom(build, `oci-dir:${single}`, name, join(build.files, file));
-    sboms.push(join(build.files, file));
   }
-  if (build.registry !== undefined) return { name: `${build.registry}/${name}`, digest, layout, sboms };
   await exec("tar", "-cf", join(build.files, `${name}_${build.version}.oci.tar`), "-C", layout, ".");
-  return { name, digest, layout, sboms };
+  return { name: build.registry === undefined ? name : `${build.registry}/${name}`, digest };
 }
 
-export async function buildImages(build: Build): Promise<Images> {
+export async function buildImages(build: Build): Promise<Record<string, Artifact>> {
   const context = join(build.work, "context");
   writeBuildContext(readBuildContext(), context);
   return {

@@ -1,27 +1,27 @@
 /** `npm run release`: builds every artifact of a release from one version number. See `--help`. */
-import { chmodSync, cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { progress } from "../../e2e/src/harness/real-cluster/cache.ts";
 import { isOnPath } from "../../e2e/src/harness/real-cluster/tools.ts";
-import type { Build } from "./build.ts";
+import { type Build, sha256Of } from "./build.ts";
 import { buildChart } from "./chart.ts";
 import { buildCli } from "./cli.ts";
 import { buildImages } from "./images.ts";
 import { HELP, type Options, parseOptions } from "./options.ts";
 import { buildPackages } from "./packages.ts";
 import { buildPayload } from "./payload.ts";
-import { preparePublishing, publishChart, publishImage, writeChecksums } from "./publish.ts";
+import { checkPublishing, publish } from "./publish.ts";
 
 async function release(build: Build): Promise<void> {
-  const { version, registry, signed, parts, run, notRun } = build;
+  const { version, registry, key, parts, run, notRun } = build;
   if (parts.includes("images") && !isOnPath("buildah"))
     throw new Error("buildah is not on PATH. Install it, for example with `apt-get install buildah`.");
-  await preparePublishing(build);
+  if (key !== undefined) await checkPublishing(build, key);
 
-  const images = parts.includes("images") ? await buildImages(build) : undefined;
-  const digests = Object.entries(images ?? {}).map(([target, { digest }]) => [`bulrush-${target}`, digest]);
-  const chartArchive = parts.includes("chart") ? await buildChart(build, Object.fromEntries(digests)) : undefined;
+  const images = parts.includes("images") ? await buildImages(build) : {};
+  const digests = Object.entries(images).map(([target, { digest }]) => [`bulrush-${target}`, digest]);
+  if (parts.includes("chart")) await buildChart(build, Object.fromEntries(digests));
   if (parts.includes("cli")) await buildCli(build);
   for (const arch of parts.includes("packages") ? build.architectures : []) {
     progress(`Building the deb and rpm packages for ${arch}`);
@@ -31,27 +31,24 @@ async function release(build: Build): Promise<void> {
       notRun.push(basename(path));
   }
 
-  // Nothing is pushed until everything is built, and the chart only after the images that it names.
-  if (registry !== undefined) for (const image of Object.values(images ?? {})) await publishImage(build, image);
-  const chart =
-    registry !== undefined && chartArchive !== undefined ? await publishChart(build, chartArchive) : undefined;
-
-  const references = Object.entries(images ?? {}).map(([target, { name, digest }]) => [target, { name, digest }]);
-  const summary = { version, registry, signed, images: Object.fromEntries(references), chart, run, notRun };
+  const summary = { version, registry, images, run, notRun };
   writeFileSync(join(build.files, "release.json"), `${JSON.stringify(summary, undefined, 2)}\n`);
-  progress("Writing SHA256SUMS");
-  await writeChecksums(build);
-  // cosign makes its files private, but these are all meant to be published.
-  for (const name of readdirSync(build.files)) chmodSync(join(build.files, name), 0o644);
+  if (key === undefined) {
+    const lines = readdirSync(build.files).map((name) => `${sha256Of(join(build.files, name))}  ${name}\n`);
+    writeFileSync(join(build.files, "SHA256SUMS"), lines.join(""));
+  } else {
+    progress(registry === undefined ? "Signing" : `Pushing to ${registry} and signing`);
+    await publish(build, key);
+  }
   rmSync(build.out, { recursive: true, force: true });
   cpSync(build.files, build.out, { recursive: true });
 
-  const pushed =
-    registry === undefined ? [] : [...Object.values(images ?? {}), ...(chart === undefined ? [] : [chart])];
+  const artifacts = Object.values(images).map(({ name, digest }) => `${name}:${version}@${digest}`);
+  if (parts.includes("chart")) artifacts.push(`${registry}/charts/bulrush:${version}`);
   const sections = {
     [`Wrote Bulrush ${version} to ${build.out}`]: readdirSync(build.out),
-    "Pushed and signed": pushed.map(({ name, digest }) => `${name}:${version}@${digest}`),
-    "Not signed": signed === "no" ? ["SHA256SUMS, because there is no --key"] : [],
+    "Pushed and signed": key === undefined || registry === undefined ? [] : artifacts,
+    "Neither pushed nor signed": key === undefined ? ["Everything, because there is no --key"] : [],
     "Started with --version": run,
     "Built but not run": notRun,
   };
@@ -71,7 +68,7 @@ if (args.includes("--help") || args.includes("-h")) {
 }
 let options: Options;
 try {
-  options = parseOptions(args, process.env);
+  options = parseOptions(args);
 } catch (error) {
   fail(error, 2);
 }

@@ -5,8 +5,7 @@ import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
 import { type Options, parseOptions } from "./options.ts";
 
-const parse = (line: string, env: NodeJS.ProcessEnv = {}): Options =>
-  parseOptions([`--out=${tempDirectory()}`, ...line.split(" ")], env);
+const parse = (line: string): Options => parseOptions([`--out=${tempDirectory()}`, ...line.split(" ")]);
 
 const REFUSED: readonly [line: string, message: RegExp][] = [
   ["--version=v1.0.0", /--version/],
@@ -14,7 +13,6 @@ const REFUSED: readonly [line: string, message: RegExp][] = [
   ["--key=k --registry=https://example.com", /--registry/],
   ["--key=k --registry=example.com/Upper", /--registry/],
   ["--key=k --registry=user/bulrush", /--registry/],
-  ["--registry=example.com/bulrush", /requires signing/],
   ["--plain-http", /requires --registry/],
   ["--platforms=linux/s390x", /"linux\/s390x" is not one of/],
   ["--only=", /--only/],
@@ -27,13 +25,6 @@ for (const [line, message] of REFUSED) test(`refuses ${line}`, () => assert.thro
 test("accepts registries with a domain or a port", () => {
   for (const registry of ["ghcr.io/some-one/bulrush", "127.0.0.1:5000", "localhost/a", "registry:5000/a_b"])
     assert.equal(parse(`--key=k --registry=${registry}`).registry, registry);
-});
-
-test("signs without a key only where there is an OIDC token", () => {
-  const actions = { ACTIONS_ID_TOKEN_REQUEST_URL: "https://example.com" };
-  assert.equal(parse("--registry=example.com", actions).signed, "keyless");
-  assert.equal(parse("--key=k", actions).signed, "key");
-  assert.equal(parse("--only=cli").signed, "no");
 });
 
 test("replaces an earlier release, but no other files", () => {

@@ -6,13 +6,13 @@ import { programVersion } from "../../packages/base/src/version.ts";
 
 export const HELP = `Usage: npm run release -- [OPTIONS]
 
-Builds a release. With --registry, also pushes and signs the images and the chart.
+Builds a release. With --key, also signs it, and pushes the images and the chart to --registry.
 Needs buildah and micromamba. Log in to the registry with \`docker login\` or \`crane auth login\`.
 
-  --registry HOST/PATH  Push to this registry path. Without it, the images are written as OCI archives.
+  --registry HOST/PATH  The registry path that the chart names. Images that are not pushed are written as OCI archives.
   --plain-http          Reach the registry without TLS.
   --key KEY             Sign with this cosign key, a file or a KMS URI; COSIGN_PASSWORD holds its password. Nothing goes
-                        to a transparency log. Default: keyless signing with the OIDC token of GitHub Actions.
+                        to a transparency log. Without it, scripts/release/publish.sh can push and sign later.
   --out DIR             Write the files here, in place of an earlier release. Default: dist/release.
   --platforms LIST      Default: linux/amd64,linux/arm64. bulrushctl is also built for macOS on these architectures.
   --only PARTS          Build only some of images,chart,cli,packages. The chart includes the plain manifests.
@@ -37,7 +37,6 @@ export interface Options {
   readonly registry: string | undefined;
   readonly plainHttp: boolean;
   readonly key: string | undefined;
-  readonly signed: "key" | "keyless" | "no";
   /** An absolute path. The directory is missing or empty, or holds an earlier release. */
   readonly out: string;
   readonly architectures: readonly Architecture[];
@@ -55,7 +54,7 @@ function parseList<T extends string>(option: string, text: string | undefined, k
 }
 
 /** @throws Error that names the invalid option. */
-export function parseOptions(args: readonly string[], env: NodeJS.ProcessEnv): Options {
+export function parseOptions(args: readonly string[]): Options {
   const text = { type: "string" } as const;
   const { values } = parseArgs({
     args: [...args],
@@ -84,18 +83,12 @@ export function parseOptions(args: readonly string[], env: NodeJS.ProcessEnv): O
   if (parts.includes("chart") && !parts.includes("images"))
     throw new Error("--only: chart requires images, because it is pinned to their digests");
 
-  const hasToken = Boolean(env["ACTIONS_ID_TOKEN_REQUEST_URL"] || env["SIGSTORE_ID_TOKEN"]);
-  const signed = key !== undefined ? "key" : hasToken ? "keyless" : "no";
-  if (registry !== undefined && signed === "no")
-    throw new Error(
-      "--registry requires signing. Create a key with `cosign generate-key-pair` and pass --key, " +
-        "or run in GitHub Actions with the permission `id-token: write`",
-    );
-
   const out = resolve(values.out);
   const files = existsSync(out) ? readdirSync(out) : [];
   const isReleaseFile = (name: string): boolean =>
-    /^(bulrush.*\.(gz|tgz|tar|json|deb|rpm)|SHA256SUMS.*|release\.json|krew\.yaml|cosign\.pub)$/.test(name);
+    /^(bulrush.*\.(gz|tgz|tar|json|deb|rpm)|SHA256SUMS.*|(release|provenance)\.json|krew\.yaml|cosign\.pub)$/.test(
+      name,
+    );
   if (files.length > 0 && !(existsSync(join(out, "release.json")) && files.every(isReleaseFile)))
     throw new Error(`--out: ${out} holds files that are not part of an earlier release`);
 
@@ -104,7 +97,6 @@ export function parseOptions(args: readonly string[], env: NodeJS.ProcessEnv): O
     registry,
     plainHttp: values["plain-http"],
     key,
-    signed,
     out,
     architectures: parseList("platforms", values.platforms, PLATFORMS).map(
       (platform) => platform.replace("linux/", "") as Architecture,

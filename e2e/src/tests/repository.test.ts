@@ -26,7 +26,7 @@ async function actionlint(files: readonly string[], input = ""): Promise<void> {
 test("the workflows pass actionlint, and their scripts pass shellcheck", async () => {
   assert.ok(WORKFLOWS.length > 0);
   await actionlint(WORKFLOWS);
-  await run`${await shellcheck()} .ci/run ${find(".github/**/*.sh")}`;
+  await run`${await shellcheck()} .ci/run ${find(".github/**/*.sh", "scripts/release/*.sh")}`;
   // actionlint silently skips shellcheck if it cannot start it.
   await assert.rejects(
     actionlint(["-"], read(".github/workflows/ci.yaml").replace("run: .ci/run", "run: ls $A")),
@@ -42,7 +42,7 @@ test("the guide's workflow passes actionlint and fits the action's inputs", asyn
   await assert.rejects(actionlint(stdin, workflow.replace("path:", "paths:")), /input "paths" is not defined/);
 });
 
-test("the workflows pin each action to a commit, and only the release job may write", () => {
+test("the workflows pin each action to a commit, and only the publishing jobs may write", () => {
   const writers = WORKFLOWS.flatMap((file) => {
     const { permissions, jobs } = parse(read(file)) as {
       permissions: unknown;
@@ -53,18 +53,29 @@ test("the workflows pin each action to a commit, and only the release job may wr
       if (uses !== undefined) assert.match(uses, /@[0-9a-f]{40}$/, file);
     return Object.keys(jobs).filter((name) => jobs[name]?.permissions !== undefined);
   });
-  assert.deepEqual(writers, ["release"]);
+  assert.deepEqual(writers.sort(), ["pages", "release"]);
 });
 
-test("the signer that users verify is the workflow that runs the release script", () => {
+test("the job that signs as the identity that users verify neither installs nor builds", () => {
   const [signer = ""] = /\.github\/workflows\/[^@]+/.exec(read("docs/how-to/verify-a-release.md")) ?? [];
-  assert.match(read(signer), /npm run release/);
+  assert.ok(read(".github/actions/connectivity-diff/step.sh").includes(`/${signer}@refs/tags/`));
+  const { jobs } = parse(read(signer)) as { jobs: { release: { steps: { uses?: string; run?: string }[] } } };
+  const actions = jobs.release.steps.flatMap(({ uses }) => uses?.split("@")[0] ?? []);
+  assert.deepEqual(actions, ["actions/checkout", "actions/download-artifact"]);
+  const commands = jobs.release.steps.map((step) => step.run).join("\n");
+  const scripts = (commands.match(/\S+\.sh\b/g) ?? []).map(read);
+  const code = [commands, ...scripts].join("\n").replaceAll(/^ *#.*/gm, "");
+  assert.match(code, /cosign sign /);
+  assert.doesNotMatch(code, /\b(p?npm|npx|node|go|pip|make|micromamba|apt(-get)?|buildah|docker)\s/);
 });
 
-test("the images and the workflows use the version of Go that Dependabot maintains", () => {
-  const text = ["deploy/docker/Dockerfile", ...WORKFLOWS].map(read).join("\n");
-  const [, maintained = assert.fail("No stage for Dependabot")] = /^FROM \S+golang:([\d.]+)/m.exec(text) ?? [];
-  assert.deepEqual(new Set(text.match(/(?<=GO_IMAGE=\S+golang:|go-version: ")[\d.]+/g)), new Set([maintained]));
+test("the base images are pinned to the digests that Dependabot maintains, and the workflows use the same Go", () => {
+  const dockerfile = read("deploy/docker/Dockerfile");
+  const maintained = dockerfile.match(/(?<=^FROM (--\S+ )?)\w\S*:\S+/gm) ?? assert.fail("No stage for Dependabot");
+  for (const image of maintained) assert.match(image, /@sha256:[0-9a-f]{64}$/);
+  assert.deepEqual(dockerfile.match(/(?<=^ARG \w+_IMAGE=)\w\S+/gm), maintained);
+  const text = [dockerfile, ...WORKFLOWS.map(read)].join("\n");
+  assert.equal(new Set(text.match(/(?<=golang:|go-version: ")\d+\.\d+/g)).size, 1);
 });
 
 test("release notes are the version's section of the changelog, with absolute links", async () => {

@@ -60,6 +60,11 @@ export async function cosignBinary(): Promise<string> {
   return join(await condaPackage("cosign", "3.0"), "cosign");
 }
 
+/** Returns the path of `jq`. Does not need root. */
+export async function jqBinary(): Promise<string> {
+  return join(await condaPackage("jq", "1.8.1"), "jq");
+}
+
 /** Returns the path of `syft`. Does not need root. */
 export async function syftBinary(): Promise<string> {
   return join(await condaPackage("syft", "1.44"), "syft");

@@ -69,6 +69,17 @@ export async function checkSignatures(release: Release, publicKey: string, scrat
   assert.deepEqual(new Set(stdout), new Set(files.map((file) => `${file}: OK`)));
 }
 
+/** Checks that the provenance of the images, the chart and the files names the commit that was built. */
+export async function checkProvenance(release: Release, publicKey: string, commit: string): Promise<void> {
+  progress("Reading the provenance");
+  const statements = [readFileSync(join(release.directory, "provenance.json"), "utf8")];
+  for (const reference of [...Object.values(release.images), release.chart]) {
+    const envelope = await cosign("verify-attestation", publicKey, "--type=slsaprovenance1", reference);
+    statements.push(Buffer.from((JSON.parse(envelope) as { payload: string }).payload, "base64").toString());
+  }
+  for (const statement of statements) assert.match(statement, new RegExp(`"gitCommit":\\s*"${commit}"`));
+}
+
 function assertListsBundledPackages({ packages }: Sbom, description: string): void {
   const urls = packages.flatMap(({ externalRefs = [] }) => externalRefs.map((ref) => ref.referenceLocator));
   for (const name of BUNDLED_PACKAGES)

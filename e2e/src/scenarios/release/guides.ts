@@ -5,7 +5,7 @@ import { delimiter, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { execa } from "execa";
 import { progress } from "../../harness/real-cluster/cache.ts";
-import { condaPackage, cosignBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
+import { condaPackage, cosignBinary, jqBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { expectOutput, readStep } from "../../harness/shell-blocks.ts";
 import type { Release } from "./build.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
@@ -18,7 +18,7 @@ export async function checkDownloadGuides(release: Release, publicKey: string, s
     dirname(await cosignBinary()),
     dirname(await kubectlBinary()),
     await condaPackage("kubectl-krew", "0.5.0"),
-    await condaPackage("jq", "1.8.1"),
+    dirname(await jqBinary()),
   ];
   const env = {
     HOME: home,
@@ -43,7 +43,7 @@ export async function checkDownloadGuides(release: Release, publicKey: string, s
   const [, digest = assert.fail()] = release.images.agent.split("@");
   await runGuide("select-release");
   const verified = await runGuide("verify-release");
-  for (const line of [digest, "Verified OK", `bulrush-manifests_${release.version}.tar.gz: OK`, "\nws "])
+  for (const line of [digest, "Verified OK", `bulrush-manifests_${release.version}.tar.gz: OK`, "\nws ", "gitCommit"])
     assert.ok(verified.includes(line), `Expected "${line}" in:\n${verified}`);
   await runGuide("unpack-manifests");
   assert.ok(readFileSync(join(home, "deploy/manifests/bulrush.yaml"), "utf8").includes(digest));

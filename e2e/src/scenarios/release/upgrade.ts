@@ -16,7 +16,7 @@ import { expectChangesToApply } from "./changes.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
 
 const NAMESPACE = "--namespace=kube-system";
-const APPS: Readonly<Record<Component, string>> = { typha: "calico-typha", agent: "bulrush-agent" };
+const APPS = { typha: "calico-typha", agent: "bulrush-agent", manager: "bulrush-manager" };
 /** Helm keeps waiting while the agents are held, which can take longer than its default of 5 minutes. */
 const HELM_TIMEOUT = "--timeout=9m";
 
@@ -44,9 +44,10 @@ interface Pod {
 }
 
 /** Waits until each component runs only the image of its release, according to the container runtime. */
-async function expectRunning(cluster: Cluster, releases: Readonly<Record<Component, Release>>): Promise<void> {
-  for (const component of COMPONENTS) {
+async function expectRunning(cluster: Cluster, releases: Readonly<Record<keyof typeof APPS, Release>>): Promise<void> {
+  for (const component of [...COMPONENTS, "manager"] as const) {
     const { version, images } = releases[component];
+    const image = images[component === "manager" ? "typha" : component];
     const check = async (): Promise<void> => {
       const { items } = await cluster.get<{ items: Pod[] }>("pods", NAMESPACE, `--selector=k8s-app=${APPS[component]}`);
       assert(items.length >= (component === "agent" ? cluster.nodes.length : 1), `Only ${items.length} pods exist`);
@@ -54,7 +55,7 @@ async function expectRunning(cluster: Cluster, releases: Readonly<Record<Compone
         const { imageID, ready, restartCount } = status.containerStatuses?.[0] ?? {};
         assert.deepEqual(
           { pod: metadata.name, imageID, ready, restartCount, terminating: "deletionTimestamp" in metadata },
-          { pod: metadata.name, imageID: images[component], ready: true, restartCount: 0, terminating: false },
+          { pod: metadata.name, imageID: image, ready: true, restartCount: 0, terminating: false },
         );
       }
     };
@@ -71,7 +72,7 @@ export async function installRelease(cluster: Cluster, network: Network, release
   await cluster.controlPlane.shell(`
     helm install bulrush oci://${RELEASE_REGISTRY}/charts/bulrush --version ${release.version} --plain-http \
       ${NAMESPACE} --wait --set networking.enabled=${network === "bulrush"}`);
-  await expectRunning(cluster, { typha: release, agent: release });
+  await expectRunning(cluster, { typha: release, agent: release, manager: release });
   await cluster.waitForDns();
   await deployWorkloads(cluster, release.images.typha);
 }
@@ -85,7 +86,7 @@ async function replace(
   { from, to, held }: { readonly from: Release; readonly to: Release; readonly held: Component },
   command: () => Promise<unknown>,
 ): Promise<number> {
-  const mixed = { typha: to, agent: to, [held]: from };
+  const mixed = { typha: to, agent: to, manager: to, [held]: from };
   const checkMixedState = async (): Promise<void> => {
     await expectRunning(cluster, mixed);
     progress(`Checking Typha ${mixed.typha.version} with agents ${mixed.agent.version}`);
@@ -102,7 +103,7 @@ async function replace(
   const leaving = await withoutDisruption(cluster, async () => {
     await setHeld(cluster, held, false);
     await finished;
-    await expectRunning(cluster, { typha: to, agent: to });
+    await expectRunning(cluster, { typha: to, agent: to, manager: to });
     // `helm test` starts new pods and writes a policy, so it also shows that changes still take effect.
     await followGuide(cluster, "verify-upgrade");
   });
