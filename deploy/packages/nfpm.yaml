@@ -23,8 +23,8 @@ contents:
   - { src: manager.env, dst: /etc/bulrush/manager.env, type: config|noreplace, file_info: { mode: 0o600 } }
   - { dst: /usr/share/doc/bulrush-agent, type: dir }
   - { src: ../../LICENSE, dst: /usr/share/doc/bulrush-agent/copyright, file_info: { mode: 0o644 } }
-  - { src: ../../packages/agent/SETTINGS.md, dst: /usr/share/doc/bulrush-agent/SETTINGS.md, file_info: { mode: 0o644 } }
-  - src: ../../packages/manager/SETTINGS.md
+  - { src: ../../docs/reference/agent-settings.md, dst: /usr/share/doc/bulrush-agent/SETTINGS.md, file_info: { mode: 0o644 } }
+  - src: ../../docs/reference/manager-settings.md
     dst: /usr/share/doc/bulrush-agent/MANAGER-SETTINGS.md
     file_info: { mode: 0o644 }
 scripts:

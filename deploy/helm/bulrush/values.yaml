@@ -1,7 +1,8 @@
-# README.md describes every value. values.schema.json rejects unknown names and wrong types.
+# Every value needs a comment, for docs/reference/helm-values.md. values.schema.json rejects unknown names and wrong types.
 
 image:
-  # Registry path that holds bulrush-typha, bulrush-agent and bulrush-bgp. Leave empty for images loaded onto the nodes.
+  # Registry path that holds bulrush-typha, bulrush-agent and bulrush-bgp. A released chart sets it to the release's
+  # registry. Leave empty for images loaded onto the nodes.
   repository: ""
   # Image tag. Defaults to the chart's appVersion, which a released chart pins to the digests in its Chart.yaml.
   tag: ""
@@ -10,8 +11,9 @@ image:
     typha: ""
     agent: ""
     bgp: ""
+  # Pull policy of all containers.
   pullPolicy: IfNotPresent
-# Pull secrets for all pods, for example [{name: registry-credentials}]
+# Pull secrets for all pods, for example [{name: registry-credentials}].
 imagePullSecrets: []
 
 # The number of nodes, from which "auto" replicas and requests follow. "auto" counts them at each install and upgrade.
@@ -25,6 +27,7 @@ networking:
   mode: vxlan
   # When to use VXLAN encapsulation: Always, or CrossSubnet for traffic between subnets only.
   vxlanMode: Always
+  # Masquerade pod traffic that leaves the cluster.
   natOutgoing: true
   # MTU of pods and tunnels. 0 derives it from the node's MTU.
   mtu: 0
@@ -34,16 +37,22 @@ networking:
     secrets: []
     # Pods replaced at a time. Two peers that restart together can lose each other's routes.
     maxUnavailable: 1
+    # DEBUG, INFO, WARNING, ERROR or FATAL.
     logLevel: INFO
+    # Other settings, as environment variables. An entry replaces the chart's entry of the same name.
     extraEnv: []
+    # Additional labels of the pods.
     podLabels: {}
+    # Additional annotations of the pods.
     podAnnotations: {}
+    # Resources of the container bgp.
     resources:
       requests:
         cpu: 20m
         memory: 96Mi
       limits:
         memory: 1Gi
+    # Resources of the container bird.
     birdResources:
       requests:
         cpu: 50m
@@ -62,16 +71,19 @@ migration:
 
 # The container runtime's CNI directories on the nodes.
 cni:
+  # The directory of network configurations. See docs/how-to/distributions.md.
   confDir: /etc/cni/net.d
+  # The directory of plugins.
   binDir: /opt/cni/bin
   # The result cache, from which the agent learns the identity of each pod. Mounted read-only.
   resultDir: /var/lib/cni/results
 
 # Run "bulrush-agent cleanup" on the nodes during "helm uninstall".
 cleanupOnUninstall: true
+# How long the cleanup waits for the nodes. Keep Helm's --timeout at least 60 seconds longer.
 cleanupTimeoutSeconds: 180
 
-# How long "helm test" waits for the agents to be ready and connected.
+# How long helm test waits for the agents. Keep Helm's --timeout at least 90 seconds longer.
 testTimeoutSeconds: 120
 
 # Reject unknown fields, and restrict CNI annotations, tiers, performance hints, mirror pods and Bulrush's own writes.
@@ -101,14 +113,20 @@ certs:
   # Source of the TLS certificates: generated, cert-manager, values or existing.
   from: generated
   typha:
+    # The name that clients require of Typha.
     commonName: typha-server
-    # PEM-encoded certificate, key and CA bundle. Used only with "from: values".
+    # Typha's certificate in PEM. Used only with "from: values", like the keys and the CA bundle.
     cert: ""
+    # Typha's private key in PEM.
     key: ""
+    # The CA certificates in PEM.
     caBundle: ""
   node:
+    # The name that Typha requires of clients.
     commonName: typha-client
+    # The clients' certificate in PEM.
     cert: ""
+    # The clients' private key in PEM.
     key: ""
 
 # Overrides the budget of each namespace. The defaults are {rules: 10000, sets: 4000, addresses: 100000, bytes: 8000000,
@@ -149,68 +167,86 @@ manager:
     otlpSecret: ""
   # Default or ClusterFirstWithHostNet. Empty uses cluster DNS only with PostgreSQL or an OTLP receiver.
   dnsPolicy: ""
-  # Host ports to which agents upload flows, and which the API server calls for warnings.
+  # Host port to which agents upload flows.
   port: 5474
+  # Host port that the API server calls for warnings.
   webhookPort: 5476
+  # DEBUG, INFO, WARNING, ERROR or FATAL.
   logLevel: INFO
+  # Other settings, as environment variables. An entry replaces the chart's entry of the same name.
   extraEnv: []
+  # Additional labels of the pods.
   podLabels: {}
+  # Additional annotations of the pods.
   podAnnotations: {}
   resources:
     # "auto" follows the node count. See docs/how-to/scale-typha.md#sizing.
     requests:
       cpu: auto
       memory: auto
-    # The heap limits follow this limit. See docs/reference/limits.md#memory.
+    # The heap limits follow the memory limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
 
 typha:
   # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
   replicas: auto
-  # Host ports of the sync server and the health server.
+  # Host port of the sync server.
   port: 5473
+  # Host port of the health server.
   healthPort: 9098
   # Scale Typha continuously with the node count, using the cluster-proportional-autoscaler.
   autoscaler:
     enabled: false
+    # The only image that is not Bulrush's.
     image: registry.k8s.io/cpa/cluster-proportional-autoscaler:v1.9.0
     # Scaling steps as [nodes, replicas] pairs. Empty uses the same steps as "replicas: auto".
     nodesToReplicas: []
   # Bounds and multiplier of the connection limit per replica. "bulrushctl limits" recommends values.
   # A change restarts no replica.
   connectionLimit:
+    # Minimum of the connection limit per replica. See docs/design/load-management.md.
     lower: 400
+    # Maximum of the connection limit. A replica rejects further clients.
     upper: 10000
-    # 0 uses the number of stream types that nodes open.
+    # Multiplier of the connection limit. 0 uses the number of stream types that nodes open.
     connectionsPerNode: 0
-    # Interval between shed connections.
+    # Interval between shed connections, from 0.02 to 150.
     dropIntervalSeconds: 1
     # Accept a lowered upper bound with which the replicas cannot hold all nodes.
     force: false
   podDisruptionBudget:
+    # Applies with three or more replicas, or with the autoscaler.
     enabled: true
+  # DEBUG, INFO, WARNING, ERROR or FATAL.
   logLevel: INFO
+  # Other settings, as environment variables. An entry replaces the chart's entry of the same name.
   extraEnv: []
+  # Additional labels of the pods.
   podLabels: {}
+  # Additional annotations of the pods.
   podAnnotations: {}
   # Merged into the security context of every pod that runs without root: Typha, the manager and the hooks.
+  # Add seLinuxOptions or appArmorProfile to replace the container runtime's defaults.
   podSecurityContext:
     seccompProfile:
       type: RuntimeDefault
-    # Add seLinuxOptions or appArmorProfile to replace the container runtime's defaults.
+  # Priority class of the pods.
   priorityClassName: system-cluster-critical
+  # Nodes on which the pods run.
   nodeSelector:
     kubernetes.io/os: linux
+  # Affinity rules of the pods.
   affinity: {}
-  # Extra tolerations for Typha. The chart always adds the tolerations needed to start on a new cluster.
+  # Added to the tolerations for control-plane nodes and nodes without a network. Set it if all your nodes have custom
+  # taints.
   tolerations: []
   resources:
     # "auto" follows the node count. See docs/how-to/scale-typha.md#sizing.
     requests:
       cpu: auto
       memory: auto
-    # The heap limits follow this limit. See docs/reference/limits.md#memory.
+    # The heap limits follow the memory limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
 
@@ -221,7 +257,7 @@ agent:
   policyOnly: false
   # Allocate tunnel addresses from Calico IPPools. For clusters that use Calico's CNI plugin.
   tunnelAddresses: false
-  # Encrypt pod traffic between nodes with WireGuard.
+  # Encrypt pod traffic between nodes. Needs IPPools, so it cannot be combined with networking.enabled.
   wireguard: false
   # Terminate the established connections that a change of policy, labels or sets denies.
   terminateDeniedConnections: false
@@ -229,9 +265,13 @@ agent:
   flowLogs: true
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.
   maxUnavailable: 10%
+  # DEBUG, INFO, WARNING, ERROR or FATAL.
   logLevel: INFO
+  # Other settings, as environment variables. An entry replaces the chart's entry of the same name.
   extraEnv: []
+  # Additional labels of the pods.
   podLabels: {}
+  # Additional annotations of the pods.
   podAnnotations: {}
   # Merged into the security context of the agent's and the cleanup pods.
   podSecurityContext:
@@ -241,10 +281,14 @@ agent:
     seLinuxOptions:
       type: spc_t
       level: s0
+  # Priority class of the pods.
   priorityClassName: system-node-critical
+  # Nodes on which the pods run.
   nodeSelector:
     kubernetes.io/os: linux
+  # Affinity rules of the pods.
   affinity: {}
+  # Tolerations of the agent pods.
   tolerations:
     - operator: Exists
   resources:
@@ -252,12 +296,13 @@ agent:
     requests:
       cpu: auto
       memory: auto
-    # The heap limits follow this limit. See docs/reference/limits.md#memory.
+    # The heap limits follow the memory limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
 
 # The install, uninstall and test hooks. They are scheduled like Typha.
 hooks:
+  # Resources of each hook.
   resources:
     requests:
       cpu: 50m
@@ -266,9 +311,13 @@ hooks:
 monitoring:
   # Enable the metrics endpoints, their Services and the Grafana dashboards.
   enabled: false
+  # Host port of Typha's metrics.
   typhaPort: 9093
+  # Host port of the manager's metrics.
   managerPort: 9085
+  # Host port of the agent's metrics.
   agentPort: 9091
+  # Host port of the metrics of bulrush-bgp.
   bgpPort: 9088
   # Create PodMonitors and a PrometheusRule. Requires the Prometheus operator's CRDs.
   operator: false

@@ -8,7 +8,7 @@ export interface ParseContext {
 
 /** The syntax of a setting, both as text and as a resource field. */
 export interface SettingType<T> {
-  /** Description of the type in SETTINGS.md, such as "integer, 0 to 65535". */
+  /** Description of the type in the docs, such as "integer, 0 to 65535". */
   readonly label: string;
   /** The parsed value of a setting that is set to `none`. A type without this property rejects `none`. */
   readonly zero?: T;
@@ -28,7 +28,7 @@ export interface Setting<T = unknown> {
   readonly type: SettingType<T>;
   /** The default value, as a user would write it. When absent, the default is the type's zero value. */
   readonly default?: string | number | boolean;
-  /** Markdown description of the setting in SETTINGS.md. */
+  /** Markdown description of the setting in the docs. */
   readonly doc: string;
   /** Marks a setting that affects security or connectivity. An invalid value never falls back to the default. */
   readonly critical?: boolean;

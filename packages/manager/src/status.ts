@@ -10,6 +10,10 @@ import type { Problem } from "./record/create-record.ts";
 /** A reconnection to Typha takes less than this. */
 const RESYNC_MS = 15_000;
 
+/**
+ * @problem EphemeralStorage The flow record is lost with the manager's pod. Remedy: Give the manager a volume or
+ * PostgreSQL. See docs/how-to/storage.md.
+ */
 const EPHEMERAL: Problem = {
   kind: "EphemeralStorage",
   message: "The manager has no volume, so the flow record is lost whenever its pod is replaced",
@@ -19,6 +23,9 @@ const EPHEMERAL: Problem = {
 /**
  * Returns a function that describes the manager, and reports readiness. The manager is ready once it has been in sync,
  * because it still takes uploads and answers queries while Typha is away. Call it before the state starts to load.
+ *
+ * @problem ManagerNotInSync The manager cannot name peers, so agents keep their flows. Remedy: Check Typha or the
+ * datastore, whose last error is in the message.
  */
 export function trackStatus(
   { config, clock, health, metrics }: Context,

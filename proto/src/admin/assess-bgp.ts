@@ -42,12 +42,21 @@ export function assessBgp(
   return { totals, problems: [...missing.map(missingProcess), ...reportedProblems(reports), ...down] };
 }
 
+/**
+ * @problem BGPMissing No `bulrush-bgp` process reports from a node. Remedy: Check its pod, and the logs of the
+ * containers `bgp` and `bird`.
+ */
 function missingProcess(node: string): FleetProblem {
   const remedy = "Check the node's bulrush-bgp pod, and the logs of its containers bgp and bird";
   return error("BGPMissing", node, `No bulrush-bgp process reports from node ${node}`, remedy);
 }
 
-/** Combines equal problems, because one invalid BGPPeer can affect every node. */
+/**
+ * Combines equal problems, because one invalid BGPPeer can affect every node.
+ *
+ * @problem BGPProblem A node cannot apply some of its BGP configuration. Remedy: Correct the object that the message
+ * names, or read the logs of the node's `bulrush-bgp` pod.
+ */
 function reportedProblems(reports: ReadonlyMap<string, BgpReport>): FleetProblem[] {
   const all = [...reports].flatMap(([node, { problems, problemCount }]) => {
     const omitted = problemCount - problems.length;
@@ -62,6 +71,10 @@ function reportedProblems(reports: ReadonlyMap<string, BgpReport>): FleetProblem
   });
 }
 
+/**
+ * @problem BGPSessionDown A BGP session is not established. Remedy: Check that the peer's BGP port is reachable, and
+ * that AS numbers and passwords match.
+ */
 function sessionsDown(node: string, { sessions, sessionCount, establishedCount }: BgpReport): FleetProblem[] {
   if (establishedCount >= sessionCount) return [];
   const down = sessions.filter(({ state }) => state !== "Established");

@@ -187,6 +187,12 @@ export function omittedProblems({ nodeReport: report }: ClientView): number {
   return report === undefined ? 0 : report.protection.omitted + report.omitted + (report.notices?.omitted ?? 0);
 }
 
+/**
+ * @problem FleetUnknown No Typha responds. Remedy: Check that Typha is running and that you may reach it. See
+ * docs/reference/rbac.md.
+ * @problem DiscoveryFailed Typha cannot list its replicas. Remedy: Let it list EndpointSlices, or set `TYPHA_PEERS`.
+ * @problem NodesUnknown Typha has not read the Nodes yet. Remedy: Check its access to the datastore.
+ */
 function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): FleetProblem[] {
   if (replicas.length === 0) {
     const remedy = "Check that Typha is running and that you may reach it: see docs/reference/rbac.md#bulrushctl";
@@ -204,6 +210,15 @@ function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): Fle
   return problems;
 }
 
+/**
+ * @problem TyphaTerminating A replica is shutting down, and its clients are moving to other replicas.
+ * @problem TyphaUnreachable A replica does not respond. Remedy: Check that it is running, and that the other replicas
+ * can reach its sync port.
+ * @problem LimitsNotApplied A replica could not use new connection limit settings, and keeps its current ones. Remedy:
+ * Correct the ConfigMap or the settings file.
+ * @problem TyphaStale A replica receives no changes from the datastore. Remedy: Check the datastore and the network.
+ * @problem TyphaNotReady A replica is not ready. Remedy: Read its log, or the response of its `/readiness`.
+ */
 function replicaProblems(replica: Replica): FleetProblem[] {
   const { name, address } = replica;
   const terminating = warning(
@@ -240,6 +255,12 @@ function replicaProblems(replica: Replica): FleetProblem[] {
   return problems;
 }
 
+/**
+ * @problem TyphaFull A replica is at its upper connection limit and rejects new clients. Remedy: Add replicas or raise
+ * the limit, as `bulrushctl limits` recommends.
+ * @problem TyphaOverLimit A replica has more connections than its current limit. Remedy: If this persists, check that
+ * the other replicas have capacity and are reachable.
+ */
 function limitProblems(name: string, { streams, limit, status }: ReplicaReport): FleetProblem[] {
   if (streams >= status.connections.limit) {
     const message = `Typha ${name} has reached its upper limit of ${status.connections.limit} connections and rejects new clients`;
@@ -259,12 +280,20 @@ function rejectedHosts(states: readonly PeerState[]): string[] {
   return [...hosts.values()];
 }
 
+/**
+ * @problem ClientsRejected Clients were rejected at the upper connection limit, and no replica serves them. Remedy:
+ * Add replicas or raise the limit, as `bulrushctl limits` recommends.
+ */
 function clientsRejected(hosts: readonly string[]): FleetProblem {
   const names = formatList([...new Set(hosts)].sort(compareStrings));
   const message = `Typha rejects ${pluralize(hosts.length, "client")} at its upper limit, from ${names}`;
   return error("ClientsRejected", "Typha", message, CAPACITY_REMEDY);
 }
 
+/**
+ * @problem CertificateExpired A certificate has expired. Remedy: Renew it. See docs/how-to/rotate-certificates.md.
+ * @problem CertificateExpiring A certificate expires within 14 days. Remedy: Renew it.
+ */
 function certificateProblems(states: readonly PeerState[], nowMs: number): FleetProblem[] {
   const certificates = new Map(
     states.flatMap(({ report }) => report.certificates).map((each) => [JSON.stringify(each), each]),
@@ -280,6 +309,10 @@ function certificateProblems(states: readonly PeerState[], nowMs: number): Fleet
   });
 }
 
+/**
+ * @problem NoAgents No enforcing agent is connected, and no Node is expected to run one. Remedy: Check that the
+ * agent's node selector and affinity match a node.
+ */
 function noAgents(hasShadows: boolean): FleetProblem {
   return error(
     "NoAgents",
@@ -291,6 +324,10 @@ function noAgents(hasShadows: boolean): FleetProblem {
   );
 }
 
+/**
+ * @problem AgentMissing No agent is connected from a node that should run one. Remedy: Check the agent's pod and log
+ * on that node.
+ */
 function missingAgents(nodes: readonly string[], unexpected: readonly string[], cluster: ClusterFacts): FleetProblem[] {
   const pods = new Map(cluster.unreadyAgents.map((each) => [each.node, each]));
   const remedy =
@@ -305,18 +342,29 @@ function missingAgents(nodes: readonly string[], unexpected: readonly string[], 
   });
 }
 
-/** During a migration, Calico protects the nodes that are not yet expected to run an agent. */
+/**
+ * During a migration, Calico protects the nodes that are not yet expected to run an agent.
+ *
+ * @problem AgentInShadowMode A node's agent enforces nothing. Remedy: Finish migrating the node.
+ */
 function shadowAgent(node: string, isExpected: boolean): FleetProblem {
   const message = `The agent on node ${node} is in shadow mode and enforces nothing`;
   return (isExpected ? error : warning)("AgentInShadowMode", node, message, "Finish migrating the node");
 }
 
+/**
+ * @problem AgentsUnknown Some agents may be connected to a replica that does not respond. Remedy: Restore the replica,
+ * or wait for the agents to move.
+ */
 function unknownAgents(nodes: readonly string[]): FleetProblem[] {
   if (nodes.length === 0) return [];
   const message = `Cannot check the agents of ${formatList(nodes)}: they may be connected to a replica that does not respond`;
   return [error("AgentsUnknown", "Typha", message, "Restore the replica, or wait for the agents to move")];
 }
 
+/**
+ * @problem AgentLagging An agent has not applied a change within 10 seconds. Remedy: Check its log and CPU usage.
+ */
 function laggingAgent({ hostname, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem {
   const delay =
     appliedSequence === null
@@ -325,6 +373,10 @@ function laggingAgent({ hostname, appliedSequence, unappliedMs = 0 }: ClientView
   return error("AgentLagging", hostname, `The agent on node ${hostname} ${delay}`, LAG_REMEDY);
 }
 
+/**
+ * @problem AgentDuplicate Several agents use one node name. Remedy: Stop the extra agent, or give each host its own
+ * `FELIX_FELIXHOSTNAME`.
+ */
 function duplicateAgent(node: string, connections: readonly ClientView[]): FleetProblem[] {
   if (connections.every(({ clientId }) => clientId === connections[0]?.clientId)) return [];
   const peers = connections.slice(0, 5).map(({ peer }) => peer);
@@ -333,6 +385,9 @@ function duplicateAgent(node: string, connections: readonly ClientView[]): Fleet
   return [warning("AgentDuplicate", node, message, remedy)];
 }
 
+/**
+ * @problem AgentStarting An agent has not reported its status yet. Remedy: Check again in a few seconds.
+ */
 function agentProblems({ hostname, nodeReport, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem[] {
   // This is an error because an agent that crashes before each first report never starts to lag.
   if (appliedSequence === null && unappliedMs <= MAX_UNAPPLIED_MS) {
@@ -344,6 +399,10 @@ function agentProblems({ hostname, nodeReport, appliedSequence, unappliedMs = 0 
   );
 }
 
+/**
+ * @problem RequestsOutgrown The cluster has more nodes than the chart sized its resource requests for. Remedy: Run
+ * `helm upgrade`, and raise `nodeCount` if you set it.
+ */
 function outgrownRequests({ namespace, sizedForNodes = Infinity }: ClusterFacts, nodes: number): FleetProblem[] {
   if (nodes <= sizedForNodes * SIZE_TOLERANCE) return [];
   const message = `The cluster has ${nodes} nodes, but the chart set the resource requests for up to ${sizedForNodes}`;
@@ -355,7 +414,13 @@ function inspectPod(pod: string, { namespace }: ClusterFacts): string {
   return `Run kubectl -n ${namespace} describe pod ${pod}, and read its log`;
 }
 
-/** Reports the pods that are not ready. `missingAgents` names the pods of the nodes that `isReported` rejects. */
+/**
+ * Reports the pods that are not ready. `missingAgents` names the pods of the nodes that `isReported` rejects.
+ *
+ * @problem TyphaPodNotReady A Typha pod is not ready. Remedy: Describe the pod and read its log.
+ * @problem AgentPodNotReady An agent pod is not ready. Remedy: Describe the pod and read its log.
+ * @problem AgentRollout Some agents may not be up to date. Remedy: Wait for the rollout of the DaemonSet.
+ */
 function clusterProblems(
   cluster: ClusterFacts,
   scope: HealthScope,
@@ -386,7 +451,13 @@ function withinScope(problem: FleetProblem, { manifests, isInstallation }: Healt
   return own?.has(problem.subject) ? problem : { ...problem, severity: "warning" };
 }
 
-/** Reports the nodes that could not list all policies that failed closed. It is an error if `policies` may be among those. */
+/**
+ * Reports the nodes that could not list all policies that failed closed. It is an error if `policies` may be among
+ * those.
+ *
+ * @problem PoliciesUnlisted More policies have failed closed on a node than its report can list. Remedy: Find them in
+ * the agent's log, and correct them.
+ */
 function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<string>): FleetProblem[] {
   const own = new Set([...policies].map(namespaceOf));
   return agents.flatMap(({ hostname, nodeReport }) => {
@@ -398,7 +469,15 @@ function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<s
   });
 }
 
-/** Reports what keeps the manifests from being in effect on a replica's agents. */
+/**
+ * Reports what keeps the manifests from being in effect on a replica's agents.
+ *
+ * @problem TyphaNotQueried Some agents use a replica that `bulrushctl wait` did not query. Remedy: Use a kubeconfig,
+ * or set `--admin` for every replica.
+ * @problem ManifestsNotStored A replica does not have the manifests. Remedy: Check that these versions were applied to
+ * this cluster. Create the tier, if the message names one.
+ * @problem ManifestsNotApplied Some agents have not applied the manifests yet. Remedy: Check their logs and CPU usage.
+ */
 function rolloutProblems({ name, value, compared }: Replica, counts: (client: ClientView) => boolean): FleetProblem[] {
   const agents = value?.clients.filter(counts) ?? [];
   const names = (list: readonly ClientView[]): string =>
@@ -445,7 +524,14 @@ function uploadProblems(agents: readonly ClientView[]): FleetProblem[] {
   });
 }
 
-/** Returns a warning for each change that is pending at `nowMs` (Unix time), and an error for each policy whose change has expired. */
+/**
+ * Returns a warning for each change that is pending at `nowMs` (Unix time), and an error for each policy whose change
+ * has expired.
+ *
+ * @problem ChangePending A change will revert at its deadline. Remedy: If it works, run `bulrushctl confirm`.
+ * @problem ChangeExpired Agents have reverted a change, but the datastore still has it. Remedy: Read the manager's
+ * log, or run `bulrushctl apply` or `bulrushctl delete`.
+ */
 export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs: number): FleetProblem[] {
   const policies = new Map(unconfirmed.map((each) => [each.policy, each])).values();
   const { pending = [], expired = [] } = Object.groupBy(policies, (it) =>
@@ -463,6 +549,13 @@ export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs:
   ];
 }
 
+/**
+ * @problem ObjectRejected A stored object is invalid or over its namespace's budget. Remedy: Correct or delete it, or
+ * make room. See docs/reference/budgets.md.
+ * @problem ObjectWarning A stored object has a problem, but is not rejected. Remedy: Correct or delete it.
+ * @problem PolicyFailedClosed A node does not enforce a policy as written, usually because of a limit. Remedy: Narrow
+ * the namespace's selectors, or combine policies that select the same pods. See docs/design/fail-closed.md.
+ */
 function objectProblems(states: readonly PeerState[], agents: readonly ClientView[]): FleetProblem[] {
   const stored = new Map(
     states.flatMap(({ objects }) => objects).map((object) => [`${object.isRejected} ${object.subject}`, object]),

@@ -228,17 +228,38 @@ const closeDetails = {
 
 /** Reasons to reject a client. Fixed per protocol version; clients treat unknown codes as "internal". */
 const REJECT_CODES = [
+  /** The client's first message is not a valid request for a stream. */
   "bad-hello",
+  /** The client did not complete the handshake in time. Remedy: Check the node and the network. */
   "handshake-timeout",
+  /**
+   * Typha rejected the client's certificate or token, or its request for another node's data. Remedy: Read the reason
+   * in the log. For a certificate, finish or repeat the rotation. See docs/how-to/rotate-certificates.md.
+   */
   "identity",
+  /**
+   * The client and Typha have no protocol version in common. Remedy: Run releases that work together. See
+   * docs/reference/version-skew.md.
+   */
   "unsupported-version",
+  /** Typha does not serve the requested type of stream. */
   "unknown-syncer",
+  /**
+   * The replica is at its upper limit, or one node connects too much. Remedy: If the reason names the node, stop its
+   * extra clients. Otherwise, add replicas or raise the upper limit. See docs/how-to/scale-typha.md.
+   */
   "too-many-connections",
+  /** A message from the client exceeds the size limit. */
   "message-too-big",
+  /** A message from the client is malformed or unexpected. */
   "bad-message",
+  /** The client sends messages too fast. */
   "too-many-messages",
+  /** The replica has not caught up with the datastore, or with the data that the client already has. */
   "not-in-sync",
+  /** The replica is shutting down and accepts no new clients. */
   "shutting-down",
+  /** Typha failed, or sent a code that this client does not know. Remedy: Read Typha's log. */
   "internal",
 ] as const;
 export type RejectCode = (typeof REJECT_CODES)[number];
@@ -249,11 +270,17 @@ export type Reject = Infer<typeof reject>;
 
 /** Reasons to end an established stream. Fixed per protocol version; clients treat unknown codes as "internal". */
 const GOODBYE_CODES = [
+  /** The replica is shutting down and moves its clients to other replicas. */
   "draining",
+  /** The replica shed the client to a less loaded replica. */
   "rebalancing",
+  /** The client processes updates too slowly. Remedy: Check the agent's CPU usage. */
   "fell-behind",
+  /** The client did not respond to a ping. Remedy: Check the node and the network. */
   "pong-timeout",
+  /** The replica lost contact with the datastore, or was about to send older data than the client has. */
   "stale",
+  /** The same client has connected again. */
   "superseded",
   "bad-message",
   "message-too-big",

@@ -519,17 +519,6 @@ test("the default image tag is the project's version", async () => {
   assert.equal(containerOf(await render(), "calico-typha").image, `bulrush-typha:${version}`);
 });
 
-test("the chart's README lists every value", () => {
-  const readme = readFileSync(join(CHART, "README.md"), "utf8");
-  const undocumented = (value: unknown, path: readonly string[]): string[] => {
-    if (path.length > 0 && readme.includes(`\`${path.join(".")}\``)) return [];
-    const children = typeof value === "object" && value !== null ? Object.entries(value) : [];
-    if (children.length === 0) return [path.join(".")];
-    return children.flatMap(([key, child]) => undocumented(child, [...path, key]));
-  };
-  assert.deepEqual(undocumented(parse(readFileSync(join(CHART, "values.yaml"), "utf8")), []), []);
-});
-
 test("the chart has the version in package.json", () => {
   const { version, appVersion } = parse(readFileSync(join(CHART, "Chart.yaml"), "utf8")) as Record<string, string>;
   assert.deepEqual([version, appVersion], [programVersion(), programVersion()], 'Run "npm run generate:manifests"');

@@ -42,7 +42,13 @@ interface ManagerClientOptions {
   readonly logger: Logger;
 }
 
-/** Sends uploads to one replica of the manager until that fails. An invalid setting fails only the uploads. */
+/**
+ * Sends uploads to one replica of the manager until that fails. An invalid setting fails only the uploads.
+ *
+ * @problem UploadFailing Agents cannot upload flows to the manager. They enforce policy and keep the flows. Remedy: If
+ * all nodes fail, check the manager's pod. Otherwise, open TCP port 5474 between the nodes, and keep it in both lists
+ * of failsafe ports.
+ */
 export class ManagerClient {
   /** Whether the settings name a manager, or one has answered at the default address. */
   isExpected: boolean;

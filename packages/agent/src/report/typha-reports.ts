@@ -50,6 +50,10 @@ export function nodeReport(
   return all.length === 0 ? report : { ...report, notices: noticesWithin(report, all) };
 }
 
+/**
+ * @problem StateNotSaved An agent cannot write `StateDir`, so after a reboot its pods have no network until it reaches
+ * Typha. Remedy: Free some space, or make the directory writable and check the agent's SELinux type.
+ */
 function stateNotSaved(reason: string): NodeProblem {
   return {
     kind: "StateNotSaved",

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
@@ -11,7 +10,7 @@ import { CLUSTER_CASES } from "./testing/cluster-cases.ts";
 import { COMPATIBILITY_CASES } from "./testing/compatibility-cases.ts";
 import { RULE_CASES } from "./testing/rule-cases.ts";
 import { SELECTOR_CASES } from "./testing/selector-cases.ts";
-import { ALL_WARNING_CODES, type Warning, WARNING_CODES } from "./warning.ts";
+import { type Warning, WARNING_CODES } from "./warning.ts";
 
 /** Lints the objects and returns each warning as "code field". */
 async function warningsOf(objects: readonly object[]): Promise<string[]> {
@@ -58,13 +57,6 @@ test("every warning code has a positive and a negative test case", () => {
       warningCode,
     );
   }
-});
-
-test("the README lists exactly the warning codes", () => {
-  const readme = readFileSync(new URL("../../../ctl/README.md", import.meta.url), "utf8");
-  const table = readme.slice(readme.indexOf("## Warnings"));
-  const listed = [...table.matchAll(/^\| `([a-z-]+)` \|/gm)].map((match) => match[1]);
-  assert.deepEqual(new Set(listed), new Set(ALL_WARNING_CODES));
 });
 
 test("lint() skips namespace selectors when the Namespaces are not in the manifests", async () => {

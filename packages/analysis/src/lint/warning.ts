@@ -1,7 +1,7 @@
 import type { Issue } from "@bulrush/model";
 import type { ManifestResource } from "@bulrush/convert";
 
-/** Stable codes of the lint warnings. The README of bulrushctl has the same list. */
+/** Stable codes of the lint warnings. Their comments appear in docs/reference/problem-codes.md. */
 export const WARNING_CODES = [
   /** All of a policy's rules in one direction have the Log action. */
   "only-log-rules",
@@ -27,7 +27,10 @@ export const WARNING_CODES = [
   "unreachable-rule",
   /** No pod defines a named port that a rule uses. */
   "unknown-port-name",
-  /** A policy lists both types but has rules for only one direction, so the other direction is denied. */
+  /**
+   * A policy lists both types but has rules for only one direction, so the other direction is denied. Remedy: If that
+   * is intended, name the type in the annotation `bulrush.io/deny-all`.
+   */
   "type-without-rules",
   /** A policy has rules for a direction that is not in its types, so the rules have no effect. */
   "rules-without-type",
@@ -60,8 +63,11 @@ export const WARNING_CODES = [
 /** All the warning codes that `validate` reports: also those of the schemas, the budget and the reader. */
 export const ALL_WARNING_CODES: readonly string[] = [
   ...WARNING_CODES,
+  /** A value such as `allow` is enforced as `Allow`, but Calico's API rejects it. */
   "incorrect-case",
+  /** A namespace uses 80% or more of its budget. See docs/reference/budgets.md. */
   "near-budget",
+  /** An object is defined again with different content. The last definition wins. */
   "duplicate-definition",
 ];
 

@@ -15,7 +15,7 @@ const STARTUP = settings(
     FelixHostname: { type: text(), nonZero: true, doc: "Name of this Node. Defaults to the lowercase host name." },
     ShadowMode: {
       type: bool(),
-      doc: "Run beside another policy agent, write nothing but the flow spool, and report the connections that would be denied. See [Shadow mode](../../docs/how-to/shadow-mode.md).",
+      doc: "Run beside another policy agent, write nothing but the flow spool, and report the connections that would be denied. See [Shadow mode](../how-to/shadow-mode.md).",
     },
     TyphaAddr: {
       type: authority({ ipv6: true }),
@@ -43,7 +43,7 @@ const STARTUP = settings(
     ManagerAddr: {
       type: authority({ ipv6: true }),
       critical: false,
-      doc: "Address to which [flows are uploaded](../../docs/design/flows.md#upload), with the TLS settings of Typha. Without this or `ManagerK8sServiceName`, it is port 5474 of the host in `TyphaAddr`, or else of localhost.",
+      doc: "Address to which [flows are uploaded](../design/flows.md#upload), with the TLS settings of Typha. Without this or `ManagerK8sServiceName`, it is port 5474 of the host in `TyphaAddr`, or else of localhost.",
     },
     ManagerK8sServiceName: {
       type: text(),
@@ -64,7 +64,7 @@ const STARTUP = settings(
     DNSTrustedServers: {
       type: listOf(felix.dnsServer),
       default: "k8s-service:kube-system/kube-dns",
-      doc: "Resolvers whose replies on port 53 open addresses for domain name rules, as the pods address them. See [Allow egress by domain name](../../docs/how-to/domain-names.md).",
+      doc: "Resolvers whose replies on port 53 open addresses for domain name rules, as the pods address them. See [Allow egress by domain name](../how-to/domain-names.md).",
     },
     DNSAllowedInternalNetworks: {
       type: felix.cidrs(),
@@ -255,7 +255,7 @@ const ENFORCEMENT = settings(
     FailsafeInboundHostPorts: {
       type: felix.failsafePorts,
       default: `tcp:22,${CONTROL_PLANE},udp:68`,
-      doc: "Host ports that stay reachable regardless of policy; `none` for no ports. A [standalone host](../../docs/how-to/standalone-host.md#failsafe-ports) defaults to SSH and DHCP.",
+      doc: "Host ports that stay reachable regardless of policy; `none` for no ports. A [standalone host](../how-to/standalone-host.md#failsafe-ports) defaults to SSH and DHCP.",
     },
     FailsafeOutboundHostPorts: {
       type: felix.failsafePorts,

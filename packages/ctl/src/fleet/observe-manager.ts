@@ -20,7 +20,12 @@ export interface ManagerView {
   readonly problems: readonly FleetProblem[];
 }
 
-/** Observes the managers of an installation, or else the one at --admin or on this host. Never rejects. */
+/**
+ * Observes the managers of an installation, or else the one at --admin or on this host. Never rejects.
+ *
+ * @problem ManagerUnreachable The manager cannot be queried. Remedy: Read its log, and check your permissions. See
+ * docs/reference/rbac.md.
+ */
 export async function observeManager(
   installation: Installation | undefined,
   args: Arguments,
@@ -59,7 +64,14 @@ export async function observeManager(
   return { summary: `${staying.filter(isReady).length} of ${staying.length} ready${details}`, replicas, problems };
 }
 
-/** Explains a pod that is not ready, or the lack of any pod. */
+/**
+ * Explains a pod that is not ready, or the lack of any pod.
+ *
+ * @problem ManagerVolumePending The manager waits for its volume. Remedy: Repair the provisioner of the claim's
+ * StorageClass, or change the storage. See docs/how-to/storage.md.
+ * @problem ManagerNotReady The manager is not running. Remedy: Describe its pod. A pending pod needs a node with free
+ * host ports.
+ */
 async function whyUnready({ transport, namespace }: Installation, pod: V1Pod | undefined): Promise<FleetProblem> {
   const path = `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${NAME}`;
   const response = transport.fetch({ op: "Get claim", path, timeoutMs: TIMEOUT_MS }).catch(() => undefined);

@@ -111,7 +111,12 @@ async function runHostStatus(
   return healthy ? 0 : 1;
 }
 
-/** Observes enforcement in a healthy fleet. Otherwise reads only the probe pods, whose CNI errors can explain the fault. */
+/**
+ * Observes enforcement in a healthy fleet. Otherwise reads only the probe pods, whose CNI errors can explain the
+ * fault.
+ *
+ * @problem ProbeFailed A check of `helm test` failed. See docs/how-to/troubleshooting.md.
+ */
 async function probe(
   installation: Installation,
   isHealthy: boolean,

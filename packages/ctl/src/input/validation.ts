@@ -9,7 +9,7 @@ interface Diagnostic {
   /** Dotted path of the field, or "" for the whole resource. */
   readonly path: string;
   readonly message: string;
-  /** Warning code, as listed in the README. */
+  /** Warning code, as listed in docs/reference/problem-codes.md. */
   readonly code?: string;
 }
 

@@ -87,6 +87,12 @@ export function differingKeys(keys: Readonly<Record<string, KeyDigest>>, { kvs, 
   ];
 }
 
+/**
+ * @problem AgentNotInSync The kernel of a standalone host may lack changes. Remedy: If this lasts, run `journalctl -u
+ * bulrush-agent`.
+ * @problem ManifestsDiffer A standalone host's directory differs from the given manifests. Remedy: Copy them there, or
+ * run `bulrushctl apply`.
+ */
 function assessHost(host: StandaloneReport, differing: readonly string[], nowMs: number): FleetProblem[] {
   const { directory, hostname } = host;
   const problems = host.problems.map((problem): FleetProblem => ({ severity: "error", ...problem }));

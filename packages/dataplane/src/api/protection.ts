@@ -2,15 +2,68 @@ import type { NodeProblem } from "@bulrush/proto";
 
 /** Every kind of {@link ProtectionProblem}. These are also the `kind` label values of the agent's metric. */
 export const PROTECTION_PROBLEM_KINDS = [
+  /**
+   * The agent cannot enforce policy on a running pod. After a reboot, pods are reported until the kubelet has
+   * restarted them. Remedy: If the pod has no supported interface, as with macvlan, ipvlan or SR-IOV, use a veth-based
+   * CNI plugin and recreate the pod. If two pods claim one address, delete the wrong one. If the agent cannot filter a
+   * bridge, run `modprobe br_netfilter`. If IPv6 support is off, set `FELIX_IPV6SUPPORT=true`. See
+   * docs/reference/cni.md.
+   */
   "UnprotectedPod",
+  /**
+   * This node's end of a VXLAN, IPIP or WireGuard tunnel does not work. Remedy: The message names what is missing: the
+   * Node's address, a tunnel address, a kernel module, a published key or a valid MTU. For a tunnel address, set
+   * `agent.tunnelAddresses=true` or check the Node's `spec.podCIDRs`. For an error from the kernel, look for a device
+   * with the same name or VNI (`ip -d link`), or a socket on the same UDP port (`ss -ulpn`).
+   */
   "TunnelUnavailable",
+  /**
+   * No interface has the Node's address, usually because the host's address has changed. Remedy: Correct or remove the
+   * Node's annotation `projectcalico.org/IPv4Address` (or `IPv6Address`), which overrides its InternalIP.
+   */
   "StaleNodeAddress",
+  /**
+   * Another program's FORWARD chain drops pod traffic, or its INPUT chain drops VXLAN packets. Remedy: Accept the
+   * cluster's pod CIDR in that firewall, which does not bypass network policy. With ufw, run `ufw route allow from
+   * CIDR` and `ufw route allow to CIDR`. With firewalld, run `firewall-cmd --permanent --zone=trusted
+   * --add-source=CIDR` and reload. With Docker, run `iptables -A FORWARD -s CIDR -j ACCEPT` and `iptables -A FORWARD
+   * -d CIDR -j ACCEPT` at boot.
+   */
   "ForwardingBlocked",
+  /**
+   * Rules of Calico's Felix remain in iptables. They enforce old policy and block new pods. Remedy: Check that Felix
+   * is not running. If the rules are in iptables-legacy, remove them, or drain and reboot the node. If they accept
+   * traffic that the host firewall can drop, open those ports in the firewall and set
+   * `FELIX_IPTABLESACCEPTRULES=Enabled`. See docs/how-to/migrate-from-calico.md.
+   */
   "LeftoverRules",
+  /**
+   * A rule with domain names selects a local pod, but the agent cannot learn addresses. Remedy: Load
+   * `nfnetlink_queue`, and either `nft_queue` or both `nft_compat` and `xt_NFQUEUE`. Stop any other program that uses
+   * NFQUEUE 25353. If no trusted resolver has an endpoint, start its pods or correct `FELIX_DNSTRUSTEDSERVERS`.
+   */
   "DomainNamesUnavailable",
+  /**
+   * No HostEndpoint names a standalone host, so no policy applies to it. Remedy: Add a valid HostEndpoint whose
+   * `spec.node` equals the agent's `FelixHostname`, which defaults to the lowercase host name.
+   */
   "UnprotectedHost",
+  /**
+   * A HostEndpoint's `interfaceName` does not exist, or no interface has one of its `expectedIPs`. A standalone host
+   * also reports a second HostEndpoint for one interface. Remedy: Correct the HostEndpoint.
+   */
   "UnmatchedHostEndpoint",
+  /**
+   * IP forwarding is on, usually because of Docker, and a standalone host's policy does not cover forwarded packets.
+   * Remedy: Add an ingress policy with `applyOnForward: true` and without `preDNAT`. See
+   * docs/how-to/standalone-host.md.
+   */
   "UnprotectedForwarding",
+  /**
+   * A file in a standalone host's directory is not enforced as written, or the directory is missing or has been
+   * emptied. The message says whether a last good version is in force. Remedy: Correct the file and line that the
+   * message names.
+   */
   "InvalidManifest",
 ] as const;
 
@@ -19,26 +72,48 @@ export type ProtectionProblem = NodeProblem<(typeof PROTECTION_PROBLEM_KINDS)[nu
 
 /** Every kind of {@link PodNotice}. These are also the `kind` label values of the agent's metric. */
 export const POD_NOTICE_KINDS = [
+  /**
+   * The agent drops some or all of a pod's traffic for a reason other than policy. Remedy: If the agent has not
+   * received the pod, restore its connection to Typha. If another pod's status still has the address, delete that pod
+   * if it no longer runs. If an interface is unknown, check the chart value `cni.resultDir`. Otherwise, wait for the
+   * kubelet to report the pod's address.
+   */
   "BlockedPod",
+  /**
+   * Policy is enforced, but the container runtime or the datastore did not say who the pod is. Remedy: Set the chart
+   * value `cni.resultDir` to the runtime's CNI result cache. If a static pod has no mirror pod, find the reason in the
+   * kubelet's log.
+   */
   "DegradedIdentity",
+  /**
+   * An object covers the address of a node, Typha, the datastore or a gateway. The agent applies the object without
+   * that address. Remedy: Correct or delete the object, or the user of the address.
+   */
   "AddressRefused",
+  /** A recent recheck kept connections with an uncertain verdict. See docs/how-to/revoke-connections.md. */
   "ConnectionsKept",
+  /**
+   * Domain name rules open nothing for a pod that uses an untrusted resolver, or for a host endpoint. Remedy: Change
+   * the pod's `dnsPolicy`, or add the resolver to `FELIX_DNSTRUSTEDSERVERS`. Allow a host's egress by network.
+   */
   "DomainNamesIgnored",
+  /**
+   * A routing rule (`ip rule`) of another program depends on a packet mark bit that the agent uses. Remedy: Set
+   * `NftablesMarkMask` to bits that no other program uses.
+   */
   "MarkOverlap",
+  /**
+   * A built-in rule keeps dropping the packets of one sender. No policy can allow them. Remedy: Run `bulrushctl flows
+   * -A --policy NAME` with the rule's name. If you do not expect the traffic, the sender may be forging it. See
+   * docs/reference/built-in-drops.md.
+   */
   "PacketsDropped",
 ] as const;
 
 /**
  * A local pod that needs attention although policy is enforced on it. Unlike a {@link ProtectionProblem}, it leaves the
  * agent ready. `subject` is the pod, as `namespace/name`, or its interface if the pod is unknown.
- *
- * - `BlockedPod`: the agent drops some or all of the pod's traffic for a reason other than policy.
- * - `DegradedIdentity`: the container runtime or the datastore did not say who the pod is.
- * - `AddressRefused`: an object, which `subject` describes, covers an address of a node or of the control plane.
- * - `ConnectionsKept`: a recent recheck kept connections with an uncertain verdict. `subject` is the node.
- * - `DomainNamesIgnored`: domain name rules open nothing for a pod that uses an untrusted resolver, or a host endpoint.
- * - `MarkOverlap`: the routing rule of another program, which `subject` names, depends on the ruleset's mark bits.
- * - `PacketsDropped`: a built-in rule, which `subject` names, keeps dropping the packets of a sender.
+ * A notice about an object, a rule or the node has that as its subject.
  */
 export type PodNotice = NodeProblem<(typeof POD_NOTICE_KINDS)[number]>;
 

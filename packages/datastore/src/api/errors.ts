@@ -2,15 +2,21 @@ import { CodedError, hasCode } from "@bulrush/base";
 
 /** All datastore error codes. Callers must match on codes, not messages. A code is never reused. */
 export const DATASTORE_ERROR_CODES = [
-  /** The resource does not exist, or the server does not serve its kind. */
+  /**
+   * The resource does not exist, or the server does not serve its kind. Remedy: For a missing CRD, run `helm upgrade`
+   * or `bulrushctl initialize --install-crds`.
+   */
   "DATASTORE_NOT_FOUND",
   /** The requested revision or list continue token has been compacted (HTTP 410). */
   "DATASTORE_EXPIRED",
   /** The server has not reached the requested revision ("too large resource version"). */
   "DATASTORE_REVISION_TOO_LARGE",
-  /** Authentication or authorization failed (HTTP 401 or 403). */
+  /**
+   * Authentication or authorization failed (HTTP 401 or 403). Remedy: Check the credentials, or run `helm upgrade` to
+   * restore the chart's roles. See docs/reference/rbac.md.
+   */
   "DATASTORE_UNAUTHORIZED",
-  /** The server is unreachable. */
+  /** The server is unreachable. Remedy: Check the server and the network path to it. */
   "DATASTORE_CONNECTION_REFUSED",
   /** The server is rate limiting requests (HTTP 429). */
   "DATASTORE_TOO_MANY_REQUESTS",
@@ -18,6 +24,7 @@ export const DATASTORE_ERROR_CODES = [
   "DATASTORE_NOT_SUPPORTED",
   /** A write specified a stale revision. */
   "DATASTORE_CONFLICT",
+  /** A resource with that name already exists. */
   "DATASTORE_ALREADY_EXISTS",
   /** The datastore rejected the resource as invalid (HTTP 422). */
   "DATASTORE_INVALID",
@@ -29,9 +36,15 @@ export const DATASTORE_ERROR_CODES = [
   "DATASTORE_TIMEOUT",
   /** The datastore configuration is invalid or inconsistent. */
   "DATASTORE_BAD_CONFIG",
-  /** The datastore contains data from a Calico version before 3.0. */
+  /**
+   * The datastore contains data from a Calico version before 3.0. Remedy: Convert it with Calico's upgrade from 2.6 to
+   * 3.x.
+   */
   "DATASTORE_LEGACY_DATA",
-  /** The required ClusterInformation resource `default` does not exist. */
+  /**
+   * The required ClusterInformation resource `default` does not exist. Remedy: Run `bulrushctl initialize` with write
+   * access to the datastore.
+   */
   "DATASTORE_NOT_INITIALIZED",
   /** A failure that no other code covers. */
   "DATASTORE_FAILED",

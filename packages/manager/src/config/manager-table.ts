@@ -14,7 +14,7 @@ import { SERVER_SETTINGS } from "@bulrush/server";
 /** The parsed settings of a manager process. */
 export type ManagerConfig = ValuesOf<typeof MANAGER_TABLE>;
 
-/** All settings of the manager, in the order of SETTINGS.md. They are read once, at startup. */
+/** All settings of the manager, in the order of the docs. They are read once, at startup. */
 export const MANAGER_TABLE = {
   ...commonSettings({ logFile: "", healthPort: 9086, metricsPort: 9085 }),
   ...SERVER_SETTINGS,
@@ -61,12 +61,12 @@ export const MANAGER_TABLE = {
   PolicyStatus: {
     type: oneOf(["off", "events", "annotations"]),
     default: "off",
-    doc: "How to [report each policy's rollout](../../docs/how-to/policy-status.md) on Kubernetes.",
+    doc: "How to [report each policy's rollout](../how-to/policy-status.md) on Kubernetes.",
   },
   RestoreExpired: {
     type: bool(),
     default: true,
-    doc: "Restore the previous spec of a policy whose [deadline](../../docs/how-to/confirm-changes.md#after-the-deadline) has passed, or delete it.",
+    doc: "Restore the previous spec of a policy whose [deadline](../how-to/confirm-changes.md#after-the-deadline) has passed, or delete it.",
   },
   FlowLogsFileEnabled: { type: bool(), doc: "Also write each uploaded flow to a file, as a line of JSON." },
   FlowLogsFileDirectory: { type: text("path"), default: "/var/log/calico/flowlogs", doc: "Directory of that file." },

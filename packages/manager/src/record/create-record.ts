@@ -45,7 +45,14 @@ type Queued = PromiseWithResolvers<void> & { readonly json: string; readonly flo
 
 const scriptOf = (name: string): URL => new URL(`${name}.${import.meta.url.slice(-2)}`, import.meta.url);
 
-/** Starts the record. It retries every failure of the database. Call it before the state starts to load. */
+/**
+ * Starts the record. It retries every failure of the database. Call it before the state starts to load.
+ *
+ * @problem FlowStorageFailing The manager cannot write the flow record. Remedy: Enlarge the volume, or restore
+ * PostgreSQL, before the agents' spools overflow.
+ * @problem FlowRecordLost A corrupt flow database was replaced. Remedy: Check the volume, and use `--since` to exclude
+ * the lost period from checks.
+ */
 export function createRecord(context: Pick<Context, "config" | "state" | "env" | "clock" | "logger" | "metrics">) {
   const { config, state, clock, logger, metrics } = context;
   const location = { url: config.DatabaseURL, file: join(config.StateDir, "flows.db") };

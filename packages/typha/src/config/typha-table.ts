@@ -20,7 +20,7 @@ import { SERVER_SETTINGS } from "@bulrush/server";
 export type TyphaConfig = ValuesOf<typeof TYPHA_TABLE>;
 
 /**
- * All Typha settings, in the order of SETTINGS.md. They are read at startup from the environment and the configuration
+ * All Typha settings, in the order of the docs. They are read at startup from the environment and the configuration
  * file. `LIVE_SETTINGS` names those that SIGHUP reloads.
  */
 export const TYPHA_TABLE = {
