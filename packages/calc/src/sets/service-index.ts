@@ -78,7 +78,9 @@ export class ServiceIndex {
   }
 
   removeSet(set: ActiveIpSet): void {
-    removeMember(this.#sets, serviceOf(set), set);
+    const sets = this.#sets.get(serviceOf(set));
+    sets?.delete(set);
+    if (sets?.size === 0) this.#sets.delete(serviceOf(set));
   }
 
   /**
