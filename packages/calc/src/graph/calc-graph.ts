@@ -82,7 +82,11 @@ const EMPTY_MAP: LabelMap = new Map();
  * ```
  *   onUpdates                                                           onStatusUpdated
  *       |                                                                      |
+ *   UnorderedTiers                                                             |
+ *       |                                                                      |
  *   LocalSandboxes <-- setSandboxes                                            |
+ *       |                                                                      |
+ *   OverBudgetPeers                                                            |
  *       |                                                                      |
  *   Dispatcher, by type of key                                          first in-sync: gate
  *       |                                                                      |
