@@ -169,9 +169,7 @@ export class KernelLab {
   /** Sends a hex-encoded Ethernet frame from a pod's eth0. */
   sendFrame(name: string, hex: string): void {
     const [link] = JSON.parse(this.run(`ip -j -n ${name} link show eth0`)) as [{ ifindex: number }];
-    const fd = withNetworkNamespace(`/run/netns/${name}`, () =>
-      openSocketFd({ domain: AF_PACKET, type: SOCKET.SOCK_RAW, protocol: 0 }),
-    );
+    const fd = withNetworkNamespace(`/run/netns/${name}`, () => openSocketFd(AF_PACKET, SOCKET.SOCK_RAW));
     const address = new Uint8Array(SOCKADDR_LL_BYTES);
     new DataView(address.buffer).setUint16(0, AF_PACKET, true);
     new DataView(address.buffer).setInt32(4, link.ifindex, true);
@@ -225,12 +223,7 @@ export class KernelLab {
   /** Attempts a TCP connection from the named network namespace, or from the node if `name` is undefined. */
   async connect(name: string | undefined, address: string, port: number): Promise<Outcome> {
     // The kernel completes the TCP handshake by itself, so the result does not depend on process scheduling.
-    const open = (): number =>
-      openSocketFd({
-        domain: address.includes(":") ? AF_INET6 : AF_INET,
-        type: SOCK_STREAM,
-        protocol: 0,
-      });
+    const open = (): number => openSocketFd(address.includes(":") ? AF_INET6 : AF_INET, SOCK_STREAM);
     const fd = name === undefined ? open() : withNetworkNamespace(`/run/netns/${name}`, open);
     const socket = new Socket({ fd, readable: false }).connect(port, address);
     try {

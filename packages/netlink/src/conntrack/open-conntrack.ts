@@ -23,6 +23,9 @@ const CT_DELETE = (1 << 8) | 2;
 const MAX_FILTERED_ADDRESSES = 3;
 const FLOWS_PER_FILTER = 15_000;
 
+/** Encodes the body of a dump request. */
+type DumpRequest = (writer: MessageWriter) => void;
+
 interface ConntrackOptions extends ConnectionOptions {
   /** Overrides {@link FLOWS_PER_FILTER}. */
   readonly flowsPerFilter?: number;
@@ -39,8 +42,7 @@ export function openConntrack(options: ConntrackOptions = {}): ConntrackConnecti
  */
 export function* dumpFlows(): Generator<Flow> {
   using socket = closing(NetlinkSocket.open(NETLINK_NETFILTER, {}));
-  for (const part of socket.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC, undefined), decodeFlow))
-    yield* part;
+  for (const part of socket.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC), decodeFlow)) yield* part;
 }
 
 /** Creates a conntrack connection that owns the sockets that `openSocket` returns. */
@@ -57,20 +59,17 @@ export function createConntrack(
    */
   const canFilter = { 4: true, 6: true };
 
-  function dump<T>(
-    family: number,
-    decode: (flow: Flow, message: MessageReader) => T | undefined,
-    filter?: FlowFilter,
-  ): T[] {
-    return socket.dump("List flows", CT_GET, dumpRequest(family, filter), withFlow(decode));
+  function dump<T>(request: DumpRequest, decode: (flow: Flow, message: MessageReader) => T | undefined): T[] {
+    return socket.dump("List flows", CT_GET, request, withFlow(decode));
   }
 
   function flows({ originalDestination: address }: { originalDestination?: string } = {}): Flow[] {
-    if (address === undefined) return dump(AF_UNSPEC, (flow) => flow);
+    if (address === undefined) return dump(dumpRequest(AF_UNSPEC), (flow) => flow);
     const family = familyOf(address);
     // An inverted IPv6 filter could return nothing, which looks like a correct answer.
     const filter = family === 4 ? ({ direction: "original", end: "destination", address } as const) : undefined;
-    return dump(kernelFamily(family), (flow) => (flow.original.destination === address ? flow : undefined), filter);
+    const request = dumpRequest(kernelFamily(family), filter);
+    return dump(request, (flow) => (flow.original.destination === address ? flow : undefined));
   }
 
   function forEachFlow(visit: (flow: Flow) => void, markMask?: number): void {
@@ -80,14 +79,7 @@ export function createConntrack(
       writer.attrU32be(CTA.MARK, markMask);
       writer.attrU32be(CTA.MARK_MASK, markMask);
     };
-    socket.dump(
-      "List flows",
-      CT_GET,
-      request,
-      withFlow((flow): undefined => {
-        visit(flow);
-      }),
-    );
+    dump(request, (flow) => void visit(flow));
   }
 
   function* flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {
@@ -155,7 +147,9 @@ export function createConntrack(
 
   function deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {
     // One dump covers both IP families, because each dump walks the hash table that all namespaces share.
-    const entries = dump(AF_UNSPEC, (flow, message) => (matches(flow) ? entryOf(flow, message) : undefined));
+    const entries = dump(dumpRequest(AF_UNSPEC), (flow, message) =>
+      matches(flow) ? entryOf(flow, message) : undefined,
+    );
     beforeDelete?.();
     let deleted = 0;
     let failure: unknown;
@@ -178,7 +172,7 @@ export function createConntrack(
   };
 }
 
-function dumpRequest(family: number, filter: FlowFilter | undefined): (writer: MessageWriter) => void {
+function dumpRequest(family: number, filter?: FlowFilter): DumpRequest {
   return (writer) => {
     writeNfgen(writer, family);
     if (filter !== undefined) writeFilter(writer, filter);

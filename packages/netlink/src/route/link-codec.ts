@@ -2,7 +2,7 @@ import type { AttributeReader } from "../message/attribute-reader.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { AF_UNSPEC, LINK_BODY_BYTES } from "./constants.ts";
-import type { BridgeOptions, Link, LinkChange, VethPair } from "./link.ts";
+import type { BridgeOptions, Link, LinkChange, NewLink, VethPair } from "./link.ts";
 import { badArgument, macBytes, macText } from "./text-codec.ts";
 import { decodeTunnelData } from "./tunnel-codec.ts";
 import { decodeVxlanData } from "./vxlan-codec.ts";
@@ -51,12 +51,7 @@ export function writeLinkSelector(writer: MessageWriter, indexOrName: number | s
 }
 
 /** Encodes a link to create. `writeData` encodes the settings of its type. */
-export function writeNewLink(
-  writer: MessageWriter,
-  link: Omit<VethPair, "peer">,
-  kind: string,
-  writeData?: () => void,
-): void {
+export function writeNewLink(writer: MessageWriter, link: NewLink, kind: string, writeData?: () => void): void {
   const flags = link.up === true ? IFF_UP : 0;
   writeLinkBody(writer, 0, flags, flags);
   writeName(writer, link.name);

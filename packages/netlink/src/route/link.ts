@@ -1,5 +1,3 @@
-import type { VxlanInfo } from "./vxlan.ts";
-
 /** A network interface as reported by the kernel. */
 export interface Link {
   readonly index: number;
@@ -57,37 +55,62 @@ export interface VethPeer {
   readonly addresses: readonly string[];
 }
 
-/** A veth pair to create. The kernel generates any MAC address that is omitted. */
-export interface VethPair {
+/** The settings of any link to create. The kernel generates a MAC address that is omitted. */
+export interface NewLink {
   readonly name: string;
   readonly mac?: string;
   readonly mtu?: number;
   readonly up?: boolean;
-  readonly peer: {
-    readonly name: string;
-    readonly mac?: string;
-    readonly mtu?: number;
+}
+
+/** A veth pair to create. */
+export interface VethPair extends NewLink {
+  readonly peer: Omit<NewLink, "up"> & {
     /** File descriptor of the network namespace in which to create the peer. Defaults to the current namespace. */
     readonly namespaceFd?: number;
   };
 }
 
 /** A device to create that needs no type-specific settings. Fails with EOPNOTSUPP if the kernel lacks the type. */
-export interface PlainLink {
-  readonly name: string;
+export interface PlainLink extends NewLink {
   /** Link type. An `ifb` device queues redirected traffic for shaping; `ipip` and `wireguard` are tunnels. */
   readonly kind: "ifb" | "ipip" | "wireguard";
-  readonly mtu?: number;
-  readonly up?: boolean;
 }
 
 /** A partial link update. Omitted fields are unchanged. */
-export interface LinkChange {
-  readonly up?: boolean;
-  readonly mtu?: number;
-  readonly mac?: string;
+export interface LinkChange extends Partial<NewLink> {
   /** New interface name. Older kernels can rename an interface only while it is down. */
   readonly name?: string;
   /** New filtering options. Valid only for bridges. */
   readonly bridge?: BridgeOptions;
+}
+
+/** A VXLAN device to create (RFC 7348). */
+export interface VxlanLink extends NewLink {
+  /** VXLAN network identifier, from 0 to 16777215. */
+  readonly vni: number;
+  /** UDP port on which the local and remote tunnel endpoints listen. */
+  readonly port: number;
+  /** Source address of the outer packets. It determines the tunnel's IP family. */
+  readonly local?: string;
+  /** Index of the underlay interface. By default, the routing table selects the interface. */
+  readonly parent?: number;
+  /** Learns remote MAC addresses from received packets. Defaults to false, which requires static FDB entries. */
+  readonly learning?: boolean;
+}
+
+/** The settings of a VXLAN device as reported by the kernel. */
+export interface VxlanInfo {
+  readonly vni: number;
+  readonly port: number;
+  readonly local?: string;
+  readonly parent?: number;
+  /** Default tunnel destination: a multicast group or a single remote address. */
+  readonly group?: string;
+  readonly learning: boolean;
+  readonly l2miss: boolean;
+  /** Whether the VXLAN Group Based Policy extension is enabled. */
+  readonly gbp: boolean;
+  /** Whether the device is flow-based, taking its tunnel parameters from each packet's metadata. */
+  readonly external: boolean;
 }

@@ -17,7 +17,7 @@ import { decodeNeighbor, writeNeighborFilter } from "./neighbor-codec.ts";
 import type { Neighbor } from "./neighbor.ts";
 import { describeRouteOperation, writeOperation } from "./operation-codec.ts";
 import type { RouteOperation } from "./operation.ts";
-import { decodeRoute, writeRouteFilter, writeRouteQuery } from "./route-codec.ts";
+import { decodeRoute, RT_TABLE_MAIN, writeRouteFilter, writeRouteQuery } from "./route-codec.ts";
 import type { OperationFailure, RouteConnection } from "./route-connection.ts";
 import type { Route, RouteQuery } from "./route.ts";
 import { decodeRule, writeRuleFilter } from "./rule-codec.ts";
@@ -31,7 +31,6 @@ import { kernelFamily } from "./text-codec.ts";
 const OPERATIONS_PER_WRITE = 200;
 /** A pod with NET_ADMIN can give itself any number of addresses, so only the first ones are read. */
 const MAX_PEER_ADDRESSES = 256;
-const RT_TABLE_MAIN = 254;
 /** The errors of a lookup without a route, with an unreachable, prohibit or blackhole route, or with a refused source. */
 const UNROUTABLE = ["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL", "EXDEV", "ENODEV"];
 /** The errors of a dump of a table that never had a route, and of a deleted interface. */
@@ -162,16 +161,12 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
   function apply(operations: readonly RouteOperation[]): OperationFailure[] {
     const failures: OperationFailure[] = [];
     for (let start = 0; start < operations.length; start += OPERATIONS_PER_WRITE)
-      applySlice(operations, start, Math.min(operations.length, start + OPERATIONS_PER_WRITE), failures);
+      applySlice(operations, start, failures);
     return failures.sort((a, b) => a.index - b.index);
   }
 
-  function applySlice(
-    operations: readonly RouteOperation[],
-    start: number,
-    end: number,
-    failures: OperationFailure[],
-  ): void {
+  function applySlice(operations: readonly RouteOperation[], start: number, failures: OperationFailure[]): void {
+    const end = Math.min(operations.length, start + OPERATIONS_PER_WRITE);
     batch.reset();
     const indexBySeq = new Map<number, number>();
     let lastStart = -1;

@@ -1,10 +1,9 @@
 import type { InterfaceAddress } from "./address.ts";
-import type { LinkChange, PlainLink, VethPair } from "./link.ts";
+import type { LinkChange, PlainLink, VethPair, VxlanLink } from "./link.ts";
 import type { Neighbor } from "./neighbor.ts";
 import type { QdiscSpec, Redirect } from "../tc/qdisc.ts";
 import type { Route } from "./route.ts";
 import type { RoutingRule } from "./rule.ts";
-import type { VxlanLink } from "./vxlan.ts";
 
 /** An rtnetlink write. If the object already exists, `add-*` fails with EEXIST and `replace-*` overwrites it. */
 export type RouteOperation =

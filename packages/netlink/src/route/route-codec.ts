@@ -39,7 +39,7 @@ const RTNH_BYTES = 8;
 const RTM_F_CLONED = 0x200;
 /** Flag that requests the configured route, instead of the one next hop that it selects. */
 const RTM_F_FIB_MATCH = 0x2000;
-const RT_TABLE_MAIN = 254;
+export const RT_TABLE_MAIN = 254;
 const RTPROT_BOOT = 3;
 
 /** Encodes the `struct rtmsg` and filter attributes of a route dump request. */

@@ -6,12 +6,11 @@ import { must } from "@bulrush/base";
 import { kernelTests, otherNamespace } from "@bulrush/testkit";
 import { isNotFound, NetlinkError } from "../errors.ts";
 import { openNamespace, openCurrentNamespace, withNetworkNamespace } from "../testing/namespace.ts";
-import type { Link } from "./link.ts";
+import type { Link, VxlanInfo } from "./link.ts";
 import { openRouteConnection } from "./open-route-connection.ts";
 import type { RouteOperation } from "./operation.ts";
 import type { RouteConnection } from "./route-connection.ts";
 import type { Route } from "./route.ts";
-import type { VxlanInfo } from "./vxlan.ts";
 
 function createVeth(connection: RouteConnection, name: string): Link {
   connection.write({

@@ -2,7 +2,7 @@ import { addressBytes } from "@bulrush/ip";
 import type { AttributeReader } from "../message/attribute-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { addressText, badArgument, mustAddress } from "./text-codec.ts";
-import type { VxlanInfo, VxlanLink } from "./vxlan.ts";
+import type { VxlanInfo, VxlanLink } from "./link.ts";
 
 /** VXLAN link attribute types (linux/if_link.h). */
 const IFLA_VXLAN = {

@@ -399,7 +399,7 @@ export class NetlinkSocket {
 
 /** Creates an unbound netlink socket, which the caller closes. Throws NETLINK_SYSCALL. */
 export function openNetlinkFd(protocol: number, flags = 0): number {
-  return openSocketFd({ domain: AF_NETLINK, type: SOCKET.SOCK_RAW | flags, protocol });
+  return openSocketFd(AF_NETLINK, SOCKET.SOCK_RAW | flags, protocol);
 }
 
 /** Encodes a `struct sockaddr_nl`. `groups` is a bitmask of multicast groups 1 to 32. */

@@ -19,7 +19,7 @@ export interface Ethtool {
 
 /** Opens access to the devices of the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
 export function openEthtool(): Ethtool {
-  const fd = openSocketFd({ domain: AF_INET, type: SOCKET.SOCK_DGRAM, protocol: 0 });
+  const fd = openSocketFd(AF_INET, SOCKET.SOCK_DGRAM);
   const request = (op: string, name: string, command: number): number => {
     const value = new Uint32Array([command, 0]);
     const device = { name, data: new Uint8Array(value.buffer), padding: new Uint8Array(16) };

@@ -30,7 +30,7 @@ export function readLegacyTable(family: 4 | 6, name: "filter" | "mangle"): Legac
   const { domain, level, names } = FAMILIES[family];
   // Querying an iptables-legacy table that does not exist would create it.
   if (!tableNames(names).includes(name)) return undefined;
-  const fd = openSocketFd({ domain, type: SOCKET.SOCK_DGRAM, protocol: 0 });
+  const fd = openSocketFd(domain, SOCKET.SOCK_DGRAM);
   const get = (option: number, value: Buffer): Buffer => {
     value.write(name);
     if (native().getsockopt(fd, level, option, value, new Uint8Array(Uint32Array.of(value.length).buffer)) < 0)

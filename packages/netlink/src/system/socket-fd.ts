@@ -20,20 +20,12 @@ export const SOCKET = {
 
 const MSG_DONTWAIT = 0x40;
 
-/** The arguments of socket(2). */
-export interface SocketFdOptions {
-  readonly domain: number;
-  /** Socket type and flags. SOCK_CLOEXEC is always added. */
-  readonly type: number;
-  readonly protocol: number;
-}
-
 /**
  * Creates a socket in the calling thread's network namespace, where it stays even if the thread switches namespaces.
- * The caller owns the returned file descriptor. Throws NETLINK_SYSCALL.
+ * SOCK_CLOEXEC is always added to `type`. The caller owns the returned file descriptor. Throws NETLINK_SYSCALL.
  */
-export function openSocketFd(options: SocketFdOptions): number {
-  const fd = native().socket(options.domain, options.type | SOCKET.SOCK_CLOEXEC, options.protocol);
+export function openSocketFd(domain: number, type: number, protocol = 0): number {
+  const fd = native().socket(domain, type | SOCKET.SOCK_CLOEXEC, protocol);
   if (fd < 0) throw systemError("Open socket", native().errno());
   return fd;
 }

@@ -5,5 +5,5 @@ export { withNetworkNamespace } from "./namespace.ts";
 export { openPacketSocket } from "./packet-socket.ts";
 export type { RouteScope } from "../route/address.ts";
 export type { LinkChange, PlainLink } from "../route/link.ts";
-export type { VxlanInfo } from "../route/vxlan.ts";
+export type { VxlanInfo } from "../route/link.ts";
 export { bindFd, closeFd, openSocketFd, SOCKET } from "../system/socket-fd.ts";

@@ -17,11 +17,7 @@ export interface PacketSocketOptions {
  */
 export function openPacketSocket({ device, ethertype }: PacketSocketOptions): number {
   // Use protocol 0 until bind(), so that the socket does not queue frames from other interfaces.
-  const fd = openSocketFd({
-    domain: AF_PACKET,
-    type: SOCKET.SOCK_RAW | SOCKET.SOCK_NONBLOCK,
-    protocol: 0,
-  });
+  const fd = openSocketFd(AF_PACKET, SOCKET.SOCK_RAW | SOCKET.SOCK_NONBLOCK);
   try {
     bindFd(fd, sockaddrLl(device, ethertype));
   } catch (error) {

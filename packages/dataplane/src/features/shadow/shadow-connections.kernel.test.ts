@@ -92,9 +92,7 @@ async function ping(name: string, address: string): Promise<void> {
   const [type, domain, protocol, echo] = address.includes(":")
     ? (["udp6", 10, 58, 128] as const)
     : (["udp4", 2, 1, 8] as const);
-  const fd = withNetworkNamespace(`/run/netns/${name}`, () =>
-    openSocketFd({ domain, type: SOCKET.SOCK_DGRAM, protocol }),
-  );
+  const fd = withNetworkNamespace(`/run/netns/${name}`, () => openSocketFd(domain, SOCKET.SOCK_DGRAM, protocol));
   const socket = createSocket(type).bind({ fd });
   socket.send(Uint8Array.of(echo, 0, 0, 0, 0, 0, 0, 1), 1, address);
   await once(socket, "message");
