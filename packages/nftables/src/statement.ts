@@ -65,6 +65,12 @@ export type Operand =
 /** One value: an address ("10.0.0.1"), a number, a protocol name ("tcp"), an interface name. */
 export type Literal = string | number;
 
+/** An inclusive range, such as a range of ports. */
+export interface NumberRange {
+  readonly first: number;
+  readonly last: number;
+}
+
 /** The right-hand side of a match: the value, range or set that the operand is compared with. */
 export type Right =
   | { readonly kind: "value"; readonly value: Literal }
@@ -79,10 +85,7 @@ export type Right =
   /** A named set in the same nftables table as the rule. */
   | { readonly kind: "set"; readonly name: string }
   /** An anonymous set of values and inclusive ranges, created and deleted with its rule. */
-  | {
-      readonly kind: "anonymous";
-      readonly elements: readonly (Literal | { readonly first: number; readonly last: number })[];
-    };
+  | { readonly kind: "anonymous"; readonly elements: readonly (Literal | NumberRange)[] };
 
 /**
  * The verdict that ends a rule. `drop` is final, `accept` ends only the base chain, `return` resumes after the last
@@ -149,18 +152,9 @@ export type Statement =
   /** Disables connection tracking for the packet. Effective only in chains that run before conntrack. */
   | { readonly kind: "notrack" }
   /** Applies SNAT to the outgoing interface's address. `ports` is an optional inclusive source port range. */
-  | {
-      readonly kind: "masquerade";
-      readonly fullyRandom: boolean;
-      readonly ports?: { readonly first: number; readonly last: number };
-    }
+  | { readonly kind: "masquerade"; readonly fullyRandom: boolean; readonly ports?: NumberRange }
   /** Applies SNAT or DNAT to one IPv4 or IPv6 address. Without the inclusive range `ports`, the port is preserved. */
-  | {
-      readonly kind: "nat";
-      readonly type: "snat" | "dnat";
-      readonly address: string;
-      readonly ports?: { readonly first: number; readonly last: number };
-    }
+  | { readonly kind: "nat"; readonly type: "snat" | "dnat"; readonly address: string; readonly ports?: NumberRange }
   /** Sets the DSCP field (0 to 63). The rule must match only packets of the given IP version. */
   | { readonly kind: "set-dscp"; readonly family: 4 | 6; readonly dscp: number };
 

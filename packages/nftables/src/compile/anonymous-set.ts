@@ -1,6 +1,6 @@
 import { type Boundary, boundaries, type Interval, mergeIntervals } from "../element/interval.ts";
 import { invalid } from "../invalid.ts";
-import type { Literal, Right } from "../statement.ts";
+import type { Right } from "../statement.ts";
 import { hex } from "../wire/bytes.ts";
 import type { OperandShape } from "./operand-shape.ts";
 
@@ -24,7 +24,7 @@ export function anonymousIntervals(shape: OperandShape, elements: AnonymousEleme
   if (elements.length === 0) throw invalid("anonymous set", "{}");
   return mergeValues(
     elements.map((element) => {
-      if (!isRange(element)) {
+      if (typeof element !== "object") {
         const key = shape.encode(element);
         return { first: key, last: key };
       }
@@ -34,7 +34,7 @@ export function anonymousIntervals(shape: OperandShape, elements: AnonymousEleme
       if (Buffer.compare(interval.first, interval.last) > 0) throw invalid("range", `${element.first}-${element.last}`);
       return interval;
     }),
-    elements.some(isRange),
+    elements.some((element) => typeof element === "object"),
   );
 }
 
@@ -45,10 +45,6 @@ function mergeValues(intervals: readonly Interval[], hasRanges: boolean): Interv
   return sorted.filter(
     (interval, i) => i === 0 || Buffer.compare(interval.first, sorted[i - 1]?.first ?? interval.first) !== 0,
   );
-}
-
-function isRange(element: AnonymousElements[number]): element is { readonly first: number; readonly last: number } {
-  return typeof (element as Literal | object) === "object";
 }
 
 export function isSingle(interval: Interval): boolean {

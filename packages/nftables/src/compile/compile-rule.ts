@@ -10,7 +10,7 @@ import { queueExpression } from "../expression/queue.ts";
 import { xtUdpExpression } from "../expression/xt-udp.ts";
 import { invalid } from "../invalid.ts";
 import type { RuleState, TableFamily } from "../state.ts";
-import type { Statement } from "../statement.ts";
+import type { NumberRange, Statement } from "../statement.ts";
 import { bigEndian, littleEndian } from "../wire/bytes.ts";
 import { protocolNumber } from "../wire/protocol.ts";
 import { REG_1, REG_VERDICT } from "../wire/register.ts";
@@ -179,11 +179,7 @@ function compileNat(out: Expression[], statement: Extract<Statement, { kind: "na
  * Loads a port range into the 16-byte registers that follow the first `used` registers. Returns the two register
  * numbers, or zeros if there is no range.
  */
-function loadPorts(
-  out: Expression[],
-  used: number,
-  ports: { readonly first: number; readonly last: number } | undefined,
-): { first: number; last: number } {
+function loadPorts(out: Expression[], used: number, ports: NumberRange | undefined): NumberRange {
   if (ports === undefined) return { first: 0, last: 0 };
   const valid = (port: number): boolean => Number.isInteger(port) && port >= 0 && port <= 0xffff;
   if (!valid(ports.first) || !valid(ports.last) || ports.first > ports.last)

@@ -21,11 +21,8 @@ export interface RuleBuilder {
   etherType?: Literal;
 }
 
-/**
- * Loads an operand starting at register 1, aligning each field of a concatenation to 4 bytes. Returns the encoding of
- * each field.
- */
-export function loadOperand(builder: RuleBuilder, operand: Operand): OperandShape[] {
+/** Loads an operand starting at register 1, aligning each field of a concatenation to 4 bytes. */
+export function loadOperand(builder: RuleBuilder, operand: Operand): void {
   const shapes = operandParts(operand).map(operandShape);
   for (const shape of shapes) requireProtocols(builder, shape);
   let word = 0;
@@ -35,7 +32,6 @@ export function loadOperand(builder: RuleBuilder, operand: Operand): OperandShap
     if (xor !== undefined) builder.expressions.push(maskAndXor(register, new Uint8Array(4), xor));
     word += align4(shape.bytes) / 4;
   }
-  return shapes;
 }
 
 /** Adds the implicit protocol matches that a header field requires, unless the rule already has them. */

@@ -86,18 +86,17 @@ function readFirewallChain(
     return socket.get(op, type, inFamily(build), decode, ["ENOENT"]);
   }
   function getElement(set: string, element: KernelElement): KernelElement | undefined {
-    const found: KernelElement[] = [];
     const build: Build = (writer) => {
       writeElementsHeader(writer, table, set);
       writeElements(writer, [element], 0);
     };
     try {
-      get(NFT_MSG.GETSETELEM, build, (message) => readElements(message, found));
+      return get(NFT_MSG.GETSETELEM, build, (message) => readElements(message)[0]);
     } catch (error) {
       // Kernels before 5.13 have no catch-all elements.
       if (element.catchall !== true || !hasErrno(error, "EINVAL", "EOPNOTSUPP")) throw error;
+      return undefined;
     }
-    return found[0];
   }
 
   const base = get(

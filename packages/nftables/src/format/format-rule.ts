@@ -1,6 +1,6 @@
 import { unreachable } from "@bulrush/base";
 import type { RuleState, TableFamily } from "../state.ts";
-import type { Statement } from "../statement.ts";
+import type { NumberRange, Statement } from "../statement.ts";
 import { verdictText } from "../wire/data-value.ts";
 import { hex32, quoted } from "./format-literal.ts";
 import { formatMatch, formatOperand } from "./format-match.ts";
@@ -84,7 +84,7 @@ function formatReason(reason: Extract<Statement, { kind: "reject" }>["with"], fa
   return `${family === "ip" ? "icmp" : family === "ip6" ? "icmpv6" : "icmpx"} ${code}`;
 }
 
-function portsText(ports: { readonly first: number; readonly last: number }): string {
+function portsText(ports: NumberRange): string {
   return ports.first === ports.last ? String(ports.first) : `${ports.first}-${ports.last}`;
 }
 

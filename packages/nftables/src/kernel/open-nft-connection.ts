@@ -1,7 +1,8 @@
-import { messageOf } from "@bulrush/base";
+import { hasCode, messageOf } from "@bulrush/base";
 import {
   type ConnectionOptions,
   errnoName,
+  hasErrno,
   type KernelAck,
   MessageWriter,
   NETLINK_ERROR_CODES,
@@ -84,29 +85,20 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     // ID is the same before and after it.
     for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
       const before = generation();
-      const table = tryRead({ family, name }, before, known);
-      if (table !== "changed" && generation() === before) return table;
+      try {
+        const table = readTableOnce(socket, { family, name }, known);
+        if (generation() === before) return table;
+      } catch (error) {
+        // A repeatedly interrupted dump, or a set or table deleted during the read, indicates a concurrent change.
+        const isInterrupted = hasCode(error, NETLINK_ERROR_CODES.dumpInterrupted);
+        const isChanged = isInterrupted || (hasErrno(error, "ENOENT") && generation() !== before);
+        if (!isChanged) throw error;
+      }
     }
     throw new NftError(`Failed to read nftables table ${family} ${name}: the ruleset changed during every attempt`, {
       code: NFT_ERROR_CODES.unstable,
       op: `Read table ${family} ${name}`,
     });
-  }
-
-  function tryRead(
-    table: TableRef,
-    before: number,
-    known: KnownElements | undefined,
-  ): TableReadback | undefined | "changed" {
-    try {
-      return readTableOnce(socket, table, known);
-    } catch (error) {
-      // A repeatedly interrupted dump, or a set or table deleted during the read, indicates a concurrent change.
-      const interrupted = error instanceof NetlinkError && error.code === NETLINK_ERROR_CODES.dumpInterrupted;
-      if (interrupted || (error instanceof NetlinkError && error.errnoName === "ENOENT" && generation() !== before))
-        return "changed";
-      throw error;
-    }
   }
 
   return {
@@ -143,16 +135,15 @@ function rejectionError(
   operationOf: (seq: number) => number | undefined,
 ): NftError {
   const op = "Run transaction";
-  const failures = rejections.map((ack): NftFailure => {
-    const index = operationOf(ack.seq) ?? -1;
+  const failures = rejections.map(({ seq, errno, ...details }): NftFailure => {
+    const index = operationOf(seq) ?? -1;
     const operation = transaction.operations[index];
     return {
       index,
       operation: operation === undefined ? "the whole batch" : describeOperation(operation),
-      errno: ack.errno,
-      errnoName: errnoName(ack.errno),
-      ...(ack.extAck === undefined ? {} : { extAck: ack.extAck }),
-      ...(ack.offset === undefined ? {} : { offset: ack.offset }),
+      errno,
+      errnoName: errnoName(errno),
+      ...details,
     };
   });
   const [first] = failures;

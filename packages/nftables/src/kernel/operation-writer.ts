@@ -78,19 +78,19 @@ export class OperationWriter {
           writeElementsHeader(writer, table.name, operation.set),
         );
       case "add-elements":
-        return this.#writeSetElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, operation.set, operation.elements);
+        return this.#writeSetElements(NFT_MSG.NEWSETELEM, table, operation.set, operation.elements);
       case "delete-elements":
-        return this.#writeSetElements(NFT_MSG.DELSETELEM, 0, table, operation.set, operation.elements);
+        return this.#writeSetElements(NFT_MSG.DELSETELEM, table, operation.set, operation.elements);
       case "add-map-elements": {
         const elements = encodeMapElements(operation.map, operation.elements);
-        return this.#writeElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, operation.map.name, elements);
+        return this.#writeElements(NFT_MSG.NEWSETELEM, table, operation.map.name, elements);
       }
       case "delete-map-elements": {
         const elements = encodeMapElements(
           operation.map,
           operation.keys.map((key) => [key, undefined] as const),
         );
-        return this.#writeElements(NFT_MSG.DELSETELEM, 0, table, operation.map.name, elements);
+        return this.#writeElements(NFT_MSG.DELSETELEM, table, operation.map.name, elements);
       }
       default:
         return unreachable(operation);
@@ -136,46 +136,34 @@ export class OperationWriter {
         verdicts: false,
         size: set.elements.length,
       });
-      this.#writeElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, ANONYMOUS_SET_NAME, set.elements, id);
+      this.#writeElements(NFT_MSG.NEWSETELEM, table, ANONYMOUS_SET_NAME, set.elements, id);
       return id;
     });
     this.#writeMessage(NFT_MSG.NEWRULE, NLM_F.CREATE | (before === undefined ? NLM_F.APPEND : 0), table, () => {
       writeRuleRef(this.#writer, { table: table.name, chain });
       if (before !== undefined) writeRulePosition(this.#writer, before);
-      writeRuleBody(this.#writer, compiled, rule.comment, setIds);
+      writeRuleBody(this.#writer, compiled, setIds);
+      writeRuleComment(this.#writer, rule.comment);
     });
   }
 
-  #writeSetElements(type: number, flags: number, table: TableRef, set: SetShape, texts: readonly string[]): void {
+  #writeSetElements(type: number, table: TableRef, set: SetShape, texts: readonly string[]): void {
     const words = ipv4Words(set, texts);
     if (words === undefined) {
       for (let next = 0; next < texts.length; next += ENCODE_BATCH)
-        this.#writeElements(
-          type,
-          flags,
-          table,
-          set.name,
-          encodeSetElements(set, texts.slice(next, next + ENCODE_BATCH)),
-        );
+        this.#writeElements(type, table, set.name, encodeSetElements(set, texts.slice(next, next + ENCODE_BATCH)));
       return;
     }
     for (let next = 0; next < words.length; )
-      this.#writeMessage(type, flags, table, () => {
+      this.#writeMessage(type, elementFlags(type), table, () => {
         writeElementsHeader(this.#writer, table.name, set.name);
         next = writeIPv4Elements(this.#writer, words, next);
       });
   }
 
-  #writeElements(
-    type: number,
-    flags: number,
-    table: TableRef,
-    set: string,
-    elements: readonly KernelElement[],
-    id?: number,
-  ): void {
+  #writeElements(type: number, table: TableRef, set: string, elements: readonly KernelElement[], id?: number): void {
     for (let next = 0; next < elements.length; )
-      this.#writeMessage(type, flags, table, () => {
+      this.#writeMessage(type, elementFlags(type), table, () => {
         writeElementsHeader(this.#writer, table.name, set, id);
         next = writeElements(this.#writer, elements, next);
       });
@@ -197,4 +185,9 @@ function kernelSet(set: SetShape): NewSet {
 
 function kernelMap({ key, name }: MapShape): NewSet {
   return { ...kernelSet({ name, key: [key], interval: false }), flags: SET_FLAG.map, verdicts: true };
+}
+
+/** Returns the flags of a message that adds or deletes elements. */
+function elementFlags(type: number): number {
+  return type === NFT_MSG.NEWSETELEM ? NLM_F.CREATE : 0;
 }

@@ -57,13 +57,14 @@ export function readTableOnce(
   });
 
   const named = sets.filter((set) => (set.flags & SET_FLAG.anonymous) === 0);
+  const toSet = (set: DecodedSet): SetReadback => setReadback(set, elements.get(set.name), addresses.get(set.name));
   const isMap = (set: DecodedSet): boolean => (set.flags & SET_FLAG.map) !== 0;
   return {
     family: table.family,
     name: table.name,
     dormant,
     chains,
-    sets: new Map(named.filter((set) => !isMap(set)).map((set) => [set.name, setReadback(set, elements, addresses)])),
+    sets: new Map(named.filter((set) => !isMap(set)).map((set) => [set.name, toSet(set)])),
     maps: new Map(named.filter(isMap).map((set) => [set.name, mapReadback(set, elements)])),
   };
 }
@@ -74,7 +75,7 @@ export function listTimeoutSets(socket: NetlinkSocket, table: TableRef): SetRead
   if (isDormant(socket, family, table.name) === undefined) return [];
   return listSets(socket, table)
     .filter((set) => (set.flags & SET_FLAG.timeout) !== 0)
-    .map((set) => setReadback(set, new Map([[set.name, listElements(socket, family, set)]]), new Map()));
+    .map((set) => setReadback(set, listElements(socket, family, set)));
 }
 
 /** Lists the elements of a named set. The result is empty if the set or its table does not exist. */
@@ -83,10 +84,7 @@ export function listSetElements(socket: NetlinkSocket, table: TableRef, name: st
   const sets = isDormant(socket, family, table.name) === undefined ? [] : listSets(socket, table);
   const set = sets.find((candidate) => candidate.name === name);
   if (set === undefined) return new Set();
-  return (
-    listAddresses(socket, family, set) ??
-    setReadback(set, new Map([[name, listElements(socket, family, set)]]), new Map()).elements
-  );
+  return listAddresses(socket, family, set) ?? setReadback(set, listElements(socket, family, set)).elements;
 }
 
 function listSets(socket: NetlinkSocket, { family, name }: TableRef): DecodedSet[] {
@@ -105,9 +103,7 @@ export function listTables(socket: NetlinkSocket): TableRef[] {
 /** Lists the rules of a table with their counters. The list is empty if the table does not exist. */
 export function listCountedRules(socket: NetlinkSocket, table: TableRef, only?: string): CountedRule[] {
   const counted: CountedRule[] = [];
-  listRules(socket, table, only ?? listChains(socket, table), ({ chain, comment, expressions }) => {
-    counted.push(countedRule(chain, comment, expressions));
-  });
+  listRules(socket, table, only ?? listChains(socket, table), (rule) => counted.push(countedRule(rule)));
   return counted;
 }
 
@@ -152,11 +148,7 @@ function dumpsOf(chains: readonly DecodedChain[]): string[] {
   return uses <= MAX_RULES_PER_DUMP ? [""] : chains.filter((chain) => chain.uses > 0).map(({ name }) => name);
 }
 
-function countedRule(
-  chain: string,
-  comment: string | undefined,
-  expressions: readonly DecodedExpression[],
-): CountedRule {
+function countedRule({ chain, comment, expressions }: DecodedRule): CountedRule {
   const counter = counterOf(expressions);
   let target: string | undefined;
   for (const { expression } of expressions) target ??= targetOf(expression);
@@ -229,18 +221,8 @@ function listElements(socket: NetlinkSocket, family: number, set: DecodedSet): K
 
 /** Dumps the elements of a set once, and returns those of each message. */
 function dumpElements(socket: NetlinkSocket, family: number, { name, table }: DecodedSet): KernelElement[][] {
-  return list(
-    socket,
-    "List set elements",
-    NFT_MSG.GETSETELEM,
-    family,
-    (writer) => writeElementsHeader(writer, table, name),
-    (message) => {
-      const chunk: KernelElement[] = [];
-      readElements(message, chunk);
-      return chunk;
-    },
-  );
+  const attributes = (writer: MessageWriter): void => writeElementsHeader(writer, table, name);
+  return list(socket, "List set elements", NFT_MSG.GETSETELEM, family, attributes, readElements);
 }
 
 /**
@@ -326,37 +308,21 @@ function supportedKey(set: DecodedSet, flags: number): KeyField[] | undefined {
   return key !== undefined && keyShape(key).bytes === set.keyBytes ? key : undefined;
 }
 
-function setReadback(
-  set: DecodedSet,
-  elements: ReadonlyMap<string, readonly KernelElement[]>,
-  addresses: ReadonlyMap<string, ReadonlySet<string>>,
-): SetReadback {
+/** `known` replaces `elements` if the elements are already available as text. */
+function setReadback(set: DecodedSet, elements?: readonly KernelElement[], known?: ReadonlySet<string>): SetReadback {
   const interval = (set.flags & SET_FLAG.interval) !== 0;
   const key = supportedKey(set, SUPPORTED_SET_FLAGS);
-  const size = set.size === undefined ? {} : { size: set.size };
-  if (key === undefined || (interval && key.length > 1))
-    return { name: set.name, key: undefined, interval, ...size, elements: new Set() };
+  const header = { name: set.name, key, interval, ...(set.size !== undefined && { size: set.size }) };
+  if (key === undefined || (interval && key.length > 1)) return { ...header, key: undefined, elements: new Set() };
   if ((set.flags & SET_FLAG.timeout) !== 0) {
     const shape = keyShape(key);
-    const expiring = elements
-      .get(set.name)
-      ?.flatMap(({ timeoutMs = Infinity, ...element }) =>
-        element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs }],
-      );
-    return {
-      name: set.name,
-      key,
-      interval,
-      ...size,
-      timeout: true,
-      ...(expiring && { expiring }),
-      elements: new Set(),
-    };
+    const expiring = elements?.flatMap(({ timeoutMs = Infinity, ...element }) =>
+      element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs }],
+    );
+    return { ...header, timeout: true, ...(expiring && { expiring }), elements: new Set() };
   }
-  const texts =
-    addresses.get(set.name) ??
-    decodeSetElements(keyShape(key), interval, must(elements.get(set.name), "the elements of a set"));
-  return { name: set.name, key, interval, ...size, elements: texts };
+  const texts = known ?? decodeSetElements(keyShape(key), interval, must(elements, "the elements of a set"));
+  return { ...header, elements: texts };
 }
 
 function mapReadback(set: DecodedSet, elements: ReadonlyMap<string, readonly KernelElement[]>): MapReadback {

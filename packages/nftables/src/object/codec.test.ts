@@ -21,7 +21,7 @@ test("decoders terminate on random bytes and throw only NetlinkError", () => {
     readChain(message, "arp");
   });
   fuzzReader([0xa09], (message) => readSet(message));
-  fuzzReader([0xa0c], (message) => readElements(message, []));
+  fuzzReader([0xa0c], readElements);
   fuzzReader([0xa0c], (message) => readIPv4Elements(message, new Set()));
 });
 
@@ -61,7 +61,7 @@ test("writeElements() splits a list at the attribute size limit without losing e
     writer.endMessage();
     const reader = new MessageReader(writer.bytes);
     assert.ok(reader.next());
-    readElements(reader, decoded);
+    decoded.push(...readElements(reader));
   }
   assert.ok(messages > 1);
   assert.deepEqual(decoded, elements);

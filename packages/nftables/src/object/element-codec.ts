@@ -97,14 +97,16 @@ function writeElement(writer: MessageWriter, element: KernelElement): void {
   writer.endNest(nest);
 }
 
-/** Decodes the set elements in one dump message and appends them to `into`. */
-export function readElements(message: MessageReader, into: KernelElement[]): void {
+/** Decodes the set elements in one dump message. */
+export function readElements(message: MessageReader): KernelElement[] {
+  const elements: KernelElement[] = [];
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next()) {
     if (attributes.type !== NFTA_LIST.ELEMENTS) continue;
     const list = attributes.nested();
-    while (list.next()) if (list.type === NFTA_LIST_ELEM) into.push(readElement(list.nested()));
+    while (list.next()) if (list.type === NFTA_LIST_ELEM) elements.push(readElement(list.nested()));
   }
+  return elements;
 }
 
 /**

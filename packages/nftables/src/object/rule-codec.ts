@@ -31,13 +31,8 @@ export function writeRulePosition(writer: MessageWriter, before: number): void {
   writer.attrU64be(NFTA_RULE.POSITION, before);
 }
 
-/** Writes a rule's expressions and comment. `setIds` identifies its anonymous sets, created earlier in the batch. */
-export function writeRuleBody(
-  writer: MessageWriter,
-  rule: CompiledRule,
-  comment: string | undefined,
-  setIds: readonly number[],
-): void {
+/** Writes a rule's expressions. `setIds` identifies its anonymous sets, created earlier in the batch. */
+export function writeRuleBody(writer: MessageWriter, rule: CompiledRule, setIds: readonly number[]): void {
   const list = writer.nest(NFTA_RULE.EXPRESSIONS);
   for (const expression of rule.expressions) writeExpression(writer, withSetId(expression, setIds));
   writer.endNest(list);
@@ -47,7 +42,6 @@ export function writeRuleBody(
     writer.attrU32be(NFTA_RULE_COMPAT.FLAGS, 0);
     writer.endNest(compat);
   }
-  writeRuleComment(writer, comment);
 }
 
 /**

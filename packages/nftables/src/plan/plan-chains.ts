@@ -5,7 +5,7 @@ import type { Statement } from "../statement.ts";
 import type { BaseChain, ChainState, RuleState, TableFamily, TableState } from "../state.ts";
 
 /** The changes to apply to one chain. */
-export interface ChainPlan {
+interface ChainPlan {
   readonly name: string;
   /**
    * The change to the chain object, apart from its rules.

@@ -5,24 +5,18 @@ import type { Verdict } from "../statement.ts";
 import { verdictText } from "../wire/data-value.ts";
 
 /** The changes to apply to one desired set. */
-export interface SetPlan {
-  readonly shape: SetShape;
+interface SetPlan<Shape = SetShape, Element = string> {
+  readonly shape: Shape;
   /** Whether the set is missing and must be created. */
   readonly create: boolean;
   /** Whether the set must be recreated because its type or size differs. If so, `added` lists all elements. */
   readonly recreate: boolean;
-  readonly added: readonly string[];
+  readonly added: readonly Element[];
   readonly removed: readonly string[];
 }
 
 /** The changes to apply to one desired verdict map. A key whose verdict changes is both removed and added. */
-export interface MapPlan {
-  readonly shape: MapShape;
-  readonly create: boolean;
-  readonly recreate: boolean;
-  readonly added: readonly (readonly [key: string, verdict: Verdict])[];
-  readonly removed: readonly string[];
-}
+type MapPlan = SetPlan<MapShape, readonly [key: string, verdict: Verdict]>;
 
 type Current = TableState | TableReadback | undefined;
 

@@ -2,8 +2,8 @@ import type { TableRef } from "../operation.ts";
 import type { TableReadback } from "../readback.ts";
 import type { TableState } from "../state.ts";
 import { Transaction } from "../transaction.ts";
-import { type ChainPlan, planChains } from "./plan-chains.ts";
-import { type MapPlan, planMaps, planSets, type SetPlan } from "./plan-sets.ts";
+import { planChains } from "./plan-chains.ts";
+import { planMaps, planSets } from "./plan-sets.ts";
 
 /**
  * Returns the transaction that changes `current` into `desired`, deleting all other objects in the table. The
@@ -40,9 +40,15 @@ export function planTable(
   const chains = planChains(desired, current, recreated);
 
   for (const chain of chains) if (chain.action === "create") transaction.addChain(table, chain.name, chain.base);
-  for (const chain of chains) writeRemovals(transaction, table, chain);
+  for (const chain of chains)
+    if (chain.flush) transaction.flushChain(table, chain.name);
+    else for (const handle of chain.removed) transaction.deleteRule(table, chain.name, handle);
   for (const map of maps) if (!map.recreate) transaction.deleteMapElements(table, map.shape, map.removed);
-  deleteObjects(transaction, table, desired, current, sets, maps);
+  // Delete maps first, because their elements hold references to chains.
+  for (const map of maps) if (map.recreate) transaction.deleteMap(table, map.shape.name);
+  for (const name of current?.maps.keys() ?? []) if (!desired.maps.has(name)) transaction.deleteMap(table, name);
+  for (const set of sets) if (set.recreate) transaction.deleteSet(table, set.shape.name);
+  for (const name of current?.sets.keys() ?? []) if (!desired.sets.has(name)) transaction.deleteSet(table, name);
   for (const chain of chains)
     if (chain.action === "delete" || chain.action === "recreate") transaction.deleteChain(table, chain.name);
   for (const { action, base, name } of chains)
@@ -56,25 +62,4 @@ export function planTable(
   for (const map of maps) transaction.addMapElements(table, map.shape, map.added);
   for (const chain of chains) for (const rule of chain.added) transaction.addRule(table, chain.name, rule);
   return transaction;
-}
-
-function writeRemovals(transaction: Transaction, table: TableRef, chain: ChainPlan): void {
-  if (chain.flush) transaction.flushChain(table, chain.name);
-  else for (const handle of chain.removed) transaction.deleteRule(table, chain.name, handle);
-}
-
-function deleteObjects(
-  transaction: Transaction,
-  table: TableRef,
-  desired: TableState,
-  current: TableState | TableReadback | undefined,
-  sets: readonly SetPlan[],
-  maps: readonly MapPlan[],
-): void {
-  if (current === undefined) return;
-  // Delete maps first, because their elements hold references to chains.
-  for (const map of maps) if (map.recreate) transaction.deleteMap(table, map.shape.name);
-  for (const name of current.maps.keys()) if (!desired.maps.has(name)) transaction.deleteMap(table, name);
-  for (const set of sets) if (set.recreate) transaction.deleteSet(table, set.shape.name);
-  for (const name of current.sets.keys()) if (!desired.sets.has(name)) transaction.deleteSet(table, name);
 }
