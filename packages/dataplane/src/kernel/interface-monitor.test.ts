@@ -37,8 +37,9 @@ describe("InterfaceMonitor", () => {
       isExcluded: (name) => name === "kube-ipvs0",
       onTouched: (name) => touched.push(name),
       onEventsLost: () => touched.push("all"),
-      onAddressRemoved: ({ address }) => touched.push(address),
-      onRoute: () => undefined,
+      onRouteEvent: (event) => {
+        if (event.kind === "address-removed") touched.push(event.address.address);
+      },
       onFatal: (error) => fatal.push(error),
     });
     monitor.start();

@@ -21,10 +21,8 @@ export interface InterfaceMonitorOptions {
   readonly onTouched: (name: string) => void;
   /** Called after the resync that follows lost netlink notifications. Any route may have changed in the meantime. */
   readonly onEventsLost: () => void;
-  /** Called immediately, without debouncing, when an interface loses an address. */
-  readonly onAddressRemoved: (address: InterfaceAddress) => void;
-  /** Called when a route is added, changed or removed. */
-  readonly onRoute: (event: RouteChange) => void;
+  /** Called immediately, without debouncing, when a route changes or an interface loses an address. */
+  readonly onRouteEvent: (event: RouteChange | AddressRemoval) => void;
   /** Called when an FDB entry is added, changed or removed. */
   readonly onForwardingEntry?: (entry: Neighbor) => void;
   readonly onFatal: (error: Error) => void;
@@ -100,10 +98,7 @@ export class InterfaceMonitor {
   }
 
   async stop(): Promise<void> {
-    for (const tracked of this.#links.values()) {
-      tracked.cancelDown?.();
-      cancelPendingRemovals(tracked);
-    }
+    for (const tracked of this.#links.values()) cancelTimers(tracked);
     await this.#monitor?.close();
   }
 
@@ -133,11 +128,11 @@ export class InterfaceMonitor {
         case "address-removed":
           this.#onAddressRemoved(event.address);
           this.#touchAfterLoss(event.address);
-          this.#options.onAddressRemoved(event.address);
+          this.#options.onRouteEvent({ kind: "address-removed", address: event.address });
           break;
         case "route":
         case "route-removed":
-          this.#options.onRoute(event);
+          this.#options.onRouteEvent(event);
           break;
         case "neighbor":
         case "neighbor-removed":
@@ -184,8 +179,7 @@ export class InterfaceMonitor {
   #onLinkRemoved(link: Link): void {
     const tracked = this.#links.get(link.index);
     if (tracked === undefined) return;
-    tracked.cancelDown?.();
-    cancelPendingRemovals(tracked);
+    cancelTimers(tracked);
     this.#links.delete(link.index);
     this.#publish(tracked.link.name);
   }
@@ -240,7 +234,8 @@ export class InterfaceMonitor {
   }
 }
 
-function cancelPendingRemovals({ pendingRemovals }: TrackedLink): void {
+function cancelTimers({ cancelDown, pendingRemovals }: TrackedLink): void {
+  cancelDown?.();
   for (const cancel of pendingRemovals.values()) cancel();
   pendingRemovals.clear();
 }

@@ -12,7 +12,7 @@ import { repeat } from "../core/repeat.ts";
 import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
 import { ControlPathFilter } from "../features/control-path/control-path-filter.ts";
 import { KernelSupport, withSupportedPacketLog } from "../features/policy/kernel-support.ts";
-import { type AddressRemoval, InterfaceMonitor, type RouteChange } from "../kernel/interface-monitor.ts";
+import { InterfaceMonitor } from "../kernel/interface-monitor.ts";
 import { isExcludedInterface } from "../kernel/interface-names.ts";
 import { Interfaces } from "../kernel/interfaces.ts";
 import { withSupportedIpv6 } from "../kernel/ipv6-support.ts";
@@ -95,8 +95,9 @@ export class Pipeline {
       isExcluded: (name) => isExcludedInterface(name, config.InterfaceExclude),
       onTouched: (name) => this.#onInterfaceEvent(name),
       onEventsLost: () => this.resync("routes"),
-      onAddressRemoved: (address) => this.#onRouteEvent({ kind: "address-removed", address }),
-      onRoute: (event) => this.#onRouteEvent(event),
+      onRouteEvent: (event) => {
+        for (const { reconciler } of this.#steps) if (reconciler.onRouteEvent?.(event)) this.#host.requestApply();
+      },
       onForwardingEntry: (entry) => {
         for (const { reconciler } of this.#steps) if (reconciler.onForwardingEvent?.(entry)) this.#host.requestApply();
       },
@@ -223,10 +224,6 @@ export class Pipeline {
   #onInterfaceEvent(name: string): void {
     for (const { reconciler } of this.#steps) reconciler.onInterfaceEvent?.(name);
     this.#host.requestApply();
-  }
-
-  #onRouteEvent(event: RouteChange | AddressRemoval): void {
-    for (const { reconciler } of this.#steps) if (reconciler.onRouteEvent?.(event) === true) this.#host.requestApply();
   }
 
   /** Periodically resyncs a group of reconcilers with the kernel. Does nothing if `intervalMs` is 0. */

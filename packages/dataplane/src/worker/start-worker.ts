@@ -132,10 +132,8 @@ class WorkerHandle implements InspectableDataplane {
     if (!this.#isClosed) this.#worker.postMessage({ method, args } satisfies ToWorker);
   }
 
-  #onMessage(message: FromWorker): void {
+  #onMessage(message: Exclude<FromWorker, { kind: "started" }>): void {
     switch (message.kind) {
-      case "started":
-        return;
       case "result":
         this.#pendingRequests.get(message.requestId)?.(message.result);
         this.#pendingRequests.delete(message.requestId);

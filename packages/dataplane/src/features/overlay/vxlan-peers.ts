@@ -68,7 +68,6 @@ function diffEntries(
   actual: readonly Neighbor[],
   { key, value }: { readonly key: "address" | "mac"; readonly value: "address" | "mac" },
 ): RouteOperation[] {
-  const isForwarding = key === "mac" ? { forwarding: true } : {};
   const operations: RouteOperation[] = [];
   const present = new Map<string, Neighbor[]>();
   for (const entry of actual) {
@@ -84,14 +83,8 @@ function diffEntries(
     const exists = others.length < entries.length;
     for (const neighbor of exists ? others : others.slice(1)) operations.push({ kind: "delete-neighbor", neighbor });
     if (exists) continue;
-    operations.push({
-      kind: "replace-neighbor",
-      neighbor: { device, state: PERMANENT, ...isForwarding, ...entryOf(key, name, target) },
-    });
+    const entry = key === "mac" ? { forwarding: true, address: target, mac: name } : { address: name, mac: target };
+    operations.push({ kind: "replace-neighbor", neighbor: { device, state: PERMANENT, ...entry } });
   }
   return operations;
-}
-
-function entryOf(key: "address" | "mac", name: string, target: string): { address: string; mac: string } {
-  return key === "address" ? { address: name, mac: target } : { address: target, mac: name };
 }

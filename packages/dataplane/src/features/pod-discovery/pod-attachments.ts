@@ -15,7 +15,7 @@ import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { endpointDigest } from "../policy/render/binding-record.ts";
 import { isWithin } from "../policy/render/without-overlaps.ts";
-import { singleAddress } from "../routes/address-owners.ts";
+import { singleAddress } from "../routes/kernel-route.ts";
 import { bindEndpoints, type Binding, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes, verifySummary } from "./host-links.ts";
 import * as notice from "./pod-notices.ts";

@@ -7,9 +7,8 @@ import type { ApplyContext } from "../../core/reconciler.ts";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
-import { AddressOwners, singleAddress } from "./address-owners.ts";
 import { InterfaceGrace } from "./interface-grace.ts";
-import { sameRoute, selectorOf, toRoute } from "./kernel-route.ts";
+import { sameRoute, selectorOf, singleAddress, toRoute } from "./kernel-route.ts";
 import {
   destinationOf,
   RouteCandidates,
@@ -42,7 +41,12 @@ export class RouteTable {
   readonly #family: Family;
   readonly #interfaces: Interfaces;
   readonly #ownership: RouteOwnership;
-  readonly #owners = new AddressOwners();
+  /**
+   * The interface index of the local workload that owns each destination. An address keeps its owner while the owner's
+   * interface is down or missing. It is freed when no workload claims it or when it moves to another interface. Metric
+   * changes and remote owners are ignored.
+   */
+  readonly #owners = new Map<string, number>();
   readonly #candidates = new RouteCandidates();
   readonly #kernel = new Map<RouteKey, Route>();
   readonly #dirty = new Set<RouteKey>();
@@ -194,23 +198,23 @@ export class RouteTable {
    * `undefined` if the address was not released.
    */
   #updateOwner(destination: string, known: RouteKey, nowMs: number): RouteKey[] | undefined {
-    const change = this.#owners.detectChange(destination, known, this.#candidates, this.#interfaces);
-    if (change.kind === "same") return undefined;
-    const { device } = change;
+    const previous = this.#owners.get(destination);
+    const device = this.#candidates.localDevice(destination, known, this.#interfaces);
+    if (device === "waiting" || device === previous) return undefined;
     const staleKeys: RouteKey[] = [];
     for (const metric of this.#metrics) {
       const key = siblingKey(known, destination, metric);
       const route = this.#kernel.get(key);
       if (route === undefined || route.device === device) continue;
-      if (change.kind === "claimed" || route.device === change.from) staleKeys.push(key);
+      if (previous === undefined || route.device === previous) staleKeys.push(key);
     }
     // The address is known only from a kernel route. Keep it while its interface is new, because the workload endpoint
     // may still arrive from the datastore.
     const inGracePeriod =
       device === undefined && staleKeys.some((key) => this.#grace.covers(this.#kernel.get(key), nowMs));
     if (inGracePeriod) return undefined;
-    this.#owners.setOwner(destination, device);
-    return change.kind === "freed" || staleKeys.length > 0 ? staleKeys : undefined;
+    setOrDelete(this.#owners, destination, device);
+    return previous !== undefined || staleKeys.length > 0 ? staleKeys : undefined;
   }
 
   /**
@@ -414,8 +418,7 @@ export class RouteTable {
     const address = singleAddress(target.destination);
     if (address === undefined) return false;
     return (
-      isCleanupPending(address) ||
-      (routeClass === "local-workload" && this.#owners.deviceOf(target.destination) !== device)
+      isCleanupPending(address) || (routeClass === "local-workload" && this.#owners.get(target.destination) !== device)
     );
   }
 
@@ -429,7 +432,7 @@ export class RouteTable {
     if (device === undefined || singleAddress(destination) === undefined) return;
     const name = this.#interfaces.byIndex(device)?.name;
     if (name !== undefined && isWorkloadInterface(name, this.#ownership.InterfacePrefix))
-      this.#owners.setOwner(destination, device);
+      this.#owners.set(destination, device);
   }
 }
 

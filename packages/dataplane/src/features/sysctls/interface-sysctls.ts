@@ -91,14 +91,12 @@ export class InterfaceSysctls implements Reconciler {
     for (const name of this.#dirty) {
       const link = this.#interfaces.get(name);
       const workload = this.#endpoints.ownerOf(name);
-      if (link?.up !== true || workload === undefined) {
-        this.#configured.delete(name);
-        this.#dirty.delete(name);
-      } else if (this.#configured.get(name) === link.index) this.#dirty.delete(name);
-      else if (this.#configure(name, workload, context)) {
+      if (link?.up !== true || workload === undefined) this.#configured.delete(name);
+      else if (this.#configured.get(name) !== link.index) {
+        if (!this.#configure(name, workload, context)) continue;
         this.#configured.set(name, link.index);
-        this.#dirty.delete(name);
       }
+      this.#dirty.delete(name);
     }
   }
 
