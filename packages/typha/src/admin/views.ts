@@ -1,8 +1,8 @@
-import { type Clock, compareStrings } from "@bulrush/base";
+import { compareStrings } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { formatTimestamp } from "@bulrush/model";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
-import { type HealthAggregator, programVersion } from "@bulrush/service";
+import { type DaemonRuntime, programVersion } from "@bulrush/service";
 import type { BgpFeed } from "../bgp/bgp-feed.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { LiveLimits } from "../config/live-limits.ts";
@@ -18,9 +18,7 @@ import { compareWith } from "./compare.ts";
 
 const VERSION = programVersion();
 
-export interface Components {
-  readonly clock: Clock;
-  readonly health: HealthAggregator;
+export interface Components extends Pick<DaemonRuntime, "clock" | "health"> {
   readonly settings: SyncServerSettings;
   readonly datastore: DatastoreConnection;
   readonly pipelines: readonly Pipeline[];
@@ -36,7 +34,6 @@ export interface Components {
 export function adminViews(components: Components): AdminViews {
   const { clock, pipelines, server } = components;
   const startedAt = new Date(clock.nowMs()).toISOString();
-  const findPipeline = (syncer: string) => pipelines.find(({ type }) => type === syncer);
   return {
     status: () => statusView(components, startedAt),
     clients: () => clientsView(server, pipelines, clock.nowMs()),
@@ -44,7 +41,7 @@ export function adminViews(components: Components): AdminViews {
       caches: pipelines.map((pipeline) => cacheView(pipeline, server.propagation(pipeline.type).view())),
     }),
     compare(request) {
-      const pipeline = findPipeline(request.syncer);
+      const pipeline = pipelines.find(({ type }) => type === request.syncer);
       return pipeline && compareWith(pipeline.cache, request, clock.nowMs(), pipeline.heldPaths());
     },
   };

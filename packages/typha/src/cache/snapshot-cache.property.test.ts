@@ -9,7 +9,7 @@ import fc from "fast-check";
 import { settingUpdate } from "../testing/updates.ts";
 import type { Breadcrumb } from "./breadcrumb.ts";
 import { SnapshotCache, type SnapshotCacheOptions } from "./snapshot-cache.ts";
-import { hashPath } from "./trie.ts";
+import { entriesOf, hashPath } from "./trie.ts";
 
 const numRuns = IS_LONG ? 20_000 : 200;
 
@@ -84,7 +84,7 @@ test("the snapshot of every breadcrumb equals a replay of the updates up to it",
         assert.deepEqual(replay(deltas), replay(kvs));
         applied += deltas.length;
         const expected = replay(changes.slice(0, applied));
-        assert.deepEqual(replay(snapshot.kvs()), expected);
+        assert.deepEqual(replay(entriesOf(snapshot.root)), expected);
         assert.equal(snapshot.size, expected.size);
         for (const path of PATHS) assert.equal(snapshot.get(path)?.value, expected.get(path));
       }
@@ -99,7 +99,7 @@ async function checkClient(cache: SnapshotCache) {
   const { crumb, frames } = await cache.encodeSnapshot();
   assert.ok(crumb.sequence >= sequence, "A client is never rolled back");
 
-  const expected = replay(crumb.snapshot.kvs());
+  const expected = replay(entriesOf(crumb.snapshot.root));
   const received = decodeKVs(frames);
   assert.deepEqual(replay(received), expected);
   assert.equal(received.length, expected.size);

@@ -1,6 +1,6 @@
 import { sameValue, type Update } from "@bulrush/model";
 import { lifetimeOf, ProtoError } from "@bulrush/proto";
-import { EMPTY_TRIE, type Entry, entriesOf, locate, replace, replacedBytes, type TrieNode } from "./trie.ts";
+import { EMPTY_TRIE, type Entry, locate, replace, replacedBytes, type TrieNode } from "./trie.ts";
 
 /** The result of {@link Snapshot.apply}. */
 export interface Transition {
@@ -27,11 +27,6 @@ export class Snapshot {
 
   get(path: string): Entry | undefined {
     return locate(this.root, path).entry;
-  }
-
-  /** Returns all KVs, in no particular order. Each has the type of the update that last changed it. */
-  kvs(): Entry[] {
-    return entriesOf(this.root);
   }
 
   /**

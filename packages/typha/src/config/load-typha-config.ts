@@ -54,6 +54,7 @@ export function syncServerSettings(config: TyphaConfig, serverName: string): Syn
   const pingIntervalMs = Math.min(MAX_PING_INTERVAL_MS, ms(config.ServerPingIntervalSecs, defaults.pingIntervalMs));
   const pongTimeoutMs = ms(config.ServerPongTimeoutSecs, defaults.pongTimeoutMs);
   return {
+    ...defaults,
     serverName,
     maxConnections: config.MaxConnectionsUpperLimit > 0 ? config.MaxConnectionsUpperLimit : defaults.maxConnections,
     handshakeTimeoutMs: ms(config.ServerHandshakeTimeoutSecs, defaults.handshakeTimeoutMs),
@@ -63,8 +64,6 @@ export function syncServerSettings(config: TyphaConfig, serverName: string): Syn
     pongTimeoutMs: pongTimeoutMs <= 2 * pingIntervalMs ? 6 * pingIntervalMs : pongTimeoutMs,
     maxFallBehindMs: ms(config.ServerMaxFallBehindSecs, defaults.maxFallBehindMs),
     newClientGraceMs: ms(config.ServerNewClientFallBehindGracePeriod, defaults.newClientGraceMs),
-    maxBacklogBytes: defaults.maxBacklogBytes,
-    inSyncWaitMs: defaults.inSyncWaitMs,
     staleAfterMs: Math.max(0, config.StaleAfterSecs * 1000),
     shutdownTimeoutMs: ms(config.ShutdownTimeoutSecs, defaults.shutdownTimeoutMs),
     shutdownMaxGapMs: ms(config.ShutdownConnectionDropIntervalMaxSecs, defaults.shutdownMaxGapMs),

@@ -1,7 +1,6 @@
-import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { messageOf, sleep } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import type { DatastoreDriver, DatastoreWriter } from "@bulrush/datastore";
-import type { Logger } from "@bulrush/service";
 import { DatastoreInitializer, type DatastoreInitializerOptions } from "./datastore-initializer.ts";
 
 /** Opens clients of the datastore. Typha closes them. */
@@ -12,9 +11,7 @@ export interface DatastoreOpeners {
   readonly openWriter?: () => Promise<DatastoreWriter>;
 }
 
-interface Options extends DatastoreOpeners, Pick<DatastoreInitializerOptions, "mode" | "newGuid"> {
-  readonly clock: Clock;
-  readonly logger: Logger;
+interface Options extends DatastoreOpeners, Pick<DatastoreInitializerOptions, "mode" | "newGuid" | "clock" | "logger"> {
   /** Called once, when the datastore may be read. */
   readonly onOpen: (driver: DatastoreDriver) => void;
   /** Returns true if the synced data shows that the datastore needs initialization, as after a rebuild. */

@@ -129,7 +129,7 @@ export class Pipeline {
       scopes,
       upstreamAgeMs: () => this.upstreamAgeMs(),
       isDegraded: () => this.cache.wasInSync && (this.status !== "in-sync" || this.staleKinds().length > 0),
-      mayMissPods: () => this.mayMissPods,
+      mayMissPods: () => this.#pods?.isWatching() === false,
       source: {
         kinds: () => this.#upstream.kinds,
         hasSharedRevisions: () => this.#upstream.hasSharedRevisions,
@@ -180,11 +180,6 @@ export class Pipeline {
   /** The use of each namespace's budget, or undefined until the stream has been in sync. */
   get ledger(): Syncer["ledger"] | undefined {
     return this.cache.wasInSync ? this.#syncer?.ledger : undefined;
-  }
-
-  /** Whether pods may have changed unnoticed, because their watch is interrupted. */
-  get mayMissPods(): boolean {
-    return this.#pods?.isWatching() === false;
   }
 
   /** The syncer's status. That of the cache stays in-sync. */

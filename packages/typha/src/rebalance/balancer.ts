@@ -163,7 +163,7 @@ export class Balancer {
       types: Object.fromEntries(countTypes(expected)),
       nodeTypes: countNodeTypes(all),
       syncerTypes: this.#streamTypes.counted,
-      limit: this.#ownLimit(),
+      limit: this.#limit.limit,
       acceptsClients: acceptsClients() && !this.#stopping.signal.aborted,
     };
     if (reserve !== undefined) this.#reservations.add(clock.nowMs(), reserve === "" ? undefined : reserve);
@@ -305,7 +305,7 @@ export class Balancer {
     const all = streams();
     const own = all.length;
     const ownTypes = countTypes(all);
-    const limit = this.#ownLimit();
+    const limit = this.#limit.limit;
     const peers = this.#peers.available(clock.monotonicMs());
     const { rebalanceBelowLimit } = this.#settings;
     const plan = planShed({ own, ownTypes, limit, peers, rebalanceBelowLimit, rounding: this.#rounding });
@@ -334,7 +334,7 @@ export class Balancer {
     this.#recent.add(stream.clientId, clock.nowMs());
     metrics.shed(plan.reason);
     const explanation =
-      plan.reason === "limit" ? `and its limit is ${this.#ownLimit()}` : "and other replicas have fewer";
+      plan.reason === "limit" ? `and its limit is ${this.#limit.limit}` : "and other replicas have fewer";
     const types = [...countTypes(all)].map(([type, count]) => `${type} ${count}`).join(", ");
     stream.goodbye(
       `This server has ${all.length} streams (${types}), ${explanation}`,
@@ -353,10 +353,6 @@ export class Balancer {
       this.#sheddingUntilMs = nowMs + MAX_SHEDDING_MS;
     const evenMs = (this.#sheddingUntilMs - nowMs) / surplus;
     return Math.min(this.#settings.dropIntervalMs, Math.max(MIN_GAP_MS, evenMs));
-  }
-
-  #ownLimit(): number {
-    return Math.min(this.#limit.limit, this.#settings.upper);
   }
 
   /**
@@ -398,7 +394,7 @@ export class Balancer {
       logger.warn("Shed clients are reconnecting to this replica; possible rebalancing loop", {
         reconnected: count,
         streams: all.length,
-        limit: this.#ownLimit(),
+        limit: this.#limit.limit,
       });
     this.#isLooping = isLooping;
   }

@@ -169,9 +169,8 @@ export function pickTargets(targets: readonly ShedTarget[], count: number, rando
   const picked: string[] = [];
   while (picked.length < count && remaining.length > 0) {
     let sample = random() * remaining.reduce((sum, { weight }) => sum + weight, 0);
-    let index = remaining.findIndex(({ weight }) => (sample -= weight) < 0);
-    // Floating-point error can make the weighted random choice miss every replica. Use the last replica then.
-    if (index < 0) index = remaining.length - 1;
+    const index = remaining.findIndex(({ weight }) => (sample -= weight) < 0);
+    // Floating-point error can make the weighted random choice miss every replica. Index -1 then takes the last one.
     for (const { address } of remaining.splice(index, 1)) picked.push(address);
   }
   return picked;

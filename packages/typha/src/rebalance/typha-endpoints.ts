@@ -15,11 +15,10 @@ export interface TyphaReplica extends TyphaEndpoint {
   readonly state: "ready" | "not-ready" | "terminating";
 }
 
-interface Target {
-  readonly kind?: string;
-  readonly namespace?: string;
-  readonly name?: string;
-  readonly uid?: string;
+/** The fields of an endpoint that identify its pod and node. */
+interface Located {
+  readonly targetRef?: Readonly<Partial<Record<"kind" | "namespace" | "name" | "uid", string>>>;
+  readonly nodeName?: string;
 }
 
 /**
@@ -36,11 +35,7 @@ export function typhaReplicas(
     const port = ports.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
     if (port === undefined) continue;
     for (const endpoint of endpoints) {
-      const {
-        addresses = [],
-        conditions = {},
-        targetRef,
-      }: typeof endpoint & { readonly targetRef?: Target } = endpoint;
+      const { addresses = [], conditions = {}, targetRef }: typeof endpoint & Located = endpoint;
       const [address] = addresses;
       if (address === undefined) continue;
       const id = identityOf(endpoint, address);
@@ -63,8 +58,7 @@ export function staticReplicas(addresses: readonly string[]): readonly TyphaRepl
 }
 
 /** Identifies an endpoint by pod, then node, then address. Typha uses the host network, so a node has one replica. */
-function identityOf(endpoint: { readonly targetRef?: Target; readonly nodeName?: string }, address: string): string {
-  const { targetRef, nodeName } = endpoint;
+function identityOf({ targetRef, nodeName }: Located, address: string): string {
   if (targetRef?.name !== undefined)
     return `${targetRef.kind ?? ""}/${targetRef.namespace ?? ""}/${targetRef.name}/${targetRef.uid ?? ""}`;
   return nodeName === undefined ? `address/${address}` : `node/${nodeName}`;

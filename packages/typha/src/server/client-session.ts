@@ -3,6 +3,7 @@ import {
   type ClientMessage,
   decodeClientMessage,
   frameMessage,
+  type Goodbye,
   type GoodbyeCode,
   type Hello,
   MIN_PROTOCOL_VERSION,
@@ -12,7 +13,6 @@ import {
   type RejectCode,
   type SyncerType,
 } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ClientPosition, type StreamSource } from "./client-position.ts";
 import { ClientStream, type StreamContext } from "./client-stream.ts";
@@ -36,15 +36,10 @@ const CLOSE_GOING_AWAY = 1001;
 const CLOSE_POLICY = 1008;
 
 /** Tells a rejected or disconnected client when to reconnect and which other servers to try. */
-export interface RetryHints {
-  readonly retryAfterMs: number;
-  /** Other servers to try, as host:port. */
-  readonly peers: readonly string[];
-}
+export type RetryHints = Pick<Goodbye, "retryAfterMs" | "peers">;
 
 /** The services that a session needs from its server. */
 export interface SessionContext extends StreamContext {
-  readonly logger: Logger;
   /** Rate-limited log for events that peers can trigger. */
   readonly log: RateLimitedLog;
   readonly caches: ReadonlyMap<SyncerType, SnapshotCache>;
@@ -243,7 +238,7 @@ export class ClientSession {
         }
         const verdict = this.#stream?.sweep(nowMs);
         if (verdict === undefined) return;
-        if (verdict.abort) this.abort(verdict.reason);
+        if (verdict.code === undefined) this.abort(verdict.reason);
         else this.goodbye(verdict.code, verdict.reason);
         return;
       }

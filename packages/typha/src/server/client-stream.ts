@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
+import { type CancelTimer, pushAll, Throttle } from "@bulrush/base";
 import {
   type Ack,
   frameMessage,
@@ -7,6 +7,7 @@ import {
   type ScopeRequest,
   type SyncerType,
 } from "@bulrush/proto";
+import type { Runtime } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ClientPosition } from "./client-position.ts";
 import { LagMonitor } from "./lag-monitor.ts";
@@ -18,12 +19,9 @@ import type { Cursor } from "./stream-cursor.ts";
 import type { Transport } from "./transport.ts";
 
 /** The dependencies that the sync server provides to each client's update stream. */
-export interface StreamContext {
-  readonly clock: Clock;
+export interface StreamContext extends Runtime {
   readonly metrics: ServerMetrics;
   readonly settings: SyncServerSettings;
-  /** Returns a random number in [0, 1). */
-  readonly random: () => number;
   /** Runs the callback on a later turn of the event loop. */
   readonly defer: (callback: () => void) => void;
   /** Returns the current ping frame, which all clients of a syncer type share. */
@@ -33,13 +31,12 @@ export interface StreamContext {
   propagation(type: SyncerType): PropagationWindow;
 }
 
-/**
- * The reason to end a client's stream. `abort` means that the client has stopped reading, so a goodbye message would
- * not reach it.
- */
-export type StreamVerdict =
-  | { readonly abort: false; readonly code: GoodbyeCode; readonly reason: string }
-  | { readonly abort: true; readonly reason: string };
+/** The reason to end a client's stream. */
+export interface StreamVerdict {
+  /** Absent if the client has stopped reading, so that a goodbye message would not reach it. */
+  readonly code?: GoodbyeCode;
+  readonly reason: string;
+}
 
 type State = { readonly type: "opening" | "stopped" } | SendingSnapshot | SendingDeltas;
 
@@ -225,13 +222,9 @@ export class ClientStream {
     const { writeTimeoutMs, maxBacklogBytes } = this.#context.settings;
     this.#reportBytes();
     if (this.#write !== undefined && nowMs - this.#write.startedAtMs > writeTimeoutMs)
-      return { abort: true, reason: `Write timed out after ${writeTimeoutMs} ms` };
+      return { reason: `Write timed out after ${writeTimeoutMs} ms` };
     if (state.cursor.backlogBytes > maxBacklogBytes)
-      return {
-        abort: false,
-        code: "fell-behind",
-        reason: `Unsent changes exceed the limit of ${maxBacklogBytes} bytes`,
-      };
+      return { code: "fell-behind", reason: `Unsent changes exceed the limit of ${maxBacklogBytes} bytes` };
     return state.type === "deltas" ? (this.#checkLag(state, nowMs) ?? this.#checkPing(state, nowMs)) : undefined;
   }
 
@@ -297,11 +290,7 @@ export class ClientStream {
     const result = this.#lagMonitor.evaluate(lagMs, nowMs, sinceMs);
     if (result === "grace-used") this.#metrics.graceUsed.inc();
     if (result !== "too-far") return undefined;
-    return {
-      abort: false,
-      code: "fell-behind",
-      reason: `Client is ${Math.round(lagMs)} ms behind and not catching up`,
-    };
+    return { code: "fell-behind", reason: `Client is ${Math.round(lagMs)} ms behind and not catching up` };
   }
 
   #lagMs(cursor: Cursor): number {
@@ -313,7 +302,7 @@ export class ClientStream {
     const { pongTimeoutMs } = this.#context.settings;
     const { type, atMs } = state.ping;
     if (type === "sent" && nowMs - atMs > pongTimeoutMs)
-      return { abort: false, code: "pong-timeout", reason: `No pong received within ${pongTimeoutMs} ms` };
+      return { code: "pong-timeout", reason: `No pong received within ${pongTimeoutMs} ms` };
     if (type === "scheduled" && nowMs >= atMs) {
       state.ping = { type: "due", atMs };
       this.pump();

@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
 
 /** A client session that is notified of new breadcrumbs. */
-export interface FanOutTarget {
+interface FanOutTarget {
   pump(): void;
 }
 
@@ -9,61 +9,44 @@ export interface FanOutTarget {
 const BATCH_SIZE = 128;
 
 /**
- * Notifies the clients of one syncer type of new breadcrumbs. Each round yields between batches of clients, so that
- * timers and acknowledgments are not starved. Publishes during a round are coalesced into one more round.
+ * Returns a function that notifies the clients of one syncer type of new breadcrumbs. Each round yields between batches
+ * of clients, so that timers and acknowledgments are not starved. Calls during a round are coalesced into one more round.
  *
  * Invariant: at most one round runs at a time.
+ *
+ * @param targets Returns the clients to notify. The collection may change during a round.
+ * @param onRound Receives the duration of each round, up to the notification of the last client.
  */
-export class FanOut {
-  readonly #clock: Clock;
-  readonly #defer: (callback: () => void) => void;
-  readonly #targets: () => Iterable<FanOutTarget>;
-  readonly #onRound: (durationMs: number) => void;
-  #running = false;
-  #needsAnotherRound = false;
+export function createFanOut(
+  clock: Clock,
+  defer: (callback: () => void) => void,
+  targets: () => Iterable<FanOutTarget>,
+  onRound: (durationMs: number) => void,
+): () => void {
+  let isRunning = false;
+  let needsAnotherRound = false;
 
-  /**
-   * @param targets Returns the clients to notify. The collection may change during a round.
-   * @param onRound Receives the duration of each round, up to the notification of the last client.
-   */
-  constructor(
-    clock: Clock,
-    defer: (callback: () => void) => void,
-    targets: () => Iterable<FanOutTarget>,
-    onRound: (durationMs: number) => void,
-  ) {
-    this.#clock = clock;
-    this.#defer = defer;
-    this.#targets = targets;
-    this.#onRound = onRound;
+  function fanOut(): void {
+    needsAnotherRound = isRunning;
+    if (isRunning) return;
+    isRunning = true;
+    notifyBatch(targets()[Symbol.iterator](), clock.monotonicMs());
   }
 
-  onPublish(): void {
-    if (this.#running) this.#needsAnotherRound = true;
-    else this.#startRound();
-  }
-
-  #startRound(): void {
-    this.#running = true;
-    this.#needsAnotherRound = false;
-    this.#notifyBatch(this.#targets()[Symbol.iterator](), this.#clock.monotonicMs());
-  }
-
-  #notifyBatch(targets: Iterator<FanOutTarget>, startMs: number): void {
+  function notifyBatch(remaining: Iterator<FanOutTarget>, startMs: number): void {
     for (let i = 0; i < BATCH_SIZE; i++) {
-      const target = targets.next();
-      if (target.done === true) {
-        this.#endRound(startMs);
-        return;
-      }
+      const target = remaining.next();
+      if (target.done === true) return endRound(startMs);
       target.value.pump();
     }
-    this.#defer(() => this.#notifyBatch(targets, startMs));
+    defer(() => notifyBatch(remaining, startMs));
   }
 
-  #endRound(startMs: number): void {
-    this.#running = false;
-    this.#onRound(this.#clock.monotonicMs() - startMs);
-    if (this.#needsAnotherRound) this.#startRound();
+  function endRound(startMs: number): void {
+    isRunning = false;
+    onRound(clock.monotonicMs() - startMs);
+    if (needsAnotherRound) fanOut();
   }
+
+  return fanOut;
 }

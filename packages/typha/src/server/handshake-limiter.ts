@@ -8,12 +8,6 @@ const SLOW_MS = 100;
 /** Maximum number of unfinished handshakes, including slow and queued handshakes. */
 const MAX_TOTAL = 4096;
 
-/** A connection's permit to queue and run a handshake. */
-export interface HandshakePermit {
-  /** Releases the permit when the handshake has finished or the connection has closed. Idempotent. */
-  done(): void;
-}
-
 interface Entry {
   state: "waiting" | "running" | "slow" | "done";
   readonly peer: string;
@@ -48,8 +42,10 @@ export class HandshakeLimiter {
    * Queues a handshake and calls `start` as soon as the concurrency limit allows, possibly synchronously. If too many
    * handshakes are pending, the limiter picks the peer that has the most. It ends that peer's oldest handshake and
    * calls the handshake's `evict` callback.
+   *
+   * @returns An idempotent function to call when the handshake has finished or the connection has closed.
    */
-  enqueue(peer: string, start: () => void, evict: () => void): HandshakePermit {
+  enqueue(peer: string, start: () => void, evict: () => void): () => void {
     const entry: Entry = { state: "waiting", peer, start, evict, cancelTimer: () => {} };
     addMember(this.#waiting, peer, entry);
     const evicted = this.#unfinished.add(peer, entry);
@@ -58,7 +54,7 @@ export class HandshakeLimiter {
       evicted.evict();
     }
     this.#startQueued();
-    return { done: () => this.#end(entry) };
+    return () => this.#end(entry);
   }
 
   #startQueued(): void {

@@ -55,6 +55,8 @@ export class SyncListener {
   readonly #limiter: HandshakeLimiter;
   readonly #handshakes = new Map<string, Handshake>();
   readonly #listening = Promise.withResolvers<AddressInfo>();
+  /** Resolves once the port is open. Never rejects. */
+  readonly listening: Promise<AddressInfo> = this.#listening.promise;
   #state: State = { name: "closed", problem: "Not listening yet" };
   /** The HTTP(S) server of the sync port. Undefined until the certificates have loaded. */
   #endpoint: SyncEndpoint | undefined;
@@ -64,11 +66,6 @@ export class SyncListener {
     this.#options = options;
     this.#limiter = new HandshakeLimiter(options.clock);
     this.#backoff = new Backoff({ initialMs: 100, maxMs: 5000 }, options.random);
-  }
-
-  /** Resolves once the port is open. Never rejects. */
-  get listening(): Promise<AddressInfo> {
-    return this.#listening.promise;
   }
 
   /** Returns why clients cannot connect, or undefined if they can. */
@@ -171,7 +168,7 @@ export class SyncListener {
       });
       socket.destroy();
     };
-    const permit = this.#limiter.enqueue(socket.remoteAddress, () => setImmediate(start), evict);
+    const release = this.#limiter.enqueue(socket.remoteAddress, () => setImmediate(start), evict);
     const cancelTimeout = clock.after(timeoutMs, () => {
       metrics.rejected("handshake-timeout");
       log.warn("Handshake timed out", { peer, code: "handshake-timeout", timeoutMs });
@@ -181,7 +178,7 @@ export class SyncListener {
       deadlineMs: clock.monotonicMs() + timeoutMs,
       finish: () => {
         cancelTimeout();
-        permit.done();
+        release();
         if (this.#handshakes.get(peer) === handshake) this.#handshakes.delete(peer);
       },
     };

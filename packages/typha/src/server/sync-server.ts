@@ -14,7 +14,7 @@ import type { StreamSource } from "./client-position.ts";
 import { ClientRegistry } from "./client-registry.ts";
 import { type RetryHints, ClientSession, type SessionContext } from "./client-session.ts";
 import { startDrain } from "./drain.ts";
-import { FanOut } from "./fan-out.ts";
+import { createFanOut } from "./fan-out.ts";
 import { openFullStream } from "./opening.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
 import { RejectedClients } from "./rejected-clients.ts";
@@ -32,6 +32,7 @@ export interface ServedStream {
   readonly upstreamAgeMs: () => number;
   /** Returns whether a kind cannot be read, or has a stale watch. */
   readonly isDegraded?: () => boolean;
+  /** Returns whether pods may have changed unnoticed, because their watch is interrupted. */
   readonly mayMissPods?: () => boolean;
   readonly source?: StreamSource;
   /** Receives the duration of each fan-out to clients, which determines the batching delay. */
@@ -100,7 +101,7 @@ const STALE_HANDOVER_MS = 60_000;
  * connection as a Transport.
  *
  * ```
- *  listener -> upgrade -> Transport --accept()--> ClientSession -hello-> ClientStream <-pump- FanOut <-onPublish- cache
+ *  listener -> upgrade -> Transport --accept()--> ClientSession -hello-> ClientStream <-pump- fanOut <-onPublish- cache
  *                                                      |                                        |
  *                                             ClientRegistry (names, types)        onFanOut -> flush window
  *  one timer: sweep() over all sessions: handshake, write, ping, pong, lag, closing
@@ -134,7 +135,7 @@ export class SyncServer {
 
   constructor(options: SyncServerOptions) {
     this.#options = options;
-    const { clock, random, defer, logger, metrics, settings } = options;
+    const { clock, random, logger, settings } = options;
     // A node that must give up one of its streams keeps the one that carries its policy.
     this.#slots = new FairPool(settings.maxConnections, ({ hello }) => hello !== undefined && hello.syncer !== "felix");
     this.log = new RateLimitedLog(clock, logger);
@@ -143,12 +144,7 @@ export class SyncServer {
       .padStart(8, "0");
     this.#streams = new Map(options.streams.map((stream) => [stream.cache.syncer, stream]));
     this.#context = {
-      clock,
-      random,
-      defer,
-      logger,
-      metrics,
-      settings,
+      ...options,
       log: this.log,
       caches: new Map(options.streams.map(({ cache }) => [cache.syncer, cache])),
       admit: (session, hello) => this.#admit(session, hello),
@@ -211,15 +207,24 @@ export class SyncServer {
    * Starts a session for an authenticated connection. The hello must arrive before `handshakeDeadlineMs` (monotonic),
    * which defaults to one handshake timeout from now.
    */
-  accept(transport: Transport, handshakeDeadlineMs?: number): void {
-    this.#newSession(transport, handshakeDeadlineMs).start();
+  accept(transport: Transport, handshakeDeadlineMs?: number): ClientSession {
+    const { clock, settings } = this.#options;
+    const id = `${this.#idPrefix}-${this.#nextId++}`;
+    const deadline = handshakeDeadlineMs ?? clock.monotonicMs() + settings.handshakeTimeoutMs;
+    const session = new ClientSession(this.#context, transport, id, deadline);
+    this.#sessions.add(session);
+    const evicted = this.#unadmitted.add(ownerOf(transport), session);
+    if (evicted !== undefined) {
+      this.#options.metrics.rejected("overload");
+      evicted.transport.destroy();
+    }
+    session.start();
+    return session;
   }
 
   /** Sends a reject message and closes the connection, ignoring all messages from the peer. */
   refuse(transport: Transport, code: RejectCode, reason: string): void {
-    const session = this.#newSession(transport, undefined);
-    session.start();
-    session.reject(code, reason);
+    this.accept(transport).reject(code, reason);
   }
 
   /**
@@ -240,25 +245,11 @@ export class SyncServer {
     for (const session of this.#sessions) session.abort("The server is shutting down");
   }
 
-  #newSession(transport: Transport, deadlineMs: number | undefined): ClientSession {
-    const { clock, settings } = this.#options;
-    const id = `${this.#idPrefix}-${this.#nextId++}`;
-    const deadline = deadlineMs ?? clock.monotonicMs() + settings.handshakeTimeoutMs;
-    const session = new ClientSession(this.#context, transport, id, deadline);
-    this.#sessions.add(session);
-    const evicted = this.#unadmitted.add(ownerOf(transport), session);
-    if (evicted !== undefined) {
-      this.#options.metrics.rejected("overload");
-      evicted.transport.destroy();
-    }
-    return session;
-  }
-
   #subscribe(stream: ServedStream): void {
     const { clock, defer, metrics } = this.#options;
     const type = stream.cache.syncer;
     const streamMetrics = metrics.stream(type);
-    const fanOut = new FanOut(
+    const fanOut = createFanOut(
       clock,
       defer,
       () => this.#registry.ofType(type),
@@ -267,11 +258,11 @@ export class SyncServer {
         stream.onFanOut?.(durationMs);
       },
     );
-    if (stream.scopes !== undefined) stream.scopes.onQueued = () => fanOut.onPublish();
+    if (stream.scopes !== undefined) stream.scopes.onQueued = fanOut;
     this.#unsubscribes.push(
       stream.cache.onPublish((head) => {
         if (head.deltas.length > 0) streamMetrics.kvsPerMessage.observe(head.deltas.length);
-        fanOut.onPublish();
+        fanOut();
       }),
     );
   }

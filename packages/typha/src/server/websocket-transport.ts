@@ -62,7 +62,7 @@ export function createWebsocketUpgrader(): (
     let result: UpgradeResult | undefined;
     // `ws` calls the handleUpgrade callback synchronously, because the verifyClient hook is synchronous.
     server.handleUpgrade(request, socket, head, (websocket) => {
-      result = { transport: new WebsocketTransport(websocket, socket, client) };
+      result = { transport: websocketTransport(websocket, socket, client) };
     });
     return result ?? checkUpgrade(request) ?? { problem: "Invalid WebSocket handshake" };
   };
@@ -85,61 +85,41 @@ function checkUpgrade({ url, httpVersion, headers }: IncomingMessage): { status:
  * Transport that writes directly to the socket instead of using `ws.send`, because frames are pre-encoded and shared by
  * all clients. `ws` handles reading and control frames.
  */
-class WebsocketTransport implements Transport {
-  readonly peer: string;
-  readonly node: string | undefined;
-  readonly isManager: boolean | undefined;
-  readonly certificate: Client["certificate"];
-  readonly #websocket: SyncSocket;
-  readonly #socket: Duplex;
-
-  constructor(websocket: SyncSocket, socket: Duplex, { peer, node, isManager, certificate }: Client) {
-    this.#websocket = websocket;
-    this.#socket = socket;
-    this.peer = peer;
-    this.node = node;
-    this.isManager = isManager;
-    this.certificate = certificate;
-    // Errors need no cleanup of their own, because a close event follows every error.
-    websocket.on("error", () => {});
-  }
-
-  start(handlers: TransportHandlers): void {
-    const websocket = this.#websocket;
-    websocket.onViolation = (violation, code) => {
-      const frame = handlers.onViolation(violation, `WebSocket error ${code}`);
-      if (frame !== undefined) this.#socket.write(frame);
-    };
-    websocket.on("message", (data: RawData, binary: boolean) => handlers.onMessage(data as Buffer, binary));
-    websocket.on("ping", () => handlers.onControl());
-    websocket.on("close", () => handlers.onClose());
-  }
-
-  write(frames: readonly Buffer[], done: () => void): void {
-    const socket = this.#socket;
-    const [first] = frames;
-    if (frames.length === 1 && first !== undefined) {
-      socket.write(first, done);
-      return;
-    }
-    const last = frames.length - 1;
-    socket.cork();
-    for (let i = 0; i < last; i++) socket.write(frames[i] as Buffer);
-    socket.write(frames[last] as Buffer, done);
-    socket.uncork();
-  }
-
-  ping(): void {
-    this.#websocket.ping();
-  }
-
-  end(frame: Buffer, closeCode: number): void {
-    this.#websocket.onViolation = undefined;
-    this.#socket.write(frame);
-    this.#websocket.close(closeCode);
-  }
-
-  destroy(): void {
-    this.#websocket.terminate();
-  }
+function websocketTransport(websocket: SyncSocket, socket: Duplex, client: Client): Transport {
+  // Errors need no cleanup of their own, because a close event follows every error.
+  websocket.on("error", () => {});
+  return {
+    peer: client.peer,
+    node: client.node,
+    isManager: client.isManager,
+    certificate: client.certificate,
+    start(handlers: TransportHandlers): void {
+      websocket.onViolation = (violation, code) => {
+        const frame = handlers.onViolation(violation, `WebSocket error ${code}`);
+        if (frame !== undefined) socket.write(frame);
+      };
+      websocket.on("message", (data: RawData, binary: boolean) => handlers.onMessage(data as Buffer, binary));
+      websocket.on("ping", () => handlers.onControl());
+      websocket.on("close", () => handlers.onClose());
+    },
+    write(frames: readonly Buffer[], done: () => void): void {
+      const [first] = frames;
+      if (frames.length === 1 && first !== undefined) {
+        socket.write(first, done);
+        return;
+      }
+      const last = frames.length - 1;
+      socket.cork();
+      for (let i = 0; i < last; i++) socket.write(frames[i] as Buffer);
+      socket.write(frames[last] as Buffer, done);
+      socket.uncork();
+    },
+    ping: () => websocket.ping(),
+    end(frame: Buffer, closeCode: number): void {
+      websocket.onViolation = undefined;
+      socket.write(frame);
+      websocket.close(closeCode);
+    },
+    destroy: () => websocket.terminate(),
+  };
 }

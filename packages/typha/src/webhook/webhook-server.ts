@@ -1,19 +1,16 @@
-import { type Clock, messageOf } from "@bulrush/base";
+import { messageOf } from "@bulrush/base";
 import { type Budget, BudgetLedger } from "@bulrush/convert";
 import { type Decision, httpError, type Review, serveWebhook, statusOf } from "@bulrush/server";
-import type { HttpServerHandle, Logger, Metrics } from "@bulrush/service";
+import type { DaemonRuntime, HttpServerHandle } from "@bulrush/service";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { Findings, ReviewInput } from "./review.ts";
 
-export interface RefusalOptions {
+export interface RefusalOptions extends Pick<DaemonRuntime, "clock" | "logger" | "metrics"> {
   readonly config: TyphaConfig;
   /** The pipeline of the Felix stream. */
   readonly pipeline: Pick<Pipeline, "ledger">;
   readonly budget?: Budget | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 /** Fits the validation of the largest valid object, and the parsing of any body. */
