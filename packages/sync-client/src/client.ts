@@ -23,8 +23,6 @@ import {
   type Welcome,
 } from "@bulrush/proto";
 
-/** How long a stream must last to reset the reconnect backoff. */
-const STABLE_AFTER_MS = 10_000;
 /** The delay between searches for another server while the current one is stale. */
 const STALE_RETRY = { initialMs: 30_000, maxMs: 5 * 60_000 };
 /** The minimum interval between warnings about unrecognized keys. */
@@ -98,11 +96,9 @@ class Client implements SyncClient {
     this.#log = options.logger;
     this.#patientUntilMs = options.clock.monotonicMs() + SERVER_START_MS;
     this.#stream.scope = options.scope;
-    const { servers, clock, random } = options;
+    const { clock, random } = options;
     this.#servers = new ServerList({
-      servers,
-      clock,
-      random,
+      ...options,
       signal: this.#abort.signal,
       onError: (error) => {
         this.#state.recordFailure(error);
@@ -111,19 +107,14 @@ class Client implements SyncClient {
     });
     this.#staleBackoff = new Backoff(STALE_RETRY, random);
     this.#reconnect = new ReconnectPolicy({
-      clock,
-      random,
-      nodeName: options.nodeName,
+      ...options,
       backoffInitialMs: options.backoffInitialMs ?? 500,
       backoffMaxMs: options.backoffMaxMs ?? 30_000,
       knownServers: () => this.#servers.known,
     });
     this.#clientId = randomId(options.random);
     this.#maxPending = options.maxPendingUpdates ?? 5000;
-    this.#state = new StateTracker(options, () => ({
-      serverSequence: this.#stream.sequence,
-      synthesizedDeletes: this.#stream.buffer.synthesizedDeletes,
-    }));
+    this.#state = new StateTracker(options, this.#stream);
     this.#reports = new ReportSender(this.#stream.acks, clock);
     this.#delivery = new Delivery({
       buffer: this.#stream.buffer,
@@ -291,15 +282,10 @@ class Client implements SyncClient {
   }
 
   #createLink(address: ServerAddress, tls: TLSMaterial | undefined, outcome: DialOutcome): Link {
-    const { clock, syncer, hostname, info, programVersion } = this.#options;
     const link: Link = new Link({
+      ...this.#options,
       address,
       tls,
-      clock,
-      syncer,
-      hostname,
-      info,
-      programVersion,
       stream: this.#stream,
       clientId: this.#clientId,
       dialTimeoutMs: 10_000,
@@ -346,7 +332,6 @@ class Client implements SyncClient {
     const previous = this.#link;
     previous?.connection.close();
     this.#enter({ type: "following", link, ended: Promise.withResolvers() });
-    this.#reports.disconnect();
     this.#reports.connect(link.connection);
     this.#state.recordWelcome(link.address, welcome, previous !== undefined);
     if (previous !== undefined)
@@ -374,7 +359,7 @@ class Client implements SyncClient {
     const { goodbye } = link;
     if (this.#link !== link || goodbye === undefined) return;
     this.#log?.info("Sync server is closing the stream", { server: formatServerAddress(link.address), error: goodbye });
-    if (this.#isStable(link)) this.#reconnect.recordSuccess(link.address);
+    if (link.isStable()) this.#reconnect.recordSuccess(link.address);
     this.#reconnect.applyHints(link.address, goodbye);
     this.#leave();
   }
@@ -385,7 +370,7 @@ class Client implements SyncClient {
   }
 
   #onLost(link: Link, error: Error): void {
-    this.#enter({ type: "none", delayMs: this.#reconnect.delayAfter(link.address, error, this.#isStable(link)) });
+    this.#enter({ type: "none", delayMs: this.#reconnect.delayAfter(link.address, error, link.isStable()) });
     this.#reports.disconnect();
     this.#state.recordFailure(error);
     // Servers routinely disconnect clients to drain or rebalance, so log those disconnects at info level.
@@ -395,10 +380,6 @@ class Client implements SyncClient {
       error,
     });
     if (this.#race !== undefined) this.#state.set({ phase: "connecting" });
-  }
-
-  #isStable(link: Link): boolean {
-    return (link.streamingForMs() ?? -1) >= STABLE_AFTER_MS;
   }
 
   async #loadTLSMaterial(): Promise<TLSMaterial | undefined> {

@@ -53,15 +53,12 @@ export class DialRace {
   readonly #options: DialRaceOptions;
   readonly #attempts = new Set<DialAttempt>();
   readonly #failures: DialFailure[] = [];
-  readonly #resolve: (result: readonly DialFailure[]) => void;
+  readonly #outcome = Promise.withResolvers<readonly DialFailure[]>();
   #cancelNext: CancelTimer | undefined;
-  #isOver = false;
 
   constructor(first: ServerAddress, options: DialRaceOptions) {
     this.#options = options;
-    const { promise, resolve } = Promise.withResolvers<readonly DialFailure[]>();
-    this.result = promise;
-    this.#resolve = resolve;
+    this.result = this.#outcome.promise;
     this.#start(first);
   }
 
@@ -98,11 +95,9 @@ export class DialRace {
   }
 
   #finish(result: readonly DialFailure[]): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
     this.#cancelNext?.();
     for (const attempt of this.#attempts) attempt.close();
     this.#attempts.clear();
-    this.#resolve(result);
+    this.#outcome.resolve(result);
   }
 }

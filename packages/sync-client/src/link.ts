@@ -4,6 +4,9 @@ import type { SyncClientError } from "./errors.ts";
 import type { ServerAddress } from "./server-address.ts";
 import { Session, type SessionOptions } from "./session.ts";
 
+/** How long a stream must last to reset the reconnect backoff. */
+const STABLE_AFTER_MS = 10_000;
+
 export interface LinkOptions extends Omit<ConnectionOptions, "onOpen" | "onMessage">, Omit<SessionOptions, "send"> {
   /**
    * Called just before the hello message is sent. The client's state must then stay unchanged until the server replies.
@@ -27,11 +30,11 @@ export class Link {
     const { address, clock } = options;
     this.address = address;
     this.#options = options;
-    const session = new Session({
+    this.session = new Session({
       ...options,
-      send: (message) => connection.send(message),
+      send: (message) => this.connection.send(message),
       onWelcome: (welcome) => {
-        connection.expectPings(welcome.pingIntervalMs);
+        this.connection.expectPings(welcome.pingIntervalMs);
         options.onWelcome(welcome);
       },
       onSnapshotEnd: () => {
@@ -43,22 +46,20 @@ export class Link {
         options.onGoodbye(error);
       },
     });
-    const connection = new Connection({
+    this.connection = new Connection({
       ...options,
       onOpen: () => {
         this.#openSinceMs = clock.monotonicMs();
         options.onHello();
-        session.start();
+        this.session.start();
       },
       onMessage: (message) => {
-        session.onMessage(message);
+        this.session.onMessage(message);
         options.onReceived(message);
       },
       // The server's goodbye message explains the disconnect better than the socket error that follows it.
       onLost: (error) => options.onLost(this.#goodbye ?? error),
     });
-    this.connection = connection;
-    this.session = session;
   }
 
   /** The server's goodbye message as an error, if the server has sent a goodbye. */
@@ -66,11 +67,9 @@ export class Link {
     return this.#goodbye;
   }
 
-  /** Returns the milliseconds since the streaming phase began, or undefined if it has not begun. */
-  streamingForMs(): number | undefined {
-    return this.#streamingSinceMs === undefined
-      ? undefined
-      : this.#options.clock.monotonicMs() - this.#streamingSinceMs;
+  /** Returns whether the streaming phase has lasted long enough to reset the reconnect backoff. */
+  isStable(): boolean {
+    return this.#options.clock.monotonicMs() - (this.#streamingSinceMs ?? Infinity) >= STABLE_AFTER_MS;
   }
 
   connectedForMs(): number | undefined {

@@ -1,5 +1,6 @@
-import { Backoff, type Clock } from "@bulrush/base";
+import { Backoff } from "@bulrush/base";
 import { SyncClientError } from "./errors.ts";
+import type { SyncClientOptions } from "./options.ts";
 import { parseServerAddress, type ServerAddress } from "./server-address.ts";
 import { type PickResult, ServerPicker } from "./server-picker.ts";
 
@@ -11,11 +12,7 @@ const MIN_SERVERS = 3;
 /** Caps the retry delay that a server can request. */
 const MAX_RETRY_AFTER_MS = 10 * 60_000;
 
-export interface ReconnectPolicyOptions {
-  readonly clock: Clock;
-  /** Returns a random number in [0, 1), used for server selection and jitter. */
-  readonly random: () => number;
-  readonly nodeName?: string | undefined;
+export interface ReconnectPolicyOptions extends Pick<SyncClientOptions, "clock" | "random" | "nodeName"> {
   /** The initial and maximum backoff after all known servers have failed. */
   readonly backoffInitialMs: number;
   readonly backoffMaxMs: number;
@@ -54,10 +51,13 @@ export class ReconnectPolicy {
 
   /** Applies the retry delay and the alternative servers given in a server's reject or goodbye message. */
   applyHints(address: ServerAddress, error: Error): void {
+    if (!(error instanceof SyncClientError)) return;
     const nowMs = this.#options.clock.monotonicMs();
-    const { retryAfterMs, peers } = retryHintsOf(error);
-    if (retryAfterMs > 0) this.#picker.pause(address, nowMs + retryAfterMs, nowMs);
-    if (peers.length > 0) this.#picker.hint(peers);
+    const { retryAfterMs, peers } = error.data;
+    if (typeof retryAfterMs === "number" && retryAfterMs > 0)
+      this.#picker.pause(address, nowMs + Math.min(retryAfterMs, MAX_RETRY_AFTER_MS), nowMs);
+    const hints = Array.isArray(peers) ? peers.flatMap(parsePeer) : [];
+    if (hints.length > 0) this.#picker.hint(hints);
   }
 
   /** Records a failure and returns the delay in ms before the next dial. `wasStable` resets the backoff. */
@@ -81,15 +81,6 @@ export class ReconnectPolicy {
   delayWithoutServers(): number {
     return this.#backoff.nextMs();
   }
-}
-
-function retryHintsOf(error: Error): { readonly retryAfterMs: number; readonly peers: readonly ServerAddress[] } {
-  if (!(error instanceof SyncClientError)) return { retryAfterMs: 0, peers: [] };
-  const { retryAfterMs, peers } = error.data;
-  return {
-    retryAfterMs: typeof retryAfterMs === "number" ? Math.min(retryAfterMs, MAX_RETRY_AFTER_MS) : 0,
-    peers: Array.isArray(peers) ? peers.flatMap(parsePeer) : [],
-  };
 }
 
 function parsePeer(text: unknown): ServerAddress[] {

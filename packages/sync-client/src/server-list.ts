@@ -1,16 +1,13 @@
-import { type CancelTimer, type Clock, messageOf, sleep } from "@bulrush/base";
+import { type CancelTimer, messageOf, sleep } from "@bulrush/base";
 import { SyncClientError } from "./errors.ts";
+import type { SyncClientOptions } from "./options.ts";
 import type { ServerAddress } from "./server-address.ts";
-import { type Servers, type ServerSource, toServerSource } from "./server-source.ts";
+import { type ServerSource, toServerSource } from "./server-source.ts";
 
 /** The maximum random delay before a waiting client reacts to a server list change, which spreads out reconnects. */
 const WAKE_JITTER_MS = 1000;
 
-export interface ServerListOptions {
-  readonly servers: Servers;
-  readonly clock: Clock;
-  /** Returns a random number in [0, 1), used for jitter. */
-  readonly random: () => number;
+export interface ServerListOptions extends Pick<SyncClientOptions, "servers" | "clock" | "random"> {
   readonly signal: AbortSignal;
   readonly onError: (error: SyncClientError) => void;
 }

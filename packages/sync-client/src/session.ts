@@ -18,12 +18,12 @@ import {
   type SnapshotChunk,
   type SnapshotEnd,
   type Status,
-  type SyncerType,
   type Welcome,
 } from "@bulrush/proto";
 import type { AckTracker } from "./ack-tracker.ts";
 import type { DedupeBuffer } from "./dedupe-buffer.ts";
 import { SyncClientError } from "./errors.ts";
+import type { SyncClientOptions } from "./options.ts";
 
 const REGROUPING_PATH = formatKey({ type: "Regrouping" });
 /** Far more KVs than the move of one workload needs. */
@@ -41,12 +41,8 @@ export interface SessionStream {
   scope?: ScopeRequest | undefined;
 }
 
-export interface SessionOptions {
+export interface SessionOptions extends Pick<SyncClientOptions, "syncer" | "hostname" | "info" | "programVersion"> {
   readonly stream: SessionStream;
-  readonly syncer: SyncerType;
-  readonly hostname: string;
-  readonly info: string;
-  readonly programVersion?: string | undefined;
   readonly clientId: string;
   send(message: ClientMessage): void;
   /** Called with the server's valid welcome message before the client changes any state. Throw to reject the server. */

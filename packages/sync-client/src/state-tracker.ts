@@ -2,17 +2,12 @@ import { CodedError, type Writable } from "@bulrush/base";
 import type { Ping, ServerMessage, Welcome } from "@bulrush/proto";
 import type { ServerAddress } from "./server-address.ts";
 import type { SyncClientCounts, SyncClientOptions, SyncClientState } from "./options.ts";
-
-/**
- * The sync client's state fields that `StateTracker` does not store. They are fetched from other components on each
- * read.
- */
-type ExternalState = Pick<SyncClientCounts, "synthesizedDeletes"> & Pick<SyncClientState, "serverSequence">;
+import type { SessionStream } from "./session.ts";
 
 /** Maintains the connection state and counters that `SyncClient.state()` returns. */
 export class StateTracker {
   readonly #options: Pick<SyncClientOptions, "clock" | "onStateChange">;
-  readonly #counts: Writable<Omit<SyncClientCounts, keyof ExternalState>> = {
+  readonly #counts: Writable<Omit<SyncClientCounts, "synthesizedDeletes">> = {
     connects: 0,
     moves: 0,
     failures: 0,
@@ -26,16 +21,16 @@ export class StateTracker {
     staleSinceMs: undefined,
     lastError: undefined,
   };
-  readonly #readExternal: () => ExternalState;
+  readonly #stream: SessionStream;
 
-  constructor(options: Pick<SyncClientOptions, "clock" | "onStateChange">, readExternal: () => ExternalState) {
+  constructor(options: Pick<SyncClientOptions, "clock" | "onStateChange">, stream: SessionStream) {
     this.#options = options;
-    this.#readExternal = readExternal;
+    this.#stream = stream;
   }
 
   read(): SyncClientState {
-    const { serverSequence, ...counts } = this.#readExternal();
-    return { ...this.#state, serverSequence, counts: { ...this.#counts, ...counts } };
+    const counts = { ...this.#counts, synthesizedDeletes: this.#stream.buffer.synthesizedDeletes };
+    return { ...this.#state, serverSequence: this.#stream.sequence, counts };
   }
 
   set(change: Partial<Pick<SyncClientState, "phase" | "server" | "serverName" | "status">>): void {

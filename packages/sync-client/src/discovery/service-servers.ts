@@ -1,6 +1,6 @@
-import { Backoff, type Clock, messageOf, sleep, withTimeout } from "@bulrush/base";
+import { Backoff, messageOf, sleep, withTimeout } from "@bulrush/base";
 import type { EndpointSliceResource } from "@bulrush/model";
-import type { Logger } from "@bulrush/service";
+import type { SyncClientOptions } from "../options.ts";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
 import type { ServerSource } from "../server-source.ts";
 import { sliceServers } from "./slice-servers.ts";
@@ -17,14 +17,10 @@ export interface SliceFeed {
   watch(revision: string, signal: AbortSignal): AsyncIterable<readonly SliceEvent[]>;
 }
 
-export interface ServiceServersOptions {
+export interface ServiceServersOptions extends Pick<SyncClientOptions, "clock" | "random" | "logger"> {
   readonly feed: SliceFeed;
   readonly serviceName: string;
   readonly portName: string;
-  readonly clock: Clock;
-  /** Returns a random number in [0, 1), used for retry jitter. */
-  readonly random: () => number;
-  readonly logger?: Logger;
 }
 
 /** The timeout for listing EndpointSlices, which also bounds the wait for the first server list. */
@@ -50,7 +46,7 @@ export class ServiceServers implements ServerSource {
   #lastError = "not listed yet";
   /** Resolves when the first list request succeeds or fails. */
   readonly #firstList = Promise.withResolvers<void>();
-  #isRunning = false;
+  #loop: Promise<void> | undefined;
 
   constructor(options: ServiceServersOptions) {
     this.#options = options;
@@ -58,10 +54,7 @@ export class ServiceServers implements ServerSource {
   }
 
   async list(): Promise<readonly ServerAddress[]> {
-    if (!this.#isRunning) {
-      this.#isRunning = true;
-      void this.#run();
-    }
+    this.#loop ??= this.#run();
     await this.#firstList.promise;
     const { serviceName } = this.#options;
     if (this.#servers === undefined)
@@ -126,16 +119,10 @@ export class ServiceServers implements ServerSource {
     const ready = sliceServers(this.#slices.values(), this.#options);
     // Replicas share their permissions, so one unreadable kind makes all of them unready. They still serve the others.
     this.#servers = ready.length > 0 ? ready : sliceServers(this.#slices.values(), this.#options, false);
-    this.#summary = `${ready.length} ${serializeServers(this.#servers)}`;
+    const names = this.#servers.map((server) => `${formatServerAddress(server)} ${server.nodeName ?? ""}`);
+    this.#summary = `${ready.length} ${names.sort().join()}`;
     this.#firstList.resolve();
     if (before === this.#summary) return;
     for (const onChange of this.#listeners) onChange();
   }
-}
-
-function serializeServers(servers: readonly ServerAddress[]): string {
-  return servers
-    .map((server) => `${formatServerAddress(server)} ${server.nodeName ?? ""}`)
-    .toSorted((a, b) => (a < b ? -1 : 1))
-    .join();
 }
