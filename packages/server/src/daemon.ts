@@ -1,14 +1,14 @@
-import { type Clock, systemClock } from "@bulrush/base";
+import { systemClock } from "@bulrush/base";
 import type { commonSettings, LoadedConfig, ValuesOf } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
 import {
   createLogger,
   createMetrics,
   createShutdown,
+  type DaemonRuntime,
   extendConnectTimeout,
   HealthAggregator,
   logLevelOf,
-  type Metrics,
   openLog,
   programVersion,
   serveHealth,
@@ -26,13 +26,10 @@ type DaemonSettings = ValuesOf<ReturnType<typeof commonSettings>> &
   };
 
 /** The dependencies that the process provides to a server. */
-export interface Daemon<Config> {
+export interface Daemon<Config> extends Omit<DaemonRuntime, "random"> {
   readonly loaded: LoadedConfig<Config>;
   readonly datastore: DatastoreConfig;
-  readonly clock: Clock;
   readonly logger: ReturnType<typeof openLog>;
-  readonly metrics: Metrics;
-  readonly health: HealthAggregator;
 }
 
 interface DaemonOptions<Config> {

@@ -27,8 +27,7 @@ export interface HealthSummary {
 interface Entry {
   readonly name: string;
   /** The timeout that the health reporter registered with. It applies unless the configuration overrides it. */
-  readonly defaultTimeoutMs: number;
-  timeoutMs: number;
+  readonly timeoutMs: number;
   reportedAtMs: number;
   report: HealthReport;
 }
@@ -55,8 +54,7 @@ export class HealthAggregator {
     assert(!this.#entries.has(name), () => `Health reporter ${name} is registered twice`);
     const entry: Entry = {
       name,
-      defaultTimeoutMs: timeoutMs,
-      timeoutMs: this.#overridesMs.get(name) ?? timeoutMs,
+      timeoutMs,
       reportedAtMs: this.#clock.monotonicMs(),
       report: { ready: false, detail: "no report yet" },
     };
@@ -75,7 +73,6 @@ export class HealthAggregator {
   /** Overrides the timeouts of current and future reporters by name, replacing all previous overrides. */
   overrideTimeouts(timeoutsMs: ReadonlyMap<string, number>): void {
     this.#overridesMs = timeoutsMs;
-    for (const entry of this.#entries.values()) entry.timeoutMs = timeoutsMs.get(entry.name) ?? entry.defaultTimeoutMs;
   }
 
   summary(): HealthSummary {
@@ -94,10 +91,11 @@ export class HealthAggregator {
       .sort((a, b) => compareStrings(a.name, b.name))
       .map((entry) => {
         const ageMs = nowMs - entry.reportedAtMs;
-        const overdue = entry.timeoutMs > 0 && ageMs > entry.timeoutMs;
+        const timeoutMs = this.#overridesMs.get(entry.name) ?? entry.timeoutMs;
+        const overdue = timeoutMs > 0 && ageMs > timeoutMs;
         return {
           name: entry.name,
-          timeoutMs: entry.timeoutMs,
+          timeoutMs,
           live: !overdue,
           ready: entry.report.ready && !overdue,
           overdueMs: overdue ? ageMs : undefined,

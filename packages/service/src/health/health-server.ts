@@ -1,14 +1,8 @@
-import type { Clock } from "@bulrush/base";
 import { type Reply, simpleRouter, textReply } from "../http/router.ts";
 import { type HttpServerHandle, serveHttp, type TcpAddress } from "../http/server.ts";
-import type { Logger } from "../log/logger.ts";
-import type { HealthAggregator } from "./aggregator.ts";
+import type { DaemonRuntime } from "../runtime.ts";
 
-interface HealthServerOptions extends TcpAddress {
-  readonly health: HealthAggregator;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
+type HealthServerOptions = TcpAddress & Pick<DaemonRuntime, "health" | "clock" | "logger">;
 
 /** Serves `/liveness` and `/readiness`: 200 or 503 with the table of reporters, or 204 if there are no reporters. */
 export function serveHealth({ health, ...options }: HealthServerOptions): HttpServerHandle {

@@ -1,25 +1,16 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
-import type { Clock } from "@bulrush/base";
+import type { commonSettings, ValuesOf } from "@bulrush/config";
 import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { liveServer } from "../http/live-server.ts";
 import { type Reply, simpleRouter } from "../http/router.ts";
 import { serveHttp, type TcpAddress } from "../http/server.ts";
-import type { ClientAuthMode, HttpTlsOptions } from "../http/tls.ts";
-import type { Logger } from "../log/logger.ts";
-import type { Metrics } from "./metrics.ts";
+import type { HttpTlsOptions } from "../http/tls.ts";
+import type { DaemonRuntime } from "../runtime.ts";
+
+type CommonSettings = ValuesOf<ReturnType<typeof commonSettings>>;
 
 /** The metrics settings that Typha and the agent share. */
-export interface MetricsSettings {
-  readonly PrometheusMetricsEnabled: boolean;
-  readonly PrometheusMetricsHost: string;
-  readonly PrometheusMetricsPort: number;
-  readonly PrometheusMetricsCertFile: string;
-  readonly PrometheusMetricsKeyFile: string;
-  readonly PrometheusMetricsCAFile: string;
-  readonly PrometheusMetricsClientAuth: ClientAuthMode | "";
-  readonly PrometheusGoMetricsEnabled: boolean;
-  readonly PrometheusProcessMetricsEnabled: boolean;
-}
+export type MetricsSettings = Pick<CommonSettings, Extract<keyof CommonSettings, `Prometheus${string}`>>;
 
 /** A metrics server that can be reconfigured at run time. The caller must close it. */
 interface MetricsServer {
@@ -29,11 +20,7 @@ interface MetricsServer {
   close(): Promise<void>;
 }
 
-interface MetricsDependencies {
-  readonly metrics: Metrics;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
+type MetricsDependencies = Pick<DaemonRuntime, "metrics" | "clock" | "logger">;
 
 /** Serves `metrics` and the process metrics at `/metrics` while the settings enable it. */
 export function startMetrics(initial: MetricsSettings, { metrics, clock, logger }: MetricsDependencies): MetricsServer {
