@@ -6,7 +6,7 @@ import {
   peerName,
   type RecordedFlow,
 } from "@bulrush/proto/flows";
-import { allowingRule, decidedBy } from "@bulrush/verdict";
+import { allowingRule, decidedBy, type FlowEnd } from "@bulrush/verdict";
 import type { JSX } from "preact";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { NodeLink } from "../components/node-link.tsx";
@@ -14,7 +14,7 @@ import { useModule } from "../components/use-module.ts";
 import { Decision, PolicyLink } from "../components/verdict.tsx";
 import { formatQuantity, formatTime } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
-import type { FlowInput } from "../graph/flow-input.ts";
+import { type FlowInput, flowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { portText, type Status, STATUSES, statusOf } from "./status.ts";
 
@@ -166,15 +166,10 @@ function obstacleOf(flow: RecordedFlow, isLate: boolean): string | undefined {
   return undefined;
 }
 
-function toInput({ source, destination, domain, protocol, port, icmp, ipVersion }: RecordedFlow): FlowInput {
+function toInput({ source, destination, domain, ...traffic }: RecordedFlow): FlowInput {
   // The pod may be gone, and its address reused. A node has several addresses.
-  const endText = (peer: FlowPeer): string => (peer.kind === "workload" ? peerName(peer) : peer.address);
-  return {
-    from: endText(source),
-    to: domain ?? endText(destination),
-    protocol,
-    port: String(port ?? ""),
-    ...(icmp && { icmpType: String(icmp.type), icmpCode: String(icmp.code) }),
-    ...(ipVersion === 6 && { ipVersion: "6" }),
-  };
+  const endOf = (peer: FlowPeer): FlowEnd =>
+    peer.kind === "workload" ? { workload: peerName(peer) } : { address: peer.address };
+  const target = domain === undefined ? endOf(destination) : { domain };
+  return flowInput({ ...traffic, source: endOf(source), destination: target });
 }

@@ -118,7 +118,9 @@ export class LoadedGraph {
   }
 
   explain(input: FlowInput): ExplainResult {
-    const [from, to] = [this.#podOf(input.from.trim()), this.#podOf(input.to.trim())];
+    // Recorded flows name their ends as `namespace/workload`.
+    const podOf = (name: string): string => this.#explainer.podOf(name) ?? name;
+    const [from, to] = [podOf(input.from.trim()), podOf(input.to.trim())];
     const text: FlowText = { ...input, from, to, protocol: input.protocol.trim(), port: input.port.trim() };
     const ends = knownEnds(this.#explainer.state, this.#updates);
     const targets = new Services(this.#explainer.state, ends, this.#updates).targetsOf(text);
@@ -137,13 +139,6 @@ export class LoadedGraph {
       }
     }
     return { ok: true, explanations };
-  }
-
-  /** Replaces `namespace/workload`, as flows name their ends, with one of its pods. Returns other text unchanged. */
-  #podOf(name: string): string {
-    const { state } = this.#explainer;
-    if (state.endpointsOfWorkload(name).length > 0) return name;
-    return state.workloadEndpoints.values().find(({ id }) => this.#explainer.ownerOf(id) === name)?.id.workload ?? name;
   }
 
   #add({ path, value, revision, updateType }: KV): void {

@@ -7,8 +7,8 @@ import {
   type Traffic,
 } from "@bulrush/analysis";
 import { must } from "@bulrush/base";
-import type { Explainer, Flow, FlowEnd } from "@bulrush/verdict";
-import type { FlowInput } from "./flow-input.ts";
+import type { Explainer } from "@bulrush/verdict";
+import { type FlowInput, flowInput } from "./flow-input.ts";
 
 /** Traffic that policy allows from one peer to another. */
 export interface Permitted {
@@ -49,33 +49,12 @@ export function listPermitted(explainer: Explainer, namespace: string): Permitte
 
 /** Splits a connection by protocol and port range, because a different rule may allow each. */
 function split({ traffic, isPartial, example }: Connection): Pick<Permitted, "traffic" | "example">[] {
-  if (isAllTraffic(traffic)) return [{ traffic, example: toInput(example) }];
+  if (isAllTraffic(traffic)) return [{ traffic, example: flowInput(example) }];
   const { source, destination, ipVersion = 4 } = example;
   return traffic
     .flatMap((entry): Traffic[] => entry.ports?.map((range) => ({ ...entry, ports: [range] })) ?? [entry])
     .map((entry) => ({
       traffic: [entry],
-      ...(!isPartial && { example: toInput({ source, destination, ipVersion, ...samplePacket(entry) }) }),
+      ...(!isPartial && { example: flowInput({ source, destination, ipVersion, ...samplePacket(entry) }) }),
     }));
-}
-
-function toInput({ source, destination, protocol, port, sourcePort, icmp, ipVersion }: Flow): FlowInput {
-  return {
-    from: endText(source),
-    to: endText(destination),
-    protocol: String(protocol),
-    port: String(port ?? ""),
-    ...(sourcePort !== undefined && { sourcePort: String(sourcePort) }),
-    ...(icmp !== undefined && { icmpType: String(icmp.type), icmpCode: String(icmp.code ?? 0) }),
-    ...(ipVersion === 6 && { ipVersion: "6" }),
-  };
-}
-
-function endText(end: FlowEnd): string {
-  if ("endpoint" in end) return end.endpoint.workload;
-  if ("workload" in end) return end.workload;
-  if ("host" in end) return `node:${end.host}`;
-  if ("hostEndpoint" in end) return `hostendpoint:${end.hostEndpoint}`;
-  if ("address" in end) return end.address;
-  return "domain" in end ? end.domain : "";
 }

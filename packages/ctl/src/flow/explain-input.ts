@@ -38,7 +38,7 @@ export interface Explainer {
  * @param namespace The namespace of the ends of a flow that name none.
  */
 export function explainerFor({ updates, resources }: Omit<ClusterState, "problems">, namespace?: string): Explainer {
-  const explainer = new FlowExplainer({ deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)) });
+  const explainer = new FlowExplainer(deletedByStaged(resources.map(({ resource }) => resource)));
   explainer.update(updates);
   const pods = resources.flatMap(({ resource }) => (resource.kind === "Pod" ? [resource as PodResource] : []));
   const assumptions = assumptionsOf(resources);

@@ -46,11 +46,8 @@ export function kubectlTargets(
   const { state } = core;
   const qualify = (end: unknown, within: string): unknown =>
     qualifiedEnd(end, within, (name) => state.namespaces.has(name));
-  const podOf = (end: unknown): string | undefined => {
-    if (typeof end !== "string" || !/^[^:]+\//.test(end)) return undefined;
-    if (state.endpointsOfWorkload(end).length > 0) return end;
-    return state.workloadEndpoints.values().find(({ id }) => core.ownerOf(id) === end)?.id.workload;
-  };
+  const podOf = (end: unknown): string | undefined =>
+    typeof end === "string" && /^[^:]+\//.test(end) ? core.podOf(end) : undefined;
   const source = qualify(text.from, namespace ?? "default");
   // Without -n, a name that "default" does not have more likely lacks its namespace, which `parseFlow` says.
   const from = podOf(source) ?? (namespace === undefined && !String(text.from).includes("/") ? text.from : source);

@@ -170,7 +170,7 @@ test("Explainer reports why other policies do not apply", () => {
 });
 
 test("Explainer excludes policies staged for deletion from the staged verdict", () => {
-  const explainer = new Explainer({ deletedByStaged: new Set(["GlobalNetworkPolicy/p"]) });
+  const explainer = new Explainer(new Set(["GlobalNetworkPolicy/p"]));
   explainer.update([...PODS, onDb("p", [DENY]), onDb("q", [ALLOW])].map(({ key, value }) => update(key, value)));
   const flow = { source: { workload: "shop/web" }, destination: { workload: "shop/db" }, protocol: "tcp", port: 80 };
   const verdict = explainer.explain(flow, true);

@@ -6,12 +6,6 @@ import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
 import { type NodeSettings, SettingsDirectory } from "./node-settings.ts";
 import type { Flow, FlowVerdict } from "./flow.ts";
 
-/** Inputs to a verdict other than the datastore contents. */
-export interface ExplainerOptions {
-  /** IDs (`kind/namespace/name`) of policies staged for deletion, which datastore updates do not report. */
-  readonly deletedByStaged?: ReadonlySet<string>;
-}
-
 /**
  * Explains flows for a whole cluster, using a calculation graph of all hosts and a label directory. It does no I/O, so
  * it also runs in a browser.
@@ -27,8 +21,9 @@ export class Explainer {
   readonly #settings = new SettingsDirectory();
   #isInSync = false;
 
-  constructor(options: ExplainerOptions = {}) {
-    this.#deletedByStaged = options.deletedByStaged ?? new Set();
+  /** @param deletedByStaged IDs (`kind/namespace/name`) of policies staged for deletion, which updates do not report. */
+  constructor(deletedByStaged: ReadonlySet<string> = new Set()) {
+    this.#deletedByStaged = deletedByStaged;
     this.#graph = new CalcGraph({
       hostname: "*",
       sink: (message) => {
@@ -54,6 +49,12 @@ export class Explainer {
    */
   ownerOf(id: WorkloadEndpointID): string {
     return this.#directory.ownerOf(id);
+  }
+
+  /** Returns the pod with this `namespace/name`, or else one pod of the workload with that name. */
+  podOf(name: string): string | undefined {
+    if (this.state.endpointsOfWorkload(name).length > 0) return name;
+    return this.state.workloadEndpoints.values().find(({ id }) => this.ownerOf(id) === name)?.id.workload;
   }
 
   /** Returns the settings that the FelixConfigurations give a node's agent. */

@@ -67,14 +67,13 @@ export function evaluateHops(
         // With `whatIf`, evaluate the remaining stages too, because a staged policy could let the packet reach them.
         if (options.whatIf !== true && verdict !== undefined && verdict.verdict !== "none") break;
       }
-      pushAll(
-        verdicts,
-        untilDecided(results, ({ verdict }) => verdict),
-      );
+      // The stages after the deciding one matter only if staged policies are enforced.
+      const deciding = results.findIndex(({ verdict }) => verdict !== "none");
+      pushAll(verdicts, deciding < 0 ? results : results.slice(0, deciding + 1));
       isUntranslated ||= hop.translates && results[0]?.stage === "untracked" && results[0].verdict === "allow";
       enforced.hasStaged ||= results.some(({ staged }) => staged !== undefined);
-      const stagedDecision = untilDecided(results, stagedVerdict).at(-1);
-      enforced.isDenied ||= stagedDecision !== undefined && stagedVerdict(stagedDecision) === "deny";
+      const stagedVerdicts = results.map(({ verdict, staged }) => staged?.verdict ?? verdict);
+      enforced.isDenied ||= stagedVerdicts.find((verdict) => verdict !== "none") === "deny";
       if (results.length > 0 && match.assumption !== undefined) notes.add(match.assumption);
     }
     if (hop.outer === undefined) continue;
@@ -131,19 +130,6 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   const egress: Traversal = { match: wildcard, direction: "egress", stages: ["normal"] };
   if (to === "tunnel") return [beforeDnat, egress];
   return [beforeDnat, egress, { match: wildcard, direction: "ingress", stages: ["pre-dnat", "normal"] }];
-}
-
-/** Returns the results of a host endpoint's policy stages, ending with the first that allows or denies the flow. */
-function untilDecided(
-  results: readonly HostVerdict[],
-  verdictOf: (stage: HostVerdict) => HostVerdict["verdict"],
-): readonly HostVerdict[] {
-  const end = results.findIndex((stage) => verdictOf(stage) !== "none");
-  return end < 0 ? results : results.slice(0, end + 1);
-}
-
-function stagedVerdict({ verdict, staged }: HostVerdict): HostVerdict["verdict"] {
-  return staged?.verdict ?? verdict;
 }
 
 function addressText({ packet }: Hop): string {

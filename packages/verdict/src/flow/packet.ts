@@ -100,10 +100,7 @@ export function podsOfFlow(state: DataplaneState, flow: Flow): string[] {
 }
 
 /** An endpoint's first IPv4 address and first IPv6 address. */
-export interface Addresses {
-  readonly 4: Address | undefined;
-  readonly 6: Address | undefined;
-}
+export type Addresses = Readonly<Record<4 | 6, Address | undefined>>;
 
 /** Finds the workload or node of one end. Throws like {@link resolveFlow}. */
 export function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
