@@ -81,19 +81,11 @@ export function unionOf(entries: readonly Traffic[]): TrafficSet {
 
 /** Returns the packets that are in both sets, in canonical form. */
 export function intersectionOf(a: TrafficSet, b: TrafficSet): TrafficSet {
-  return unionOf(
-    a.flatMap((x) =>
-      b
-        .filter(({ protocol }) => protocol === x.protocol)
-        .map((y): Traffic => {
-          const common = FIELDS[x.protocol].map((field) => [
-            field,
-            intersectRanges(valuesOf(x, field), valuesOf(y, field)),
-          ]);
-          return { protocol: x.protocol, ...Object.fromEntries(common) };
-        }),
-    ),
-  );
+  const intersect = (x: Traffic, y: Traffic): Traffic => {
+    const common = FIELDS[x.protocol].map((field) => [field, intersectRanges(valuesOf(x, field), valuesOf(y, field))]);
+    return { protocol: x.protocol, ...Object.fromEntries(common) };
+  };
+  return unionOf(a.flatMap((x) => b.filter((y) => y.protocol === x.protocol).map((y) => intersect(x, y))));
 }
 
 /** Returns the header fields of one packet of `traffic`. An unrestricted source port or ICMP type stays unset. */

@@ -264,16 +264,10 @@ function mayHaveObjects({ part: { type, tree, entry } }: Pair, results: Both<Ren
 /** Pairs the parts of two copies. Adds to `incomplete` if it cannot tell whether a changed part is deployed. */
 function pairParts(input: number, sides: Both<readonly Part[]>, incomplete: string[]): readonly Pair[] {
   const [before, after] = sides.map((parts) => new Map(parts.map((part) => [part.id, part])));
-  const users = sides.map(
-    (parts) =>
-      new Map(
-        parts.flatMap((part) =>
-          part.type === "unused" || part.type === "command"
-            ? []
-            : part.files.map((it) => [part.tree.id(it), part] as const),
-        ),
-      ),
-  );
+  const users = sides.map((parts) => {
+    const used = parts.filter(({ type }) => type !== "unused" && type !== "command");
+    return new Map(used.flatMap((part) => part.files.map((it) => [part.tree.id(it), part] as const)));
+  });
   // Later definitions win, so a file that only the baseline has must keep its place.
   const order = ({ type, tree, entry }: Part): string => (type === "file" ? tree.id(entry) : "");
   const all = [...new Map([...(before ?? []), ...(after ?? [])]).values()].sort((a, b) =>

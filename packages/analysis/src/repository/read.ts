@@ -89,8 +89,7 @@ export function repositoryOf(
   ];
   const built = parts.flatMap((it) => it.built ?? []).sort();
   return {
-    resources: chosen.resources,
-    alternatives: chosen.alternatives,
+    ...chosen,
     problems: [...parts.flatMap((it) => it.problems ?? []), ...chosen.problems],
     notes: [
       ...(built.length > 0 ? [`Rendered ${formatNames(built)}`] : []),

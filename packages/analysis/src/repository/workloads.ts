@@ -3,7 +3,7 @@ import type { Problem } from "@bulrush/convert";
 import { isObject, type JsonObject, type ResourceMetadata, type StringMap } from "@bulrush/model";
 import { type ManifestObject, readObject } from "@bulrush/datastore/manifests";
 import { objectAt } from "./object-at.ts";
-import type { RepositoryResource, Workload } from "./repository.ts";
+import type { Repository, Workload } from "./repository.ts";
 
 /** The annotation of a stand-in Pod that names its workload as `Kind/name`. */
 const WORKLOAD_ANNOTATION = "bulrush.io/workload";
@@ -98,10 +98,7 @@ function probePortsOf({ containers, initContainers }: JsonObject): number[] {
 export function readWorkload(
   { value, position, lineOf }: ManifestObject,
   defaultNamespace: string | undefined,
-): {
-  readonly resources: readonly RepositoryResource[];
-  readonly problems: readonly Problem[];
-} {
+): Pick<Repository, "resources" | "problems"> {
   const kind = String(objectAt(value)["kind"]);
   const metadata = objectAt(value, "metadata");
   const spec = objectAt(value, "spec");

@@ -18,8 +18,15 @@ export function* networkWarnings({ resources }: LintContext): Iterable<Warning> 
     for (const { path, text } of networksOf(entry.resource.spec)) {
       const cidr = parseCidr(text);
       if (cidr === undefined) continue;
-      if (!isMasked(cidr)) yield unmaskedWarning(entry, path, text, cidr);
-      else if (isSuspiciousZeroCidr(cidr)) yield zeroAddressWarning(entry, path, text);
+      if (!isMasked(cidr)) {
+        const masked = formatCidr(maskCidr(cidr));
+        const message = `"${text}" has host bits set and is treated as ${masked}; omit the prefix length to match a single address`;
+        yield { code: "unmasked-network", entry, path, message };
+      } else if (isSuspiciousZeroCidr(cidr)) {
+        const all = text.includes(":") ? "::/0" : "0.0.0.0/0";
+        const message = `"${text}" matches almost no usable addresses; use ${all} to match all addresses`;
+        yield { code: "zero-address-network", entry, path, message };
+      }
     }
     yield* exceptWarnings(entry);
   }
@@ -47,22 +54,10 @@ function* networksOf(value: unknown, path: FieldPath = ["spec"], depth = 0): Ite
 /** Maximum depth to search for CIDR fields. No resource kind nests them deeper. */
 const MAX_DEPTH = 8;
 
-function unmaskedWarning(entry: ManifestResource, path: FieldPath, text: string, cidr: Cidr): Warning {
-  const masked = formatCidr(maskCidr(cidr));
-  const message = `"${text}" has host bits set and is treated as ${masked}; omit the prefix length to match a single address`;
-  return { code: "unmasked-network", entry, path, message };
-}
-
 /** Detects a likely typo for /0, such as 0.0.0.0/24. Prefixes up to /8 are valid splits or reserved ranges. */
 function isSuspiciousZeroCidr({ family, words, prefixLength }: Cidr): boolean {
   if (words.some((word) => word !== 0)) return false;
   return family === 4 ? prefixLength > 8 && prefixLength < 32 : prefixLength > 8 && prefixLength <= 64;
-}
-
-function zeroAddressWarning(entry: ManifestResource, path: FieldPath, text: string): Warning {
-  const all = text.includes(":") ? "::/0" : "0.0.0.0/0";
-  const message = `"${text}" matches almost no usable addresses; use ${all} to match all addresses`;
-  return { code: "zero-address-network", entry, path, message };
 }
 
 /** Warns about `notNets` entries that do not overlap `nets`. */

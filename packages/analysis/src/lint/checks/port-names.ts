@@ -1,4 +1,5 @@
-import { type FieldPath, isClusterKind, isObject } from "@bulrush/model";
+import { type FieldPath, isClusterKind } from "@bulrush/model";
+import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
 import { listOf, type PolicyView, type RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -53,12 +54,10 @@ function namedPorts({ key, isCalico }: PolicyView, { path, original }: RuleView)
   if (isClusterKind(key.kind)) {
     const [list, field] =
       key.kind === "KubernetesClusterNetworkPolicy" ? ["protocols", "destinationNamedPort"] : ["ports", "namedPort"];
-    return listOf(original, list).flatMap((item, i) =>
-      isObject(item) ? named([...path, list, i, field], item[field], "") : [],
-    );
+    return listOf(original, list).flatMap((item, i) => named([...path, list, i, field], objectAt(item)[field], ""));
   }
   return listOf(original, "ports").flatMap((item, i) => {
-    const { port, protocol } = isObject(item) ? item : {};
+    const { port, protocol } = objectAt(item);
     return named([...path, "ports", i, "port"], port, typeof protocol === "string" ? protocol.toLowerCase() : "tcp");
   });
 }
