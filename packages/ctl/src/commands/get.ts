@@ -95,7 +95,7 @@ async function print(
   allNamespaces: boolean,
   io: CommandIo,
 ): Promise<void> {
-  const byType = Map.groupBy(resources, ({ apiVersion, kind }) => typeName({ apiVersion, kind }));
+  const byType = Map.groupBy(resources, typeName);
   for (const [i, [type, ofType]] of [...byType].entries()) {
     const withNamespace = allNamespaces && ofType[0]?.metadata.namespace !== undefined;
     if (format === "name") {
@@ -110,9 +110,7 @@ async function print(
 
 /** Formats the empty-result message, suggesting kinds with the same plural in other API groups. */
 function formatEmptyResult(types: readonly KindInfo[]): string {
-  const [type] = types;
-  const others = KINDS.filter(
-    (candidate) => types.length === 1 && candidate.plural === type?.plural && candidate !== type,
-  ).map(typeName);
+  const only = types.length === 1 ? types[0] : undefined;
+  const others = KINDS.filter((type) => type.plural === only?.plural && type !== only).map(typeName);
   return `No resources found${others.length > 0 ? `; see also the kind ${others.join(", ")}` : ""}\n`;
 }

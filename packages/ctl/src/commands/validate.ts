@@ -1,14 +1,14 @@
 import { addCount, nearestName, pluralize, printable } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import { ALL_WARNING_CODES } from "@bulrush/analysis/lint";
-import { assumeCluster } from "@bulrush/analysis/repository";
+import { assumeCluster, readRepository } from "@bulrush/analysis/repository";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
 import { reportProblems, requiredPaths } from "../input/manifests.ts";
-import { convertRepository, readRepositoryPaths, REPOSITORY_OPTIONS, requireContent } from "../input/repository.ts";
+import { convertRepository, repositoryOptions, REPOSITORY_OPTIONS, requireContent } from "../input/repository.ts";
 import { budgetUsage, formatUsage, usageWarnings } from "../input/budget-usage.ts";
 import { printItems, withOutputFormat } from "../output/format.ts";
 
@@ -56,7 +56,7 @@ export const validate: Command = withOutputFormat({
     const [ignored, fatal] = [warningCodes(args, "ignore-warning"), warningCodes(args, "fail-on-warning")];
     const conflict = fatal.find((code) => ignored.includes(code));
     if (conflict !== undefined) throw usageError(`"${conflict}" is in both --ignore-warning and --fail-on-warning`);
-    const repository = await readRepositoryPaths(requiredPaths(args), args, io);
+    const repository = await readRepository(requiredPaths(args), repositoryOptions(args, io));
     await reportNotes(repository.notes, io);
     requireContent(repository, "the input");
     const input = convertRepository(assumeCluster(repository), io);

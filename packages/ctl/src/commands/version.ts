@@ -9,9 +9,8 @@ export const version: Command = withOutputFormat({
   formats: ["text", "json", "yaml"],
   examples: [{ description: "Print the version", command: "bulrushctl version" }],
   async run(_args, io, format) {
-    await (format === "text"
-      ? io.out.write(`${programVersion()}\n`)
-      : printValue(io.out, format, { version: programVersion() }));
+    if (format === "text") await io.out.write(`${programVersion()}\n`);
+    else await printValue(io.out, format, { version: programVersion() });
     return 0;
   },
 });

@@ -87,13 +87,8 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
   });
   if (change.commandFailure) throw usageError(`--render never succeeded. ${change.commandFailure}`);
   const [baseline, applied] = change.touched;
-  const left =
-    change.left > 0
-      ? [
-          `Left out ${pluralize(change.left, "part")} whose text seems unrelated to the change. Use --strict to render all`,
-        ]
-      : [];
-  await report({ ...applied, notes: [...applied.notes, ...left] });
+  const left = `Left out ${pluralize(change.left, "part")} whose text seems unrelated to the change. Use --strict to render all`;
+  await report({ ...applied, notes: change.left > 0 ? [...applied.notes, left] : applied.notes });
   const { incomplete, notRendered } = skippedChanges({ baseline, applied, removed: NO_REPOSITORY, prune });
   // A directory is empty before its first commit and after its last, but empty standard input is a failed build.
   if (args.all("against").join() === "-") requireContent(baseline, "--against");

@@ -47,9 +47,8 @@ export function applyChange(before: ClusterState, change: StateChange, isLive: b
     ),
     ...change.apply.filter(({ isAssumed, resource }) => isAssumed && resource.kind !== "EndpointSlice"),
   ];
-  const resources = [...Map.groupBy(definitions, ({ resource }) => identityOf(resource)).values()].flatMap((all) =>
-    all.slice(0, 1),
-  );
+  const byIdentity = Map.groupBy(definitions, ({ resource }) => identityOf(resource));
+  const resources = [...byIdentity.values()].flatMap((all) => all.slice(0, 1));
   const updates = isLive
     ? mergeKeys(before.updates, change, namespaces)
     : asDatastore(convertManifests({ resources, problems: [] }, io)).updates;

@@ -70,12 +70,8 @@ async function findManagers(args: Arguments, io: CommandIo): Promise<Replicas> {
   if (!args.has("admin")) return findReplicas(MANAGER, args, io);
   const urls = (await replicasAt(args.all("admin"), args, io)).admins.map(async (admin) => {
     const url = new URL(admin.url);
-    const probe = () =>
-      admin.open(ROUTES.managerStatus.url).then(
-        (response) => response.resume().statusCode,
-        () => undefined,
-      );
-    if (url.port !== portOf(TYPHA, io) && (await probe()) !== 404) return admin.url;
+    const probe = async () => (await admin.open(ROUTES.managerStatus.url)).resume().statusCode;
+    if (url.port !== portOf(TYPHA, io) && (await probe().catch(() => undefined)) !== 404) return admin.url;
     url.port = portOf(MANAGER, io);
     return url.origin;
   });

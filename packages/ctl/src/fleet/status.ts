@@ -16,6 +16,7 @@ import { awaitHealthy, printProblems } from "./observe-fleet.ts";
 import { observeManager } from "./observe-manager.ts";
 
 const FORMATS = ["text", "wide", "json", "yaml"] as const;
+type Format = (typeof FORMATS)[number];
 /** Keeps the default output on one screen. */
 const MAX_SHOWN_PER_KIND = 3;
 const DEFAULT_TIMEOUT_SECONDS = 120;
@@ -58,7 +59,7 @@ export const status: Command = withOutputFormat({
   run: runStatus,
 });
 
-async function runStatus(args: Arguments, io: CommandIo, format: (typeof FORMATS)[number]): Promise<number> {
+async function runStatus(args: Arguments, io: CommandIo, format: Format): Promise<number> {
   const isData = format === "json" || format === "yaml";
   const isInstallation = args.has("probe");
   const timeoutMs = timeoutMsOf(args, args.has("wait") || isInstallation ? DEFAULT_TIMEOUT_SECONDS : 0);
@@ -87,12 +88,7 @@ async function runStatus(args: Arguments, io: CommandIo, format: (typeof FORMATS
   return fleet.healthy ? 0 : 1;
 }
 
-async function runHostStatus(
-  args: Arguments,
-  io: CommandIo,
-  format: (typeof FORMATS)[number],
-  timeoutMs: number,
-): Promise<number> {
+async function runHostStatus(args: Arguments, io: CommandIo, format: Format, timeoutMs: number): Promise<number> {
   const unsupported = ["clients", "probe"].find((name) => args.has(name));
   if (unsupported !== undefined) throw usageError(`--${unsupported} requires Typha, and this is a standalone host`);
   const view = await awaitHealthyHost(args, io, timeoutMs);

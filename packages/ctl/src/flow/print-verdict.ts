@@ -20,8 +20,9 @@ import type { RuleSource } from "./rule-source.ts";
  * included only if `withSteps` is true.
  */
 export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Record<string, unknown> {
-  const side = <S extends SideVerdict | HostVerdict>(sideVerdict: S): object =>
-    withSteps ? sideVerdict : withoutDetails(sideVerdict);
+  const omitted = withSteps ? [] : ["steps", "next", "staged", "unselected"];
+  const side = (fields: SideVerdict | HostVerdict): object =>
+    Object.fromEntries(Object.entries(fields).filter(([name]) => !omitted.includes(name)));
   return {
     ...(isUnprotected(verdict)
       ? { verdict: "unprotected", policyVerdict: verdict.verdict }
@@ -48,11 +49,6 @@ function blockedPods({ problems = [] }: SourcedVerdict): string[] {
   return [...new Set(problems.flatMap(({ kind, subject }) => (kind === "BlockedPod" ? subject : [])))];
 }
 
-function withoutDetails<S extends SideVerdict | HostVerdict>(side: S): object {
-  const details: ReadonlySet<string> = new Set(["steps", "next", "staged", "unselected"]);
-  return Object.fromEntries(Object.entries(side).filter(([name]) => !details.has(name)));
-}
-
 /** Formats a flow as "shop/web -> shop/db  TCP 5432". */
 export function flowText({ from, to, protocol, port }: FlowText): string {
   const parts = [from, "->", to, "", String(protocol).toUpperCase(), port ?? ""];
@@ -77,18 +73,16 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
     ["egress", String(title.from), verdict.egress],
     ["ingress", String(title.to), verdict.ingress],
   ] as const;
-  const hosts = verdict.hosts ?? [];
   for (const [direction, end, side] of sides) {
+    const hosts = verdict.hosts?.filter((host) => host.direction === direction) ?? [];
     if (side !== undefined) {
       pushAll(lines, ["", ...sideLines(direction, side, out, withSteps)]);
       if (withSteps) pushAll(lines, unselectedLines(side, out));
-    } else if (!hosts.some((host) => host.direction === direction))
-      lines.push("", `${direction}: not evaluated because ${end} is not a known endpoint`);
-    for (const host of hosts.filter((candidate) => candidate.direction === direction))
-      pushAll(lines, [
-        "",
-        ...sideLines(`${direction} at host endpoint ${host.endpoint}, ${STAGES[host.stage]}`, host, out, withSteps),
-      ]);
+    } else if (hosts.length === 0) lines.push("", `${direction}: not evaluated because ${end} is not a known endpoint`);
+    for (const host of hosts) {
+      const label = `${direction} at host endpoint ${host.endpoint}, ${STAGES[host.stage]}`;
+      pushAll(lines, ["", ...sideLines(label, host, out, withSteps)]);
+    }
   }
   if (verdict.staged !== undefined) {
     const change = verdict.staged === verdict.verdict ? "still" : "changes to";

@@ -1,5 +1,5 @@
 /** Reads as much of a cluster as the user may, so that a namespace's tenant can use the flow record too. */
-import { readWorkload, type RepositoryResource } from "@bulrush/analysis/repository";
+import { readRepository, readWorkload, type RepositoryResource } from "@bulrush/analysis/repository";
 import type { KnownState } from "@bulrush/analysis/suggest";
 import { formatList, hasCode, pushAll } from "@bulrush/base";
 import { applyDefaults, KINDS } from "@bulrush/model";
@@ -8,7 +8,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { affectsEnforcement, failUnlessUsable, reportProblems, NO_FILE } from "../input/manifests.ts";
-import { convertRepository, NO_REPOSITORY, readRepositoryPaths, requireContent } from "../input/repository.ts";
+import { convertRepository, NO_REPOSITORY, repositoryOptions, requireContent } from "../input/repository.ts";
 import { listCollection } from "../preflight/read-cluster.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 import { listResources } from "../store/list-resources.ts";
@@ -41,7 +41,7 @@ export async function readVisibleState(args: Arguments, io: CommandIo, namespace
   const malformed = new Set<string>();
   const repository = isLive
     ? { ...NO_REPOSITORY, resources: await listVisible(io, namespace, forbidden, malformed) }
-    : await readRepositoryPaths(args.all("file"), args, io);
+    : await readRepository(args.all("file"), repositoryOptions(args, io));
   if (!isLive) requireContent(repository, "the input");
   const { standIns = [], others = [] } = Object.groupBy(repository.resources, ({ workload }) =>
     workload ? "standIns" : "others",

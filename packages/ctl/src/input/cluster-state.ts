@@ -28,21 +28,14 @@ export interface ClusterState {
 
 /** Returns a state for the analyses that consider peers outside it. */
 export function analysisInput({ updates, resources }: ClusterState): Input {
-  const owners = resources.filter(
-    ({ resource }) => resource.kind === "Namespace" || resource.kind === "ServiceAccount",
-  );
-  const [assumed, written] = [true, undefined].map(
-    (flag) =>
-      new Set(owners.filter(({ isAssumed }) => isAssumed === flag).map(({ resource }) => profileName(resource))),
-  );
-  const hostPods = resources
-    .filter(isHostPod)
-    .map(({ resource: { metadata } }) => `${metadata.namespace}/${metadata.name}`);
-  return {
-    updates,
-    assumedProfiles: assumed?.difference(written ?? new Set()) ?? new Set(),
-    hostPods: new Set(hostPods),
-  };
+  const [assumed, written] = [new Set<string>(), new Set<string>()];
+  const hostPods = new Set<string>();
+  for (const { resource, isAssumed } of resources) {
+    const { kind, metadata } = resource;
+    if (kind === "Namespace" || kind === "ServiceAccount") (isAssumed ? assumed : written).add(profileName(resource));
+    if (isHostPod({ resource })) hostPods.add(`${metadata.namespace}/${metadata.name}`);
+  }
+  return { updates, assumedProfiles: assumed.difference(written), hostPods };
 }
 
 /** Returns whether a resource is a pod that runs on the host network. */

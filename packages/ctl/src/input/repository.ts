@@ -2,7 +2,6 @@
 import {
   asWorkloadProblem,
   loadRepository,
-  readRepository,
   type Repository,
   type RepositoryOptions,
 } from "@bulrush/analysis/repository";
@@ -50,22 +49,16 @@ export const NO_REPOSITORY: Repository = {
 /** A repository with the v1 key-value pairs that Typha would send for it. */
 export interface ConvertedRepository extends Repository {
   readonly updates: readonly Update[];
+  readonly ledger: BudgetLedger;
 }
 
-/** Reads paths, with -n as the default namespace. Throws a datastore error if a path cannot be read. */
-export function readRepositoryPaths(paths: readonly string[], args: Arguments, io: CommandIo): Promise<Repository> {
-  return readRepository(paths, repositoryOptions(args, io));
-}
-
+/** Returns the options for reading a repository, with -n as the default namespace. */
 export function repositoryOptions(args: Arguments, { stdin, env }: CommandIo): RepositoryOptions {
   return { stdin, env, namespace: args.get("namespace"), exclude: args.all("exclude") };
 }
 
 /** Converts the result of `assumeCluster` to the versions in effect now. Problems of a stand-in Pod are reported for its workload. */
-export function convertRepository(
-  repository: Repository,
-  io: CommandIo,
-): ConvertedRepository & { readonly ledger: BudgetLedger } {
+export function convertRepository(repository: Repository, io: CommandIo): ConvertedRepository {
   const converted = convertManifests({ resources: repository.resources, problems: [] }, io);
   const { updates, problems } = asDatastore(converted);
   const workloads = new Map(

@@ -18,13 +18,11 @@ export async function connect(settings: KubernetesDatastoreConfig): Promise<Type
 
 /** Like {@link request}, but resolves with undefined if the object does not exist. */
 export function requestIfFound<T>(operation: string, response: Promise<T>): Promise<T | undefined> {
-  return request(
-    operation,
-    response.catch((error: unknown) => {
-      if (error instanceof KubeError && error.code === "KUBE_NOT_FOUND") return undefined;
-      throw error;
-    }),
-  );
+  const ignoreNotFound = (error: unknown): undefined => {
+    if (error instanceof KubeError && error.code === "KUBE_NOT_FOUND") return undefined;
+    throw error;
+  };
+  return request(operation, response.catch(ignoreNotFound));
 }
 
 /** The result of one poll of a long-running operation. */

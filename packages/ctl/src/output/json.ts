@@ -11,12 +11,10 @@ export function plainJson(value: unknown): unknown {
 }
 
 function replacer(_name: string, value: unknown): unknown {
-  if (value instanceof Map)
-    return Object.fromEntries(
-      Array.from(value as Map<string, unknown>, ([key, entry]) => [key, entry ?? null] as const).sort(([a], [b]) =>
-        compareStrings(a, b),
-      ),
-    );
+  if (value instanceof Map) {
+    const keys = [...(value as Map<string, unknown>).keys()].sort(compareStrings);
+    return Object.fromEntries(keys.map((key) => [key, value.get(key) ?? null]));
+  }
   if (value instanceof Set) return [...(value as Set<unknown>)];
   return value;
 }

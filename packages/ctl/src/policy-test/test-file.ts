@@ -138,16 +138,9 @@ function expand(test: v.InferOutput<typeof policyTest>, line: number): PolicyTes
     protocol: "tcp",
     ...Object.fromEntries(Object.entries(test).filter(([field]) => field in TRAFFIC)),
   };
-  const flows = from.flatMap((source) =>
-    to.flatMap((destination) =>
-      (ports.length === 0 ? [{}] : ports.map((each) => ({ port: each }))).map((each) => ({
-        from: source,
-        to: destination,
-        ...traffic,
-        ...each,
-      })),
-    ),
-  );
+  const packets = ports.length === 0 ? [traffic] : ports.map((each) => ({ ...traffic, port: each }));
+  const pairs = from.flatMap((source) => to.map((destination) => ({ from: source, to: destination })));
+  const flows = pairs.flatMap((pair) => packets.map((packet) => ({ ...pair, ...packet })));
   const title =
     `${from.join(", ")} -> ${to.join(", ")} ${String(traffic.protocol).toUpperCase()} ${ports.join(", ")}`.trimEnd();
   return { ...test, name: name ?? (expect === undefined ? title : `${title}: ${expect}`), line, flows };

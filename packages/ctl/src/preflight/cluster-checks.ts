@@ -28,6 +28,7 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
   const input = once<PolicyInput>(() => (config ? readDatastore(config, io) : readManifestPaths(paths, io)));
   const containers = once(() => (config?.type === "kubernetes" ? readNodeContainers(config) : []));
   const nodes = once(() => (config?.type === "kubernetes" ? readNodes(config) : []));
+  const migrations = once(() => (config?.type === "kubernetes" ? readMigrations(config) : []));
   const calicoEnvs = once(async () => readEnvs(await containers(), "calico-node"));
   const agentEnvs = once(async () => readEnvs(await containers(), "bulrush-agent"));
   const onKubernetes = (
@@ -48,12 +49,7 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
     ),
     ebpf: async () => checkEbpf(await input(), await calicoEnvs()),
     bgp: async () => checkBgp(await input(), await calicoEnvs()),
-    features: async () =>
-      checkFeatures(
-        await input(),
-        await calicoEnvs(),
-        config?.type === "kubernetes" ? await readMigrations(config) : [],
-      ),
+    features: async () => checkFeatures(await input(), await calicoEnvs(), await migrations()),
     "cluster-routes": async () =>
       checkClusterRoutes(await input(), await containers(), await calicoEnvs(), await agentEnvs()),
     settings: async () => checkSettings(await input(), await calicoEnvs()),

@@ -25,16 +25,13 @@ export async function writeGroups<T>(
   write: (item: T) => Promise<WriteResult["action"]>,
 ): Promise<WriteResult[]> {
   const results: WriteResult[] = [];
-  const attempt = (item: T): Promise<WriteResult> =>
-    write(item).then(
-      (action) => ({ id: idOf(item), action }),
-      (error: unknown) => ({
-        id: idOf(item),
-        action: "failed",
-        code: datastoreCodeOf(error),
-        message: messageOf(error),
-      }),
-    );
+  const attempt = async (item: T): Promise<WriteResult> => {
+    try {
+      return { id: idOf(item), action: await write(item) };
+    } catch (error) {
+      return { id: idOf(item), action: "failed", code: datastoreCodeOf(error), message: messageOf(error) };
+    }
+  };
   for (const group of groups) pushAll(results, await pMap(group, attempt, { concurrency: WRITE_CONCURRENCY }));
   return results;
 }
