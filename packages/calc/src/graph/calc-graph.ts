@@ -311,7 +311,7 @@ export class CalcGraph {
   get activity(): { readonly indexedSelectors: number; readonly selectorEvaluations: number } {
     return {
       indexedSelectors: this.#members.selectorCount + this.#local.selectorCount,
-      selectorEvaluations: this.#members.evaluations + this.#local.evaluations + this.#rules.evaluations,
+      selectorEvaluations: this.#members.evaluations + this.#local.evaluations + this.#rules.matcher.evaluations,
     };
   }
 
@@ -402,7 +402,7 @@ export class CalcGraph {
       case "Profile": {
         const map = value && new Map(Object.entries((value as ProfileResource).spec?.labelsToApply ?? {}));
         if (!this.#profileLabels.set(name, map && makeLabelSet(map))) return;
-        this.#rules.onProfileChanged(name);
+        this.#rules.matcher.onProfileChanged(name);
         for (const index of [this.#members, this.#local]) index.onProfileChanged(name, () => this.#limitPending());
         decodeProfile(this.#sequencer, name, map);
         return;

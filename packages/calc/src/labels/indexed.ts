@@ -110,4 +110,11 @@ export class KeyIndex<I extends object> {
   readonly parents: Map<string, Bag<LabelParent>> = new Map();
   /** Number of selectors that use this label key's index to find the items that they might match. */
   refCount = 0;
+
+  /** Visits the values that a term accepts. If it accepts any value, visits each indexed value once. */
+  forEachValue({ values }: RequiredTerm, visit: (value: string) => void): void {
+    if (values !== undefined) return values.forEach(visit);
+    for (const value of this.items.keys()) visit(value);
+    for (const value of this.parents.keys()) if (!this.items.has(value)) visit(value);
+  }
 }

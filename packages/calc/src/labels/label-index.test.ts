@@ -24,18 +24,12 @@ class Harness {
   readonly selectors = new Map<string, IndexedSelector>();
   readonly live = new Map<string, Item>();
   readonly index = new LabelIndex<Item, IndexedSelector>(
-    {
-      onMatchStarted: (selector, item) => {
-        const set = this.reported.get(selector.text) ?? new Set();
+    (selector, item, change) => {
+      const set = this.reported.get(selector.text) ?? new Set();
+      if (change > 0) {
         assert.ok(!set.has(item.name), `${selector.text} started twice for ${item.name}`);
         this.reported.set(selector.text, set.add(item.name));
-      },
-      onMatchStopped: (selector, item) => {
-        assert.ok(
-          this.reported.get(selector.text)?.delete(item.name),
-          `${selector.text} stopped for ${item.name} without having started`,
-        );
-      },
+      } else assert.ok(set.delete(item.name), `${selector.text} stopped for ${item.name} without having started`);
     },
     this.live,
     this.profileLabels,

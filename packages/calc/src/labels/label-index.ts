@@ -18,11 +18,8 @@ import { matches } from "./match-node.ts";
 import type { ProfileLabels } from "./profile-labels.ts";
 import { SelectorIndex } from "./selector-index.ts";
 
-/** Notified when a selector starts or stops matching an item. Must not call back into the index. */
-export interface MatchListener<I, S> {
-  onMatchStarted(selector: S, item: I): void;
-  onMatchStopped(selector: S, item: I): void;
-}
+/** Notified when a selector starts (1) or stops (-1) matching an item. Must not call back into the index. */
+type MatchListener<I, S> = (selector: S, item: I, change: 1 | -1) => void;
 
 /** Maximum item count for which a linear scan is cheaper than building a label index. */
 const SMALL_SCAN = 64;
@@ -103,10 +100,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.#setParents(item, []);
     const old = item.matches;
     item.matches = NO_MATCHES;
-    for (const selector of old) {
-      selector.matchCount--;
-      this.#listener.onMatchStopped(selector, item);
-    }
+    for (const selector of old) this.#report(selector, item, -1);
   }
 
   /**
@@ -153,14 +147,17 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     for (const selector of selectors) {
       const term = this.#scanTerm(selector);
       if (term !== undefined) this.#useKey(selector, term.key);
-      this.#scan(selector, term, true);
+      this.#scan(selector, term);
     }
     this.#evictIdleKeys();
   }
 
   removeSelector(selector: S): void {
     this.#selectors.remove(selector);
-    if (selector.matchCount > 0) this.#scan(selector, this.#plan(selector), false);
+    this.forEachMatch(selector, (item) => {
+      item.matches = withoutMatch(item.matches, selector);
+      this.#report(selector, item, -1);
+    });
     assert(selector.matchCount === 0, () => `Selector ${selector.text} still has matches after its removal`);
     this.#useKey(selector, "");
     this.#evictIdleKeys();
@@ -233,24 +230,23 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     for (const selector of stopped) next = withoutMatch(next, selector);
     for (const selector of started) next = withMatch(next, selector);
     item.matches = next;
-    for (const selector of started) {
-      selector.matchCount++;
-      this.#listener.onMatchStarted(selector, item);
-    }
-    for (const selector of stopped) {
-      selector.matchCount--;
-      this.#listener.onMatchStopped(selector, item);
-    }
+    for (const selector of started) this.#report(selector, item, 1);
+    for (const selector of stopped) this.#report(selector, item, -1);
+  }
+
+  #report(selector: S, item: I, change: 1 | -1): void {
+    selector.matchCount += change;
+    this.#listener(selector, item, change);
   }
 
   #evaluateByLabels(item: I, labels: LabelSet, run: number): number {
     let retainedCount = 0;
     for (let i = 0; i < labels.length; i += 2) {
       const key = labels[i] as LabelKey;
-      const byPresence = this.#selectors.getByKey(key);
-      if (byPresence === undefined) continue;
-      if (byPresence.length > 0) retainedCount += this.#evaluateSelectors(item, byPresence, run);
-      const byValue = this.#selectors.getByValue(key, labels[i + 1] as string);
+      const bucket = this.#selectors.get(key);
+      if (bucket === undefined) continue;
+      if (bucket.present.length > 0) retainedCount += this.#evaluateSelectors(item, bucket.present, run);
+      const byValue = bucket.byValue.get(labels[i + 1] as string);
       if (byValue !== undefined) retainedCount += this.#evaluateSelectors(item, byValue, run);
     }
     return retainedCount;
@@ -275,27 +271,16 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     return retainedCount;
   }
 
-  /**
-   * If `start` is true, records a match for every item that the selector selects. Otherwise removes all of the
-   * selector's matches.
-   */
-  #scan(selector: S, term: RequiredTerm | undefined, start: boolean): void {
-    if (selector.impossible) return;
+  /** Records a match for every item that the selector selects. */
+  #scan(selector: S, term: RequiredTerm | undefined): void {
     const run = ++this.#run;
     this.#forEachCandidate(selector, term, (item) => {
       if (item.seenRun === run) return;
       item.seenRun = run;
-      if (start) {
-        this.evaluations++;
-        if (!matches(selector.node, item)) return;
-        item.matches = withMatch(item.matches, selector);
-        selector.matchCount++;
-        this.#listener.onMatchStarted(selector, item);
-      } else if (hasMatch(item.matches, selector)) {
-        item.matches = withoutMatch(item.matches, selector);
-        selector.matchCount--;
-        this.#listener.onMatchStopped(selector, item);
-      }
+      this.evaluations++;
+      if (!matches(selector.node, item)) return;
+      item.matches = withMatch(item.matches, selector);
+      this.#report(selector, item, 1);
     });
   }
 
@@ -309,15 +294,10 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     }
     const visitChildren = (parent: LabelParent): void => forEachIn(parent.children, visit as (item: object) => void);
     if (this.#changingParent !== undefined) visitChildren(this.#changingParent);
-    const visitValue = (value: string): void => {
+    index.forEachValue(term, (value) => {
       forEachIn(index.items.get(value), visit);
       forEachIn(index.parents.get(value), visitChildren);
-    };
-    if (term.values !== undefined) for (const value of term.values) visitValue(value);
-    else {
-      for (const value of index.items.keys()) visitValue(value);
-      for (const value of index.parents.keys()) if (!index.items.has(value)) visitValue(value);
-    }
+    });
   }
 
   /**
@@ -367,15 +347,10 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     if (index === undefined) return Number.POSITIVE_INFINITY;
     let count = 0;
     const countChildren = (parent: LabelParent): void => void (count += bagSize(parent.children));
-    const add = (value: string): void => {
+    index.forEachValue(term, (value) => {
       count += bagSize(index.items.get(value));
       forEachIn(index.parents.get(value), countChildren);
-    };
-    if (term.values !== undefined) for (const value of term.values) add(value);
-    else {
-      for (const value of index.items.keys()) add(value);
-      for (const value of index.parents.keys()) if (!index.items.has(value)) add(value);
-    }
+    });
     return count;
   }
 

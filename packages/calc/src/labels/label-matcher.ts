@@ -11,7 +11,7 @@ import { ProfileLabels } from "./profile-labels.ts";
  */
 export function labelMatcher(labels: readonly LabelMap[]): (selector: string) => ReadonlySet<number> | undefined {
   const items = new Map(labels.map((_, i) => [i, Object.assign(new IndexedItem(), { position: i })]));
-  const index = new LabelIndex({ onMatchStarted() {}, onMatchStopped() {} }, items, new ProfileLabels());
+  const index = new LabelIndex(() => {}, items, new ProfileLabels());
   for (const [i, item] of items) index.setItem(item, makeLabelSet(labels[i] as LabelMap), []);
   const matches = new Map<string, Set<number>>();
   return (text) => {

@@ -68,17 +68,9 @@ export class SelectorIndex<S extends IndexedSelector> {
     if (bucket.byValue.size === 0 && bucket.present.length === 0) this.#keys.delete(term.key);
   }
 
-  /** Returns the selectors indexed by this label and value. The caller must not modify the result. */
-  getByValue(key: LabelKey, value: string): readonly S[] | undefined {
-    return this.#keys.get(key)?.byValue.get(value);
-  }
-
-  /**
-   * Returns the selectors that are indexed under this label key without a specific value, such as `has(key)`. The
-   * caller must not modify the result.
-   */
-  getByKey(key: LabelKey): readonly S[] | undefined {
-    return this.#keys.get(key)?.present;
+  /** Returns the selectors that are indexed under a label. The caller must not modify the result. */
+  get(key: LabelKey): KeyBucket<S> | undefined {
+    return this.#keys.get(key);
   }
 
   /** Estimates how many selectors would be evaluated for an endpoint whose labels satisfy `term`. */

@@ -13,7 +13,6 @@ import type {
   WireguardEndpointV6Update,
 } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
-import { Forwarder } from "../sequencer/forwarder.ts";
 import { globalBgpMessage } from "./bgp-config-message.ts";
 import { hostMetadata } from "./node-metadata.ts";
 import { serviceMessage } from "./service-message.ts";
@@ -23,20 +22,10 @@ import { serviceMessage } from "./service-message.ts";
  */
 export class Passthrough {
   readonly #sequencer: EventSequencer;
-  readonly #pools: Forwarder<"IPAMPool">;
-  readonly #hosts: Forwarder<"HostMetadata">;
-  readonly #services: Forwarder<"Service">;
-  readonly #wireguard: Forwarder<"WireguardEndpoint">;
-  readonly #wireguardV6: Forwarder<"WireguardEndpointV6">;
   #bgp: GlobalBGPConfigUpdate | undefined;
 
   constructor(sequencer: EventSequencer) {
     this.#sequencer = sequencer;
-    this.#pools = new Forwarder(sequencer.pools);
-    this.#hosts = new Forwarder(sequencer.hostMetadata);
-    this.#services = new Forwarder(sequencer.services);
-    this.#wireguard = new Forwarder(sequencer.wireguard);
-    this.#wireguardV6 = new Forwarder(sequencer.wireguardV6);
   }
 
   setPool(cidr: string, pool: IPPool | undefined): void {
@@ -52,16 +41,16 @@ export class Passthrough {
         allowed_uses: pool.allowed_uses ?? [],
       },
     };
-    this.#pools.set(id, message, { msg: "IPAMPoolRemove", id });
+    this.#sequencer.pools.set(id, message, { msg: "IPAMPoolRemove", id });
   }
 
   setNode(hostname: string, node: NodeResource | undefined): void {
-    this.#hosts.set(hostname, hostMetadata(hostname, node), { msg: "HostMetadataRemove", hostname });
+    this.#sequencer.hostMetadata.set(hostname, hostMetadata(hostname, node), { msg: "HostMetadataRemove", hostname });
   }
 
   setService(namespace: string, name: string, service: ServiceResource | undefined): void {
     const message = service && serviceMessage(namespace, name, service);
-    this.#services.set(`${namespace}/${name}`, message, { msg: "ServiceRemove", name, namespace });
+    this.#sequencer.services.set(`${namespace}/${name}`, message, { msg: "ServiceRemove", name, namespace });
   }
 
   /** Forwards a host's IPv4 and IPv6 WireGuard endpoints separately. A family without a public key has no endpoint. */
@@ -82,8 +71,8 @@ export class Passthrough {
           interface_ipv6_addr: value.interfaceIPv6Addr ?? "",
         }
       : undefined;
-    this.#wireguard.set(hostname, v4, { msg: "WireguardEndpointRemove", hostname });
-    this.#wireguardV6.set(hostname, v6, { msg: "WireguardEndpointV6Remove", hostname });
+    this.#sequencer.wireguard.set(hostname, v4, { msg: "WireguardEndpointRemove", hostname });
+    this.#sequencer.wireguardV6.set(hostname, v6, { msg: "WireguardEndpointV6Remove", hostname });
   }
 
   /** Forwards the BGPConfiguration named `default`. */

@@ -33,7 +33,6 @@ import { type PlacementListener, PolicyMatcher } from "./policy-matcher.ts";
 import {
   type EndpointKey,
   LocalEndpoint,
-  type PolicyGroup,
   PolicyState,
   ProfileState,
   type Rejection,
@@ -79,7 +78,7 @@ export class ActiveRules {
   readonly #domains: SetDomains;
   readonly #sequencer: EventSequencer;
   readonly #listener: PlacementListener;
-  readonly #matcher: PolicyMatcher;
+  readonly matcher: PolicyMatcher;
   readonly #endpoints = new Map<string, LocalEndpoint>();
   readonly #policies = new Map<string, PolicyState>();
   /** The IDs of the policies that staged policies would replace or delete. */
@@ -106,7 +105,7 @@ export class ActiveRules {
     this.#domains = domains;
     this.#sequencer = sequencer;
     this.#listener = listener;
-    this.#matcher = new PolicyMatcher({
+    this.matcher = new PolicyMatcher({
       profiles,
       endpoints: this.#endpoints,
       listener,
@@ -122,15 +121,6 @@ export class ActiveRules {
 
   get rejections(): Iterable<Rejection> {
     return this.#rejections.values();
-  }
-
-  get evaluations(): number {
-    return this.#matcher.evaluations;
-  }
-
-  /** Calls `visit` for every local endpoint that matches the selector shared by the policies in `group`. */
-  forEachEndpoint(group: PolicyGroup, visit: (endpoint: LocalEndpoint) => void): void {
-    this.#matcher.forEachEndpoint(group, visit);
   }
 
   /** Sets a local endpoint, or removes it if `value` is `undefined`. `labels` must be the label set of `value`. */
@@ -152,9 +142,9 @@ export class ActiveRules {
       endpoint.value = value;
     }
     // Add the new profile references first, so that an unchanged profile's count never drops to zero.
-    for (const name of distinct(value?.profile_ids)) this.#useProfile(name, 1);
-    for (const name of distinct(old?.profile_ids)) this.#useProfile(name, -1);
-    this.#matcher.onEndpointChanged(endpoint, labels);
+    for (const name of value?.profile_ids ?? []) this.#useProfile(name, 1);
+    for (const name of old?.profile_ids ?? []) this.#useProfile(name, -1);
+    this.matcher.onEndpointChanged(endpoint, labels);
     this.#listener.onEndpointDirty(endpoint);
   }
 
@@ -172,10 +162,9 @@ export class ActiveRules {
       this.#policies.set(path, (policy = new PolicyState(key, path)));
     }
     const old = policy.value;
-    if (old === undefined && value === undefined) return;
-    if (old !== undefined && value !== undefined && sameValue(old, value)) return;
+    if (sameValue(old, value)) return;
     policy.value = value;
-    if (!old || !value || value.selector !== old.selector) this.#matcher.onSelectorChanged(policy);
+    if (!old || !value || value.selector !== old.selector) this.matcher.onSelectorChanged(policy);
     // The rules of a shed policy decide whether later policies are listed.
     if (policy.group && old && value && (policy.overload || !samePlacement(old, value)))
       this.#listener.onGroupDirty(policy.group);
@@ -188,11 +177,6 @@ export class ActiveRules {
     setOrDelete(this.#profileRules, name, rules);
     const profile = this.#profiles.get(name);
     if (profile !== undefined) this.#dirtyProfiles.add(profile);
-  }
-
-  /** Reevaluates the local endpoints that inherit labels from the changed profile. */
-  onProfileChanged(name: string): void {
-    this.#matcher.onProfileChanged(name);
   }
 
   /** Records that the queued updates reach the dataplane. A `flush` in the middle of a batch only queues them. */
@@ -208,7 +192,7 @@ export class ActiveRules {
    * Queues updates for active policies and profiles, and removals for inactive ones. IP sets are flushed separately.
    */
   flush(maxRestoredSets: number): void {
-    this.#matcher.flush();
+    this.matcher.flush();
     for (const { isNeeded, path, value } of this.#dirtyPolicies)
       this.#services.setRules(path, isNeeded ? value : undefined);
     for (const { name, refCount } of this.#dirtyProfiles)
@@ -261,7 +245,7 @@ export class ActiveRules {
       },
     };
     for (const [namespace, guard] of this.#guards) {
-      guard.review(this.#matcher.bindingChurn, maxRestoredSets, reviewer);
+      guard.review(this.matcher.bindingChurn, maxRestoredSets, reviewer);
       if (guard.isEmpty) this.#guards.delete(namespace);
     }
   }
@@ -356,7 +340,7 @@ export class ActiveRules {
   #activateProfile(profile: ProfileState): void {
     const { name } = profile;
     const rules = this.#profileRules.get(name) ?? DENY_ALL;
-    if (profile.active && sameValue(profile.sentRules, rules)) return;
+    if (sameValue(profile.sentRules, rules)) return;
     const compiled = this.#compile(
       rules,
       (direction) => profileSeed(direction, name),
@@ -370,16 +354,12 @@ export class ActiveRules {
     });
     this.#commit(profile, compiled);
     profile.sentRules = rules;
-    profile.active = true;
   }
 
   #deactivateProfile(profile: ProfileState): void {
     this.#profiles.delete(profile.name);
-    if (!profile.active) return;
     this.#sequencer.profiles.remove(profile.name, { msg: "ActiveProfileRemove", id: profile.name });
     this.#commit(profile, undefined);
-    profile.sentRules = undefined;
-    profile.active = false;
   }
 
   /**
@@ -395,11 +375,6 @@ export class ActiveRules {
     if (reason === undefined) this.#rejections.delete(owner);
     else this.#rejections.set(owner, { ...id, reason });
   }
-}
-
-/** Deduplicates profile names, without allocating a Set for the common case of a single profile. */
-function distinct(names: readonly string[] | undefined): Iterable<string> {
-  return names === undefined || names.length < 2 ? (names ?? []) : new Set(names);
 }
 
 function isEmpty(rules: ProfileRules): boolean {

@@ -34,10 +34,7 @@ export function hostMessage(value: HostEndpoint, tiers: HostTiers): DataplaneHos
   return {
     name: value.name,
     profile_ids: value.profile_ids ?? [],
-    tiers: tiers.normal,
-    untracked_tiers: tiers.untracked,
-    pre_dnat_tiers: tiers.preDnat,
-    forward_tiers: tiers.forward,
+    ...tiers,
     expected_ipv4_addrs: value.expected_ipv4_addrs ?? [],
     expected_ipv6_addrs: value.expected_ipv6_addrs ?? [],
     qos_policies: qosPolicies(value.qosControls),

@@ -55,10 +55,7 @@ export class PolicyMatcher {
   constructor(options: MatcherOptions) {
     this.#options = options;
     this.#index = new LabelIndex(
-      {
-        onMatchStarted: (group, endpoint) => this.#onMatch(group, endpoint, 1),
-        onMatchStopped: (group, endpoint) => this.#onMatch(group, endpoint, -1),
-      },
+      (group, endpoint, sign) => this.#onMatch(group, endpoint, sign),
       options.endpoints,
       options.profiles,
     );
@@ -68,6 +65,7 @@ export class PolicyMatcher {
     return this.#index.evaluations;
   }
 
+  /** Calls `visit` for every local endpoint that matches the selector shared by the policies in `group`. */
   forEachEndpoint(group: PolicyGroup, visit: (endpoint: LocalEndpoint) => void): void {
     this.#index.forEachMatch(group, visit);
   }
@@ -79,6 +77,7 @@ export class PolicyMatcher {
     this.#afterEndpoint(endpoint);
   }
 
+  /** Reevaluates the local endpoints that inherit labels from the changed profile. */
   onProfileChanged(name: string): void {
     this.#index.onProfileChanged(name, (endpoint) => this.#afterEndpoint(endpoint));
   }
@@ -101,7 +100,7 @@ export class PolicyMatcher {
    */
   flush(): void {
     for (const scope of this.#toRetry) {
-      const policies = policiesOf(scope);
+      const policies = policiesOf(scope.groups.values());
       for (const policy of policies) this.#move(policy, undefined);
       scope.isClosed = false;
       for (const policy of policies) {
@@ -137,7 +136,8 @@ export class PolicyMatcher {
       // Check the namespace again on the next flush. Its selector matching cost may exceed the limit only briefly,
       // because the label index adds new matches before it removes old ones.
       this.#toRetry.add(scope);
-      for (const policy of policiesOf(scope)) this.#move(policy, this.#groupOf(scope, selectorOf(policy, scope)));
+      for (const policy of policiesOf(scope.groups.values()))
+        this.#move(policy, this.#groupOf(scope, selectorOf(policy, scope)));
     }
   }
 
@@ -172,9 +172,9 @@ export class PolicyMatcher {
   }
 }
 
-function policiesOf(scope: PolicyScope): PolicyState[] {
+export function policiesOf(groups: Iterable<PolicyGroup>): PolicyState[] {
   const policies: PolicyState[] = [];
-  for (const group of scope.groups.values()) forEachIn(group.policies, (policy) => policies.push(policy));
+  for (const group of groups) forEachIn(group.policies, (policy) => policies.push(policy));
   return policies;
 }
 

@@ -1,13 +1,12 @@
 import { setOrDelete } from "@bulrush/base";
 import type { HostEndpoint, Tier, WorkloadEndpoint } from "@bulrush/model";
 import { sameValue } from "@bulrush/model";
-import { forEachIn } from "../labels/bag.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { workloadIdText } from "../state/id-text.ts";
 import type { ActiveRules } from "./active-rules.ts";
 import { hostMessage, workloadId, workloadMessage } from "./endpoint-message.ts";
-import type { PlacementListener } from "./policy-matcher.ts";
-import type { LocalEndpoint, PolicyGroup, PolicyState } from "./policy-state.ts";
+import { type PlacementListener, policiesOf } from "./policy-matcher.ts";
+import type { LocalEndpoint, PolicyGroup } from "./policy-state.ts";
 import { TierLists } from "./tier-lists.ts";
 
 /** The data from which an endpoint's most recent dataplane message was built. */
@@ -67,7 +66,8 @@ export class PolicyResolver implements PlacementListener {
     if (this.#tiersDirty || this.#listsStale) this.#lists.clear();
     this.#tiersDirty = false;
     this.#listsStale = false;
-    for (const group of this.#dirtyGroups) rules.forEachEndpoint(group, (endpoint) => this.onEndpointDirty(endpoint));
+    for (const group of this.#dirtyGroups)
+      rules.matcher.forEachEndpoint(group, (endpoint) => this.onEndpointDirty(endpoint));
     this.#dirtyGroups.clear();
     for (const endpoint of this.#dirtyEndpoints.values()) this.#resolve(endpoint);
     this.#dirtyEndpoints.clear();
@@ -121,9 +121,7 @@ export class PolicyResolver implements PlacementListener {
     const signature = ids.sort((a, b) => a - b).join();
     let lists = this.#lists.get(signature);
     if (lists === undefined) {
-      const policies: PolicyState[] = [];
-      for (const group of endpoint.matches) forEachIn(group.policies, (policy) => policies.push(policy));
-      lists = new TierLists(policies, this.#tiers);
+      lists = new TierLists(policiesOf(endpoint.matches), this.#tiers);
       if (this.#lists.size >= MAX_LISTS) this.#lists = new Map();
       this.#lists.set(signature, lists);
     }

@@ -168,9 +168,8 @@ export function seesForwarded({ apply_on_forward, pre_dnat, untracked }: Partial
 /** A profile that local endpoints reference. It is discarded on the first flush after it loses its last reference. */
 export class ProfileState {
   readonly name: string;
-  /** Number of local endpoints that reference the profile. */
+  /** Number of references to the profile from local endpoints. */
   refCount = 0;
-  active = false;
   sentRules: ProfileRules | undefined;
   sentSets: readonly IpSetSpec[] = NO_SETS;
 

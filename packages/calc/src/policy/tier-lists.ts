@@ -1,6 +1,6 @@
 import { compareStrings } from "@bulrush/base";
 import { LAST_TIER, type Tier, UNKNOWN_TIER } from "@bulrush/model";
-import type { PolicyID, TierInfo } from "@bulrush/proto";
+import type { DataplaneHostEndpoint, PolicyID, TierInfo } from "@bulrush/proto";
 import { mayDeny } from "../rules/compile-rules.ts";
 import { isStaged } from "../state/id-text.ts";
 import type { PolicyState } from "./policy-state.ts";
@@ -14,13 +14,7 @@ interface OrderedTier {
 }
 
 /** The tier lists of a host endpoint. Each policy is classified as untracked, pre-DNAT or normal. */
-export interface HostTiers {
-  readonly untracked: readonly TierInfo[];
-  readonly preDnat: readonly TierInfo[];
-  readonly normal: readonly TierInfo[];
-  /** The normal (neither untracked nor pre-DNAT) policies that also apply to forwarded traffic, grouped by tier. */
-  readonly forward: readonly TierInfo[];
-}
+export type HostTiers = Pick<DataplaneHostEndpoint, "tiers" | "untracked_tiers" | "pre_dnat_tiers" | "forward_tiers">;
 
 /**
  * Lazily builds the tier lists for workload and host endpoint messages. Endpoints with the same policies share an
@@ -37,19 +31,16 @@ export class TierLists {
 
   /** The tiers of a workload endpoint. Excludes untracked and pre-DNAT policies, which apply only to host endpoints. */
   get workload(): readonly TierInfo[] {
-    return (this.#workload ??= select(this.#tiers, isNormal, undefined));
+    return (this.#workload ??= select(this.#tiers, isNormal));
   }
 
   get host(): HostTiers {
     return (this.#host ??= {
-      untracked: select(this.#tiers, (policy) => policy.value?.untracked ?? false, "Pass"),
-      preDnat: select(this.#tiers, isPreDnat, "Pass", false),
-      normal: select(this.#tiers, isNormal, undefined),
-      forward: select(
-        this.#tiers,
-        (policy) => isNormal(policy) && (policy.value?.apply_on_forward ?? false),
-        undefined,
-      ),
+      tiers: select(this.#tiers, isNormal),
+      untracked_tiers: select(this.#tiers, (policy) => policy.value?.untracked ?? false, "Pass"),
+      pre_dnat_tiers: select(this.#tiers, isPreDnat, "Pass", false),
+      // The normal policies that also apply to forwarded traffic.
+      forward_tiers: select(this.#tiers, (policy) => isNormal(policy) && (policy.value?.apply_on_forward ?? false)),
     });
   }
 }
@@ -100,7 +91,7 @@ function isNormal(policy: PolicyState): boolean {
 function select(
   tiers: readonly OrderedTier[],
   predicate: (policy: PolicyState) => boolean,
-  defaultAction: "Pass" | undefined,
+  defaultAction?: "Pass",
   withEgress = true,
 ): readonly TierInfo[] {
   const out: TierInfo[] = [];

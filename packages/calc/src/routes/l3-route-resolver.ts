@@ -11,7 +11,7 @@ import {
 } from "@bulrush/model";
 import type { RouteType, RouteUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
-import { Forwarder } from "../sequencer/forwarder.ts";
+import type { Forwarder } from "../sequencer/forwarder.ts";
 import { blockRoutes } from "./block-routes.ts";
 import { withChange, poolInfo, RouteInfo, type RefKind } from "./route-info.ts";
 
@@ -58,7 +58,7 @@ export class L3RouteResolver {
   readonly #shared = new Map<string, object>();
 
   constructor(sequencer: EventSequencer, hostname: string) {
-    this.#sent = new Forwarder(sequencer.routes);
+    this.#sent = sequencer.routes;
     this.#hostname = hostname;
   }
 
@@ -112,7 +112,7 @@ export class L3RouteResolver {
     const subnets = { 4: next?.subnet4, 6: next?.subnet6 };
     if (name !== this.#hostname || sameValue(this.#localSubnets, subnets)) return;
     this.#localSubnets = subnets;
-    this.#markAllDirty();
+    for (const [cidr] of this.#trie.entries()) this.#dirty.set(formatCidr(cidr), cidr);
   }
 
   /** Queues a dataplane message for each route that changed. */
@@ -145,14 +145,14 @@ export class L3RouteResolver {
         natOutgoing ||= info.pool.natOutgoing;
         crossSubnet ||= info.pool.crossSubnet;
       }
-      const { block } = info;
+      const block = info.blocks[0];
       if (block === undefined) continue;
       node = block;
       blockTypes.add(this.#isLocal(block) ? "LOCAL_WORKLOAD" : "REMOTE_WORKLOAD");
       firstBlock ??= block;
       if (block !== firstBlock) borrowed = true;
     }
-    const { host, ref } = leaf ?? {};
+    const [host, ref] = [leaf?.hosts[0], leaf?.refs[0]];
     if (host !== undefined) {
       node = host;
       types.add(this.#isLocal(host) ? "LOCAL_HOST" : "REMOTE_HOST");
@@ -166,7 +166,7 @@ export class L3RouteResolver {
     const tunnels = leaf?.tunnels() ?? new Set<RefKind>();
     const isTunnelAddress = tunnels.size > (tunnels.has("workload") ? 1 : 0);
     // Host and tunnel addresses do not inherit the workload route type from an enclosing block.
-    if (host === undefined && (leaf?.block !== undefined || !isTunnelAddress))
+    if (host === undefined && (leaf?.blocks[0] !== undefined || !isTunnelAddress))
       for (const type of blockTypes) types.add(type);
     const addresses = this.#nodes.get(node);
     return {
@@ -209,26 +209,19 @@ export class L3RouteResolver {
     const [old, next] = [byKey(this.#claims.get(source)), byKey(claims)];
     for (const [key, claim] of next) if (!old.has(key)) this.#apply(claim, 1);
     for (const [key, claim] of old) if (!next.has(key)) this.#apply(claim, -1);
-    if (claims.length === 0) this.#claims.delete(source);
-    else this.#claims.set(source, claims);
+    setOrDelete(this.#claims, source, claims.length > 0 ? claims : undefined);
   }
 
   #apply({ cidr, node, kind }: Claim, change: 1 | -1): void {
     const info = this.#infoAt(cidr);
     const text = formatCidr(cidr);
-    if (kind === "block") {
-      info.changeBlock(node, change);
-      // Recompute the routes inside the IPAM block, because the node that owns the block determines which of its
-      // addresses count as borrowed.
-      this.#markSubtreeDirty(cidr);
-    } else {
-      if (kind === "host") info.changeHost(node, change);
-      else info.changeRef(node, kind, change);
-      this.#dirty.set(text, cidr);
-    }
+    info.count(node, kind, change);
+    // Recompute the routes inside an IPAM block, because the node that owns the block determines which of its
+    // addresses count as borrowed.
+    if (kind === "block") this.#markSubtreeDirty(cidr);
+    else this.#dirty.set(text, cidr);
     const networks = withChange(this.#networksOfNode.get(node) ?? [], text, change, compareStrings);
-    if (networks.length === 0) this.#networksOfNode.delete(node);
-    else this.#networksOfNode.set(node, networks);
+    setOrDelete(this.#networksOfNode, node, networks.length > 0 ? networks : undefined);
     this.#prune(info);
   }
 
@@ -250,9 +243,5 @@ export class L3RouteResolver {
     this.#dirty.set(text, cidr);
     // Routes inside an IPAM block can inherit the block's node, so they must be recomputed too.
     this.#markSubtreeDirty(cidr);
-  }
-
-  #markAllDirty(): void {
-    for (const [cidr] of this.#trie.entries()) this.#dirty.set(formatCidr(cidr), cidr);
   }
 }

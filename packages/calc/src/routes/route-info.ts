@@ -40,16 +40,18 @@ export function poolInfo(pool: IPPool): PoolInfo {
 /**
  * The pool, blocks, hosts, workloads and tunnels associated with one CIDR.
  *
- * Invariant: `#refs` is sorted by node, then by {@link REF_KINDS}. `#hosts` and `#blocks` are sorted node names.
+ * Invariant: `refs` is sorted by node, then by {@link REF_KINDS}. `hosts` and `blocks` are sorted node names.
  * Each list has one entry per reference. They are arrays because most have at most one entry, and an agent holds
  * several of these objects for every node in the cluster.
  */
 export class RouteInfo {
   readonly cidr: Cidr;
   pool: PoolInfo | undefined;
-  #blocks: readonly string[] = NONE;
-  #hosts: readonly string[] = NONE;
-  #refs: readonly Ref[] = NONE;
+  /** The nodes to which IPAM assigns this CIDR. In a conflict, the first node by name wins. */
+  blocks: readonly string[] = NONE;
+  /** The nodes that have this address. */
+  hosts: readonly string[] = NONE;
+  refs: readonly Ref[] = NONE;
 
   constructor(cidr: Cidr) {
     this.cidr = cidr;
@@ -57,21 +59,7 @@ export class RouteInfo {
 
   /** Whether no resource references this CIDR. */
   get isEmpty(): boolean {
-    return this.pool === undefined && this.#blocks.length === 0 && this.#hosts.length === 0 && this.#refs.length === 0;
-  }
-
-  /** The node to which IPAM assigns this CIDR. In a conflict, the first node by name wins. */
-  get block(): string | undefined {
-    return this.#blocks[0];
-  }
-
-  /** The node that has this address. */
-  get host(): string | undefined {
-    return this.#hosts[0];
-  }
-
-  get ref(): Ref | undefined {
-    return this.#refs[0];
+    return this.pool === undefined && this.blocks.length === 0 && this.hosts.length === 0 && this.refs.length === 0;
   }
 
   /**
@@ -79,20 +67,14 @@ export class RouteInfo {
    * whose name sorts first counts.
    */
   tunnels(): ReadonlySet<RefKind> {
-    const node = this.#refs[0]?.node;
-    return new Set(this.#refs.filter((ref) => ref.node === node).map((ref) => ref.kind));
+    const node = this.refs[0]?.node;
+    return new Set(this.refs.filter((ref) => ref.node === node).map((ref) => ref.kind));
   }
 
-  changeBlock(node: string, change: 1 | -1): void {
-    this.#blocks = withChange(this.#blocks, node, change, compareStrings);
-  }
-
-  changeHost(node: string, change: 1 | -1): void {
-    this.#hosts = withChange(this.#hosts, node, change, compareStrings);
-  }
-
-  changeRef(node: string, kind: RefKind, change: 1 | -1): void {
-    this.#refs = withChange(this.#refs, { node, kind }, change, compareRefs);
+  count(node: string, kind: "block" | "host" | RefKind, change: 1 | -1): void {
+    if (kind === "block") this.blocks = withChange(this.blocks, node, change, compareStrings);
+    else if (kind === "host") this.hosts = withChange(this.hosts, node, change, compareStrings);
+    else this.refs = withChange(this.refs, { node, kind }, change, compareRefs);
   }
 }
 

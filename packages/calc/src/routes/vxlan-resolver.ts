@@ -2,7 +2,7 @@ import { getOrInsert } from "@bulrush/base";
 import { derivedVtepMac, nodeAddresses, type NodeResource } from "@bulrush/model";
 import type { VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
-import { Forwarder } from "../sequencer/forwarder.ts";
+import type { Forwarder } from "../sequencer/forwarder.ts";
 
 /** The per-host settings that define a node's VXLAN tunnel endpoint. */
 const SETTINGS = ["IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr", "VXLANTunnelMACAddr", "VXLANTunnelMACAddrV6"] as const;
@@ -26,7 +26,7 @@ export class VxlanResolver {
   readonly #dirty = new Set<string>();
 
   constructor(sequencer: EventSequencer) {
-    this.#sent = new Forwarder(sequencer.vteps);
+    this.#sent = sequencer.vteps;
   }
 
   setNode(name: string, resource: NodeResource | undefined): void {

@@ -26,13 +26,7 @@ export class SpecCache {
   }
 
   selectorSet(text: string): SelectorSetSpec {
-    let spec = this.#selectors.get(text);
-    if (spec === undefined) {
-      spec = selectorSet(parseSelector(text));
-      this.#makeRoom(text);
-      this.#selectors.set(text, spec);
-    }
-    return spec;
+    return this.#getOrCreate(text, () => selectorSet(parseSelector(text)), this.#selectors);
   }
 
   namedPortSet(selector: Selector, protocol: NamedPortProtocol, names: readonly string[]): NamedPortSetSpec {
@@ -57,12 +51,12 @@ export class SpecCache {
     this.#characters = key.length;
   }
 
-  #getOrCreate<T extends IpSetSpec>(key: string, create: () => T): T {
-    let spec = this.#derivedSets.get(key) as T | undefined;
+  #getOrCreate<T extends IpSetSpec>(key: string, create: () => T, specs = this.#derivedSets): T {
+    let spec = specs.get(key) as T | undefined;
     if (spec === undefined) {
       spec = create();
       this.#makeRoom(key);
-      this.#derivedSets.set(key, spec);
+      specs.set(key, spec);
     }
     return spec;
   }

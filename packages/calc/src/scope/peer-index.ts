@@ -66,11 +66,9 @@ export class PeerIndex {
     this.#topics = topics;
     this.#maxSelectors = maxSelectors;
     this.#index = new LabelIndex(
-      {
-        onMatchStarted: (selector, peer) => this.#started.push([selector, peer]),
-        onMatchStopped: ({ topic }, { path }) => {
-          if (topics.find(topic.name) === topic) topics.exclude(topic, path);
-        },
+      (selector, peer, sign) => {
+        if (sign > 0) this.#started.push([selector, peer]);
+        else if (topics.find(selector.topic.name) === selector.topic) topics.exclude(selector.topic, peer.path);
       },
       this.#peers,
       profiles,

@@ -53,10 +53,7 @@ export class PolicyIndex {
   constructor(topics: Topics, profiles: ProfileLabels, topicOf: (tag: string) => TopicSpec, maxSelectors: number) {
     this.#maxSelectors = maxSelectors;
     this.#index = new LabelIndex(
-      {
-        onMatchStarted: ({ tag }, { topic }) => topics.link(topic, topicOf(tag)),
-        onMatchStopped: ({ tag }, { topic }) => topics.unlink(topic, topicOf(tag)),
-      },
+      ({ tag }, { topic }, sign) => (sign > 0 ? topics.link(topic, topicOf(tag)) : topics.unlink(topic, topicOf(tag))),
       this.#endpoints,
       profiles,
     );

@@ -1,4 +1,4 @@
-import { addCount, addMember, getOrInsert, must } from "@bulrush/base";
+import { addCount, addMember, getOrInsert } from "@bulrush/base";
 import { formatKey } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
@@ -290,8 +290,7 @@ export class Topics {
   }
 
   #deletionOf(path: string, revision = ""): KV {
-    if (!this.#deletions.has(path)) this.#deletions.set(path, deletion(path, revision));
-    return must(this.#deletions.get(path), "a deletion");
+    return getOrInsert(this.#deletions, path, () => deletion(path, revision));
   }
 
   #addPath(topic: Topic, path: string): void {

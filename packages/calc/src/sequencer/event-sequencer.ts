@@ -1,8 +1,9 @@
 import type { CalcMessage, RemoveOf, UpdateOf } from "../graph/message.ts";
+import { Forwarder } from "./forwarder.ts";
 import { PendingIpSets } from "./pending-ip-sets.ts";
 import { PendingTable } from "./pending-table.ts";
 
-export type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf<Kind>>;
+type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf<Kind>>;
 
 /** Types of messages that have no ID, so that a flush sends only the newest of each. */
 type Singleton =
@@ -40,13 +41,13 @@ export class EventSequencer {
   readonly hosts: TableOf<"HostEndpoint"> = new PendingTable();
   readonly serviceAccounts: TableOf<"ServiceAccount"> = new PendingTable();
   readonly namespaces: TableOf<"Namespace"> = new PendingTable();
-  readonly routes: TableOf<"Route"> = new PendingTable();
-  readonly vteps: TableOf<"VXLANTunnelEndpoint"> = new PendingTable();
-  readonly wireguard: TableOf<"WireguardEndpoint"> = new PendingTable();
-  readonly wireguardV6: TableOf<"WireguardEndpointV6"> = new PendingTable();
-  readonly hostMetadata: TableOf<"HostMetadata"> = new PendingTable();
-  readonly pools: TableOf<"IPAMPool"> = new PendingTable();
-  readonly services: TableOf<"Service"> = new PendingTable();
+  readonly routes: Forwarder<"Route"> = new Forwarder();
+  readonly vteps: Forwarder<"VXLANTunnelEndpoint"> = new Forwarder();
+  readonly wireguard: Forwarder<"WireguardEndpoint"> = new Forwarder();
+  readonly wireguardV6: Forwarder<"WireguardEndpointV6"> = new Forwarder();
+  readonly hostMetadata: Forwarder<"HostMetadata"> = new Forwarder();
+  readonly pools: Forwarder<"IPAMPool"> = new Forwarder();
+  readonly services: Forwarder<"Service"> = new Forwarder();
   /** Messages that rules depend on, and messages that must wait until those rules are gone. */
   readonly beforeRules: CalcMessage[] = [];
   readonly afterRules: CalcMessage[] = [];

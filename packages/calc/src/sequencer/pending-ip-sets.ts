@@ -37,14 +37,6 @@ export class PendingIpSets implements MemberListener {
     if (this.#sent.has(id)) this.#removed.add(id);
   }
 
-  onMemberAdded(set: ActiveIpSet, member: string): void {
-    this.#onMember(set.id, member, true);
-  }
-
-  onMemberRemoved(set: ActiveIpSet, member: string): void {
-    this.#onMember(set.id, member, false);
-  }
-
   flushAdded(sink: (message: ToDataplane) => void): void {
     for (const id of sortedKeys(this.#added)) {
       const set = this.#added.get(id) as ActiveIpSet;
@@ -71,14 +63,14 @@ export class PendingIpSets implements MemberListener {
     this.#removed.clear();
   }
 
-  #onMember(id: string, member: string, add: boolean): void {
+  onMember({ id }: ActiveIpSet, member: string, change: 1 | -1): void {
     if (this.#added.has(id)) return;
     assert(
       this.#sent.has(id) && !this.#removed.has(id),
       () => `Cannot update member ${member}: IP set ${id} is not known`,
     );
     const delta = getOrInsert(this.#deltas, id, () => ({ added: new Set<string>(), removed: new Set<string>() }));
-    const undo = add ? delta.removed : delta.added;
-    if (!undo.delete(member)) (add ? delta.added : delta.removed).add(member);
+    const undo = change > 0 ? delta.removed : delta.added;
+    if (!undo.delete(member)) (change > 0 ? delta.added : delta.removed).add(member);
   }
 }

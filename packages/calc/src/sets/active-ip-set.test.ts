@@ -13,14 +13,15 @@ class Harness {
 
   constructor() {
     this.set = new ActiveIpSet(selectorSet(parseSelector("all()")), {
-      onMemberAdded: (_set, member) => {
-        assert.ok(!this.visible.has(member), `${member} added twice`);
-        this.visible.add(member);
-        this.log.push(`+${member}`);
-      },
-      onMemberRemoved: (_set, member) => {
-        assert.ok(this.visible.delete(member), `${member} was removed but was not visible`);
-        this.log.push(`-${member}`);
+      onMember: (_set, member, change) => {
+        if (change > 0) {
+          assert.ok(!this.visible.has(member), `${member} added twice`);
+          this.visible.add(member);
+          this.log.push(`+${member}`);
+        } else {
+          assert.ok(this.visible.delete(member), `${member} was removed but was not visible`);
+          this.log.push(`-${member}`);
+        }
       },
     });
   }
@@ -64,10 +65,7 @@ test("add() and remove() count references to a member", () => {
 });
 
 test("add() keeps overlaps in service sets", () => {
-  const service = new ActiveIpSet(serviceSet("a/b", false), {
-    onMemberAdded: () => undefined,
-    onMemberRemoved: () => undefined,
-  });
+  const service = new ActiveIpSet(serviceSet("a/b", false), { onMember: () => undefined });
   service.add("10.0.0.0/8");
   service.add("10.0.0.1/32");
   assert.equal(service.visibleMembers().length, 2);

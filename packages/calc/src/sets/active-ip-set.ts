@@ -8,8 +8,7 @@ import { type IpSetSpec, ipSetType } from "./ip-set-spec.ts";
  * count as absent.
  */
 export interface MemberListener {
-  onMemberAdded(set: ActiveIpSet, member: string): void;
-  onMemberRemoved(set: ActiveIpSet, member: string): void;
+  onMember(set: ActiveIpSet, member: string, change: 1 | -1): void;
 }
 
 /** Returns true if a canonical CIDR is a single address (/32 or /128). */
@@ -54,8 +53,8 @@ export class ActiveIpSet {
     if (this.#suppress && !isHostMember(member) && this.#broadCount++ === 0)
       this.#cover = new OverlapCover(this.#counts.keys());
     this.#counts.set(member, 1);
-    const visible = this.#cover?.add(member, (hidden) => this.#listener.onMemberRemoved(this, hidden)) ?? true;
-    if (visible) this.#listener.onMemberAdded(this, member);
+    const visible = this.#cover?.add(member, (hidden) => this.#listener.onMember(this, hidden, -1)) ?? true;
+    if (visible) this.#listener.onMember(this, member, 1);
   }
 
   /** Removes a reference to a member. Throws if the member is not in the set. */
@@ -67,8 +66,8 @@ export class ActiveIpSet {
       return;
     }
     this.#counts.delete(member);
-    const visible = this.#cover?.remove(member, (uncovered) => this.#listener.onMemberAdded(this, uncovered)) ?? true;
-    if (visible) this.#listener.onMemberRemoved(this, member);
+    const visible = this.#cover?.remove(member, (uncovered) => this.#listener.onMember(this, uncovered, 1)) ?? true;
+    if (visible) this.#listener.onMember(this, member, -1);
     if (this.#suppress && !isHostMember(member) && --this.#broadCount === 0) this.#cover = undefined;
   }
 

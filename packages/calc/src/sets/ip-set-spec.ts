@@ -78,9 +78,7 @@ export function nodeSet(selector: Selector): NodeSetSpec {
 }
 
 export function ipSetType(spec: IpSetSpec): IPSetType {
-  if (spec.kind === "selector" || spec.kind === "node") return "NET";
-  if (spec.kind === "named-port") return "IP_AND_PORT";
-  return spec.withPorts ? "IP_AND_PORT" : "NET";
+  return spec.kind === "named-port" || (spec.kind === "service" && spec.withPorts) ? "IP_AND_PORT" : "NET";
 }
 
 /** The shared parsed form of the `all()` selector. */

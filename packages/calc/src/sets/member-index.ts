@@ -135,14 +135,7 @@ export class MemberIndex {
   domainChanges = 0;
 
   constructor(profiles: ProfileLabels) {
-    this.#index = new LabelIndex(
-      {
-        onMatchStarted: (selector, item) => this.#onMatch(selector, item, 1),
-        onMatchStopped: (selector, item) => this.#onMatch(selector, item, -1),
-      },
-      this.#items,
-      profiles,
-    );
+    this.#index = new LabelIndex((selector, item, sign) => this.#onMatch(selector, item, sign), this.#items, profiles);
   }
 
   /** The endpoints and network sets, by key path. */
@@ -375,9 +368,7 @@ function hashPorts(ports: readonly EndpointPort[]): number {
 function samePorts(a: readonly EndpointPort[], b: readonly EndpointPort[]): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
-  for (const [i, x] of a.entries()) {
-    const y = b[i];
-    if (y === undefined || x.name !== y.name || x.port !== y.port || x.protocol !== y.protocol) return false;
-  }
-  return true;
+  return a.every(
+    ({ name, port, protocol }, i) => name === b[i]?.name && port === b[i]?.port && protocol === b[i]?.protocol,
+  );
 }

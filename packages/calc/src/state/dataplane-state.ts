@@ -141,16 +141,16 @@ export class DataplaneState {
       case "WorkloadEndpointUpdate": {
         const text = workloadIdText(message.id);
         this.#useEndpoint(`workload/${text}`, message.endpoint.profile_ids, message.endpoint.tiers);
-        this.#indexWorkload(text, false);
+        this.#indexWorkload(text, removeMember);
         this.workloadEndpoints.set(text, { id: message.id, endpoint: message.endpoint });
-        this.#indexWorkload(text, true);
+        this.#indexWorkload(text, addMember);
         return;
       }
       case "WorkloadEndpointRemove": {
         const text = workloadIdText(message.id);
-        this.#indexWorkload(text, false);
+        this.#indexWorkload(text, removeMember);
         remove(this.workloadEndpoints, text, "workload endpoint");
-        this.#dropEndpoint(`workload/${text}`);
+        this.#useEndpoint(`workload/${text}`, []);
         return;
       }
       case "HostEndpointUpdate": {
@@ -159,13 +159,13 @@ export class DataplaneState {
         const owner = `host/${message.id}`;
         this.#useEndpoint(owner, endpoint.profile_ids, tiers, untracked_tiers, pre_dnat_tiers, forward_tiers);
         this.hostEndpoints.set(message.id, endpoint);
-        updateIndex(this.#hostEndpointsByNode, message.id.replace(/\/.*/, "/"), message.id, true);
+        addMember(this.#hostEndpointsByNode, message.id.replace(/\/.*/, "/"), message.id);
         return;
       }
       case "HostEndpointRemove":
         remove(this.hostEndpoints, message.id, "host endpoint");
-        updateIndex(this.#hostEndpointsByNode, message.id.replace(/\/.*/, "/"), message.id, false);
-        this.#dropEndpoint(`host/${message.id}`);
+        removeMember(this.#hostEndpointsByNode, message.id.replace(/\/.*/, "/"), message.id);
+        this.#useEndpoint(`host/${message.id}`, []);
         return;
       case "HostMetadataUpdate":
         this.hostMetadata.set(message.hostname, message);
@@ -255,13 +255,13 @@ export class DataplaneState {
     return [...(ids ?? [])].sort().map((text) => must(this.workloadEndpoints.get(text), text));
   }
 
-  #indexWorkload(text: string, add: boolean): void {
+  #indexWorkload(text: string, updateIndex: typeof addMember): void {
     const workload = this.workloadEndpoints.get(text);
     if (workload === undefined) return;
     const { id, endpoint } = workload;
-    updateIndex(this.#workloadsByName, id.workload, text, add);
+    updateIndex(this.#workloadsByName, id.workload, text);
     for (const net of [...endpoint.ipv4_nets, ...endpoint.ipv6_nets])
-      updateIndex(this.#workloadsByAddress, net.slice(0, net.indexOf("/")), text, add);
+      updateIndex(this.#workloadsByAddress, net.slice(0, net.indexOf("/")), text);
   }
 
   #applyDelta(message: IPSetDeltaUpdate): void {
@@ -287,18 +287,8 @@ export class DataplaneState {
     this.#policyRefs.set(owner, policies);
     this.#profileRefs.set(owner, new Set(profiles));
   }
-
-  #dropEndpoint(owner: string): void {
-    this.#policyRefs.set(owner, new Set());
-    this.#profileRefs.set(owner, new Set());
-  }
 }
 
 function remove(map: Map<string, unknown>, id: string, kind: string): void {
   assert(map.delete(id), () => `Cannot remove ${kind} ${id}, which was not sent`);
-}
-
-function updateIndex(index: Map<string, Set<string>>, key: string, text: string, add: boolean): void {
-  if (add) addMember(index, key, text);
-  else removeMember(index, key, text);
 }

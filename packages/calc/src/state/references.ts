@@ -1,10 +1,9 @@
-import { addCount, memoize, pushAll, setOrDelete } from "@bulrush/base";
+import { addCount, memoize, setOrDelete } from "@bulrush/base";
 import type { DataplaneProfile, DataplaneRule, TierInfo } from "@bulrush/proto";
 import { policyIdText } from "./id-text.ts";
 
-/** Returns the IDs of all IP sets that a rule references. */
-function ipSetsOfRule(rule: DataplaneRule): string[] {
-  const out: string[] = [];
+/** Adds the IDs of all IP sets that a rule references to `out`. */
+function collectIpSets(rule: DataplaneRule, out: Set<string>): void {
   for (const ids of [
     rule.src_ip_set_ids,
     rule.dst_ip_set_ids,
@@ -16,15 +15,14 @@ function ipSetsOfRule(rule: DataplaneRule): string[] {
     rule.not_src_named_port_ip_set_ids,
     rule.not_dst_named_port_ip_set_ids,
   ])
-    if (ids !== undefined) pushAll(out, ids);
-  return out;
+    if (ids !== undefined) for (const id of ids) out.add(id);
 }
 
 /** Returns the IDs of all IP sets that a policy or profile references. */
 export function ipSetsOfRules(owner: DataplaneProfile): Set<string> {
   const out = new Set<string>();
-  for (const rule of owner.inbound_rules) for (const id of ipSetsOfRule(rule)) out.add(id);
-  for (const rule of owner.outbound_rules) for (const id of ipSetsOfRule(rule)) out.add(id);
+  for (const rule of owner.inbound_rules) collectIpSets(rule, out);
+  for (const rule of owner.outbound_rules) collectIpSets(rule, out);
   return out;
 }
 
