@@ -188,9 +188,7 @@ export class Agent {
     this.#options = options;
     this.#listeners = options.listeners ?? [];
     this.#metrics = registerAgentMetrics(options.metrics, hostname, {
-      dataplane: () => this.#health.dataplaneStatus?.counters,
-      problems: () => this.#health.dataplaneStatus?.protection.problems ?? [],
-      notices: () => this.#health.dataplaneStatus?.notices ?? [],
+      dataplane: () => this.#health.dataplaneStatus,
       graph: () => this.#driver.stats,
       local: () => this.dataplane?.sizes(),
       state: () => options.state?.report(),

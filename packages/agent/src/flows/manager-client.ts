@@ -1,9 +1,7 @@
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
-import { type Clock, formatList, messageOf, readAtMost, truncate, withTimeout } from "@bulrush/base";
-import type { FelixConfig } from "@bulrush/config";
+import { formatList, messageOf, readAtMost, truncate, withTimeout } from "@bulrush/base";
 import type { NodeProblem } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
 import {
   formatServerAddress,
   parseServerAddress,
@@ -13,6 +11,7 @@ import {
   typhaTls,
 } from "@bulrush/sync-client";
 import { kubernetesOf } from "../source/datastore-writer.ts";
+import type { SourceOptions } from "../source/source.ts";
 
 const UPLOAD_PORT = 5474;
 /** Name of the upload port in the manager's Service. */
@@ -34,14 +33,6 @@ export type UploadResult =
   | { readonly status: "stored" }
   | { readonly status: "refused" | "retry"; readonly problem: NodeProblem };
 
-interface ManagerClientOptions {
-  readonly config: FelixConfig;
-  readonly env: Readonly<Record<string, string | undefined>>;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
-}
-
 /**
  * Sends uploads to one replica of the manager until that fails. An invalid setting fails only the uploads.
  *
@@ -52,13 +43,13 @@ interface ManagerClientOptions {
 export class ManagerClient {
   /** Whether the settings name a manager, or one has answered at the default address. */
   isExpected: boolean;
-  readonly #options: ManagerClientOptions;
+  readonly #options: SourceOptions;
   readonly #agents = { http: new HttpAgent({ keepAlive: true }), https: new HttpsAgent({ keepAlive: true }) };
   #discovery: ReturnType<ReturnType<typeof typhaDiscovery>> | undefined;
   /** Selects the replica. It starts at random, and advances with each failure. */
   #turn: number;
 
-  constructor(options: ManagerClientOptions) {
+  constructor(options: SourceOptions) {
     this.#options = options;
     this.isExpected = options.config.ManagerAddr !== "" || options.config.ManagerK8sServiceName !== "";
     this.#turn = Math.floor(options.random() * 2 ** 20);

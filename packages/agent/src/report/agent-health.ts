@@ -29,7 +29,7 @@ export class AgentHealth {
   readonly #dataplane: HealthReporter;
   #handle: DataplaneHandle | undefined;
   #status: DataplaneStatus | undefined;
-  #cancel: CancelTimer;
+  #cancel: CancelTimer = () => {};
   #isProbing = false;
 
   constructor(options: AgentHealthOptions) {
@@ -37,7 +37,6 @@ export class AgentHealth {
     const { health } = options;
     this.#graph = health.register("CalculationGraph", GRAPH_TIMEOUT_MS);
     this.#dataplane = health.register("InternalDataplaneMainLoop", WATCHDOG_MS);
-    this.#cancel = () => {};
     this.#tick();
   }
 

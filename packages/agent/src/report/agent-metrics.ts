@@ -1,10 +1,9 @@
 import type { CalcGraph } from "@bulrush/calc";
 import {
   type DataplaneCounters,
+  type DataplaneStatus,
   POD_NOTICE_KINDS,
-  type PodNotice,
   PROTECTION_PROBLEM_KINDS,
-  type ProtectionProblem,
   REPLY_RESULTS,
 } from "@bulrush/dataplane";
 import type { SyncStatus, Update } from "@bulrush/model";
@@ -22,10 +21,8 @@ export interface AgentMetrics {
 }
 
 export interface MetricSources {
-  /** Returns the dataplane's counters, or undefined before its first status report. */
-  dataplane(): DataplaneCounters | undefined;
-  problems(): readonly ProtectionProblem[];
-  notices(): readonly PodNotice[];
+  /** Returns the dataplane's status, or undefined before its first report. */
+  dataplane(): DataplaneStatus | undefined;
   addressConflicts(): number;
   /** Returns cluster-wide resource counts, or undefined until the graph is running. */
   graph(): CalcGraph["stats"] | undefined;
@@ -75,7 +72,7 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
       help: "Problems that leave pod traffic on this node unprotected or cut off",
       labels: ["kind"],
     },
-    () => countByKind(PROTECTION_PROBLEM_KINDS, sources.problems()),
+    () => countByKind(PROTECTION_PROBLEM_KINDS, sources.dataplane()?.protection.problems ?? []),
   );
   metrics.gaugeFamilyFrom(
     {
@@ -83,7 +80,7 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
       help: "Local pods that are blocked for a reason other than policy or have a degraded identity, and refused addresses",
       labels: ["kind"],
     },
-    () => countByKind(POD_NOTICE_KINDS, sources.notices()),
+    () => countByKind(POD_NOTICE_KINDS, sources.dataplane()?.notices ?? []),
   );
   metrics.gaugeFrom(
     { name: "bulrush_agent_address_conflicts", help: "Conflicting address claims, if the agent runs without Typha" },
@@ -95,7 +92,7 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
       { name: `felix_active_local_${name}`, help: `Number of active ${name} on this node` },
       () => sources.local()?.[field] ?? 0,
     );
-  registerDataplane(metrics, () => sources.dataplane());
+  registerDataplane(metrics, () => sources.dataplane()?.counters);
   registerCluster(metrics, () => sources.graph());
 
   const processed = metrics.counterFamily({

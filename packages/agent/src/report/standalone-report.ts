@@ -6,7 +6,7 @@ import { formatProblem } from "@bulrush/convert";
 import type { HostReport, ProtectionProblem, StandaloneReport } from "@bulrush/dataplane";
 import { canonicalAddress } from "@bulrush/ip";
 import { objectName } from "@bulrush/model";
-import type { DirectoryState } from "../source/directory-tracker.ts";
+import type { DirectoryTracker } from "../source/directory-tracker.ts";
 
 const MAX_MANIFEST_PROBLEMS = 20;
 const MAX_NAMED_NODES = 3;
@@ -17,7 +17,7 @@ const MAX_NAMED_NODES = 3;
  */
 export function withDirectoryProblems(
   problems: readonly ProtectionProblem[],
-  directory: DirectoryState | undefined,
+  directory: DirectoryTracker | undefined,
 ): readonly ProtectionProblem[] {
   if (directory === undefined) return problems;
   const errors = directory.problems().filter(({ severity, enforceable }) => severity === "error" && !enforceable);
@@ -68,7 +68,7 @@ export function externalAddresses(): ReadonlyMap<string, readonly string[]> {
 }
 
 interface StandaloneFacts {
-  readonly directory: DirectoryState;
+  readonly directory: DirectoryTracker;
   readonly settings: FelixConfig;
   /** Undefined until the dataplane has started. */
   readonly host: HostReport | undefined;

@@ -58,7 +58,6 @@ export function parseCniResult(text: string): CniResult | undefined {
     .map(({ address }) => parseCidr(address));
   const addresses = [...new Set(cidrs.flatMap((cidr) => (cidr === undefined ? [] : formatAddress(cidr))))];
   if (cidrs.includes(undefined) || addresses.length === 0 || addresses.length > MAX_ADDRESSES) return undefined;
-  const mac = result.interfaces.find(isPrimary)?.mac.toLowerCase() ?? "";
   return {
     namespace: cniArgs.K8S_POD_NAMESPACE,
     name: cniArgs.K8S_POD_NAME,
@@ -67,7 +66,7 @@ export function parseCniResult(text: string): CniResult | undefined {
     hostInterfaces: result.interfaces.flatMap(({ name, sandbox }) =>
       sandbox || name === PRIMARY_INTERFACE ? [] : name,
     ),
-    mac: /^(?:[0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(mac) ? mac : "",
+    mac: result.interfaces.find(isPrimary)?.mac.toLowerCase() ?? "",
     addresses,
   };
 }

@@ -12,21 +12,6 @@ import {
 } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 
-/** The state of the agent's directory of manifests, as last read. */
-export interface DirectoryState {
-  /** The absolute path of the directory. */
-  readonly path: string;
-  /** True if the directory has been read, and the dataplane has applied every update from it. */
-  readonly isApplied: boolean;
-  /** The current problems of the directory, its files and their resources. */
-  problems(): readonly Problem[];
-  /** Returns the distinct `spec.node` values of the HostEndpoints. */
-  hostEndpointNodes(): string[];
-  unconfirmed(): StandaloneReport["unconfirmed"];
-  /** Returns a digest of each value by key path. `nowMs` decides whether an unconfirmed change still applies. */
-  digests(nowMs: number): Record<string, KeyDigest>;
-}
-
 interface Entry {
   readonly key: Key;
   readonly digest: KeyDigest;
@@ -40,8 +25,10 @@ interface Entry {
  *
  * Invariant: `#sequence` increases before `#entries` changes, so `isApplied` never covers an entry that is not applied.
  */
-export class DirectoryTracker implements DirectoryState {
+export class DirectoryTracker {
+  /** The absolute path of the directory. */
   readonly path: string;
+  /** The current problems of the directory, its files and their resources. */
   readonly problems: () => readonly Problem[];
   readonly #entries = new Map<string, Entry>();
   #isInSync = false;
@@ -53,6 +40,7 @@ export class DirectoryTracker implements DirectoryState {
     this.problems = problems;
   }
 
+  /** True if the directory has been read, and the dataplane has applied every update from it. */
   get isApplied(): boolean {
     return this.#isInSync && this.#applied === this.#sequence;
   }
@@ -84,6 +72,7 @@ export class DirectoryTracker implements DirectoryState {
     };
   }
 
+  /** Returns the distinct `spec.node` values of the HostEndpoints. */
   hostEndpointNodes(): string[] {
     return [
       ...new Set(this.#entries.values().flatMap(({ key }) => (key.type === "HostEndpoint" ? [key.hostname] : []))),
@@ -98,6 +87,7 @@ export class DirectoryTracker implements DirectoryState {
     );
   }
 
+  /** Returns a digest of each value by key path. `nowMs` decides whether an unconfirmed change still applies. */
   digests(nowMs: number): Record<string, KeyDigest> {
     const current = ({ digest, change }: Entry): KeyDigest =>
       "hashes" in digest && change && nowMs < change.deadlineMs ? { hashes: [...digest.hashes, change.hash] } : digest;

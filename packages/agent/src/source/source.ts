@@ -3,7 +3,7 @@ import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
 import type { AddressChange, KindPosition, NodeReport } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/service";
 import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
-import type { DirectoryState } from "./directory-tracker.ts";
+import type { DirectoryTracker } from "./directory-tracker.ts";
 
 /** The state that a previous run of the agent saved and that this run has already loaded. */
 export interface RestoredState {
@@ -39,7 +39,7 @@ export interface SourceReport {
   /** The number of address conflicts in the datastore. Absent with Typha, which reports them itself. */
   readonly addressConflicts?: number;
   /** Present if the agent reads a directory itself. */
-  readonly directory?: DirectoryState;
+  readonly directory?: DirectoryTracker;
 }
 
 /**

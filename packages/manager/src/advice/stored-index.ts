@@ -1,4 +1,4 @@
-import { getOrInsert } from "@bulrush/base";
+import { getOrInsert, setOrDelete } from "@bulrush/base";
 import type { Key, NetworkSet, Update, Value, WorkloadEndpoint } from "@bulrush/model";
 import type { ClusterState } from "../cluster-state.ts";
 
@@ -79,8 +79,7 @@ export class StoredIndex {
     const scopes = getOrInsert(this.#groups, group, () => new Map<string, Map<string, Update>>());
     const scope = getOrInsert(scopes, name, () => new Map<string, Update>());
     this.#templates.delete(scope);
-    if (update.value === undefined) scope.delete(update.path);
-    else scope.set(update.path, update);
+    setOrDelete(scope, update.path, update.value === undefined ? undefined : update);
     if (scope.size === 0) scopes.delete(name);
   }
 }
