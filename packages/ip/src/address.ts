@@ -16,7 +16,6 @@ export interface Address {
 export function parseIPv4(text: string): number | undefined {
   let value = 0;
   let octet = -1;
-  let digits = 0;
   let dots = 0;
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);
@@ -24,12 +23,11 @@ export function parseIPv4(text: string): number | undefined {
       if (octet < 0 || ++dots > 3) return undefined;
       value = value * 256 + octet;
       octet = -1;
-      digits = 0;
     } else if (code >= 48 && code <= 57) {
       // Reject leading zeros, because some parsers interpret them as octal.
-      if (digits > 0 && octet === 0) return undefined;
+      if (octet === 0) return undefined;
       octet = octet < 0 ? code - 48 : octet * 10 + code - 48;
-      if (++digits > 3 || octet > 255) return undefined;
+      if (octet > 255) return undefined;
     } else return undefined;
   }
   if (dots !== 3 || octet < 0) return undefined;

@@ -71,10 +71,7 @@ export class Lexer {
     const { text } = this;
     const start = this.#skipWhitespace(this.#position);
     this.start = start;
-    if (start >= text.length) {
-      this.#position = start;
-      return (this.token = Token.end);
-    }
+    if (start >= text.length) return this.#consume(Token.end, 0);
     switch (text[start]) {
       case "(":
         return this.#consume(Token.leftParen, 1);
@@ -137,8 +134,7 @@ export class Lexer {
     const end = this.text.indexOf(quote, this.start + 1);
     if (end < 0) throw syntaxError(this.text, this.text.length, `${quote} to end the string`);
     this.value = this.text.slice(this.start + 1, end);
-    this.#position = end + 1;
-    return (this.token = Token.string);
+    return this.#consume(Token.string, end + 1 - this.start);
   }
 
   #labelOrFunction(): Token {
@@ -152,8 +148,7 @@ export class Lexer {
       if (word === "global") return this.#close(Token.global, end + 1);
     }
     this.value = word;
-    this.#position = end;
-    return (this.token = Token.label);
+    return this.#consume(Token.label, word.length);
   }
 
   #has(from: number): Token {
@@ -166,8 +161,7 @@ export class Lexer {
   #close(token: Token, from: number): Token {
     const end = this.#skipWhitespace(from);
     if (this.text[end] !== ")") throw syntaxError(this.text, end, '")"');
-    this.#position = end + 1;
-    return (this.token = token);
+    return this.#consume(token, end + 1 - this.start);
   }
 
   #operatorWord(): Token {

@@ -51,51 +51,39 @@ function anyOf(alternatives: readonly LabelRestriction[]): LabelRestriction | un
 
 /** Adds the label restrictions that a selector node implies to `out`, intersecting them with those already there. */
 function collectRestrictions(node: SelectorNode, out: Map<string, LabelRestriction>): void {
-  if (node.op === Op.and) {
-    for (const operand of node.operands) collectRestrictions(operand, out);
-    return;
+  switch (node.op) {
+    case Op.and:
+      for (const operand of node.operands) collectRestrictions(operand, out);
+      return;
+    case Op.or:
+      for (const [label, restriction] of unionRestrictions(node.operands)) addRestriction(label, restriction, out);
+      return;
+    case Op.has:
+    case Op.contains:
+    case Op.startsWith:
+    case Op.endsWith:
+      return addRestriction(node.label, PRESENT, out);
+    case Op.equal:
+      return addRestriction(node.label, oneOf([node.value]), out);
+    case Op.in:
+      return addRestriction(node.label, oneOf([...node.values]), out);
+    case Op.not:
+      if (node.operands[0].op === Op.has) addRestriction(node.operands[0].label, ABSENT, out);
+      return;
+    case Op.all:
+    case Op.global:
+    case Op.notEqual:
+    case Op.notIn:
+      // These terms cannot be indexed.
+      return;
+    default:
+      return unreachable(node);
   }
-  if (node.op === Op.or) {
-    for (const [label, restriction] of unionRestrictions(node.operands)) addRestriction(label, restriction, out);
-    return;
-  }
-  const term = node.op === Op.not ? node.operands[0] : node;
-  const restriction = termRestriction(node);
-  if (restriction !== undefined && "label" in term) addRestriction(term.label, restriction, out);
 }
 
 function addRestriction(label: string, restriction: LabelRestriction, out: Map<string, LabelRestriction>): void {
   const existing = out.get(label);
   out.set(label, existing === undefined ? restriction : intersect(existing, restriction));
-}
-
-/**
- * Returns what a selector term, possibly negated, requires of its label. Returns `undefined` for an `&&` or `||`
- * expression, or a term that cannot be indexed.
- */
-function termRestriction(node: SelectorNode): LabelRestriction | undefined {
-  switch (node.op) {
-    case Op.has:
-    case Op.contains:
-    case Op.startsWith:
-    case Op.endsWith:
-      return PRESENT;
-    case Op.equal:
-      return oneOf([node.value]);
-    case Op.in:
-      return oneOf([...node.values]);
-    case Op.not:
-      return node.operands[0].op === Op.has ? ABSENT : undefined;
-    case Op.all:
-    case Op.global:
-    case Op.notEqual:
-    case Op.notIn:
-    case Op.and:
-    case Op.or:
-      return undefined;
-    default:
-      return unreachable(node);
-  }
 }
 
 /**
