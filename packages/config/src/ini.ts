@@ -21,10 +21,8 @@ export interface IniResult {
 export function parseIni(text: string): IniResult {
   const entries: IniEntry[] = [];
   const problems: { line: number; message: string }[] = [];
-  for (const [index, raw] of text
-    .replace(/^\uFEFF/, "")
-    .split(/\r\n|\n|\r/)
-    .entries()) {
+  const lines = text.replace(/^\uFEFF/, "").split(/\r\n|\n|\r/);
+  for (const [index, raw] of lines.entries()) {
     const line = index + 1;
     const content = raw.trim();
     if (content === "" || content.startsWith("#") || content.startsWith(";")) continue;
@@ -35,11 +33,8 @@ export function parseIni(text: string): IniResult {
     }
     const separator = content.search(/[=:]/);
     const name = separator < 0 ? "" : content.slice(0, separator).trim();
-    if (name === "") {
-      problems.push({ line, message: "Expected name = value" });
-      continue;
-    }
-    entries.push({ name, value: unquote(content.slice(separator + 1).trim()), line });
+    if (name === "") problems.push({ line, message: "Expected name = value" });
+    else entries.push({ name, value: unquote(content.slice(separator + 1).trim()), line });
   }
   return { entries, problems };
 }

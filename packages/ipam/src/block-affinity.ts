@@ -1,6 +1,6 @@
 import { cidrToName } from "@bulrush/datastore";
 import { formatCidr, parseCidr } from "@bulrush/ip";
-import { isObject, type Resource } from "@bulrush/model";
+import { fieldsOf } from "@bulrush/model";
 import { hostnameHash } from "./hostname-hash.ts";
 import { emptyBlock, hostAffinity } from "./block.ts";
 import {
@@ -17,7 +17,7 @@ import {
 export async function listAffineCidrs(context: IpamContext, node: string): Promise<readonly string[]> {
   const affinities = await listAll(context, "BlockAffinity");
   const networks = affinities.flatMap(({ resource }) => {
-    const { cidr, node: host, type = "host", state, deleted } = specOf(resource);
+    const { cidr, node: host, type = "host", state, deleted } = fieldsOf(resource.spec);
     const parsed = typeof cidr === "string" ? parseCidr(cidr) : undefined;
     const isOwned = host === node && (type === "host" || type === "") && deleted !== true && deleted !== "true";
     return parsed !== undefined && isOwned && state !== "pendingDeletion" ? [formatCidr(parsed)] : [];
@@ -48,14 +48,10 @@ export async function claimBlock(context: IpamContext, node: string, cidr: strin
     const id = calicoId("BlockAffinity", name);
     const stored = await writer.get(id, signal);
     if (stored === undefined) return isOwned;
-    const spec = specOf(stored.resource);
+    const spec = fieldsOf(stored.resource.spec);
     if (!isOwned) await writer.delete(id, stored.revision, signal);
     else if (spec["state"] !== "confirmed")
       await writer.update({ ...stored.resource, spec: { ...spec, state: "confirmed" } }, stored.revision, signal);
     return isOwned;
   });
-}
-
-function specOf({ spec }: Resource): Readonly<Record<string, unknown>> {
-  return isObject(spec) ? spec : {};
 }

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { hasCode, messageOf } from "@bulrush/base";
-import { isObject, type JsonObject } from "@bulrush/model";
+import { fieldsOf, isObject } from "@bulrush/model";
 import { type Codec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { EncodedPod } from "./encoding/encoded-pod.ts";
 import { decodeResponse, KubeError, statusError } from "./errors.ts";
@@ -272,10 +272,6 @@ function toEvent(op: string, event: unknown, frame: Frame): KubeEvent {
     default:
       throw new Error(`unknown type "${textOf(type).slice(0, 60)}"`);
   }
-}
-
-function fieldsOf(value: unknown): JsonObject {
-  return isObject(value) ? value : {};
 }
 
 function textOf(value: unknown): string {

@@ -119,8 +119,8 @@ export type {
   WorkloadEndpointResource,
   WorkloadEndpointSpec,
 } from "./v3/endpoint.ts";
-export type { IPPoolSpec } from "./v3/ipam.ts";
-export { isObject, type JsonObject } from "./v3/json-object.ts";
+export type { BlockAffinitySpec, IPPoolSpec } from "./v3/ipam.ts";
+export { fieldsOf, isObject, type JsonObject } from "./v3/json-object.ts";
 export {
   CALICO_CRD_V1,
   CALICO_V3,

@@ -1,3 +1,5 @@
+import type { FelixConfig } from "@bulrush/config";
+
 /** Identifies the packets of a tunnel. */
 export interface TunnelTraffic {
   /** The encapsulation's name, such as "VXLAN". */
@@ -9,11 +11,7 @@ export interface TunnelTraffic {
 }
 
 /** The agent settings that determine which tunnel packets workloads may send. */
-interface TunnelSettings {
-  readonly VXLANPort: number;
-  readonly AllowVXLANPacketsFromWorkloads: boolean;
-  readonly AllowIPIPPacketsFromWorkloads: boolean;
-}
+type TunnelSettings = Pick<FelixConfig, "VXLANPort" | `Allow${"VXLAN" | "IPIP"}PacketsFromWorkloads`>;
 
 /**
  * Returns the tunnel traffic that workloads may not send to any node. A node cannot see the devices of other nodes, so it

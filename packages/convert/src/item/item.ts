@@ -1,10 +1,8 @@
 import type { DatastoreKind, Issue, Resource, Update } from "@bulrush/model";
 
 /** Identifies a datastore item. `namespace` is empty for cluster-scoped kinds. */
-export interface ItemKey {
+export interface ItemKey extends ItemSubject {
   readonly kind: DatastoreKind;
-  readonly namespace: string;
-  readonly name: string;
 }
 
 /** Identifies the resource from which an item was converted, such as the Pod of a WorkloadEndpoint. */

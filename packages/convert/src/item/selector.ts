@@ -1,5 +1,6 @@
 import { memoize } from "@bulrush/base";
 import {
+  type CalicoPolicySpec,
   type EntityRule,
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,
@@ -37,11 +38,7 @@ function isBlank(text: string | undefined | null): boolean {
   return text === undefined || text === null || text.trim() === "";
 }
 
-export interface AppliesTo {
-  readonly selector?: string;
-  readonly serviceAccountSelector?: string;
-  readonly namespaceSelector?: string;
-}
+export type AppliesTo = Pick<CalicoPolicySpec, "selector" | "serviceAccountSelector" | "namespaceSelector">;
 
 /**
  * Combines a policy's validated endpoint, namespace and service account selectors into one v1 selector.

@@ -228,24 +228,15 @@ function addressesOf(
   return PENDING;
 }
 
-function parseJsonStrings(field: string, text: string | undefined): readonly string[] {
-  if (text === undefined || text === "") return [];
-  const value = tryParseJson(text);
-  if (Array.isArray(value) && value.every((entry) => typeof entry === "string")) return value;
-  throw new InvalidPodError(
-    ["metadata", "annotations", field],
-    `Expected a JSON list of strings, found ${text.slice(0, 60)}`,
-  );
-}
-
 function prefixesOf(text: string | undefined): readonly string[] {
-  return parseJsonStrings(ANNOTATIONS.allowedSourcePrefixes, text).map((prefix) => {
+  if (!text) return [];
+  const field = ["metadata", "annotations", ANNOTATIONS.allowedSourcePrefixes];
+  const prefixes = tryParseJson(text);
+  if (!Array.isArray(prefixes) || !prefixes.every((entry) => typeof entry === "string"))
+    throw new InvalidPodError(field, `Expected a JSON list of strings, found ${text.slice(0, 60)}`);
+  return prefixes.map((prefix) => {
     const cidr = canonicalCidr(prefix);
-    if (cidr === undefined)
-      throw new InvalidPodError(
-        ["metadata", "annotations", ANNOTATIONS.allowedSourcePrefixes],
-        `Expected a CIDR, found ${JSON.stringify(prefix)}`,
-      );
+    if (cidr === undefined) throw new InvalidPodError(field, `Expected a CIDR, found ${JSON.stringify(prefix)}`);
     return cidr;
   });
 }

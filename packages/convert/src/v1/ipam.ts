@@ -1,6 +1,7 @@
 import {
   type Block,
   type BlockAffinity,
+  type BlockAffinitySpec,
   blockOwner,
   type IPPool,
   type IPPoolSpec,
@@ -58,15 +59,6 @@ export const convertBlock: Converter = (resource) => {
   return [{ key: { type: "Block", cidr }, value }];
 };
 
-interface BlockAffinitySpec {
-  readonly node: string;
-  readonly cidr: string;
-  readonly type?: string;
-  readonly state?: string;
-  /** The deletion flag, which crd.projectcalico.org/v1 stores as a string. */
-  readonly deleted?: boolean | string;
-}
-
 /** Converts the block affinities of `nodeName`, or of all nodes if it is empty. Watches cannot filter by node. */
 export function blockAffinityConverter(nodeName: string): Converter {
   return ({ spec }) => {
@@ -75,6 +67,7 @@ export function blockAffinityConverter(nodeName: string): Converter {
     const affinityType = type === "virtual" ? "virtual" : "host";
     const value: BlockAffinity = {
       ...(typeof state === "string" && { state }),
+      // crd.projectcalico.org/v1 stores the flag as a string.
       ...(String(deleted) === "true" && { deleted: true }),
     };
     return [{ key: { type: "BlockAffinity", affinityType, host: node, cidr: normalizeCidr(cidr) }, value }];

@@ -6,25 +6,58 @@ export type Key =
   | WorkloadEndpointKey
   | HostEndpointKey
   | PolicyKey
-  | TierKey
-  | ProfileRulesKey
-  | ProfileLabelsKey
-  | NetworkSetKey
-  | IPPoolKey
-  | BlockKey
+  // Identifies a tier, an ordered group of policies.
+  | NamedKey<"Tier">
+  // Identifies the rules of a profile. For the names of namespace profiles, see {@link NAMESPACE_PROFILE_PREFIX}.
+  | NamedKey<"ProfileRules">
+  // Identifies the labels that endpoints inherit from a profile. Labels and rules have separate keys because they
+  // change independently.
+  | NamedKey<"ProfileLabels">
+  // Identifies a NetworkSet or GlobalNetworkSet. Its name is `namespace/name` for a NetworkSet, and `name#N` for a part
+  // of a very large GlobalNetworkSet.
+  | NamedKey<"NetworkSet">
+  // Identifies an IP pool by its CIDR rather than its resource name.
+  | CidrKey<"IPPool">
+  // Identifies an IPAM block.
+  | CidrKey<"Block">
   | BlockAffinityKey
   | HostConfigKey
-  | GlobalConfigKey
-  | ReadyFlagKey
+  // Identifies a cluster-wide setting. The value is a string. Its name is that of a Felix or ClusterInformation
+  // parameter, such as "LogSeverityScreen".
+  | NamedKey<"GlobalConfig">
+  // Identifies the datastore's ready flag. Clients wait while its value is false.
+  | SingletonKey<"ReadyFlag">
   | WireguardKey
   | ResourceKey
-  | ServiceAddressKey
-  | PeerGroupKey
-  | RegroupingKey
-  | ScopeKey
-  | ClusterCountsKey;
+  // Identifies a Service address that nodes advertise as a host route. Only the `bgp` stream has these. Its CIDR is a
+  // canonical /32 or /128.
+  | CidrKey<"ServiceAddress">
+  // Identifies a group of equivalent workloads. A scoped stream has these instead of other hosts' workload endpoints.
+  // Its name consists of Base64url characters and dots.
+  | NamedKey<"PeerGroup">
+  // Exists while a scoped stream moves a workload between peer groups. Their updates take effect at its deletion.
+  | SingletonKey<"Regrouping">
+  // Exists only in a scoped stream, which has what one node needs instead of the whole cluster.
+  | SingletonKey<"Scope">
+  // Identifies the cluster's object counts, which the client of a scoped stream cannot compute.
+  | SingletonKey<"ClusterCounts">;
 
 export type KeyType = Key["type"];
+
+interface SingletonKey<Type> {
+  readonly type: Type;
+}
+
+interface NamedKey<Type> {
+  readonly type: Type;
+  readonly name: string;
+}
+
+interface CidrKey<Type> {
+  readonly type: Type;
+  /** A CIDR without host bits. */
+  readonly cidr: string;
+}
 
 /** Identifies a network interface of a workload. */
 export interface WorkloadEndpointKey {
@@ -71,50 +104,6 @@ export interface PolicyKey {
   readonly name: string;
 }
 
-/** Identifies a tier, an ordered group of policies. */
-export interface TierKey {
-  readonly type: "Tier";
-  readonly name: string;
-}
-
-/** Identifies the rules of a profile. For the names of namespace profiles, see {@link NAMESPACE_PROFILE_PREFIX}. */
-export interface ProfileRulesKey {
-  readonly type: "ProfileRules";
-  readonly name: string;
-}
-
-/**
- * Identifies the labels that endpoints inherit from a profile. Labels and rules have separate keys because they change
- * independently.
- */
-export interface ProfileLabelsKey {
-  readonly type: "ProfileLabels";
-  readonly name: string;
-}
-
-/** Identifies a NetworkSet or GlobalNetworkSet. */
-export interface NetworkSetKey {
-  readonly type: "NetworkSet";
-  /**
-   * The name of a GlobalNetworkSet (`name#N` for a part of a very large one), or the `namespace/name` of a NetworkSet.
-   */
-  readonly name: string;
-}
-
-/** Identifies an IP pool by its CIDR rather than its resource name. */
-export interface IPPoolKey {
-  readonly type: "IPPool";
-  /** The pool's CIDR, without host bits. */
-  readonly cidr: string;
-}
-
-/** Identifies an IPAM block. */
-export interface BlockKey {
-  readonly type: "Block";
-  /** The block's CIDR, without host bits. */
-  readonly cidr: string;
-}
-
 /** Identifies the assignment of an IPAM block to a host, or to a virtual owner such as a load balancer. */
 export interface BlockAffinityKey {
   readonly type: "BlockAffinity";
@@ -129,18 +118,6 @@ export interface HostConfigKey {
   readonly type: "HostConfig";
   readonly hostname: string;
   readonly name: string;
-}
-
-/** Identifies a cluster-wide setting. The value is a string. */
-export interface GlobalConfigKey {
-  readonly type: "GlobalConfig";
-  /** The name of a Felix or ClusterInformation parameter, such as "LogSeverityScreen". */
-  readonly name: string;
-}
-
-/** Identifies the datastore's ready flag. Clients wait while its value is false. */
-export interface ReadyFlagKey {
-  readonly type: "ReadyFlag";
 }
 
 /** Identifies a host's WireGuard public keys and interface addresses, for both IP families. */
@@ -171,33 +148,4 @@ export interface ResourceKey {
   /** The resource's namespace. Empty for cluster-scoped kinds. */
   readonly namespace: string;
   readonly name: string;
-}
-
-/** Identifies a Service address that nodes advertise as a host route. Only the `bgp` stream has these. */
-interface ServiceAddressKey {
-  readonly type: "ServiceAddress";
-  /** A canonical /32 or /128. */
-  readonly cidr: string;
-}
-
-/** Identifies a group of equivalent workloads. A scoped stream has these instead of other hosts' workload endpoints. */
-export interface PeerGroupKey {
-  readonly type: "PeerGroup";
-  /** Base64url characters and dots. */
-  readonly name: string;
-}
-
-/** Exists while a scoped stream moves a workload between peer groups. Their updates take effect at its deletion. */
-export interface RegroupingKey {
-  readonly type: "Regrouping";
-}
-
-/** Exists only in a scoped stream, which has what one node needs instead of the whole cluster. */
-export interface ScopeKey {
-  readonly type: "Scope";
-}
-
-/** Identifies the cluster's object counts, which the client of a scoped stream cannot compute. */
-export interface ClusterCountsKey {
-  readonly type: "ClusterCounts";
 }

@@ -19,10 +19,7 @@ const kubernetesPolicy: Defaulter = (spec) => {
   const out: JsonObject = { ...spec, ...(spec["stagedAction"] === "Delete" ? {} : kubernetesPolicyTypes(spec)) };
   for (const direction of ["ingress", "egress"]) {
     const rules = spec[direction];
-    if (!Array.isArray(rules)) continue;
-    out[direction] = rules.map((rule: unknown) =>
-      isObject(rule) && Array.isArray(rule["ports"]) ? { ...rule, ports: portsWithDefaults(rule["ports"]) } : rule,
-    );
+    if (Array.isArray(rules)) out[direction] = rules.map(withPortDefaults);
   }
   return out;
 };
@@ -41,16 +38,12 @@ const pod: Defaulter = (spec) => {
   return {
     ...spec,
     serviceAccountName: account,
-    ...(Array.isArray(spec["containers"]) && { containers: containersWithDefaults(spec["containers"]) }),
-    ...(Array.isArray(spec["initContainers"]) && { initContainers: containersWithDefaults(spec["initContainers"]) }),
+    ...(Array.isArray(spec["containers"]) && { containers: spec["containers"].map(withPortDefaults) }),
+    ...(Array.isArray(spec["initContainers"]) && { initContainers: spec["initContainers"].map(withPortDefaults) }),
   };
 };
 
-const service: Defaulter = (spec) => ({
-  type: "ClusterIP",
-  ...spec,
-  ...(Array.isArray(spec["ports"]) && { ports: portsWithDefaults(spec["ports"]) }),
-});
+const service: Defaulter = (spec) => ({ type: "ClusterIP", ...withPortDefaults(spec) });
 
 const DEFAULTERS: Readonly<Record<string, Defaulter>> = {
   [`${CALICO_V3} NetworkPolicy`]: calicoPolicy,
@@ -132,10 +125,8 @@ function portsWithDefaults(ports: readonly unknown[]): readonly unknown[] {
   });
 }
 
-function containersWithDefaults(containers: readonly unknown[]): readonly unknown[] {
-  return containers.map((container) =>
-    isObject(container) && Array.isArray(container["ports"])
-      ? { ...container, ports: portsWithDefaults(container["ports"]) }
-      : container,
-  );
+/** Applies the defaults to the `ports` of a rule, container or Service spec. */
+function withPortDefaults<T>(owner: T): T {
+  const ports = isObject(owner) ? owner["ports"] : undefined;
+  return Array.isArray(ports) ? { ...owner, ports: portsWithDefaults(ports) } : owner;
 }

@@ -259,6 +259,8 @@ export const blockAffinitySpec = object(
   requiredByApi(["state", "node", "cidr"]),
 );
 
+export type BlockAffinitySpec = Infer<typeof blockAffinitySpec>;
+
 export const legacyBlockAffinitySpec = object(
   { ...affinityFields, deleted: string() },
   requiredByApi(["state", "node", "cidr", "deleted"]),

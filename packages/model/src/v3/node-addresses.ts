@@ -57,14 +57,12 @@ function parseNodeAddresses(node: NodeResource): NodeAddresses {
   const main4 = hasBgp ? bgp4 : reportedAddresses(node, 4)[0];
   const main6 = hasBgp ? bgp6 : reportedAddresses(node, 6)[0];
   const hosts = new Map<string, Cidr>();
-  const addHost = (address: Address | undefined): void => {
-    if (address === undefined || isZero(address)) return;
+  const listed = (spec.addresses ?? []).map(({ address }) => parseNetwork(address));
+  for (const address of [main4, main6, ...listed]) {
+    if (address === undefined || isZero(address)) continue;
     const cidr = cidrOf(address);
     hosts.set(formatCidr(cidr), cidr);
-  };
-  addHost(main4);
-  addHost(main6);
-  for (const entry of spec.addresses ?? []) addHost(parseNetwork(entry.address));
+  }
   return {
     ipv4: main4 === undefined ? "" : formatAddress(main4),
     ipv6: main6 === undefined ? "" : formatAddress(main6),
