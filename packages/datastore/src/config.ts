@@ -60,7 +60,15 @@ function connectionFromEnvironment(env: Env, prefix: string): DatastoreConfig {
   const variable = componentType === "" ? "DATASTORE_TYPE" : `${prefix}DATASTORETYPE`;
   const chosen = componentType === "" ? (readVariable(env, "DATASTORE_TYPE") ?? "") : componentType;
   const file = env["BULRUSH_DATASTORE_CONFIG"] ?? "";
-  if (file !== "") return fromFile(file, env, { chosen, variable, directory });
+  if (file !== "") {
+    if (chosen === "" && directory !== "")
+      throw badConfig("BULRUSH_DATASTORE_CONFIG and BULRUSH_DATASTORE_DIR are both set; set only one of them");
+    const config = readApiConfigFile(file, env);
+    if (chosen === "" || chosen === config.type) return config;
+    throw badConfig(
+      `${variable} is "${chosen}", but BULRUSH_DATASTORE_CONFIG names ${file}, which specifies "${config.type}"`,
+    );
+  }
   const remoteType = readVariable(env, "ETCD_ENDPOINTS") ? "etcdv3" : "kubernetes";
   const type = chosen || (directory === "" ? remoteType : "file");
   switch (type) {
@@ -79,19 +87,4 @@ function connectionFromEnvironment(env: Env, prefix: string): DatastoreConfig {
     default:
       throw badConfig(`${variable} is "${type}", expected "kubernetes", "etcdv3" or "file"`);
   }
-}
-
-function fromFile(
-  file: string,
-  env: Env,
-  envSettings: { readonly chosen: string; readonly variable: string; readonly directory: string },
-): DatastoreConfig {
-  const { chosen, variable, directory } = envSettings;
-  if (chosen === "" && directory !== "")
-    throw badConfig("BULRUSH_DATASTORE_CONFIG and BULRUSH_DATASTORE_DIR are both set; set only one of them");
-  const config = readApiConfigFile(file, env);
-  if (chosen === "" || chosen === config.type) return config;
-  throw badConfig(
-    `${variable} is "${chosen}", but BULRUSH_DATASTORE_CONFIG names ${file}, which specifies "${config.type}"`,
-  );
 }

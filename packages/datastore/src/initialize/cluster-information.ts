@@ -1,5 +1,5 @@
 import type { ResourceId } from "@bulrush/convert";
-import { CALICO_V3, type ClusterInformationSpec, isObject, type Resource } from "@bulrush/model";
+import { CALICO_V3, type ClusterInformationSpec, fieldsOf, type Resource } from "@bulrush/model";
 
 /** The ID of the ClusterInformation singleton. */
 export const CLUSTER_INFORMATION_ID: ResourceId = {
@@ -19,8 +19,7 @@ export interface ClusterAttributes {
 
 /** Returns the spec of a ClusterInformation, or an empty spec if it is missing or not an object. */
 export function clusterInformationSpec(resource: Resource | undefined): ClusterInformationSpec {
-  const spec: unknown = resource?.spec;
-  return isObject(spec) ? (spec as ClusterInformationSpec) : {};
+  return fieldsOf(resource?.spec) as ClusterInformationSpec;
 }
 
 /**

@@ -3,6 +3,7 @@ import { withRollback } from "@bulrush/convert";
 import {
   CALICO_CRD_V1,
   CALICO_V3,
+  fieldsOf,
   isObject,
   type JsonObject,
   type Resource,
@@ -95,9 +96,7 @@ export function writeCrd(resource: Resource): Resource {
  */
 export function parseMetadataAnnotation(text: string | undefined): JsonObject {
   if (text === undefined) return {};
-  const value = tryParseJson(text);
-  if (!isObject(value)) return {};
-  const { namespace: _, resourceVersion: __, uid: ___, managedFields: ____, ...stored } = value;
+  const { namespace: _, resourceVersion: __, uid: ___, managedFields: ____, ...stored } = fieldsOf(tryParseJson(text));
   return withoutNulls(stored);
 }
 

@@ -23,12 +23,11 @@ import {
   readStream,
 } from "./read-file.ts";
 
-/** The loaded resources and any problems. An invalid file or object does not affect the other resources. */
-export interface LoadedManifests {
-  /** The resources without duplicates, sorted by file path in byte order and then by position. */
-  readonly resources: readonly ManifestResource[];
-  readonly problems: readonly Problem[];
-}
+/**
+ * The loaded resources, without duplicates and sorted by file path in byte order and then by position, and any problems.
+ * An invalid file or object does not affect the other resources.
+ */
+export type LoadedManifests = ParsedManifest;
 
 /** Options for {@link loadManifests}. Exceeding a limit is reported in `problems` instead of thrown. */
 export interface LoadOptions {

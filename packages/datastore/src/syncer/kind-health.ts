@@ -5,7 +5,7 @@ import type { DatastoreLogger } from "../api/logger.ts";
 import { ROUTINE_ERROR_GRACE_MS } from "./timing.ts";
 
 /** The reason that a resource kind is out of sync or degraded. */
-interface KindFailure {
+export interface KindFailure {
   readonly reason: string;
   /** The datastore error code. Absent while the resource kind is being listed for the first time. */
   readonly code?: DatastoreErrorCode;

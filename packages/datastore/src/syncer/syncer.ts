@@ -3,11 +3,11 @@ import { type Budget, BudgetLedger, type Problem } from "@bulrush/convert";
 import type { DatastoreKind, SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
 import type { Revision } from "@bulrush/proto";
 import type { DatastoreDriver } from "../api/driver.ts";
-import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY, slotsOf } from "./aggregator.ts";
 import { type Backlog, FairQueue } from "./fair-queue.ts";
 import type { InvalidItems } from "./item-problems.ts";
+import type { KindFailure } from "./kind-health.ts";
 import { KindOutput } from "./kind-output.ts";
 import type { KindProgress } from "./kind-progress.ts";
 import { OwnedAddresses } from "./owned-addresses.ts";
@@ -37,16 +37,10 @@ export interface SyncerConsumer {
 /** Options for {@link createSyncer}. */
 export interface SyncerOptions extends WatchOptions, Omit<SyncerConsumer, "type"> {}
 
-/** The sync status and health of one resource kind, for readiness and metrics. */
-export interface KindReport {
+/** The sync status and health of one resource kind, for readiness and metrics. A healthy kind has no failure fields. */
+export interface KindReport extends Partial<KindFailure> {
   readonly kind: DatastoreKind;
   readonly status: SyncStatus;
-  /** The reason that the kind is out of sync or degraded, such as a missing API. Absent while the kind is healthy. */
-  readonly reason?: string;
-  /** The error code for `reason`. Absent while the kind is healthy or its first list is in progress. */
-  readonly code?: DatastoreErrorCode;
-  /** The time at which the kind became unhealthy, in milliseconds since the epoch. Absent while it is healthy. */
-  readonly sinceMs?: number;
   /** Set from when a watch is found to have stopped delivering changes until a new watch is established. */
   readonly isStale?: true;
   /** A summary of the kind's invalid resources, if any. They do not block the syncing of other resources. */
@@ -114,33 +108,21 @@ export function createSyncer(type: SyncerType, options: SyncerOptions): Syncer {
  */
 export function createSyncers(consumers: readonly SyncerConsumer[], options: WatchOptions): Syncer[] {
   const { driver, clock, nodeName = "" } = options;
-  const needs = consumers.flatMap((consumer) =>
-    kindsOf(consumer.type, driver.type, { nodeName, usePodCIDR: driver.usePodCIDR === true }).map((kind) => ({
-      ...kind,
-      consumer,
-      id: `${kind.kind}/${kind.name ?? ""}`,
-    })),
-  );
+  const conversion = { nodeName, usePodCIDR: driver.usePodCIDR === true };
   const caches = new Map<string, WatcherCache>();
   const queue = new FairQueue(clock, consumers[0]?.logger);
   const peers: WatcherCache[] = [];
-  const kinds = needs.map((need) => {
-    const { id, kind, name } = need;
-    const { logger } = need.consumer;
-    const cache = getOrInsert(caches, id, () => new WatcherCache({ kind, name, driver, queue, peers, clock, logger }));
-    return { ...need, cache };
+  const syncers = consumers.map((consumer) => {
+    const { type, logger } = consumer;
+    const kinds = kindsOf(type, driver.type, conversion).map(({ kind, name, convert }) => {
+      const id = `${kind}/${name ?? ""}`;
+      const create = () => new WatcherCache({ kind, name, driver, queue, peers, clock, logger });
+      return { kind, convert, cache: getOrInsert(caches, id, create) };
+    });
+    return new WatcherSyncer(consumer, kinds, queue, clock, new BudgetLedger(options.budget));
   });
   pushAll(peers, caches.values());
-  return consumers.map(
-    (consumer) =>
-      new WatcherSyncer(
-        consumer,
-        kinds.filter((kind) => kind.consumer === consumer),
-        queue,
-        clock,
-        new BudgetLedger(options.budget),
-      ),
-  );
+  return syncers;
 }
 
 class WatcherSyncer implements Syncer {

@@ -61,12 +61,9 @@ export function describeMalformed(kind: DatastoreKind, entry: KeyValue): string 
 }
 
 interface ParsedValue {
-  readonly value: Resource | undefined;
+  /** Absent if the value is malformed. */
+  readonly value?: Resource;
   readonly issues: readonly Issue[];
-}
-
-function malformed(issues: readonly Issue[]): ParsedValue {
-  return { value: undefined, issues };
 }
 
 function readValue(kind: DatastoreKind, path: string, id: NamespacedName, entry: KeyValue): ParsedValue {
@@ -76,9 +73,9 @@ function readValue(kind: DatastoreKind, path: string, id: NamespacedName, entry:
     // Old Calico versions stored block affinities with an empty value.
     object = text === "" && kind === "BlockAffinity" ? {} : (JSON.parse(text) as unknown);
   } catch (error) {
-    return malformed([errorAt([], `Invalid JSON: ${messageOf(error)}`)]);
+    return { issues: [errorAt([], `Invalid JSON: ${messageOf(error)}`)] };
   }
-  if (!isObject(object)) return malformed([errorAt([], "Expected an object")]);
+  if (!isObject(object)) return { issues: [errorAt([], "Expected an object")] };
   const revision = String(entry.mod_revision);
   return isIpamKind(kind)
     ? readIpam(readIpamSpec(kind, path, id.name, object), kind, id.name, revision)
@@ -87,20 +84,20 @@ function readValue(kind: DatastoreKind, path: string, id: NamespacedName, entry:
 
 function readIpam(spec: JsonObject, kind: string, name: string, resourceVersion: string): ParsedValue {
   const issue = plainDataIssue(spec, MAX_RESOURCE_NESTING);
-  if (issue !== undefined) return malformed([errorAt(["spec", ...issue.path], issue.message)]);
+  if (issue !== undefined) return { issues: [errorAt(["spec", ...issue.path], issue.message)] };
   return { value: { apiVersion: CALICO_V3, kind, metadata: { name, resourceVersion }, spec }, issues: [] };
 }
 
 function readResource(object: JsonObject, kind: string, id: NamespacedName, revision: string): ParsedValue {
   if (object["apiVersion"] !== CALICO_V3)
-    return malformed([errorAt(["apiVersion"], `Expected "${CALICO_V3}", found ${formatValue(object["apiVersion"])}`)]);
+    return { issues: [errorAt(["apiVersion"], `Expected "${CALICO_V3}", found ${formatValue(object["apiVersion"])}`)] };
   if (object["kind"] !== kind)
-    return malformed([errorAt(["kind"], `Expected "${kind}", found ${formatValue(object["kind"])}`)]);
+    return { issues: [errorAt(["kind"], `Expected "${kind}", found ${formatValue(object["kind"])}`)] };
   // The name and namespace in the key override the metadata in the value.
   const named = { ...withoutNulls(object), metadata: metadataOf(object, id, revision) };
   const issues = validateEnvelope(named);
   const sanitized = issues.length === 0 ? named : salvagePolicy(named);
-  if (sanitized === undefined) return malformed(issues);
+  if (sanitized === undefined) return { issues };
   const warnings = issues.map((issue) => ({ ...issue, severity: "warning" as const }));
   return { value: withStoredTypes(withOriginalName(sanitized as unknown as Resource)), issues: warnings };
 }

@@ -28,7 +28,6 @@ import {
 import type { ParsedManifest } from "../../manifest/parse.ts";
 import { refreshListing } from "../../manifest/refresh-listing.ts";
 import { DEFAULT_MAX_FILE_BYTES, DEFAULT_MAX_FILES, failedManifest } from "../../manifest/read-file.ts";
-import type { DatastoreLogger } from "../../api/logger.ts";
 import { DirectoryWatcher } from "./directory-watcher.ts";
 import { FileStore } from "./file-store.ts";
 import { FileWatch } from "./file-watch.ts";
@@ -64,11 +63,10 @@ export class FileDriver implements DatastoreDriver {
   readonly #config: FileDatastoreConfig;
   readonly #clock: Clock;
   readonly #logProblems: (problems: readonly Problem[]) => void;
-  readonly #onProblems: ((problems: readonly Problem[]) => void) | undefined;
+  readonly #context: DatastoreContext;
   readonly #store = new FileStore();
   readonly #files: ManifestFiles;
   readonly #saved: SavedManifests;
-  readonly #logger: DatastoreLogger | undefined;
   readonly #reader: ManifestReader;
   readonly #watcher: DirectoryWatcher;
   readonly #schedule: ScanSchedule;
@@ -89,7 +87,7 @@ export class FileDriver implements DatastoreDriver {
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#clock = context.clock;
     this.#logProblems = problemLog(context.logger);
-    this.#onProblems = context.onProblems;
+    this.#context = context;
     const { debounceMs = DEFAULT_DEBOUNCE_MS, rescanIntervalMs = DEFAULT_RESCAN_INTERVAL_MS } = config;
     this.#files = new ManifestFiles({ settleMs: debounceMs, removalMs: debounceMs * REMOVAL_FACTOR });
     this.#schedule = new ScanSchedule(this.#clock, { debounceMs, rescanIntervalMs }, () => this.#scan());
@@ -101,7 +99,6 @@ export class FileDriver implements DatastoreDriver {
       isInherited,
       onProblems: () => this.#schedule.hint(),
     });
-    this.#logger = context.logger;
     this.#watcher = new DirectoryWatcher((path) => {
       if (this.#hints.add(path)) this.#schedule.hint();
     });
@@ -161,7 +158,7 @@ export class FileDriver implements DatastoreDriver {
     this.#watcher.setDirectories(listing.directories);
     await this.#saved.identify();
     if (!this.#hasScanned)
-      for (const error of await this.#saved.load()) this.#logger?.warn("Ignoring a saved manifest", { error });
+      for (const error of await this.#saved.load()) this.#context.logger?.warn("Ignoring a saved manifest", { error });
     const isEmptied = this.#config.keepsLastPolicy && listing.files.every(({ bytes }) => bytes === 0);
     const emptied = isEmptied ? this.#saved.paths().filter((path) => !listing.files.some((f) => f.path === path)) : [];
     const unreachable = [...listing.inaccessible, ...emptied];
@@ -302,6 +299,6 @@ export class FileDriver implements DatastoreDriver {
     if (problems.length === before.size && problems.every((problem) => before.has(formatProblem(problem)))) return;
     this.#problems = problems;
     this.#logProblems(problems);
-    this.#onProblems?.(problems);
+    this.#context.onProblems?.(problems);
   }
 }

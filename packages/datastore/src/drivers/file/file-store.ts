@@ -37,7 +37,7 @@ const MAX_STALE_BYTES = 4 * 1024 * 1024;
 export class FileStore {
   /** Emits after each `replaceAll` that changed an item. Every watch listens, so there is no listener limit. */
   readonly changes: EventEmitter<{ change: [] }> = new EventEmitter<{ change: [] }>().setMaxListeners(0);
-  readonly #items = new Map<DatastoreKind, Map<string, StoredItem>>();
+  #items = new Map<DatastoreKind, Map<string, StoredItem>>();
   readonly #logs = new Map<DatastoreKind, LogEntry[]>();
   readonly #compactedRevisions = new Map<DatastoreKind, number>();
   readonly #staleBytes = new Map<DatastoreKind, number>();
@@ -85,8 +85,7 @@ export class FileStore {
         this.#log(kind, { type: "deleted", item: key, revision: this.revision }, digest.bytes);
       }
     }
-    this.#items.clear();
-    for (const [kind, itemsById] of next) this.#items.set(kind, itemsById);
+    this.#items = next;
     if (this.#revision === startRevision) return;
     if (this.#changeSets.push(startRevision) > MAX_CHANGE_SETS) this.#changeSets.shift();
     const [oldest = 0] = this.#changeSets;
@@ -103,8 +102,7 @@ export class FileStore {
   eventsAfter(kind: DatastoreKind, revision: number, limit: number): readonly WatchEvent[] | undefined {
     if (revision < (this.#compactedRevisions.get(kind) ?? 0)) return undefined;
     const log = this.#logs.get(kind) ?? [];
-    let start = log.length;
-    while (start > 0 && (log[start - 1]?.revision ?? 0) > revision) start--;
+    const start = log.findLastIndex((entry) => entry.revision <= revision) + 1;
     return log.slice(start, start + limit).map((entry) => entry.event);
   }
 

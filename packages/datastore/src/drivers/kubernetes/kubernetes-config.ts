@@ -1,4 +1,5 @@
 import { delimiter } from "node:path";
+import type { ConversionOptions } from "@bulrush/convert";
 import type { KubeSettings } from "@bulrush/kube";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { badConfig, type Env, isTrue, omitUndefined, readVariable } from "../../api/environment.ts";
@@ -7,16 +8,10 @@ import { badConfig, type Env, isTrue, omitUndefined, readVariable } from "../../
 export type CalicoGroupVersion = "crd.projectcalico.org/v1" | "projectcalico.org/v3";
 
 /** Connection and list/watch settings for the Kubernetes datastore. */
-export interface KubernetesDatastoreConfig extends KubeSettings {
+export interface KubernetesDatastoreConfig extends KubeSettings, ConversionOptions {
   readonly type: "kubernetes";
   /** The API group of Calico's CRDs. By default, it is detected through API discovery. */
   readonly apiGroup?: CalicoGroupVersion;
-  /** The prefix of workload interface names (FELIX_INTERFACEPREFIX). Defaults to "cali". */
-  readonly interfacePrefix?: string;
-  /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
-  readonly usePodCIDR?: boolean;
-  /** Whether to ignore the addresses that agents publish in a pod annotation. Defaults to false. */
-  readonly ignoreEarlyAddresses?: boolean;
   /** Idle time after which a watch is restarted. Defaults to 90,000 ms. */
   readonly watchIdleTimeoutMs?: number;
 }

@@ -1,8 +1,8 @@
 import { type Clock, closing } from "@bulrush/base";
 import { NETWORKING_ANNOTATION } from "@bulrush/model";
-import { openTransport } from "@bulrush/kube";
+import { type KubeRequest, openTransport } from "@bulrush/kube";
 import { datastoreCodeOf, DatastoreError } from "../../api/errors.ts";
-import { throwAsDatastoreError, toDatastoreError } from "./errors.ts";
+import { throwAsDatastoreError } from "./errors.ts";
 import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
 
 const CONDITION = "NetworkUnavailable";
@@ -112,35 +112,31 @@ async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeCha
     });
   // Use Bulrush's own HTTP transport, because loading @kubernetes/client-node would cost memory in every agent.
   using transport = closing(await openTransport(datastore, clock).catch(throwAsDatastoreError));
-  try {
-    const limits = { signal, timeoutMs: TIMEOUT_MS };
-    const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
-    const { metadata, status } = (await transport.fetch({ op: `Get Node ${node}`, path, ...limits })) as {
-      metadata?: { annotations?: Record<string, string> };
-      status?: { conditions?: { type: string; status?: string; reason?: string; message?: string }[] };
-    };
-    const current = metadata?.annotations ?? {};
-    const { annotations, condition } = plan({
-      annotations: current,
-      condition: status?.conditions?.find(({ type }) => type === CONDITION),
-      readyMessage: status?.conditions?.find(({ type }) => type === "Ready")?.message ?? "",
-    });
-    const changed = Object.entries(annotations).filter(([name, value]) => (current[name] ?? null) !== value);
-    if (changed.length === 0 && condition === undefined) return false;
-    await transport.fetch({
-      op: `Patch the status of Node ${node}`,
-      method: "PATCH",
-      path: `${path}/status`,
-      // A strategic merge patch merges conditions by type, which preserves the kubelet's conditions.
-      headers: { "content-type": "application/strategic-merge-patch+json" },
-      body: JSON.stringify({
-        metadata: { annotations: Object.fromEntries(changed) },
-        ...(condition && { status: { conditions: [{ type: CONDITION, ...condition }] } }),
-      }),
-      ...limits,
-    });
-    return true;
-  } catch (error) {
-    throw toDatastoreError(error);
-  }
+  const send = (request: KubeRequest): Promise<unknown> =>
+    transport.fetch({ ...request, signal, timeoutMs: TIMEOUT_MS }).catch(throwAsDatastoreError);
+  const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
+  const { metadata, status } = (await send({ op: `Get Node ${node}`, path })) as {
+    metadata?: { annotations?: Record<string, string> };
+    status?: { conditions?: { type: string; status?: string; reason?: string; message?: string }[] };
+  };
+  const current = metadata?.annotations ?? {};
+  const { annotations, condition } = plan({
+    annotations: current,
+    condition: status?.conditions?.find(({ type }) => type === CONDITION),
+    readyMessage: status?.conditions?.find(({ type }) => type === "Ready")?.message ?? "",
+  });
+  const changed = Object.entries(annotations).filter(([name, value]) => (current[name] ?? null) !== value);
+  if (changed.length === 0 && condition === undefined) return false;
+  await send({
+    op: `Patch the status of Node ${node}`,
+    method: "PATCH",
+    path: `${path}/status`,
+    // A strategic merge patch merges conditions by type, which preserves the kubelet's conditions.
+    headers: { "content-type": "application/strategic-merge-patch+json" },
+    body: JSON.stringify({
+      metadata: { annotations: Object.fromEntries(changed) },
+      ...(condition && { status: { conditions: [{ type: CONDITION, ...condition }] } }),
+    }),
+  });
+  return true;
 }

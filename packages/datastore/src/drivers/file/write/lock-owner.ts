@@ -2,7 +2,7 @@ import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { hasCode, tryParseJson } from "@bulrush/base";
 import { readOrEmpty } from "@bulrush/base/files";
-import { isObject } from "@bulrush/model";
+import { fieldsOf } from "@bulrush/model";
 
 /** Identifies the process that holds a lock, in enough detail to check whether it is still running. */
 export interface LockOwner {
@@ -32,9 +32,7 @@ export function currentOwner(token: string): LockOwner {
 
 /** Parses the contents of a lock file. Returns undefined if they are malformed. */
 export function parseOwner(text: string): LockOwner | undefined {
-  const value = tryParseJson(text);
-  if (!isObject(value)) return undefined;
-  const { pid, startTime, bootId, host, pidNamespace: namespace, token } = value;
+  const { pid, startTime, bootId, host, pidNamespace: namespace, token } = fieldsOf(tryParseJson(text));
   if (typeof pid !== "number" || typeof token !== "string") return undefined;
   const asString = (field: unknown): string => (typeof field === "string" ? field : "");
   return {

@@ -1,17 +1,11 @@
-import { CALICO_V3, type DatastoreKind, KINDS } from "@bulrush/model";
+import { CALICO_V3, type DatastoreKind, type KindInfo, KINDS } from "@bulrush/model";
 import type { Collection } from "@bulrush/kube";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 
 /** A Kubernetes resource type from which a datastore kind derives. */
-export interface Source {
-  readonly apiVersion: string;
+export interface Source extends Pick<KindInfo, "apiVersion" | "kind" | "listedAs" | "plural" | "namespaced"> {
   /** The versions among which discovery chooses `apiVersion`, if the type has several. */
   readonly apiVersions?: readonly string[] | undefined;
-  readonly kind: string;
-  readonly listedAs: DatastoreKind;
-  /** The lowercase plural resource name used in API paths. */
-  readonly plural: string;
-  readonly namespaced: boolean;
   /** True for a Calico CRD, which may be installed after startup. */
   readonly isCalico: boolean;
 }

@@ -1,15 +1,10 @@
 import type { ResourceType } from "@bulrush/convert";
-import { CALICO_V3, KINDS, lookupKind } from "@bulrush/model";
+import { CALICO_V3, type KindInfo, KINDS, lookupKind } from "@bulrush/model";
 import { DatastoreError } from "../../../api/errors.ts";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 
-/** The API resource and storage format used to write a resource type. */
-export interface WriteTarget {
-  /** Group, version and kind of the stored objects. */
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly plural: string;
-  readonly namespaced: boolean;
+/** The API resource and storage format used to write a resource type. The names are those of the stored objects. */
+export interface WriteTarget extends Pick<KindInfo, "apiVersion" | "kind" | "plural" | "namespaced"> {
   /** True for crd.projectcalico.org/v1, which stores the user's metadata in an annotation. */
   readonly isCrd: boolean;
   /** True if the status is written through the status subresource. */
