@@ -12,7 +12,11 @@ function likeGitHub(markdown) {
   const { rules } = markdown.renderer;
   const { escapeHtml } = markdown.utils;
   // Without v-pre, Vue would evaluate the {{ }} of a Helm template.
-  rules.code_inline = (tokens, index) => `<code v-pre>${escapeHtml(tokens[index].content)}</code>`;
+  rules.code_inline = (tokens, index) => {
+    const { content } = tokens[index];
+    // Browsers would break an option after its leading hyphens.
+    return `<code v-pre class="${content.length <= 25 ? "short" : ""}">${escapeHtml(content)}</code>`;
+  };
   const { fence } = rules;
   rules.fence = (tokens, index, ...rest) =>
     tokens[index].info === "mermaid"

@@ -46,7 +46,7 @@ export function prose(text: string): string {
   const convert = (plain: string): string =>
     plain
       .replaceAll(/[<*]/g, "\\$&")
-      .replaceAll(/(?<=^|[ (])(?:--?[a-zA-Z][\w-]*|https?:\/\/\S*\w)/g, code)
+      .replaceAll(/(?<=^|[ (])(?:-o \w+|--?[a-zA-Z][\w-]*|https?:\/\/\S*\w)/g, code)
       .replaceAll(
         /\bdocs\/([\w/-]+)\.md(#[\w-]+)?/g,
         (_, page: string, anchor = "") => `[${titleOf(page)}](../${page}.md${anchor})`,

@@ -13,8 +13,10 @@ import { REPOSITORY } from "../harness/paths.ts";
 import { supportPage } from "../scenarios/neighbors/support-page.ts";
 import { SCENARIOS } from "../scenarios/registry.ts";
 
+/** The programs themselves supply the names on these pages, so only the links need a check. */
+const PROGRAM_OUTPUT = ["docs/reference/commands.md", "docs/reference/metrics.md"];
 const PAGES = [
-  ...globSync("docs/**/*.md", { cwd: REPOSITORY }),
+  ...globSync("docs/**/*.md", { cwd: REPOSITORY, exclude: PROGRAM_OUTPUT }),
   "deploy/README.md",
   "deploy/helm/bulrush/README.md",
   "README.md",
@@ -73,7 +75,9 @@ test("each common search term appears in a heading", () => {
 
 test("relative links resolve to existing files and headings", () => {
   const otherPages = globSync(["CONTRIBUTING.md", "RELEASING.md", "{e2e,proto,packages/*}/*.md"], { cwd: REPOSITORY });
-  const links = findMatches(/\]\(([^)\s]+)\)/g, [...PAGES, ...otherPages]).filter(([, link]) => !/^[a-z]+:/.test(link));
+  const links = findMatches(/\]\(([^)\s]+)\)/g, [...PAGES, ...PROGRAM_OUTPUT, ...otherPages]).filter(
+    ([, link]) => !/^[a-z]+:/.test(link),
+  );
   assert.ok(links.length > 20);
   for (const [page, link] of links) {
     const [path = "", anchor] = link.split("#");
