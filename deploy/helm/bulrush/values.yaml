@@ -261,7 +261,7 @@ agent:
   wireguard: false
   # Terminate the established connections that a change of policy, labels or sets denies.
   terminateDeniedConnections: false
-  # Report allowed and denied flows to the manager, for bulrushctl and the console.
+  # Report allowed and denied flows to the manager, for the console and bulrushctl.
   flowLogs: true
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.
   maxUnavailable: 10%
