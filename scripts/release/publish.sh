@@ -62,6 +62,8 @@ publish_image() {
   local archive=$files/${1}_$version.oci.tar reference sbom
   mkdir "$work/$1"
   tar --extract --file="$archive" --directory="$work/$1"
+  # crane would follow a link, and could publish this job's credentials as a blob.
+  [ -z "$(find "$work/$1" ! -type f ! -type d)" ] || fail "$archive contains a link or a special file."
   reference=$(crane --insecure="$PLAIN_HTTP" push "$work/$1" "$REGISTRY/$1:$version")
   sign "$reference"
   for sbom in "$files/$1"_*.spdx.json; do attest spdxjson "$sbom" "$reference"; done
@@ -89,6 +91,10 @@ chart=$files/bulrush-$version.tgz
   fail "$chart is not version $version of the chart bulrush."
 
 rm -f "$files"/{SHA256SUMS,SHA256SUMS.sigstore.json,provenance.json,cosign.pub}
+# A key's signature does not name the version, so a file of another version would pass for part of that release.
+for file in "$files"/*; do
+  [[ ${file##*/} != bulrushctl_* || ${file##*/} = "bulrushctl_${version}_"* ]] || fail "$file is not of version $version."
+done
 signer=(--yes)
 if [ -n "$KEY" ]; then
   # A key is for private releases, whose names must not appear in the public transparency log.

@@ -1,6 +1,6 @@
 /** The `release` scenario covers publishing to a registry. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
@@ -41,4 +41,17 @@ test("a build cannot choose the registry or the version that is published", asyn
   writeFileSync(join(chart, "Chart.yaml"), "apiVersion: v2\nname: bulrush\nversion: 1.0.0\n");
   await writeArchive(join(target.files, "bulrush-2.0.0.tgz"), chart, ["./Chart.yaml"]);
   await assert.rejects(publish(target, privateKey), /is not version 2.0.0 of the chart/);
+
+  const planted = built({ version: "2.0.0" });
+  writeFileSync(join(planted.files, "bulrushctl_1.0.0_linux_amd64.tar.gz"), "");
+  await assert.rejects(publish(planted, privateKey), /is not of version 2.0.0/);
+});
+
+test("an image cannot link to a file of the job that publishes it", async () => {
+  const registry = "localhost:1/bulrush";
+  const target = { ...built({ version: "2.0.0", registry }), registry };
+  const image = tempDirectory();
+  symlinkSync(privateKey, join(image, "index.json"));
+  await exec("tar", "-cf", join(target.files, "bulrush-typha_2.0.0.oci.tar"), "-C", image, ".");
+  await assert.rejects(publish(target, privateKey), /contains a link/);
 });
