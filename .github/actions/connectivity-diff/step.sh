@@ -86,6 +86,11 @@ compare() {
   if [ "$(git rev-parse --quiet --verify 'HEAD^2')" != "$(event head.sha)" ]; then
     fail "HEAD is not the pull request's merge commit with its parents. Run actions/checkout with fetch-depth: 2 and no ref."
   fi
+  # A checkout drops the text between "$Id:" and "$", but a deployer that reads blobs keeps it. Git itself commits "$Id$".
+  # shellcheck disable=SC2016
+  if git grep --quiet --cached --fixed-strings '$Id:' -- ':(attr:ident)'; then
+    fail 'A file with the attribute ident was committed with "$Id:", so its checkout differs. Run git add --renormalize.'
+  fi
   install_bulrushctl
   # The author cannot guess these names, and so cannot link a file to its previous version.
   local base head path paths=() args=()

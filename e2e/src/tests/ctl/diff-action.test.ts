@@ -51,6 +51,17 @@ test("does not comment on a pull request that changes no connection", async (t) 
   assert.deepEqual([outcome, github.comments], [["unchanged", 0], []], log);
 });
 
+for (const [keyword, isRefused] of [
+  ["$Id$", false],
+  ["$Id: hidden $", true],
+] as const)
+  test(`${isRefused ? "refuses" : "accepts"} a blob with ${keyword} that has the attribute ident`, async (t) => {
+    const blob = `$(echo '# ${keyword}' | git hash-object -w --stdin)`;
+    const stage = `git update-index --add --cacheinfo 100644,${blob},manifests/id.yaml`;
+    const { outcome, log } = await runAction(await startGitHub(t), { ".gitattributes": "id.yaml ident" }, { stage });
+    assert.deepEqual([outcome[1], log.includes("attribute ident")], [isRefused ? 1 : 0, isRefused], log);
+  });
+
 const SUBMODULE = `git update-index --add --cacheinfo 160000,${"1".repeat(40)},manifests/vendor`;
 for (const [title, change, run, name] of [
   ["a remote chart", HELM_RELEASE, {}, /HelmRelease/],

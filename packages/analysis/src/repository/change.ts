@@ -16,7 +16,7 @@ import { combineInputs, RENDERING, repositoryOf } from "./read.ts";
 import { type Rendered, unrendered } from "./render.ts";
 import { formatNames, keyOf, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
 import { holdsPolicy, nameOf, reasonOf } from "./skipped.ts";
-import { Tree } from "./tree.ts";
+import { isWithin, Tree } from "./tree.ts";
 
 /** The baseline's version of something, and the proposed one. */
 type Both<T> = readonly [T, T];
@@ -70,16 +70,18 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   const cache = new Map<string, unknown>();
   const count = Math.max(paths[0].length, paths[1].length);
   const listings: (readonly (Listing | undefined)[])[] = [];
+  const incomplete: string[] = [];
   for (let i = 0; i < count; i++) {
     const both = [paths[0][i], paths[1][i]];
     const treeOf = (side: 0 | 1): Tree => Tree.of(both[side] ?? "", i, options, cache);
     const areDirectories = await pMap(both, async (path = "-") => path !== "-" && isDirectory(path));
     const mayStop = areDirectories.every(Boolean) && count === 1 && !options.needsState;
+    const link = areDirectories.every(Boolean) && findLinkBetween(treeOf(0), treeOf(1));
+    if (link) incomplete.push(`the baseline's ${link} is a link into the proposed files`);
     if (options.render) listings.push(listRuns([treeOf(0), treeOf(1)], options.render));
     else if (!mayStop || !haveSameInputs(treeOf(0), treeOf(1)))
       listings.push(await pMap(both, (path) => (path === undefined ? path : listParts(path, i, options, cache))));
   }
-  const incomplete: string[] = [];
   const pairs = listings.flatMap(([before, after], input) =>
     pairParts(input, [before?.parts ?? [], after?.parts ?? []], incomplete),
   );
@@ -204,6 +206,19 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
         both((side) => repositoryOf(it.units.map(({ before, after }) => [{ resources: side ? after : before }]))),
     })),
   };
+}
+
+/**
+ * Returns the relative path of a link that leaves the baseline for the proposed copy, as one through `/proc/self/cwd`
+ * does. Both copies would then show the proposed content.
+ */
+function findLinkBetween(before: Tree, after: Tree): string | undefined {
+  const { files, links } = before.walk(before.root);
+  const link = [...files, ...links].find((path) => {
+    const target = before.realPath(path) ?? path;
+    return !isWithin(before.top ?? before.root, target) && isWithin(after.top ?? after.root, target);
+  });
+  return link && before.id(link);
 }
 
 function unitOf({ input, part: { type, tree, entry, id, target } }: Pair): string {

@@ -1,6 +1,6 @@
 /** The author of a change tries to pass the check unseen, or to reach the CI job through its render command. */
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
@@ -47,6 +47,21 @@ test("a render that the change breaks is incomplete, and hides no other result",
   const { out, err } = await diff(before, after, ["--render-each", "[abc]", "--render", 'cat "$1/in"']);
   assert.match(out, /^> \*\*The comparison is incomplete/m, err);
   assert.match(out, /opened.*TCP 81/);
+});
+
+test("a baseline that links into the proposed files is incomplete", async () => {
+  for (const [target, code, output] of [
+    ["own", 1, /TCP 81/],
+    ["proposed", 2, /a\.yaml is a link into the proposed files/],
+    ["shared", 0, /no changes/i],
+  ] as const) {
+    const [before, after] = [write({ in: policy(80) }), write({ in: policy(81) })];
+    const directories = { own: ".", proposed: after, shared: write({ in: policy(80) }) };
+    for (const root of [before, after]) symlinkSync(join(directories[target], "in"), join(root, "a.yaml"));
+    const result = await runCli(["diff", "--against", before, "--prune", "-f", after, "-o", "markdown"], "", { PATH });
+    assert.match(result.out + result.err, output);
+    assert.equal(result.code, code);
+  }
 });
 
 test("a render command cannot be skipped, fail or lose a policy unnoticed", async () => {
