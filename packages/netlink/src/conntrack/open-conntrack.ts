@@ -79,7 +79,9 @@ export function createConntrack(
       writer.attrU32be(CTA.MARK, markMask);
       writer.attrU32be(CTA.MARK_MASK, markMask);
     };
-    dump(request, (flow) => void visit(flow));
+    dump(request, (flow) => {
+      visit(flow);
+    });
   }
 
   function* flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {

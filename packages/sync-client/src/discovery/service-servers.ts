@@ -46,7 +46,7 @@ export class ServiceServers implements ServerSource {
   #lastError = "not listed yet";
   /** Resolves when the first list request succeeds or fails. */
   readonly #firstList = Promise.withResolvers<void>();
-  #loop: Promise<void> | undefined;
+  #isRunning = false;
 
   constructor(options: ServiceServersOptions) {
     this.#options = options;
@@ -54,7 +54,10 @@ export class ServiceServers implements ServerSource {
   }
 
   async list(): Promise<readonly ServerAddress[]> {
-    this.#loop ??= this.#run();
+    if (!this.#isRunning) {
+      this.#isRunning = true;
+      void this.#run();
+    }
     await this.#firstList.promise;
     const { serviceName } = this.#options;
     if (this.#servers === undefined)

@@ -144,6 +144,8 @@ test("a node's IPv6 address is protected, and the next address is not", async ()
   assert.deepEqual(notices(), []);
   await send(workload("pod", { ipv6_nets: ["fd00::9/128"] }));
   assert.match(notices().join(), /fd00::9 \(node yew\)$/);
+  await send({ ...wg.host("yew", TYPHA), ipv6_addr: "fd00::7/64" } as ToDataplane);
+  assert.deepEqual(notices(), []);
 });
 
 test("outgoing NAT leaves out the nodes, and a pool without NAT may cover them", async () => {
