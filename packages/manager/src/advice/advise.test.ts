@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lint } from "@bulrush/analysis/lint";
-import { convertResources } from "@bulrush/convert";
+import { convertResources, LAST_APPLIED } from "@bulrush/convert";
 import { applyDefaults, formatIssue, type Resource } from "@bulrush/model";
 import { formatFindings, isError, validateSubmitted } from "@bulrush/server/admission";
 import fc from "fast-check";
@@ -37,6 +37,24 @@ test("gives the lint warnings, and repeats none of Typha's findings", async () =
   const ofTypha = formatFindings(validateSubmitted({ ...leftToServer }).problems.filter((each) => !isError(each)));
   assert.notDeepEqual(ofTypha, []);
   assert.ok(new Set(await warn(null, leftToServer)).isDisjointFrom(new Set(ofTypha)));
+});
+
+test("warns if kubectl keeps rules that its manifest omits", async () => {
+  const open = { podSelector: {}, ingress: [{ ports: [{ port: 80 }] }] };
+  const closed = { podSelector: {} };
+  const policy = (spec: object, applied?: object): Resource => {
+    const annotations = applied && { [LAST_APPLIED]: JSON.stringify({ spec: applied }) };
+    const metadata = { name: "p", namespace: "a", ...(annotations && { annotations }) };
+    return applyDefaults({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec });
+  };
+  for (const [title, old, written, isWarned] of [
+    ["the first apply omits the rules", policy(open), policy(open, closed), true],
+    ["the first apply has them", policy(open), policy(open, open), false],
+    ["a later apply removes them", policy(open, open), policy(closed, closed), false],
+    ["another tool adds them", policy(closed, closed), policy(open, closed), false],
+    ["a backup is restored", null, policy(open, closed), false],
+  ] as const)
+    assert.equal((await warn(old, written)).join().includes("spec.ingress: kubectl kept"), isWarned, title);
 });
 
 test("the index has one member for the replicas of a pod, and follows their changes", () => {

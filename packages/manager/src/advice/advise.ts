@@ -1,8 +1,8 @@
 /** Finds the warnings for a write. Runs in a worker thread. See docs/reference/admission.md#advice-webhook. */
 import { lint, type StoredObjects } from "@bulrush/analysis/lint";
-import { pushAll } from "@bulrush/base";
-import { type Budget, convertResources, COUNTS } from "@bulrush/convert";
-import { formatKey, type Resource, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import { pushAll, tryParseJson } from "@bulrush/base";
+import { type Budget, convertResources, COUNTS, LAST_APPLIED } from "@bulrush/convert";
+import { fieldsOf, formatKey, type Resource, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { type FlowRecord, localEnd } from "@bulrush/proto/flows";
 import type { UserInfo } from "@bulrush/server";
 import {
@@ -48,7 +48,7 @@ const NO_RECORD =
   "This change was not checked for broken connections, because the flow record could not be read; see bulrushctl status";
 
 /**
- * Returns the broken connections, and then the lint findings. Validation findings are left to Typha's webhook, and an
+ * Returns the kept rules, the broken connections, and then the lint findings. Validation findings are left to Typha's webhook, and an
  * object that it refuses as invalid gets no advice.
  */
 export async function advise(request: AdmissionRequest, context: AdviceContext): Promise<readonly string[]> {
@@ -62,7 +62,7 @@ export async function advise(request: AdmissionRequest, context: AdviceContext):
   const readRecord = async (selectors?: readonly string[]) =>
     user && cluster?.readFlows(user, namespace, selectors).catch(() => "failed" as const);
 
-  const warnings: string[] = [];
+  const warnings = keptRules(request);
   const write = cluster && (await writeOf(old, entry?.resource, updates, cluster.read, nowMs));
   const replayed = write && (await readRecord(selectorsOf(write)));
   if (replayed === "failed") warnings.push(NO_RECORD);
@@ -82,6 +82,21 @@ export async function advise(request: AdmissionRequest, context: AdviceContext):
     findings = findings.filter(({ selector }) => !selector || !workloads.some((peer) => maySelect(selector, peer)));
   }
   return [...warnings, ...formatFindings(findings)];
+}
+
+/**
+ * Warns about rules that `kubectl apply` leaves in force although its manifest has none. kubectl removes only the fields
+ * that it applied before, so this happens on its first write to a policy from `bulrushctl apply` or `kubectl create`.
+ */
+function keptRules({ object, oldObject }: AdmissionRequest): string[] {
+  const text = object?.metadata.annotations?.[LAST_APPLIED];
+  if (!text || !oldObject || text === oldObject.metadata.annotations?.[LAST_APPLIED]) return [];
+  const applied = fieldsOf(fieldsOf(tryParseJson(text))["spec"]);
+  return ["ingress", "egress"].flatMap((field) => {
+    const rules = fieldsOf(object?.["spec"])[field];
+    if (field in applied || !Array.isArray(rules) || rules.length === 0) return [];
+    return `spec.${field}: kubectl kept the existing rules, which the manifest omits. To remove them, set "${field}: []"`;
+  });
 }
 
 /**
