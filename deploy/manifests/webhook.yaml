@@ -88,6 +88,10 @@ webhooks:
     clientConfig:
       service: {namespace: "kube-system", name: bulrush-manager, port: 5476, path: /advise/tokenplaceholder}
       caBundle: cGxhY2Vob2xkZXI=
+    # "helm test" creates its policies before their pods, which is no mistake.
+    objectSelector:
+      matchExpressions:
+        - {key: bulrush.io/webhook, operator: DoesNotExist}
     matchConditions:
       - name: not-a-component
         expression: >-

@@ -96,6 +96,12 @@ webhooks:
       {{- with $caBundle }}
       caBundle: {{ . }}
       {{- end }}
+    {{- if eq $verb "advise" }}
+    # "helm test" creates its policies before their pods, which is no mistake.
+    objectSelector:
+      matchExpressions:
+        - {key: bulrush.io/webhook, operator: DoesNotExist}
+    {{- end }}
     matchConditions:
       {{- include "bulrush.admission.notAComponent" $ | nindent 6 }}
       - name: not-garbage-collection

@@ -143,6 +143,31 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
     assert.doesNotMatch(printed, /not checked/);
   });
 
+  test("warns about the rules that kubectl's first apply keeps, with a remedy that works", async () => {
+    const policy = (rules: string): string =>
+      `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: kept}, spec: {podSelector: {}, ${rules}}}`;
+    const storedRules = (): Promise<string> =>
+      run(kubectlBinary, ["get", "netpol/kept", "-o=jsonpath={.spec.ingress}"]);
+    await apply(policy("ingress: [{}]"), "--server-side", "--field-manager=bulrush");
+    assert.match(await apply(policy("")), /Warning: spec.ingress: kubectl kept/);
+    assert.equal(await storedRules(), "[{}]");
+    assert.doesNotMatch(await apply(policy("ingress: []")), /kubectl kept/);
+    assert.equal(await storedRules(), "");
+    await run(kubectlBinary, ["delete", "netpol/kept"]);
+  });
+
+  test("gives no advice on the policies of helm test", async () => {
+    const policies = (await render([]))
+      .flatMap((it) => (it["items"] as KubeObject[] | undefined) ?? it)
+      .filter(({ kind }) => kind === "NetworkPolicy");
+    const { metadata, ...probe } = policies[0] ?? assert.fail("The chart has no policy");
+    const spec = { podSelector: {}, policyTypes: ["Ingress", "Egress"], ingress: [{}] };
+    const dryRun = (labels: unknown): Promise<string> =>
+      apply(JSON.stringify({ ...probe, metadata: { name: "probe", labels }, spec }), "--dry-run=server");
+    assert.match(await dryRun({}), /Warning/);
+    assert.doesNotMatch(await dryRun(metadata["labels"]), /Warning/);
+  });
+
   test("counts the stored objects of a namespace toward its budget", async () => {
     const networkSet = (name: string, size: number): KubeObject => ({
       apiVersion: "crd.projectcalico.org/v1",
