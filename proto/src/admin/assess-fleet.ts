@@ -491,7 +491,7 @@ function rolloutProblems({ name, value, compared }: Replica, counts: (client: Cl
     return agents.length === 0 ? [] : [error("TyphaNotQueried", name, message, remedy)];
   }
   if (compared.lacking.length > 0) {
-    const message = `Typha ${name} does not have ${formatList(compared.lacking, MAX_NAMES)}`;
+    const message = `Typha ${name} does not have the manifests' version of ${formatList(compared.lacking, MAX_NAMES)}`;
     return [error("ManifestsNotStored", name, message, "Check that these versions were applied to this cluster")];
   }
   const late = agents.filter((agent) => !hasApplied(agent, compared.sequence));

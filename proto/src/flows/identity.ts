@@ -58,17 +58,23 @@ export function workloadIdentity({ kind, namespace, name, labels = {}, serviceAc
  */
 export function connectionKey(flow: RecordedFlow, identityOf: (peer: FlowPeer) => string): string {
   const { direction, ipVersion, protocol, port, icmp, service, domain, decision, loggedBy, unverified } = flow;
-  const far = direction === "egress" ? flow.destination : flow.source;
   const keyOf = (peer: FlowPeer): string => {
     if (peer.kind !== "node") return identityOf(peer);
-    // Probes and a DNS cache are the same connection on whichever node a pod runs.
-    const isOwnNode = peer === far && peer.name === flow.node && service === undefined;
-    if (!isOwnNode) return `${peer.name} ${peer.address}`;
+    if (!isOwnNode(flow, peer)) return `${peer.name} ${peer.address}`;
     return direction === "egress" ? `(own) ${peer.address}` : "(own)";
   };
   const packet = [ipVersion, protocol, port, icmp?.type, icmp?.code, service?.name ?? service?.address, service?.port];
   const outcome = [decision.verdict, decision.builtIn, loggedBy !== undefined, unverified];
   return JSON.stringify([direction, packet, domain, outcome]) + keyOf(flow.source) + keyOf(flow.destination);
+}
+
+/**
+ * Returns whether an end of a flow is the node on which the other end runs. Probes and a DNS cache are the same
+ * connection on whichever node a pod runs, so such flows are summed across nodes.
+ */
+export function isOwnNode({ direction, source, destination, node, service }: RecordedFlow, end: FlowPeer): boolean {
+  const far = direction === "egress" ? destination : source;
+  return end === far && end.kind === "node" && end.name === node && service === undefined;
 }
 
 /** Returns a flow, and a copy for each other combination of its ends' label sets. */

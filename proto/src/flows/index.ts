@@ -28,6 +28,7 @@ export type {
 export {
   connectionKey,
   identifyingLabels,
+  isOwnNode,
   isStableLabel,
   labelVariants,
   networkOf,

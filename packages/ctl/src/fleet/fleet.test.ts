@@ -224,7 +224,7 @@ test("wait fails for a policy that is not enforced as written, but not for anoth
     });
   assert.equal((await wait(mine, "120")).code, 0);
   await fails(`${good}\n---\n{kind: NetworkPolicy, spec: [}`, /Cannot read this document/);
-  await fails(tiered, /does not have Tier security\n/);
+  await fails(tiered, /does not have .* Tier security\n/);
 
   // Typha keeps the last good version, which still matches `mine`.
   typha.write("mine.json", invalid);

@@ -1,5 +1,5 @@
 import { formatList, joinHostPort } from "@bulrush/base";
-import { type Connection, type FlowDecision, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type Connection, type FlowDecision, isOwnNode, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { policyName } from "@bulrush/verdict";
 
 export const TITLES: readonly string[] = [
@@ -24,7 +24,8 @@ export function connectionCells(connection: Connection, formatTime: (ms: number)
   ].filter(Boolean);
   const [count, earlier] = verdict === "allow" ? [allowed, denied] : [denied, allowed];
   return [
-    ...[latest.source, latest.destination].map((end) => peerName(end) + (end.kind === "unknown" ? " (unknown)" : "")),
+    endText(connection, "source"),
+    endText(connection, "destination"),
     `${latest.port === undefined ? "" : `${latest.port}/`}${latest.protocol.toUpperCase()}`,
     formatList([...new Set(flows.flatMap(viaText))], 2) || "-",
     remarks.length === 0 ? verdict : `${verdict} (${remarks.join(", ")})`,
@@ -32,6 +33,11 @@ export function connectionCells(connection: Connection, formatTime: (ms: number)
     formatTime((flows[0] ?? latest).lastMs),
     causes(connection).join("; "),
   ];
+}
+
+function endText({ latest, flows }: Connection, side: "source" | "destination"): string {
+  if (flows.every((flow) => isOwnNode(flow, flow[side]))) return "(own node)";
+  return peerName(latest[side]) + (latest[side].kind === "unknown" ? " (unknown)" : "");
 }
 
 function viaText({ service, domain, destination }: RecordedFlow): string | [] {
