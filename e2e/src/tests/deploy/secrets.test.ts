@@ -156,7 +156,7 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
       runCli(["initialize", `--namespace=${NAMESPACE}`, `--generate=${group}`], "", { KUBECONFIG: kube.kubeconfig });
     assert.match((await initialize("certificates")).err, /Cannot replace Secret 123\/node-certs.*certs.from=existing/);
     assert.equal(await kubectl("get", ...GENERATED, "--ignore-not-found", "-o=jsonpath={..data}"), '{"a":"Yg=="}');
-    assert.match((await initialize("keys")).err, /--generate is "keys"/);
+    assert.match((await initialize("keys")).err, /--generate keys is not one of/);
   });
 });
 
