@@ -46,6 +46,8 @@ async function run(options: ScenarioOptions): Promise<ScenarioFigures> {
   const tuned = new TunedFleet(fixture.kube, quick);
   let tuning: ScenarioFigures;
   try {
+    // The chart sizes its requests from the Nodes, so the install must see as many as the later upgrades.
+    await fixture.setNodes(TUNED_NODES);
     // The processes start, and their connections get old enough to be shed, while the steps run on a simulated clock.
     await tuned.start();
     tuned.addClients(TUNED_NODES, true);
