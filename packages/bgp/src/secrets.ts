@@ -1,9 +1,8 @@
 import { Backoff, hasCode, messageOf, sleep } from "@bulrush/base";
 import { listAll, openWatch } from "@bulrush/kube";
-import type { JsonObject } from "@bulrush/model";
+import { fieldsOf, type JsonObject } from "@bulrush/model";
 import type { PasswordLookup } from "./config/resources.ts";
 import type { Context } from "./context.ts";
-import { fieldsOf } from "./json.ts";
 
 /** How long the first read of a Secret may delay a new configuration. */
 const FIRST_READ_MS = 2000;
