@@ -1,5 +1,5 @@
 /** Identity, selection and sums of recorded flows. The manager, bulrushctl and the console share these. */
-import { connectionKey } from "./identity.ts";
+import { connectionKey, isOwnNode } from "./identity.ts";
 import type { FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
 
 /** The number of flows in an answer, unless the query has a limit. */
@@ -124,6 +124,11 @@ export function connectionsOf(all: readonly RecordedFlow[]): Connection[] {
     const allowed = denied > 0 ? answered : Math.max(sum(one, "allow", "count"), sum(other, "allow", "count"));
     return { latest, flows, sides, allowed, answered, denied };
   });
+}
+
+/** Returns the {@link peerName} of an end, or `(own node)` if the totals cover whichever node each pod ran on. */
+export function endName({ latest, flows }: Connection, side: "source" | "destination"): string {
+  return flows.every((flow) => isOwnNode(flow, flow[side])) ? "(own node)" : peerName(latest[side]);
 }
 
 function sum(flows: readonly RecordedFlow[], verdict: "allow" | "deny", field: "count" | "answered"): number {

@@ -5,6 +5,7 @@ export {
   type Connection,
   connectionsOf,
   DEFAULT_FLOW_LIMIT,
+  endName,
   endsOf,
   flowKey,
   isRoutineDrop,
@@ -28,7 +29,6 @@ export type {
 export {
   connectionKey,
   identifyingLabels,
-  isOwnNode,
   isStableLabel,
   labelVariants,
   networkOf,

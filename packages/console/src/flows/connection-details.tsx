@@ -1,5 +1,6 @@
 import {
   type Connection,
+  endName,
   type FlowDecision,
   type FlowPeer,
   localEnd,
@@ -45,7 +46,7 @@ export function ConnectionDetails({ connection }: { readonly connection: Connect
         <StatusTag status={status} /> <strong>{portText(latest)}</strong>
       </p>
       <p class="name">
-        {peerName(latest.source)} → {peerName(latest.destination)}
+        {endName(connection, "source")} → {endName(connection, "destination")}
       </p>
       <p class="dim">{facts.filter(Boolean).join(", ")}</p>
       {status === "unanswered" && <p>No denial was recorded, but the destination never replied.</p>}

@@ -1,4 +1,4 @@
-import { type Connection, type FlowPeer, peerName } from "@bulrush/proto/flows";
+import { type Connection, endName, type FlowPeer, peerName } from "@bulrush/proto/flows";
 import type { JSX } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
 import { NodeLink } from "../components/node-link.tsx";
@@ -66,10 +66,11 @@ function Row({ connection, onOpen }: { readonly connection: Connection; readonly
   return (
     <tr>
       <td>
-        <PeerLink peer={latest.source} />
+        <PeerLink peer={latest.source} name={endName(connection, "source")} />
       </td>
       <td class="to">
-        <PeerLink peer={latest.destination} /> <span class="dim">{latest.domain}</span>
+        <PeerLink peer={latest.destination} name={endName(connection, "destination")} />{" "}
+        <span class="dim">{latest.domain}</span>
       </td>
       <td class="brief">{portText(latest)}</td>
       <td class="brief">
@@ -91,7 +92,7 @@ function Row({ connection, onOpen }: { readonly connection: Connection; readonly
   );
 }
 
-function PeerLink({ peer }: { readonly peer: FlowPeer }): JSX.Element {
-  const name = peerName(peer);
-  return peer.kind === "hidden" ? <>{name}</> : <a href={changedHash({ workload: name })}>{name}</a>;
+function PeerLink({ peer, name }: { readonly peer: FlowPeer; readonly name: string }): JSX.Element {
+  const canFilter = peer.kind !== "hidden" && name === peerName(peer);
+  return canFilter ? <a href={changedHash({ workload: name })}>{name}</a> : <>{name}</>;
 }

@@ -1,5 +1,5 @@
 import { formatList, joinHostPort } from "@bulrush/base";
-import { type Connection, type FlowDecision, isOwnNode, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type Connection, endName, type FlowDecision, type RecordedFlow } from "@bulrush/proto/flows";
 import { policyName } from "@bulrush/verdict";
 
 export const TITLES: readonly string[] = [
@@ -35,9 +35,8 @@ export function connectionCells(connection: Connection, formatTime: (ms: number)
   ];
 }
 
-function endText({ latest, flows }: Connection, side: "source" | "destination"): string {
-  if (flows.every((flow) => isOwnNode(flow, flow[side]))) return "(own node)";
-  return peerName(latest[side]) + (latest[side].kind === "unknown" ? " (unknown)" : "");
+function endText(connection: Connection, side: "source" | "destination"): string {
+  return endName(connection, side) + (connection.latest[side].kind === "unknown" ? " (unknown)" : "");
 }
 
 function viaText({ service, domain, destination }: RecordedFlow): string | [] {
