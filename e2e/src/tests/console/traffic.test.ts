@@ -134,6 +134,12 @@ test("the map of a host without pods shows its denials", { skip }, async () => {
   assert.equal(await textOf(shape("node server:198.51.100.7 denied")), "✕ 25");
 });
 
+test("the list names no node in a total that covers each pod's own node", { skip }, async () => {
+  await open("flows", [...connection("node:elm", "shop/web", 8081), ...connection("node:oak", "shop/web", 8082)]);
+  await waitForText(page, /\(own node\)\s+shop\/web\s+\D*8081/);
+  await waitForText(page, /node:oak\s+shop\/web\s+\D*8082/);
+});
+
 test("a user who may query only flows gets the map", { skip }, async (t) => {
   const tenant = await page.browser().newPage();
   t.after(() => tenant.close());
