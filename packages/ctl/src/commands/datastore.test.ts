@@ -140,7 +140,18 @@ test("get --export omits server-managed metadata", async () => {
 });
 
 const failures: readonly [title: string, argv: string[], code: number, err: RegExp][] = [
-  ["get of a missing resource", ["get", "np", "x", "-n", "s"], 1, /^error: NetworkPolicy x not found in namespace s\n/],
+  [
+    "get of a missing resource",
+    ["get", "np", "x", "-n", "s"],
+    1,
+    /^error: NetworkPolicy x not found in namespace s; see also the kind networkpolicies\.networking\.k8s\.io\n/,
+  ],
+  [
+    "delete of a missing resource whose kind also exists in another API group",
+    ["delete", "networkpolicy", "x", "-n", "s"],
+    1,
+    /does not exist; see also the kind networkpolicies\.networking\.k8s\.io\n$/,
+  ],
   ["get of a missing cluster-scoped resource", ["get", "tier", "x"], 1, /^error: Tier x not found\n/],
   ["get of a kind with no resources", ["get", "pods"], 0, /^No resources found\n$/],
   [

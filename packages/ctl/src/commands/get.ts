@@ -1,6 +1,6 @@
 import type { DatastoreWriter } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
-import { type KindInfo, KINDS, type Resource } from "@bulrush/model";
+import type { KindInfo, Resource } from "@bulrush/model";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
@@ -11,7 +11,7 @@ import { toExportable } from "../store/exportable.ts";
 import { parseLabelFilter } from "../store/label-filter.ts";
 import { listResources } from "../store/list-resources.ts";
 import { printResourceTable } from "../store/print-table.ts";
-import { hasCategory, kindAndNames, parseTypes, typeName } from "../store/resource-types.ts";
+import { hasCategory, kindAndNames, otherGroupsHint, parseTypes, typeName } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 
@@ -58,7 +58,8 @@ export const get: Command = withOutputFormat({
     const resources = all.filter(({ metadata }) => filter(metadata.labels ?? {}));
     if (format === "text" || format === "name") {
       await print(resources, format, args.has("all-namespaces"), io);
-      if (resources.length === 0 && readErrors.size === 0) await io.err.write(formatEmptyResult(types));
+      const hint = types.length === 1 && types[0] !== undefined ? otherGroupsHint(types[0]) : "";
+      if (resources.length === 0 && readErrors.size === 0) await io.err.write(`No resources found${hint}\n`);
     } else if (format === "ndjson") await printItems(io.out, format, resources);
     else {
       const isSingle = names.length === 1 && resources.length === 1;
@@ -82,7 +83,7 @@ async function getNamed(
     const stored = await writer.get(id, signal);
     if (stored === undefined) {
       const scope = namespaced ? ` in namespace ${namespace}` : "";
-      throw inputError(`${kind} ${name} not found${scope}`);
+      throw inputError(`${kind} ${name} not found${scope}${otherGroupsHint(id)}`);
     }
     found.push(stored.resource);
   }
@@ -106,11 +107,4 @@ async function print(
       await printResourceTable(io.out, ofType, withNamespace);
     }
   }
-}
-
-/** Formats the empty-result message, suggesting kinds with the same plural in other API groups. */
-function formatEmptyResult(types: readonly KindInfo[]): string {
-  const only = types.length === 1 ? types[0] : undefined;
-  const others = KINDS.filter((type) => type.plural === only?.plural && type !== only).map(typeName);
-  return `No resources found${others.length > 0 ? `; see also the kind ${others.join(", ")}` : ""}\n`;
 }

@@ -23,6 +23,12 @@ export function typeName(type: ResourceType): string {
   return first === facts ? facts.plural : `${facts.plural}.${groupOf(facts)}`;
 }
 
+/** Returns the end of a "not found" message, which names the kinds of the same name in other API groups, if any. */
+export function otherGroupsHint({ apiVersion, kind }: ResourceType): string {
+  const others = KINDS.filter((type) => type.kind === kind && type.apiVersion !== apiVersion).map(typeName);
+  return others.length > 0 ? `; see also the kind ${others.join(", ")}` : "";
+}
+
 /** Calico kinds that the Kubernetes datastore derives from native objects, and so cannot take from another datastore. */
 const DERIVED_KINDS: ReadonlySet<string> = new Set(["Node", "WorkloadEndpoint", "Profile"]);
 

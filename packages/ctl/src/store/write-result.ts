@@ -4,7 +4,7 @@ import { datastoreCodeOf } from "@bulrush/datastore";
 import pMap from "p-map";
 import type { CommandIo } from "../cli/io.ts";
 import { printItems } from "../output/format.ts";
-import { typeName } from "./resource-types.ts";
+import { otherGroupsHint, typeName } from "./resource-types.ts";
 import { WRITE_CONCURRENCY } from "./write-order.ts";
 
 const CONFLICT_HINT = " (get the latest version and retry, or omit metadata.resourceVersion)";
@@ -50,9 +50,14 @@ export async function printWriteResults(
   else
     for (const { id, action, code, message } of results) {
       const name = `${typeName(id)}/${id.namespace === "" ? "" : `${id.namespace}/`}${id.name}`;
-      const hint = code === "DATASTORE_CONFLICT" ? CONFLICT_HINT : "";
+      const hint = hintFor(code, id);
       if (action !== "failed") await io.out.write(`${name} ${action}${suffix}\n`);
       else await io.err.write(`${io.err.style("red", "error:")} ${name}: ${message}${hint}\n`);
     }
   return results.some(({ action }) => action === "failed") ? 1 : 0;
+}
+
+function hintFor(code: string | undefined, id: ResourceId): string {
+  if (code === "DATASTORE_CONFLICT") return CONFLICT_HINT;
+  return code === "DATASTORE_NOT_FOUND" ? otherGroupsHint(id) : "";
 }
