@@ -126,9 +126,10 @@ export function connectionsOf(all: readonly RecordedFlow[]): Connection[] {
   });
 }
 
-/** Returns the {@link peerName} of an end, or `(own node)` if the totals cover whichever node each pod ran on. */
-export function endName({ latest, flows }: Connection, side: "source" | "destination"): string {
-  return flows.every((flow) => isOwnNode(flow, flow[side])) ? "(own node)" : peerName(latest[side]);
+/** Returns the {@link peerName} of an end, `(own node)` for whichever node each pod ran on, or both. */
+export function endName({ flows }: Connection, side: "source" | "destination"): string {
+  const names = flows.map((flow) => (isOwnNode(flow, flow[side]) ? "(own node)" : peerName(flow[side])));
+  return [...new Set(names)].sort().join(", ");
 }
 
 function sum(flows: readonly RecordedFlow[], verdict: "allow" | "deny", field: "count" | "answered"): number {

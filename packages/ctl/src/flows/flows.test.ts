@@ -87,11 +87,12 @@ test("flows reads its own output, sums exported lines, and reports a line that w
 
 test("flows names no node in a total that covers each pod's own node", async () => {
   const flow = testFlow({ kind: "node", name: "n1", address: "192.0.2.1" }, WEB, { direction: "ingress" });
-  for (const [node, source] of [
-    ["n1", /^\(own node\) /m],
-    ["n10", /^node:n1 /m],
+  for (const [nodes, source] of [
+    [["n1"], /^\(own node\) /m],
+    [["n10"], /^node:n1 /m],
+    [["n1", "n10"], /^\(own node\), node:n1 /m],
   ] as const)
-    assert.match((await run("", JSON.stringify(testRecord([{ ...flow, node }])))).out, source);
+    assert.match((await run("", JSON.stringify(testRecord(nodes.map((node) => ({ ...flow, node })))))).out, source);
 });
 
 test("flows escapes the control characters that a node sends", async () => {
