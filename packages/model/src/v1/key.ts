@@ -8,7 +8,7 @@ export type Key =
   | PolicyKey
   // Identifies a tier, an ordered group of policies.
   | NamedKey<"Tier">
-  // Identifies the rules of a profile. For the names of namespace profiles, see {@link NAMESPACE_PROFILE_PREFIX}.
+  // Identifies the rules of a profile. For the names of namespace profiles, see NAMESPACE_PROFILE_PREFIX.
   | NamedKey<"ProfileRules">
   // Identifies the labels that endpoints inherit from a profile. Labels and rules have separate keys because they
   // change independently.
