@@ -5,6 +5,7 @@
 import { dirname, join } from "node:path";
 import { messageOf } from "@bulrush/base";
 import { execa } from "execa";
+import { BUNDLE_VARIABLE, buildBundle } from "../bundle.ts";
 import { REPOSITORY } from "../paths.ts";
 import { CACHE, progress } from "../real-cluster/cache.ts";
 import { corednsBinary, firstPacketPrograms, nfpmBinary } from "../real-cluster/tools.ts";
@@ -21,6 +22,9 @@ async function runVmSuite(kernel: GuestKernel, patterns: readonly string[]): Pro
   // The guest has no network, so it must find these programs in the cache.
   await corednsBinary();
   await firstPacketPrograms();
+  // Under emulation, an agent needs minutes to start from its sources.
+  progress("Bundling the programs");
+  const bundle = await buildBundle();
   progress(`Booting Linux ${kernel.release} in QEMU. Without KVM, each test file takes up to a few minutes.`);
   return runInGuest(kernel, {
     command: [process.execPath, ...RUNNER, "--suite", "vm", ...patterns],
@@ -29,8 +33,8 @@ async function runVmSuite(kernel: GuestKernel, patterns: readonly string[]): Pro
       PATH: `${kernel.programs}:${process.env["PATH"] ?? ""}`,
       XDG_CACHE_HOME: dirname(CACHE),
       BULRUSH_SEED: process.env["BULRUSH_SEED"] ?? "1",
-      // Under emulation, stripping the types of the agent's modules takes most of a minute. The cache limits it to
-      // once.
+      [BUNDLE_VARIABLE]: bundle,
+      // The test files share most of their modules, whose types are then stripped only once.
       NODE_COMPILE_CACHE: "/var/cache/node",
     },
     timeoutMs: TIMEOUT_MS,
