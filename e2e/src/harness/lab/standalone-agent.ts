@@ -104,6 +104,7 @@ export class StandaloneAgentLab {
         FELIX_HEALTHENABLED: "true",
         FELIX_STATEDIR: join(WORK_DIR, `state-${host}`),
         FELIX_ADMINSOCKETPATH: this.socketOf(host),
+        FELIX_ENDPOINTSTATUSPATHPREFIX: join(WORK_DIR, `run-${host}`),
         ...this.#env,
       },
     });
