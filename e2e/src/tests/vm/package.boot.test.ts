@@ -183,7 +183,10 @@ kernelTests(import.meta.filename, () => {
       await waitUntil(`bulrushctl flows | grep -w ${PORTS.denied}`);
       assert.match(await guest.shell("curl -fsS localhost:9087/"), /<html/);
       assert.notEqual(await guest.shell(`stat -c %u /proc/${await show("MainPID", MANAGER)}/`), "0");
-      assert.doesNotMatch(await guest.shell("ss -Hltn 'sport = 5474 or sport = 9087'"), /(0\.0\.0\.0|\*|\[::\]):\d/);
+      // The guest has no ss. The kernel prints ports in hexadecimal, 127.0.0.1 as 0100007F and LISTEN as 0A.
+      const table = await guest.shell("cat /proc/net/tcp /proc/net/tcp6");
+      for (const port of [5474, 9087])
+        assert.deepEqual(table.match(new RegExp(`\\w+(?=:${port.toString(16)} \\S+ 0A )`, "gi")), ["0100007F"]);
       assert.doesNotMatch(await guest.shell(`journalctl -u ${MANAGER}`), /Failed|EPERM|EACCES|EROFS/);
       assert.equal(await guest.shell(`systemd-analyze verify ${MANAGER}`), "");
       await guest.shell(`systemd-analyze security --threshold=30 ${MANAGER}`);
