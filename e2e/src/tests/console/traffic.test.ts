@@ -136,6 +136,7 @@ test("the map of a host without pods shows its denials", { skip }, async () => {
 
 test("the list names no node in a total that covers each pod's own node", { skip }, async () => {
   await open("flows", [...connection("node:elm", "shop/web", 8081), ...connection("node:oak", "shop/web", 8082)]);
+  await click("[name=routine]");
   await waitForText(page, /\(own node\)\s+shop\/web\s+\D*8081/);
   await waitForText(page, /node:oak\s+shop\/web\s+\D*8082/);
 });
