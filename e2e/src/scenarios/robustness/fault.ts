@@ -14,6 +14,11 @@ export interface Fault {
   /** Set if the other datastore cannot have this fault. */
   readonly only?: Datastore["name"];
   /**
+   * Set if the fault counts the replicas' lists, and so must precede the others. A replica that has left an etcd member
+   * lists again when the old connection ends, which can be 30 s after the round that caused it.
+   */
+  readonly runsFirst?: true;
+  /**
    * Injects the fault and ends it. The round then waits for the recovery.
    *
    * @param during Writes random changes, or runs the second fault of a pair. A row with `pairsWith` calls it once.

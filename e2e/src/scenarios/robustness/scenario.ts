@@ -49,7 +49,10 @@ function planRounds(datastore: Datastore["name"], options: ScenarioOptions, choi
     const target = choices.pick(first.pairsWith ?? []);
     return [first, choices.pick(faults.filter((fault) => fault.target === target))];
   });
-  return [...faults.filter((_, i) => i % SEEDS_PER_TABLE === share).map((fault): Round => [fault]), ...pairs];
+  const singles = faults
+    .filter((_, i) => i % SEEDS_PER_TABLE === share)
+    .toSorted((a, b) => Number(!a.runsFirst) - Number(!b.runsFirst));
+  return [...singles.map((fault): Round => [fault]), ...pairs];
 }
 
 async function runRounds(run: Run, rounds: readonly Round[], { seed, progress }: ScenarioOptions): Promise<void> {

@@ -266,6 +266,7 @@ export const TYPHA_FAULTS: readonly Fault[] = [
   {
     name: "idle-rolling-restart",
     target: "cluster",
+    runsFirst: true,
     async inject(run) {
       await run.gather(run.victim);
       await run.withoutKernelWrites(() => rollReplicas(run));
@@ -274,6 +275,7 @@ export const TYPHA_FAULTS: readonly Fault[] = [
   {
     name: "busy-rolling-upgrade",
     target: "cluster",
+    runsFirst: true,
     async inject(run) {
       await whileBusy(run, () => rollReplicas(run));
       // An agent does not resume the cleanup of a released address, so none may be under way.
