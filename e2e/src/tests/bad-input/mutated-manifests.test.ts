@@ -8,7 +8,7 @@ import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { isObject, LAST_TIER, type Resource, type Update, validateResource } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage, ProtoError } from "@bulrush/proto";
-import { IS_LONG } from "@bulrush/testkit";
+import { IS_LONG, SEED } from "@bulrush/testkit";
 import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import { allFlows } from "../../harness/lab/matrix.ts";
 import { planLab } from "../../harness/lab/plan.ts";
@@ -16,7 +16,6 @@ import { loadSemanticsCases } from "../../harness/oracles/semantics-cases.ts";
 import { generateMutations } from "./mutate.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
-const SEED: number = IS_LONG ? Date.now() % 1_000_000 : 1;
 const TESTDATA: string = join(REPOSITORY, "e2e/testdata");
 
 async function* streamOf(text: string): AsyncGenerator<Uint8Array> {
@@ -115,7 +114,8 @@ test(`an invalid policy never allows a flow that its valid original denies (seed
     const mutations = generateMutations(policies, "spec", IS_LONG ? 0.5 : 0.012, random);
     for (const { original, path, resource, name } of mutations) {
       // A spec that is replaced by another object is a different policy, which selects the default tier.
-      if (path.length === 1 && isObject(resource.spec ?? {})) continue;
+      // So is a list of one object, which is read as a spec with a stray dash.
+      if (path.length === 1 && [resource.spec ?? {}].flat().some(isObject)) continue;
       const [parsed] = await read(JSON.stringify(resource));
       assert.ok(parsed !== undefined, `${caseName}: ${name}: the loader dropped the resource`);
       const others = resources.filter((other) => other !== original);
