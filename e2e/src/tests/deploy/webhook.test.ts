@@ -214,6 +214,13 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
           const [result] = JSON.parse(out) as { errors: { path: string; message: string }[] }[];
           const expected = result?.errors.map(({ path, message }) => (path ? `${path}: ${message}` : message)) ?? [];
           const { allowed, status } = await webhook.review(object);
+          // The webhook leaves a Kubernetes policy that Bulrush could enforce to the API server's own validation.
+          if (allowed && code !== 0 && object.apiVersion === "networking.k8s.io/v1") {
+            const path = "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies?dryRun=All";
+            const response = await kube.admin.request("POST", path, { ...object, metadata: { name } });
+            assert.equal(response.status, 422, expected.join("\n"));
+            return;
+          }
           assert.equal(allowed, code === 0);
           if (expected.length <= 10) assert.deepEqual(status?.message.split("\n").sort() ?? [], expected.sort());
           verdicts.add(allowed);
