@@ -148,7 +148,9 @@ test("Balancer converges after random scaling events and moves under 1% of strea
   });
   await fc.assert(
     fc.asyncProperty(fleets, async ({ changes, perNode, ...rest }) => {
-      const testCase = { ...rest, connections: rest.nodes * perNode };
+      // The limit allows a node one stream per type. With more, every replica is full, and rightly sheds nothing.
+      const typeCount = rest.settings.syncerTypes ?? rest.types.length;
+      const testCase = { ...rest, connections: rest.nodes * Math.min(perNode, typeCount) };
       const fleet = makeFleet(testCase);
       await fleet.run(6);
       for (const change of changes) {
