@@ -12,7 +12,8 @@ import { Explainer, type Flow, type FlowEnd, type FlowText, knownEnds, parseFlow
 import { clusterGenerators, NODES, PEER_KINDS, withOnePartOf } from "../testing/random-cluster.ts";
 import { runCli } from "../testing/run-cli.ts";
 
-const CLUSTERS = IS_LONG ? 3_000 : 0;
+/** A cluster of the long form takes seconds, and all of them must fit into the timeout. */
+const CLUSTERS = IS_LONG ? 200 : 0;
 /** Many clusters have no changed flow, so a run continues until it has made this many comparisons. */
 const MIN_COMPARISONS = 2;
 /** The share of the unchanged policies that a cluster has. With many, one comparison takes seconds. */
