@@ -46,7 +46,8 @@ const MISSING_KERNEL_FEATURE = "on a kernel without";
 const SUITES = new Map([
   ["unit", { includes: (file: string) => isUnit(file) && !needsVm(file), filesPerCore: 3, testTimeoutSeconds: 180 }],
   ["e2e", { includes: (file: string) => !isUnit(file) && !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
-  ["all", { includes: (file: string) => !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 3600 }],
+  // The full form of `hostile-tenant` takes over an hour on two cores that it shares with another file.
+  ["all", { includes: (file: string) => !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 7200 }],
   [
     "vm",
     {
