@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
-import type { MatchedSandbox, ToDataplane } from "@bulrush/proto";
+import type { HostMetadataUpdate, MatchedSandbox, ToDataplane } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import { HOLD_QUEUE } from "../features/pod-discovery/hold-table.ts";
 import { CniLab, podAddresses, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
@@ -14,7 +14,8 @@ const OUTSIDE = "192.168.7.2";
 /** A pod of another node, and a Service that leads to it. The external host plays both the node and the pod. */
 const REMOTE_POD = "10.66.0.2";
 const SERVICE = "10.96.0.2";
-const OTHER_NODE: ToDataplane = {
+const INTERNET = "198.51.100.2";
+const OTHER_NODE: HostMetadataUpdate = {
   msg: "HostMetadataUpdate",
   hostname: "other",
   ipv4_addr: "192.168.7.9/24",
@@ -143,6 +144,23 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
       const received = server.receive();
       await identify("open", true);
       assert.equal(await received, "early");
+    });
+
+    void test("reaches the internet while it is unpublished in a private cluster without pod CIDRs", async () => {
+      lab.run(`ip -n ext addr add ${INTERNET}/32 dev lo`);
+      const { identify, socket } = await startPod("vpc", 13);
+      await dataplane.send({ ...OTHER_NODE, pod_cidrs: [] });
+      await identify("open", false);
+      await assertPaths(lab, { open: [["vpc", [INTERNET]]] });
+      socket.send(REMOTE_POD, 53, "private");
+      await untilHeld(1);
+      await dataplane.send({ ...OTHER_NODE, ipv4_addr: "198.51.100.9/24", pod_cidrs: [] });
+      socket.send(INTERNET, 9, "public");
+      await untilHeld(2);
+      const received = server.receive();
+      await identify("open", true);
+      assert.equal(await received, "private");
+      await dataplane.send(OTHER_NODE);
     });
 
     void test("is identified although its interface has no address, as under gVisor", async () => {

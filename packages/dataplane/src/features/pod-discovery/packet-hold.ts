@@ -1,5 +1,4 @@
 import { messageOf, minOf } from "@bulrush/base";
-import { areWithin } from "@bulrush/ip";
 import { type PacketQueue, type QueuedPacket, readHeaders } from "@bulrush/netlink";
 import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
 import type { DropName } from "@bulrush/verdict/node";
@@ -8,7 +7,7 @@ import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
 import type { DroppedPacket } from "../policy/drop-watch.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
-import { withoutOverlaps } from "../policy/render/without-overlaps.ts";
+import { clusterRanges } from "./cluster-ranges.ts";
 import { HOLD_QUEUE, type HoldScope, renderHoldTable } from "./hold-table.ts";
 import type { AttachedPod, Discovery } from "./pod-attachments.ts";
 
@@ -16,10 +15,10 @@ import type { AttachedPod, Discovery } from "./pod-attachments.ts";
 export const MAX_HOLD_MS = 3000;
 /**
  * How long a new pod's packets still wait once the datastore has its address, so that the other nodes can apply the same
- * update. The minimum is the time for which Typha batches a busy node's pod changes by default, plus that agent's interval
- * between applies. Within the range, the time is as long as publishing took, which reflects the load on the cluster.
+ * update. It is the time for which Typha batches a busy node's pod changes by default, plus that agent's interval between
+ * applies.
  */
-export const SETTLE_MS = { min: 150, max: 500 } as const;
+export const SETTLE_MS = 150;
 /** Maximum number of waiting packets per interface. The kernel also bounds their total. */
 export const MAX_HELD_PACKETS = 256;
 /** Enough for an IPv6 header and the ports. */
@@ -134,10 +133,7 @@ export class PacketHold implements Reconciler {
       const old =
         this.#discovery === undefined ? { sinceMs: nowMs, holdUntilMs: nowMs, ...pod } : previous.get(pod.index);
       const sinceMs = old?.sinceMs ?? nowMs;
-      if (pod.isPublished && old?.isPublished !== true) {
-        const settleMs = Math.min(Math.max(nowMs - sinceMs, SETTLE_MS.min), SETTLE_MS.max);
-        return { ...pod, sinceMs, holdUntilMs: nowMs + settleMs };
-      }
+      if (pod.isPublished && old?.isPublished !== true) return { ...pod, sinceMs, holdUntilMs: nowMs + SETTLE_MS };
       const firstHoldMs = this.#host.config.kubernetesDatastore ? MAX_HOLD_MS : 0;
       return { ...pod, sinceMs, holdUntilMs: old?.holdUntilMs ?? nowMs + firstHoldMs };
     };
@@ -181,15 +177,13 @@ export class PacketHold implements Reconciler {
     this.#renderAtMs = minOf(deadlines.filter((atMs) => atMs > nowMs));
   }
 
-  /** Returns the CIDRs of the other nodes and their pods, or `undefined` if pods evidently have addresses elsewhere. */
-  #remoteCidrs(pods: readonly Admission[]): string[] | undefined {
-    const nodes = [...this.#nodes.values()];
-    const pools = [...this.#pools.values()];
-    const own = this.#nodes.get(this.#host.config.FelixHostname)?.pod_cidrs ?? [];
-    if (pools.length === 0 && nodes.some(({ pod_cidrs }) => !pod_cidrs?.length)) return undefined;
-    if (!pods.every(({ addresses }) => areWithin(addresses, [...own, ...pools]))) return undefined;
-    const addresses = nodes.flatMap((node) => [node.ipv4_addr, node.ipv6_addr]).map((cidr) => cidr.split("/")[0] ?? "");
-    return withoutOverlaps([...pools, ...addresses, ...nodes.flatMap(({ pod_cidrs = [] }) => pod_cidrs)]);
+  #remoteCidrs(pods: readonly Admission[]): string[] {
+    return clusterRanges({
+      hostname: this.#host.config.FelixHostname,
+      nodes: [...this.#nodes.values()],
+      pools: [...this.#pools.values()],
+      podAddresses: pods.flatMap(({ addresses }) => addresses),
+    });
   }
 
   /** Binds the queue unless it is bound. Returns the statement that leads to it, or `undefined` if it is unavailable. */
