@@ -42,4 +42,5 @@ export {
   type PacketQueue,
   type PacketQueueOptions,
   type QueuedPacket,
+  type QueueLosses,
 } from "./queue/open-packet-queue.ts";

@@ -169,7 +169,9 @@ export async function checkRemoval(dns: DnsLab): Promise<void> {
   await waitFor("the addresses of the deleted pod are removed", () => !dns.isInKernel(address));
   await dns.expect("shop/neighbor", await dns.resolve("shop/neighbor", "saved.allowed.test"), true);
   dns.write([]);
-  await waitFor("nothing is left", () => assert.doesNotMatch(dns.nft("list ruleset"), /calico-dns|cali-dns/));
+  await waitFor("only empty base chains are left", () =>
+    assert.doesNotMatch(dns.nft("list ruleset"), /inspect-|cali-dns(?!-OUTPUT)/),
+  );
   await dns.expect("shop/neighbor", await dns.resolve("shop/neighbor", "saved.allowed.test"), false);
 }
 

@@ -231,7 +231,9 @@ export class Run {
     await this.until("the rulesets stop changing", async () => {
       // Terminated flows are blocked for a minute, by a table that a starting agent rewrites.
       for (const node of this.topology.nodes)
-        assert.ok(withNft(this.topology, node, (nft) => nft.readTable("ip", "calico-blocklist") === undefined));
+        assert.ok(
+          withNft(this.topology, node, (nft) => nft.setElements("ip", "calico-blocklist", "blocked-flows").size === 0),
+        );
       before = generations();
       await this.observe(10);
       assert.deepEqual(generations(), before);

@@ -1,4 +1,4 @@
-import { planTable, type TableFamily, type TableReadback, Transaction } from "@bulrush/nftables";
+import { type TableFamily, type TableReadback, Transaction } from "@bulrush/nftables";
 import { FakeNft, type FakeNftOptions } from "@bulrush/nftables/testing";
 import { FakeWireguard } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
@@ -6,6 +6,7 @@ import { ManualClock } from "@bulrush/testkit";
 import type { FlowBatch } from "../api/flow-record.ts";
 import type { DataplaneHandle, LocalDataplane } from "../api/handle.ts";
 import type { Kernel } from "../kernel/kernel.ts";
+import { planSync } from "../kernel/nftables/keep-hooks.ts";
 import { createDataplane } from "../loop/dataplane.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
@@ -141,7 +142,7 @@ export class FakeHost {
   rulesetDiff(messages: readonly ToDataplane[], settings: Readonly<Record<string, string>> = {}): string {
     const transaction = new Transaction();
     for (const table of renderRuleset(messages, testConfig(settings)))
-      planTable(table, this.table(table.family), transaction);
+      transaction.append(planSync(table, this.table(table.family)));
     return transaction.operations.map(({ kind }) => kind).join(" ");
   }
 }

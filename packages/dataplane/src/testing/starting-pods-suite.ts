@@ -90,6 +90,32 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
       assert.equal(await received, "first");
     });
 
+    void test("keeps its first datagram while another pod is deleted", async () => {
+      await dataplane.send(cniPod("leaving", 40, "open"));
+      const { identify, socket } = await startPod("replacement", 41);
+      socket.send(OUTSIDE, 53, "first");
+      await untilHeld(1);
+      await dataplane.send(workloadRemove("leaving"));
+      assert.equal(heldPackets(), 1);
+      const received = server.receive();
+      await identify("open", true);
+      assert.equal(await received, "first");
+    });
+
+    void test("has a datagram counted that is lost because another program removes a hook", async () => {
+      const { identify, socket } = await startPod("unlucky", 42);
+      lab.nft("table ip other { chain c { type filter hook forward priority 0; }; }");
+      socket.send(OUTSIDE, 53, "lost");
+      await untilHeld(1);
+      lab.nft("delete table ip other");
+      await identify("open", true);
+      await waitFor("the loss is counted", async () => {
+        // An apply reports the counters.
+        await dataplane.send(sandboxUpdate());
+        return dataplane.status()?.counters.drops["queue-flushed"] === 1;
+      });
+    });
+
     void test("has its first datagram dropped if its policy denies it", async () => {
       const { identify, socket } = await startPod("denied", 4);
       socket.send(OUTSIDE, 53, "denied");

@@ -1,17 +1,19 @@
-import { writeSync } from "node:fs";
+import { readFileSync, writeSync } from "node:fs";
 import type { NetlinkError } from "../errors.ts";
-import { NETLINK_NETFILTER, NLM_F } from "../message/header.ts";
+import { NETLINK_NETFILTER, NLM_F, NLMSG } from "../message/header.ts";
+import { decodeKernelAck } from "../message/kernel-ack.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import { MessageWriter } from "../message/message-writer.ts";
 import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { openMonitor, sendSubscription } from "../socket/open-monitor.ts";
-import { errnoOf, systemError } from "../system/errno.ts";
+import { errnoName, errnoOf, systemError } from "../system/errno.ts";
 
 /** Message types, attributes and values from linux/netfilter/nfnetlink_queue.h. NFNL_SUBSYS_QUEUE is 3. */
 const NFQNL_MSG = { PACKET: 0x300, VERDICT: 0x301, CONFIG: 0x302, VERDICT_BATCH: 0x303 } as const;
 const NFQA = { PACKET_HDR: 1, VERDICT_HDR: 2, MARK: 3, IFINDEX_INDEV: 5, IFINDEX_PHYSINDEV: 7, PAYLOAD: 10 } as const;
 const NFQA_CFG = { CMD: 1, PARAMS: 2, QUEUE_MAXLEN: 3 } as const;
 const NFQNL_CFG_CMD_BIND = 1;
+const NFQNL_CFG_CMD_UNBIND = 2;
 const NFQNL_COPY_PACKET = 2;
 const NF_VERDICT = { drop: 0, accept: 1 } as const;
 /** Also NF_BR_PRE_ROUTING. */
@@ -20,6 +22,18 @@ const NF_INET_PRE_ROUTING = 0;
 /** Bytes copied of each packet. With its attributes, a packet must fit in the monitor's 64 KiB buffer. */
 const COPY_BYTES = 60_000;
 const MAX_QUEUED_PACKETS = 4096;
+/** The sequence number of each kind of request, which the kernel repeats in an error or acknowledgment. */
+const SEQUENCE = { config: 1, accept: 2, drop: 3, drain: 4 } as const;
+/** Losses are reported this long after the queue was active, so that a busy queue reads its statistics rarely. */
+const LOSS_REPORT_MS = 1000;
+
+/** Numbers of packets that the kernel has dropped without a verdict. */
+export interface QueueLosses {
+  /** Packets that were gone when they were accepted, because a netfilter hook or their interface had been removed. */
+  readonly flushed: number;
+  /** Packets that did not fit in the queue or in its socket. */
+  readonly overflowed: number;
+}
 
 /** A packet that the kernel holds. */
 export interface QueuedPacket {
@@ -42,13 +56,20 @@ export interface PacketQueueOptions {
   readonly copyBytes?: number;
   /** Receives a packet, which the kernel holds until it is released. Packets may be released in any order. */
   readonly onPacket: (packet: QueuedPacket) => void;
+  /** Receives the losses since its last call, within about a second. */
+  readonly onLoss?: (losses: QueueLosses) => void;
   /** Called when an unrecoverable error has closed the queue. */
   readonly onError: (error: NetlinkError) => void;
 }
 
 export interface PacketQueue {
-  /** Unbinds the queue. The kernel drops the packets that it still holds. */
-  close(): Promise<void>;
+  /**
+   * Reads the packets that `onPacket` has not received yet, and then unbinds the queue. The kernel drops the packets that
+   * have not been released by then.
+   *
+   * @param onUnread Receives those packets in place of `onPacket`, and must release them at once. By default, they are accepted.
+   */
+  close(onUnread?: (packet: QueuedPacket) => void): Promise<void>;
 }
 
 /**
@@ -57,29 +78,91 @@ export interface PacketQueue {
  *
  * @throws NetlinkError NETLINK_REFUSED if another process has bound the queue (EPERM) or the kernel lacks NFQUEUE.
  */
-export function openPacketQueue({ copyBytes = COPY_BYTES, onError, onPacket, queue }: PacketQueueOptions): PacketQueue {
+export function openPacketQueue(options: PacketQueueOptions): PacketQueue {
+  const { copyBytes = COPY_BYTES, onError, onLoss, queue } = options;
+  const closed = Promise.withResolvers<void>();
   const writer = new MessageWriter(128);
   let socket = -1;
   let held = 0;
+  let { onPacket } = options;
+  let state: "open" | "draining" | "drained" = "open";
+  let flushed = 0;
+  let reportedOverflows = 0;
+  let lossTimer: NodeJS.Timeout | undefined;
+
+  function scheduleLossReport(): void {
+    lossTimer ??= setTimeout(reportLosses, LOSS_REPORT_MS).unref();
+  }
+
+  function reportLosses(): void {
+    clearTimeout(lossTimer);
+    lossTimer = undefined;
+    if (monitor.isClosing) return;
+    const overflows = readOverflows(queue) ?? reportedOverflows;
+    // The kernel's counters have 32 bits.
+    const losses = { flushed, overflowed: (overflows - reportedOverflows) >>> 0 };
+    flushed = 0;
+    reportedOverflows = overflows;
+    if (losses.flushed + losses.overflowed > 0) onLoss?.(losses);
+  }
 
   function release(id: number, action: keyof typeof NF_VERDICT): void {
     if (monitor.isClosing) return;
     // A batch verdict also covers earlier packets, so that a lost message cannot leave a packet in the queue.
     const isBatch = --held === 0 && action === "accept";
     writer.reset();
-    writer.message(isBatch ? NFQNL_MSG.VERDICT_BATCH : NFQNL_MSG.VERDICT, NLM_F.REQUEST, 0);
+    writer.message(isBatch ? NFQNL_MSG.VERDICT_BATCH : NFQNL_MSG.VERDICT, NLM_F.REQUEST, SEQUENCE[action]);
     writeNfgen(writer, 0, queue);
     const verdict = Buffer.alloc(8);
     verdict.writeUInt32BE(NF_VERDICT[action]);
     verdict.writeUInt32BE(id, 4);
     writer.attrBytes(NFQA.VERDICT_HDR, verdict);
     writer.endMessage();
+    send("Release a packet from");
+    scheduleLossReport();
+  }
+
+  function send(operation: string): void {
     try {
       writeSync(socket, writer.bytes);
     } catch (error) {
-      void monitor.close();
-      onError(systemError(`Release a packet from NFQUEUE ${queue}`, errnoOf(error)));
+      fail(systemError(`${operation} NFQUEUE ${queue}`, errnoOf(error)));
     }
+  }
+
+  function fail(error: NetlinkError): void {
+    closed.resolve(monitor.close());
+    onError(error);
+  }
+
+  function onAck(message: MessageReader): void {
+    if (message.seq === SEQUENCE.accept && errnoName(decodeKernelAck(message).errno) === "ENOENT") flushed++;
+    if (message.seq !== SEQUENCE.drain) return;
+    state = "drained";
+    reportLosses();
+  }
+
+  function close(onUnread = (packet: QueuedPacket): void => packet.release("accept")): Promise<void> {
+    if (state !== "open" || monitor.isClosing) return closed.promise;
+    state = "draining";
+    onPacket = onUnread;
+    // The acknowledgment follows all packets that are in the socket now.
+    writer.reset();
+    writer.message(NLMSG.NOOP, NLM_F.REQUEST | NLM_F.ACK, SEQUENCE.drain);
+    writer.endMessage();
+    send("Drain");
+    return closed.promise;
+  }
+
+  /** Unbinds at once, because the socket closes later, and would collect more packets until then. */
+  function unbind(): void {
+    writer.reset();
+    writer.message(NFQNL_MSG.CONFIG, NLM_F.REQUEST, SEQUENCE.config);
+    writeNfgen(writer, 0, queue);
+    writer.attrBytes(NFQA_CFG.CMD, Uint8Array.of(NFQNL_CFG_CMD_UNBIND, 0, 0, 0));
+    writer.endMessage();
+    send("Unbind");
+    closed.resolve(monitor.close());
   }
 
   const monitor = openMonitor({
@@ -91,7 +174,9 @@ export function openPacketQueue({ copyBytes = COPY_BYTES, onError, onPacket, que
       sendSubscription(fd, `Bind NFQUEUE ${queue}`, writer.bytes);
     },
     onDatagram(reader) {
+      scheduleLossReport();
       while (!monitor.isClosing && reader.next()) {
+        if (reader.type === NLMSG.ERROR) onAck(reader);
         const packet = decodePacket(reader);
         if (packet === undefined) continue;
         const { id, ...fields } = packet;
@@ -99,14 +184,37 @@ export function openPacketQueue({ copyBytes = COPY_BYTES, onError, onPacket, que
         onPacket({ ...fields, release: (action) => release(id, action) });
       }
     },
-    onBurst() {},
-    onError,
+    onBurst(lost) {
+      // An overflow may have cost the acknowledgment, but then the monitor has emptied the socket.
+      if (state === "draining" && lost) {
+        state = "drained";
+        reportLosses();
+      }
+      if (state === "drained" && !monitor.isClosing) unbind();
+    },
+    onError: fail,
   });
-  return { close: () => monitor.close() };
+  return { close };
+}
+
+/** Returns how many packets a bound queue has dropped for lack of space, or `undefined` if the kernel does not say. */
+function readOverflows(queue: number): number | undefined {
+  let text: string;
+  try {
+    text = readFileSync("/proc/thread-self/net/netfilter/nfnetlink_queue", "utf8");
+  } catch {
+    return undefined;
+  }
+  // The columns are those of seq_show() in net/netfilter/nfnetlink_queue.c.
+  for (const line of text.split("\n")) {
+    const [number, , , , , queueDropped, userDropped] = line.trim().split(/\s+/);
+    if (number === String(queue)) return Number(queueDropped) + Number(userDropped);
+  }
+  return undefined;
 }
 
 function writeBind(writer: MessageWriter, queue: number, copyBytes: number): void {
-  writer.message(NFQNL_MSG.CONFIG, NLM_F.REQUEST | NLM_F.ACK, 1);
+  writer.message(NFQNL_MSG.CONFIG, NLM_F.REQUEST | NLM_F.ACK, SEQUENCE.config);
   writeNfgen(writer, 0, queue);
   writer.attrBytes(NFQA_CFG.CMD, Uint8Array.of(NFQNL_CFG_CMD_BIND, 0, 0, 0));
   // struct nfqnl_msg_config_params: be32 range, u8 mode.

@@ -19,6 +19,11 @@ const TABLE = {
   "endpoint-down": { drops: "packets from or to an endpoint that is administratively down" },
   "unpublished-address": { drops: "packets between other nodes and a pod whose address they do not know yet" },
   "hold-overflow": { drops: "packets of a starting pod beyond those that the agent holds", isUnrecorded: true },
+  "queue-flushed": {
+    drops: "held packets and DNS packets that were waiting when a program removed a netfilter hook or their interface",
+    isUnrecorded: true,
+  },
+  "queue-overflow": { drops: "held packets and DNS packets that do not fit in the kernel's queue", isUnrecorded: true },
   "conntrack-invalid": { drops: "packets that conntrack considers invalid" },
   "revoked-connection": { drops: "packets of a connection that the agent has terminated", isUnrecorded: true },
   "dns-overload": { drops: "DNS packets above the rate at which the agent inspects them" },

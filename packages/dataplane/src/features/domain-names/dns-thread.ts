@@ -1,11 +1,12 @@
 import { Worker } from "node:worker_threads";
 import { messageOf } from "@bulrush/base";
+import type { QueueLosses } from "@bulrush/netlink";
 import type { InspectorConfig, Report } from "./inspector.ts";
 import { DNS_QUEUE } from "./queue-table.ts";
 import type { ScopeUpdate } from "./scope.ts";
 
 export type ToDnsThread = ScopeUpdate | "processed" | "stop";
-export type FromDnsThread = Report | "updated";
+export type FromDnsThread = Report | QueueLosses | "updated";
 
 /** Runs an `Inspector` on the DNS queue, in a worker thread. */
 export class DnsThread {
@@ -18,6 +19,7 @@ export class DnsThread {
   constructor(
     { DNSAllowedInternalNetworks, DNSMinimumTTL, marks }: InspectorConfig,
     onReport: (report: Report) => void,
+    onLoss?: (losses: QueueLosses) => void,
   ) {
     // The worker script has the same extension as this file: .ts in a checkout, .js in a build.
     const entry = new URL(import.meta.url.endsWith(".ts") ? "./dns-worker.ts" : "./dns-worker.js", import.meta.url);
@@ -30,6 +32,7 @@ export class DnsThread {
     }));
     worker.on("message", (message: FromDnsThread) => {
       if (message === "updated") return this.#waiters.shift()?.();
+      if ("flushed" in message) return onLoss?.(message);
       onReport(message);
       this.#post("processed");
     });

@@ -41,6 +41,7 @@ const queue = openPacketQueue({
       fail(error);
     }
   },
+  onLoss: post,
   onError: fail,
 });
 

@@ -3,6 +3,7 @@ import type { Flow } from "@bulrush/netlink";
 import type { Statement } from "@bulrush/nftables";
 import type { DataplaneHostEndpoint, DomainTarget, ToDataplane } from "@bulrush/proto";
 import type { Resolution } from "../../api/resolution.ts";
+import { countQueueLosses } from "../../core/queue-losses.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { allAddressesOf } from "../../core/workload-endpoints.ts";
 import { probeQueue } from "../../kernel/nftables/probe.ts";
@@ -247,7 +248,11 @@ export class DomainNames implements Reconciler {
   async #startThread(): Promise<void> {
     const { clock, config, log, requestApply, signal } = this.#host;
     if (signal.aborted) return;
-    const thread = (this.#thread = new DnsThread(config, (report) => this.#onReport(report)));
+    const thread = (this.#thread = new DnsThread(
+      config,
+      (report) => this.#onReport(report),
+      (losses) => countQueueLosses(this.#host.counters, losses),
+    ));
     this.#threadFailure = undefined;
     void thread.exited.then((error) => {
       if (this.#thread !== thread) return;

@@ -40,7 +40,7 @@ export class ReplyTable {
     this.#table = table;
   }
 
-  /** Sets the pods' addresses. The table stays after the last pod, because removing a hook drops queued packets. */
+  /** Sets the pods' addresses. */
   update(addresses: ReadonlySet<string>): void {
     const changed = addresses.symmetricDifference(this.#addresses);
     if (changed.size === 0) return;

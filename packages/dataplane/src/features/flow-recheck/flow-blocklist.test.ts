@@ -56,20 +56,20 @@ it("FlowBlocklist blocks both directions of a flow, by post-DNAT address, for on
   assert.deepEqual(elements(nft), BOTH_DIRECTIONS);
   assert.equal(blocklist.nextExpiryMs, MINUTE_MS);
   blocklist.write(nft, clocksAt(MINUTE_MS));
-  assert.equal(elements(nft), undefined);
+  assert.deepEqual(elements(nft), []);
   assert.equal(blocklist.nextExpiryMs, undefined);
 });
 
-it("FlowBlocklist keeps its base chains while packets are queued, and the next run deletes the empty table", () => {
+it("FlowBlocklist keeps its base chains without rules once it is empty, and the next run writes nothing", () => {
   const nft = new FakeNft();
-  const blocklist = new FlowBlocklist({ isQueueing: () => true });
+  const blocklist = new FlowBlocklist();
   blocklist.add([TCP], 0);
   for (const ms of [0, MINUTE_MS]) blocklist.write(nft, clocksAt(ms));
-  assert.deepEqual([elements(nft), nft.readTable("ip", "calico-blocklist")?.chains.size], [[], 5]);
+  assert.deepEqual(nft.readTable("ip", "calico-blocklist")?.chains.get("forward")?.rules, []);
   const next = new FlowBlocklist();
   next.adopt(nft, clocksAt(MINUTE_MS));
   next.write(nft, clocksAt(MINUTE_MS));
-  assert.equal(elements(nft), undefined);
+  assert.equal(nft.transactions.length, 2);
 });
 
 it("FlowBlocklist keeps its entries and their expiry time across several restarts", () => {
@@ -87,7 +87,7 @@ it("FlowBlocklist keeps its entries and their expiry time across several restart
   const last = new FlowBlocklist();
   last.adopt(nft, clocksAt(MINUTE_MS, MINUTE_MS));
   last.write(nft, clocksAt(MINUTE_MS, MINUTE_MS));
-  assert.equal(elements(nft), undefined);
+  assert.deepEqual(elements(nft), []);
 });
 
 it("FlowBlocklist blocks for at most one minute when the clock is set back", () => {
@@ -139,5 +139,5 @@ it("FlowBlocklist persists a pending recheck across a restart without losing exi
   third.write(nft, clocksAt(2000));
   assert.deepEqual([elements(nft), hasMarker()], [BOTH_DIRECTIONS, false]);
   third.write(nft, clocksAt(MINUTE_MS));
-  assert.equal(elements(nft), undefined);
+  assert.deepEqual(elements(nft), []);
 });

@@ -41,7 +41,7 @@ const RECHECK_MARKER_CHAIN = "recheck-pending";
 const PRIORITY = -5;
 
 /**
- * Blocks both directions of terminated flows for one minute, in a temporary nftables table.
+ * Blocks both directions of terminated flows for one minute, in an nftables table of its own.
  *
  * Deleting the conntrack entry is not enough. With nf_conntrack_tcp_loose, a packet from the peer that may open
  * connections would recreate the entry, and the denied peer's packets would pass as replies. Blocked TCP packets are
@@ -50,7 +50,7 @@ const PRIORITY = -5;
  * The table also persists state across restarts: a rule comment stores the expiry time (Unix ms), and a marker chain
  * records that a flow recheck is pending.
  *
- *     add() ──write()──> table calico-blocklist ──1 min──> write() deletes the table
+ *     add() ──write()──> table calico-blocklist ──1 min──> write() empties the table
  *     markRecheckDue() ──> marker chain ──clearRecheckDue()──> write() deletes the chain
  *
  * More than 1,000 flows take several transactions, so some flows are briefly unblocked during a write.
@@ -61,20 +61,15 @@ export class FlowBlocklist {
   readonly #expiries: Readonly<Record<Family, Map<string, number>>> = { 4: new Map(), 6: new Map() };
   readonly #flows = new Map<string, Flow>();
   readonly #changed = new Set<Family>();
-  /** The families whose table this process has written with its base chains, and can therefore change in place. */
+  /** The families whose table has its set and base chains. It is changed in place, unless the kernel rejects that. */
   readonly #written = new Set<Family>();
   readonly #extended: Readonly<Record<Family, Set<string>>> = { 4: new Set(), 6: new Set() };
   readonly #coversIdle: boolean;
-  readonly #isQueueing: () => boolean;
   #isRecheckDue = false;
 
-  /**
-   * With `coversIdle`, TCP flows that this process added stay blocked for {@link IDLE_BLOCK_MS} more. While `isQueueing`
-   * returns true, a table that becomes empty is kept, because deleting it would drop the queued packets.
-   */
-  constructor({ coversIdle = false, isQueueing = (): boolean => false } = {}) {
+  /** With `coversIdle`, TCP flows that this process added stay blocked for {@link IDLE_BLOCK_MS} more. */
+  constructor({ coversIdle = false } = {}) {
     this.#coversIdle = coversIdle;
-    this.#isQueueing = isQueueing;
   }
 
   /** Monotonic time in milliseconds at which the next blocklist entry expires and {@link write} must be called. */
@@ -119,8 +114,8 @@ export class FlowBlocklist {
       const untilMs = now.monotonicMs + Math.min(Math.max(expiresAtMs - now.unixMs, 0), BLOCK_MS);
       const elements = table.sets.get(shapeOf(family).name)?.elements ?? new Set<string>();
       for (const element of elements) this.#expiries[family].set(element, untilMs);
-      // Do not rewrite a blocklist table that blocks no flows and only records that a flow recheck is pending.
-      if (elements.size > 0 || !this.#isRecheckDue) this.#changed.add(family);
+      if (table.sets.has(shapeOf(family).name)) this.#written.add(family);
+      if (elements.size > 0) this.#changed.add(family);
     }
   }
 
@@ -209,7 +204,7 @@ export class FlowBlocklist {
       const expiresAtMs = Math.ceil(now.unixMs + lastMs - now.monotonicMs);
       const all = [...elements.keys()];
       const isDue = this.#isRecheckDue && family === 4;
-      const isInPlace = this.#written.delete(family) && (all.length > 0 || this.#isQueueing());
+      const isInPlace = this.#written.delete(family);
       nft.run(replaceTable(family, all.slice(0, BATCH_ELEMENTS), { expiresAtMs, isDue, isInPlace }));
       if (all.length > 0 || isInPlace) this.#written.add(family);
       for (let i = BATCH_ELEMENTS; i < all.length; i += BATCH_ELEMENTS)
@@ -250,7 +245,9 @@ function replaceTable(
 ): Transaction {
   const table = tableOf(family);
   const transaction = new Transaction().addTable(table);
-  if (isInPlace) transaction.addChain(table, RECHECK_MARKER_CHAIN).deleteChain(table, RECHECK_MARKER_CHAIN);
+  // In place, the table is also reactivated, in case another program has made it dormant.
+  if (isInPlace)
+    transaction.addTable(table, false).addChain(table, RECHECK_MARKER_CHAIN).deleteChain(table, RECHECK_MARKER_CHAIN);
   else transaction.deleteTable(table);
   if (elements.length === 0 && !isDue && !isInPlace) return transaction;
   transaction.addTable(table);
@@ -271,16 +268,19 @@ function replaceTable(
     for (const rule of rules) transaction.addRule(table, name, rule);
   }
   const comment = `until ${expiresAtMs}`;
-  for (const hook of HOOKS)
+  for (const hook of [...HOOKS, "output"] as const)
     transaction
       .addChain(table, hook, { type: "filter", hook, priority: PRIORITY, policy: "accept" })
-      .flushChain(table, hook)
+      .flushChain(table, hook);
+  if (elements.length === 0) return transaction;
+  for (const hook of HOOKS)
+    transaction
       .addRule(table, hook, { statements: reset, comment })
       .addRule(table, hook, { statements: [isBlocked, ...dropAs("revoked-connection")], comment });
   // The resets of the rules above also pass the output hook, but conntrack does not regard them as new.
-  transaction
-    .addChain(table, "output", { type: "filter", hook: "output", priority: PRIORITY, policy: "accept" })
-    .flushChain(table, "output")
-    .addRule(table, "output", { statements: [newFlow(), isBlocked, ...dropAs("revoked-connection")], comment });
+  transaction.addRule(table, "output", {
+    statements: [newFlow(), isBlocked, ...dropAs("revoked-connection")],
+    comment,
+  });
   return transaction;
 }

@@ -54,8 +54,7 @@ export class FlowRecheck implements Reconciler {
     this.#host = host;
     this.policy = new EnforcedPolicy(host, ruleset, isResolved);
     this.#isInputStale = isInputStale;
-    const isQueueing = (): boolean => ruleset.dnsTable.shouldExist;
-    this.#blocklist = new FlowBlocklist({ coversIdle: host.config.TerminateDeniedConnections, isQueueing });
+    this.#blocklist = new FlowBlocklist({ coversIdle: host.config.TerminateDeniedConnections });
     this.#scope = host.config.TerminateDeniedConnections ? new RevocationScope() : undefined;
   }
 
@@ -113,8 +112,8 @@ export class FlowRecheck implements Reconciler {
   }
 
   /**
-   * Deletes the `entries` that policy denies. Only open connections are blocked, because rewriting the blocklist drops
-   * the packets that wait in a queue. Throws if a route lookup fails or an entry cannot be deleted.
+   * Deletes the `entries` that policy denies. Only open connections are blocked.
+   * Throws if a route lookup fails or an entry cannot be deleted.
    */
   deleteDenied(context: ApplyContext, entries: readonly FlowEntry[]): void {
     const evaluator = new FlowEvaluator(this.policy.inputs());

@@ -71,7 +71,6 @@ export interface HoldScope {
 /** Renders the table. Without `queue`, it only drops the traffic between unpublished addresses and other nodes. */
 export function renderHoldTable(table: DesiredTable, scope: HoldScope, queue: QueueStatement | undefined): void {
   setBaseChain(table, "prerouting", queue && arrivalRules(table, scope, queue));
-  // Removing a base chain makes the kernel drop every queued packet, so with a queue, this chain stays.
   const isNeeded = queue !== undefined || scope.unpublished.length > 0;
   setBaseChain(table, "postrouting", isNeeded ? departureRules(table, scope, queue) : undefined);
 }

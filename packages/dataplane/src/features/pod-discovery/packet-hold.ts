@@ -3,6 +3,7 @@ import { type PacketQueue, type QueuedPacket, readHeaders } from "@bulrush/netli
 import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
 import type { DropName } from "@bulrush/verdict/node";
 import { Alarm } from "../../core/alarm.ts";
+import { countQueueLosses } from "../../core/queue-losses.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
 import type { DroppedPacket } from "../policy/drop-watch.ts";
@@ -118,12 +119,13 @@ export class PacketHold implements Reconciler {
   async stop(): Promise<void> {
     this.#timer.cancel();
     // Closing the queue drops its packets. Treat them like those that arrive while no agent runs.
-    for (const held of [...this.#held.values()].flat())
+    const release = (held: Held): void =>
       held.packet.release(this.#isApplying || this.#planRelease(held).drop ? "drop" : "accept");
+    for (const held of [...this.#held.values()].flat()) release(held);
     this.#held.clear();
     const queue = this.#queue;
     this.#queue = undefined;
-    await queue?.close();
+    await queue?.close((packet) => release({ packet, arrivedAtMs: this.#host.clock.monotonicMs() }));
   }
 
   #admit(discovery: Discovery, nowMs: number): void {
@@ -197,6 +199,7 @@ export class PacketHold implements Reconciler {
         queue: HOLD_QUEUE,
         copyBytes: COPY_BYTES,
         onPacket: (packet) => this.#onPacket(packet),
+        onLoss: (losses) => countQueueLosses(this.#host.counters, losses),
         onError: (error) => {
           log("warn", "Failed to read the queue of starting pods; binding it again", { error: error.message });
           this.#queue = undefined;

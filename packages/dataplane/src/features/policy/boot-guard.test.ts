@@ -14,7 +14,12 @@ async function boot(previous: FakeHost | undefined, hostname: string, ...message
   const saved = previous?.files.read(FILE);
   if (saved !== undefined) {
     host.files.write(FILE, saved);
-    host.nft.edit((transaction) => transaction.addTable(GUARD));
+    host.nft.edit((transaction) =>
+      transaction
+        .addTable(GUARD)
+        .addChain(GUARD, "input", { type: "filter", hook: "input", priority: 0, policy: "accept" })
+        .addRule(GUARD, "input", { statements: [{ kind: "verdict", verdict: { kind: "drop" } }] }),
+    );
   }
   const dataplane = host.start({ StateDir: "/state", FelixHostname: hostname });
   const send = async (...updates: ToDataplane[]): Promise<void> => {
@@ -25,7 +30,7 @@ async function boot(previous: FakeHost | undefined, hostname: string, ...message
   return { host, send };
 }
 
-const isGuarded = (host: FakeHost): boolean => host.nft.tables().some(({ name }) => name === GUARD.name);
+const isGuarded = (host: FakeHost): boolean => host.nft.rules(GUARD.family, GUARD.name, "input").length > 0;
 const drops = (host: FakeHost): Set<string> =>
   new Set(host.files.read(FILE)?.match(/(?<=\t)[^\t]*goto cali-drop-boot-guard$/gm));
 
@@ -64,6 +69,7 @@ describe("the boot guard", () => {
     await host.advance(200);
     assert.deepEqual([...(host.nft.readTable(GUARD.family, GUARD.name)?.chains.keys() ?? [])].sort(), [
       "cali-drop-boot-guard",
+      "cali-keep-conntrack",
       "forward",
       "input",
       "output",

@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import { messageOf } from "@bulrush/base";
-import { type ChainState, formatRuleset, planTable, type Statement, type TableState } from "@bulrush/nftables";
+import { type ChainState, formatRuleset, type Statement, type TableState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { planSync } from "../../kernel/nftables/keep-hooks.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import { hasInterfaces, type HostEndpointMatch } from "./managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "./managers/host-endpoints-manager.ts";
@@ -34,7 +35,7 @@ export function bootGuardFile(stateDirectory: string): string {
  * The service manager loads it before it starts the agent on a kernel without rules, so the host stays closed if the
  * agent fails. The file exists while the host has host endpoints.
  *
- * Must run after policy is programmed, because it removes the guard's table.
+ * Must run after policy is programmed, because it empties the guard's table.
  */
 export class BootGuard implements Reconciler {
   readonly #host: Host;
@@ -69,7 +70,7 @@ export class BootGuard implements Reconciler {
       this.#endpoints.restoreMatch(new Map(interfaces));
       if (hostname === config.FelixHostname) return;
       // Without a reboot, the service manager has not loaded the guard, and the old name's rules are about to go.
-      kernel.nft.run(planTable(guardTable(header, config), kernel.nft.readTable("inet", BOOT_TABLE)));
+      kernel.nft.run(planSync(guardTable(header, config), kernel.nft.readTable("inet", BOOT_TABLE)));
       this.#otherHostname = hostname;
       log("warn", "The host's name has changed; keeping the boot guard until a host endpoint has the new name", {
         previous: hostname,
@@ -141,9 +142,9 @@ function renderBootGuard({ byInterface, wildcard }: HostEndpointMatch, config: D
   };
   return [
     `# ${JSON.stringify(header)}`,
-    // Replace the table if an earlier attempt to start has loaded it.
+    // Replace the rules if an earlier attempt to start has loaded them.
     `add table inet ${BOOT_TABLE}`,
-    `delete table inet ${BOOT_TABLE}`,
+    `flush table inet ${BOOT_TABLE}`,
     formatRuleset(guardTable(header, config)),
   ].join("\n");
 }

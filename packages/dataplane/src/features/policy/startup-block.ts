@@ -1,7 +1,7 @@
-import { type ChainState, type NftConnection, planTable, type Statement } from "@bulrush/nftables";
+import { type ChainState, type NftConnection, type Statement } from "@bulrush/nftables";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import { secondVethCidrs } from "../../kernel/interface-names.ts";
-import { planDeletion } from "../../kernel/nftables/table-swap.ts";
+import { planEmptying, planSync } from "../../kernel/nftables/keep-hooks.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import { dropAs, dropChain } from "./render/named-drop.ts";
 import {
@@ -62,10 +62,10 @@ export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs
     // IPVS relays packets past the forward hook. Unlike the host's own packets, they have an input interface.
     chain("postrouting", [[equals(meta("iif"), 0), verdict(ACCEPT)], ...drop("dst")]),
   ]);
-  nft.run(planTable({ ...TABLE, chains, sets: new Map(), maps: new Map() }, nft.readTable(TABLE.family, TABLE.name)));
+  nft.run(planSync({ ...TABLE, chains, sets: new Map(), maps: new Map() }, nft.readTable(TABLE.family, TABLE.name)));
 }
 
-/** Removes a table of the inet family that stood in for policy, once. Must run after policy is programmed. */
+/** Removes the rules of a table of the inet family that stood in for policy, once. Must run after policy is programmed. */
 export class TableRemoval implements Reconciler {
   readonly #name: string;
   #isDone = false;
@@ -79,10 +79,10 @@ export class TableRemoval implements Reconciler {
     const { nft } = context.kernel;
     try {
       if (nft.tables().some(({ family, name }) => family === "inet" && name === this.#name))
-        nft.run(planDeletion([{ family: "inet", name: this.#name }]));
+        nft.run(planEmptying(nft.readTable("inet", this.#name)));
       this.#isDone = true;
     } catch (error) {
-      context.fail(`delete the nftables table ${this.#name}`, error);
+      context.fail(`empty the nftables table ${this.#name}`, error);
     }
   }
 }

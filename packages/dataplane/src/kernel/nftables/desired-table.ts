@@ -51,7 +51,7 @@ export interface ChainFailure extends ChainGuard {
 export class DesiredTable {
   readonly family: TableFamily;
   readonly name: string;
-  /** If true, the table exists in the kernel only while it has a base chain. */
+  /** If true, the table is created with its first base chain, and emptied with its last. */
   readonly #onDemand: boolean;
   /**
    * Returns the fallback rules (a `ChainGuard`) for a chain that is referenced but not registered. If it returns
@@ -80,12 +80,12 @@ export class DesiredTable {
     this.name = name;
   }
 
-  /** Whether the table should exist in the kernel. */
+  /** Whether the table must exist in the kernel. Otherwise it is missing or empty. */
   get shouldExist(): boolean {
     return !this.#onDemand || this.#roots.size > 0;
   }
 
-  /** Whether the table existed in the kernel after the last successful write. */
+  /** Whether the table had to exist after the last successful write. */
   get wasCreated(): boolean {
     return !this.#onDemand || this.#appliedChains.size > 0;
   }
@@ -100,6 +100,7 @@ export class DesiredTable {
     this.registerChain(state.name, () => state);
   }
 
+  /** Removes a base chain's rules. The kernel keeps the empty chain, so that no queued packet is lost. */
   unregisterBaseChain(name: string): void {
     const key = chainKey(name);
     this.unregisterChain(name);

@@ -29,7 +29,13 @@ describe("an on-demand table", () => {
     // Advance past the backoff that follows a rejected write.
     await Promise.all([programmer.apply(), clock.advance(100)]);
   };
-  const chains = (): string[] | undefined => nft.readTable(TABLE.family, TABLE.name)?.chains.keys().toArray();
+  const chains = (): string[] | undefined =>
+    nft
+      .readTable(TABLE.family, TABLE.name)
+      ?.chains.values()
+      .filter(({ base }) => base !== undefined)
+      .map(({ name }) => name)
+      .toArray();
 
   const deleteTable = (): void => nft.edit((transaction) => transaction.addTable(TABLE).deleteTable(TABLE));
   const beforeEachWrite = (action: (transaction: Transaction) => void): void => {
@@ -62,14 +68,17 @@ describe("an on-demand table", () => {
     await apply();
   });
 
-  it("exists only while it has a base chain", async () => {
-    assert.deepEqual(chains(), ["input"]);
-    table.unregisterBaseChain("input");
-    await apply();
-    assert.equal(chains(), undefined);
-    table.registerBaseChain(baseChain("output"));
-    await apply();
-    assert.deepEqual(chains(), ["output"]);
+  it("is emptied with its last base chain, and can be filled again", async () => {
+    table.replaceSet("nets", "ipv4_addr", false, []);
+    for (let round = 0; round < 2; round++) {
+      table.registerBaseChain(baseChain("input", "nets"));
+      await apply();
+      assert.equal(nft.rules(TABLE.family, TABLE.name, "input").length, 1);
+      table.unregisterBaseChain("input");
+      await apply();
+      const actual = nft.readTable(TABLE.family, TABLE.name);
+      assert.deepEqual([actual?.chains.get("input")?.rules, actual?.sets.size], [[], 0]);
+    }
   });
 
   it("is not written when an update changes nothing", async () => {
@@ -119,6 +128,9 @@ describe("an on-demand table", () => {
       });
 
   it("leaves no standby copy if a restarted process rebuilds the ruleset without it", async () => {
+    table.replaceSet("nets", "ipv4_addr", false, []);
+    table.registerBaseChain(baseChain("input", "nets"));
+    await apply();
     programmer.moveToStandby();
     start();
     let failures = 6;

@@ -18,7 +18,8 @@ export function probe(
   build: (transaction: Transaction, table: TableRef) => void,
 ): boolean | undefined {
   const table = { family, name: "calico-probe" };
-  const transaction = new Transaction().addTable(table);
+  // The table is dormant, because the rollback of a registered hook would drop all queued packets.
+  const transaction = new Transaction().addTable(table, true);
   build(transaction, table);
   const sentinel = transaction.operations.length;
   try {

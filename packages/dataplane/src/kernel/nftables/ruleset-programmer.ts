@@ -5,8 +5,8 @@ import {
   type NftConnection,
   NftError,
   type NftOperation,
-  planTable,
   type TableReadback,
+  type TableRef,
   type TableState,
   Transaction,
 } from "@bulrush/nftables";
@@ -16,6 +16,7 @@ import type { Log } from "../../api/handle.ts";
 import type { DataplaneCounters } from "../../api/status.ts";
 import type { DesiredTable } from "./desired-table.ts";
 import type { DriftWatch } from "./drift-watch.ts";
+import { planCreation, planEmptying, planSync, planUpdate } from "./keep-hooks.ts";
 import { type DifferingSets, LargeSetReader, readWithoutLargeSets } from "./large-set-reader.ts";
 import { chainKey, type ObjectKey, setKey } from "./references.ts";
 import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
@@ -23,9 +24,10 @@ import { splitTransaction } from "./split-transaction.ts";
 import { stageIntervalSets, stageLargeSets, stageTableActivation, stageTableDeletion } from "./stage-transaction.ts";
 import {
   isLive,
+  planActivation,
+  planDeactivation,
   planDeletion,
   planWithoutHooks,
-  planTakeover,
   recreatesIntervalSet,
   standbyName,
   standbyOf,
@@ -35,6 +37,8 @@ import {
 const MAX_ATTEMPTS = 10;
 /** The attempt number from which a failing ruleset write rebuilds the nftables tables from scratch. */
 const REBUILD_FROM_ATTEMPT = 7;
+/** The attempt number from which a rebuild deletes the old tables, because they may be impossible to read or empty. */
+const DELETE_FROM_ATTEMPT = 9;
 /**
  * The number of failed nftables writes after which kernel drift is ruled out as the cause. Later attempts omit the
  * parts of the ruleset that the kernel rejects.
@@ -45,6 +49,9 @@ const INITIAL_BACKOFF_MS = 1;
 const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "EAFNOSUPPORT", "ENOENT"] as const;
 /** The fallback socket buffer size: net.core.wmem_default on most kernels. */
 const SMALLEST_BUFFER_BYTES = 212_992;
+
+/** What happens to a table that another replaces. Deleting needs no read-back, but drops all queued packets. */
+type Disposal = "empty" | "delete";
 
 export interface ProgrammerOptions {
   readonly nft: NftConnection;
@@ -90,8 +97,9 @@ export interface ProgrammerOptions {
  *        │                        v
  *        └──ok── read back and write the difference (backoff from 1 ms, doubling) ──7th attempt──> rebuild
  *
- * A rebuild writes a standby copy of each table without hooks, moves the hooks to the copy atomically, and then moves
- * them back the same way (table-swap.ts). Packets never see missing rules or a partly filled set.
+ * A rebuild writes a standby copy of each table without the rules of its base chains, moves those rules to the copy
+ * atomically, and then moves them back the same way (table-swap.ts). Packets never see missing rules or a partly filled
+ * set. Base chains are emptied, not deleted (keep-hooks.ts), except in a takeover, a hand-over and the last two attempts.
  *
  * After three failed attempts, rejected chains switch to their fail-closed fallback rules if they have any, and
  * unsupported tables that enforce no policy are skipped until restart. After the last attempt, the tables that the
@@ -167,11 +175,10 @@ export class RulesetProgrammer {
     let backoffMs = INITIAL_BACKOFF_MS;
     for (let attempt = 1; ; attempt++) {
       try {
-        // A rebuild skips reading the tables back, because the read may be the step that keeps failing.
         const shouldRebuild = attempt >= REBUILD_FROM_ATTEMPT;
         const recovery = this.#inSync || shouldRebuild ? undefined : this.#planRecovery();
         if (recovery !== undefined) this.#detectDriftGap(recovery.plan, recovery.pendingKeys);
-        if (shouldRebuild) this.#rebuild();
+        if (shouldRebuild) this.#rebuild(attempt >= DELETE_FROM_ATTEMPT ? "delete" : "empty");
         else this.#run(recovery?.plan ?? this.#planChanges());
         if (recovery !== undefined) this.#countDrift(recovery.plan, recovery.pendingKeys);
         for (const table of this.#tables) table.markApplied();
@@ -310,12 +317,9 @@ export class RulesetProgrammer {
     for (const table of this.#tables) {
       const difference = table.difference();
       if (difference === undefined) continue;
-      if (!table.shouldExist) transaction.append(planDeletion([table]));
-      else {
-        // Adding the table with every write would recreate it without its rules if another process has deleted it.
-        if (!table.wasCreated) transaction.addTable({ family: table.family, name: table.name });
-        planTable(difference.desired, difference.current, transaction);
-      }
+      // Adding the table with every write would recreate it without its rules if another process has deleted it.
+      if (table.shouldExist && !table.wasCreated) transaction.append(planCreation(table));
+      transaction.append(planUpdate(difference.desired, difference.current));
     }
     return transaction;
   }
@@ -344,14 +348,14 @@ export class RulesetProgrammer {
     for (const table of this.#tables) {
       const actual = readWithoutLargeSets(nft, table, differing);
       if (!table.shouldExist) {
-        if (actual !== undefined) transaction.append(planDeletion([table]));
+        transaction.append(planEmptying(actual));
         continue;
       }
       this.#options.counters.nftReads++;
       const desired = table.state();
       if (!this.#hasApplied && this.#options.enforcesPolicy?.(table) === true && isUnfiltered(desired, actual))
         this.#detectStartupGap(table, actual);
-      planTable(desired, actual, transaction);
+      transaction.append(planSync(desired, actual));
     }
     this.#planStandbyCleanup(transaction);
     watch?.recordReadBack(startMs, clock.monotonicMs());
@@ -362,7 +366,7 @@ export class RulesetProgrammer {
    * Rebuilds the nftables tables from scratch while temporary (standby) copies enforce policy. Every step leaves one
    * complete ruleset active, so the next attempt can continue after an interruption.
    */
-  #rebuild(): void {
+  #rebuild(disposal: Disposal): void {
     const { nft } = this.#options;
     const gapOperations = this.#gapOperations();
     if (!gapOperations.isEmpty) this.#runOne(gapOperations);
@@ -371,11 +375,11 @@ export class RulesetProgrammer {
     const standby = desired.map(standbyOf);
     const actual = standby.map(({ family, name }) => nft.readTable(family, name, withoutElements));
     if (!actual.some((table) => table !== undefined && isLive(table))) {
-      this.#remove(standby.filter((_, i) => actual[i] !== undefined));
-      this.#switchToStandby(desired);
-    } else this.#remove(desired);
-    this.#runOrSplit(planWithoutHooks(desired));
-    this.#runOne(planTakeover(desired, [...standby, ...obsolete.map((table) => table.state())]));
+      const leftovers = standby.filter((_, i) => actual[i] !== undefined);
+      this.#dispose(leftovers, disposal);
+      this.#switchToStandby(desired, disposal);
+    } else this.#dispose(desired, disposal);
+    this.#switch(desired, [...standby, ...obsolete], disposal);
   }
 
   /**
@@ -387,19 +391,33 @@ export class RulesetProgrammer {
   moveToStandby(): boolean {
     if (!this.#inSync) return false;
     this.#inSync = false;
-    this.#switchToStandby(this.#tables.filter((table) => table.shouldExist).map((table) => table.state()));
+    const desired = this.#tables.filter((table) => table.shouldExist).map((table) => table.state());
+    this.#switchToStandby(desired, "delete");
     return true;
   }
 
-  #switchToStandby(desired: readonly TableState[]): void {
-    const standby = desired.map(standbyOf);
+  #switchToStandby(desired: readonly TableState[], disposal: Disposal): void {
     this.#mayHaveStandby = true;
-    this.#runOrSplit(planWithoutHooks(standby));
-    this.#runOne(planTakeover(standby, desired));
+    this.#switch(desired.map(standbyOf), desired, disposal);
   }
 
-  #remove(tables: readonly TableState[]): void {
-    if (tables.length > 0) this.#runOne(planDeletion(tables));
+  /** Fills the tables `to`, which must be missing or empty, and lets them replace the tables `from` atomically. */
+  #switch(to: readonly TableState[], from: readonly TableRef[], disposal: Disposal): void {
+    const deactivation = disposal === "delete" ? planDeletion(from) : planDeactivation(this.#readExisting(from));
+    this.#runOrSplit(planWithoutHooks(to));
+    this.#runOne(planActivation(to).append(deactivation));
+    if (disposal === "empty") this.#dispose(from, disposal);
+  }
+
+  #dispose(tables: readonly TableRef[], disposal: Disposal): void {
+    const transaction = new Transaction();
+    if (disposal === "delete") transaction.append(planDeletion(tables));
+    else for (const table of this.#readExisting(tables)) transaction.append(planEmptying(table));
+    this.#runOrSplit(transaction);
+  }
+
+  #readExisting(tables: readonly TableRef[]): TableReadback[] {
+    return tables.flatMap(({ family, name }) => this.#options.nft.readTable(family, name, withoutElements) ?? []);
   }
 
   #detectStartupGap(table: DesiredTable, actual: TableReadback | undefined): void {
@@ -412,19 +430,17 @@ export class RulesetProgrammer {
 
   /**
    * Extends the transaction that activates the primary tables so that it also deletes the temporary (standby) copies
-   * that an interrupted rebuild left behind.
+   * that a hand-over or an interrupted rebuild left behind. The empty ones of a completed rebuild stay.
    */
   #planStandbyCleanup(transaction: Transaction): void {
     if (!this.#mayHaveStandby) return;
-    const { nft } = this.#options;
-    for (const { family, name } of this.#tables) {
-      const table = { family, name: standbyName(name) };
-      if (nft.readTable(family, table.name, withoutElements) !== undefined) transaction.deleteTable(table);
-    }
+    const standby = this.#readExisting(this.#tables.map(({ family, name }) => ({ family, name: standbyName(name) })));
+    transaction.append(planDeletion(standby.filter((table) => !planEmptying(table).isEmpty)));
   }
 
   #run(transaction: Transaction): void {
-    if (recreatesIntervalSet(transaction)) this.#rebuild();
+    // At startup, a set of another type means a takeover or a change of layout, whose old base chains may not fit.
+    if (recreatesIntervalSet(transaction)) this.#rebuild(this.#hasApplied ? "empty" : "delete");
     else {
       const [first = new Transaction(), ...others] = stageTableActivation(transaction);
       for (const part of [this.#gapOperations().append(first), ...others]

@@ -29,7 +29,10 @@ describe("a table rebuild", () => {
     FAMILIES.map((family) => {
       const live = ["calico", "calico-standby"].filter((name) => {
         const table = host.nft.readTable(family, name);
-        return table?.dormant === false && [...table.chains.values()].some(({ base }) => base !== undefined);
+        return (
+          table?.dormant === false &&
+          [...table.chains.values()].some(({ base, rules }) => base !== undefined && rules.length > 0)
+        );
       });
       return `${family} ${live.join("+")}`;
     }).join(", ");
@@ -43,7 +46,7 @@ describe("a table rebuild", () => {
     );
   const assertRebuilt = (): void => {
     assert.equal(host.rulesetDiff(FIXTURE), "");
-    for (const family of FAMILIES) assert.equal(host.nft.readTable(family, "calico-standby"), undefined);
+    for (const family of FAMILIES) assert.deepEqual(host.nft.rules(family, "calico-standby"), []);
   };
 
   beforeEach(async () => {
@@ -61,7 +64,7 @@ describe("a table rebuild", () => {
     };
   });
 
-  it("keeps one complete ruleset active after each step and removes the standby table", async () => {
+  it("keeps one complete ruleset active after each step and empties the standby table", async () => {
     corruptSet();
     await host.advance(90_000);
     assert.deepEqual(history, [

@@ -1,4 +1,5 @@
 import { planTable, type TableReadback, type TableRef, type TableState, Transaction } from "@bulrush/nftables";
+import { planCreation } from "./keep-hooks.ts";
 import { setKey } from "./stage-transaction.ts";
 
 /** The name suffix of the standby table, which enforces policy while the primary table is rebuilt. */
@@ -18,31 +19,45 @@ function withoutHooks(state: TableState): TableState {
   return { ...state, chains: new Map([...state.chains].filter(([, { base }]) => base === undefined)) };
 }
 
-/** Returns true if the table receives packets: it has a base chain and is not dormant. */
+/** Returns true if the table filters packets: it has a base chain with rules and is not dormant. */
 export function isLive(table: Pick<TableReadback, "dormant" | "chains">): boolean {
-  return !table.dormant && [...table.chains.values()].some(({ base }) => base !== undefined);
+  return !table.dormant && [...table.chains.values()].some(({ base, rules }) => base !== undefined && rules.length > 0);
 }
 
 /**
- * Plans the creation of tables without their base chains. The tables must not exist. The transaction is safe to split.
+ * Plans the creation of tables without their base chains. The tables must be missing or empty. The transaction is
+ * safe to split.
  */
 export function planWithoutHooks(states: readonly TableState[]): Transaction {
   const transaction = new Transaction();
-  for (const state of states) planTable(withoutHooks(state), undefined, transaction);
+  for (const state of states) {
+    const empty = { ...state, chains: new Map(), sets: new Map(), maps: new Map() };
+    transaction.append(planCreation(state));
+    planTable(withoutHooks(state), empty, transaction);
+  }
+  return transaction;
+}
+
+/** Plans the addition of the base chains and their rules to the tables that {@link planWithoutHooks} created. */
+export function planActivation(states: readonly TableState[]): Transaction {
+  const transaction = new Transaction();
+  for (const state of states) planTable(state, withoutHooks(state), transaction);
+  return transaction;
+}
+
+/** Plans the removal of the rules of all base chains, after which no packet reaches the rest of the tables. */
+export function planDeactivation(tables: readonly TableReadback[]): Transaction {
+  const transaction = new Transaction();
+  for (const { chains, family, name } of tables)
+    for (const chain of chains.values())
+      if (chain.base !== undefined) transaction.flushChain({ family, name }, chain.name);
   return transaction;
 }
 
 /**
- * Plans an atomic switch between tables: adds the base chains of `to`, which {@link planWithoutHooks} created, and
- * deletes the `from` tables. Run it through `stageTableDeletion`.
+ * Plans the deletion of tables, which drops all queued packets (keep-hooks.ts). With `stageTableDeletion`, it also
+ * succeeds for tables that do not exist.
  */
-export function planTakeover(to: readonly TableState[], from: readonly TableState[]): Transaction {
-  const transaction = new Transaction();
-  for (const state of to) planTable(state, withoutHooks(state), transaction);
-  return transaction.append(planDeletion(from));
-}
-
-/** Plans the deletion of tables. With `stageTableDeletion`, it also succeeds for tables that do not exist. */
 export function planDeletion(tables: readonly TableRef[]): Transaction {
   const transaction = new Transaction();
   for (const { family, name } of tables) transaction.deleteTable({ family, name });

@@ -6,7 +6,7 @@ import type { Manager } from "./manager.ts";
 
 /**
  * Maintains the ARP table, which stops the host from replying to ARP requests for a workload's own address. The base
- * chain exists only while some workload has an IPv4 address.
+ * chain has rules only while some workload has an IPv4 address.
  *
  * Invariant: `#addresses` maps each interface with a registered chain to the addresses in that chain.
  */
