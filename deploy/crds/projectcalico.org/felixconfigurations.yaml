@@ -365,9 +365,6 @@ spec:
                 interfaceRefreshInterval:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
-                netlinkTimeout:
-                  type: string
-                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 routeSource:
                   type: string
                 programClusterRoutes:
@@ -620,6 +617,9 @@ spec:
                   maximum: 2147483647
                 nftablesMode:
                   type: string
+                netlinkTimeout:
+                  type: string
+                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 floatingIPs:
                   type: string
                   enum:

@@ -16,8 +16,6 @@ export const NETLINK_ERROR_CODES = {
   malformed: "NETLINK_MALFORMED",
   /** The kernel did not respond to a request. */
   noResponse: "NETLINK_NO_RESPONSE",
-  /** The response was still incomplete after the timeout. */
-  timeout: "NETLINK_TIMEOUT",
   /** An argument cannot be encoded, such as an invalid address. */
   argument: "NETLINK_ARGUMENT",
   /** The socket is already closed. */

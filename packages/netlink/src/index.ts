@@ -1,7 +1,7 @@
 export type { ConntrackConnection, Flow, FlowEntry } from "./conntrack/flow.ts";
 export { dumpFlows, openConntrack } from "./conntrack/open-conntrack.ts";
 export { openFlowEvents } from "./conntrack/open-flow-events.ts";
-export type { EventReader } from "./socket/event-reader.ts";
+export { type EventReader, openEventReader } from "./socket/event-reader.ts";
 export { hasErrno, isNotFound, NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
 export type { LogPacket } from "./log/log-packet.ts";
 export { readHeaders } from "./log/packet-headers.ts";
@@ -22,7 +22,7 @@ export type { Route, RouteQuery } from "./route/route.ts";
 export type { RoutingRule } from "./route/rule.ts";
 export type { OperationFailure, RouteConnection } from "./route/route-connection.ts";
 export type { RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route/route-monitor.ts";
-export { type ConnectionOptions, NetlinkSocket } from "./socket/netlink-socket.ts";
+export { NetlinkSocket } from "./socket/netlink-socket.ts";
 export { type Filter, type Qdisc, QDISC_INGRESS, QDISC_ROOT, type TokenBucket } from "./tc/qdisc.ts";
 export { openMonitor } from "./socket/open-monitor.ts";
 export { openWireguard } from "./wireguard/open-wireguard.ts";

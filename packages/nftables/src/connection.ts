@@ -1,5 +1,5 @@
 import type { TableRef } from "./operation.ts";
-import type { CountedRule, KnownElements, SetReadback, TableReadback } from "./readback.ts";
+import type { ChainReadback, CountedRule, KnownElements, SetReadback, TableReadback } from "./readback.ts";
 import type { TableFamily } from "./state.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -13,6 +13,12 @@ export interface NftConnection {
    */
   generation(): number;
   /**
+   * Runs `work`, and returns the tables that other connections changed meanwhile, as "family name". Returns `undefined`
+   * if notifications are missing, so that any table may have changed. `work` must not call {@link readTable}. Its
+   * transactions cost the kernel one notification per object and element.
+   */
+  changesDuring(work: () => void): ReadonlySet<string> | undefined;
+  /**
    * Applies a transaction atomically. An empty transaction is a no-op and does not change the generation.
    *
    * @throws NftError `NFT_REFUSED` with the failed operations, or `NFT_STALE_GENERATION` if the current generation
@@ -20,17 +26,25 @@ export interface NftConnection {
    */
   run(transaction: Transaction, options?: { readonly expectedGeneration?: number }): void;
   /**
-   * Returns a consistent snapshot of a table, or `undefined` if the table does not exist.
+   * Returns a consistent snapshot of a table, or `undefined` if the table does not exist. Commits to other tables do not
+   * disturb the read.
    *
    * @param known Saves reading the elements of some named sets.
-   * @throws NftError `NFT_UNSTABLE` if the ruleset changes during every attempt, or `NFT_READ_FAILED`.
+   * @throws NftError `NFT_UNSTABLE` if the table changes during every attempt, or `NFT_READ_FAILED`.
    */
   readTable(family: TableFamily, name: string, known?: KnownElements): TableReadback | undefined;
   /**
-   * Returns the elements of one named set, whatever else changes in the ruleset meanwhile. Returns none if the set does
-   * not exist. Throws a NetlinkError if a dump fails.
+   * Reads one chain, whatever else changes meanwhile, or returns `undefined` if it does not exist. The keys of its rules
+   * omit the contents of anonymous sets. Throws `NFT_READ_FAILED`.
    */
-  setElements(family: TableFamily, table: string, set: string): ReadonlySet<string>;
+  readChain(family: TableFamily, table: string, chain: string): ChainReadback | undefined;
+  /** Lists the chains of a table, at a cost that grows with the chains of all tables. Throws a NetlinkError. */
+  chainNames(family: TableFamily, table: string): string[];
+  /**
+   * Returns the elements of one named set, whatever else changes in the ruleset meanwhile. Returns `undefined` if the
+   * set does not exist. Throws a NetlinkError if a dump fails.
+   */
+  setElements(family: TableFamily, table: string, set: string): ReadonlySet<string> | undefined;
   /**
    * Lists the rules of a table with their counters, chain by chain. This is cheaper than {@link readTable}. Returns an
    * empty list if the table does not exist. Throws `NFT_READ_FAILED` if the dump fails.

@@ -8,7 +8,7 @@ export const NFT_ERROR_CODES = {
   staleGeneration: "NFT_STALE_GENERATION",
   /** The transaction (`data.bytes`) exceeds the socket's send buffer (`data.limit`). */
   tooLarge: "NFT_TOO_LARGE",
-  /** The ruleset kept changing while it was read. Try again later. */
+  /** The table kept changing while it was read. Try again later. */
   unstable: "NFT_UNSTABLE",
   /** A netlink dump failed. Callers must not treat this as an empty ruleset. */
   readFailed: "NFT_READ_FAILED",

@@ -6,7 +6,7 @@ export { formatRuleset } from "./format/format-ruleset.ts";
 export { openNftConnection } from "./kernel/open-nft-connection.ts";
 export { type ExpiringElement, type NftOperation, objectOf, type SetShape, type TableRef } from "./operation.ts";
 export { planTable } from "./plan/plan-table.ts";
-export type { CountedRule, TableReadback } from "./readback.ts";
+export type { ChainReadback, CountedRule, TableReadback } from "./readback.ts";
 export type {
   BaseChain,
   ChainState,

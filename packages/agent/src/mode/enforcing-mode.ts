@@ -34,16 +34,12 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
   return (context) => {
     const { clock, metrics, settings, shutdown } = context;
     const config = settings.current.values;
-    const netlink = () => ({ timeoutMs: Math.max(0, settings.current.values.NetlinkTimeoutSecs * 1000) });
-    shutdown.onStop(
-      "rule counters",
-      registerRuleMetrics(metrics, logger, () => openNftConnection(netlink())),
-    );
+    shutdown.onStop("rule counters", registerRuleMetrics(metrics, logger, openNftConnection));
     registerWireguardMetrics({
       metrics,
       logger,
       settings: () => settings.current.values,
-      readDevices: (names) => readWireguardDevices(names, netlink()),
+      readDevices: readWireguardDevices,
     });
     let attached: Agent | undefined;
     const isConnected = (): boolean => attached?.isConnected === true;

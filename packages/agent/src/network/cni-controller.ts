@@ -247,9 +247,7 @@ export class CniController implements AgentListener {
         `Node ${name} has no spec.podCIDRs. Run kube-controller-manager with --allocate-node-cidrs and --cluster-cidr`,
       );
 
-    const kernel = (this.#kernel ??= openRouteConnection({
-      timeoutMs: Math.max(0, this.#config.NetlinkTimeoutSecs * 1000),
-    }));
+    const kernel = (this.#kernel ??= openRouteConnection());
     const addresses: NodeNetwork["addresses"][number][] = [];
     for (const { cidr, family, tunnelAddress } of networks) {
       if (!this.#blocks.has(cidr))

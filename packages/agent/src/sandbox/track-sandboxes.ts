@@ -93,7 +93,7 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
     clock,
     logger,
     bootTimeMs: () => clock.nowMs() - uptime() * 1000,
-    kernel: () => (kernel ??= openRouteConnection({ timeoutMs: Math.max(0, config.NetlinkTimeoutSecs * 1000) })),
+    kernel: () => (kernel ??= openRouteConnection()),
     onResults(live) {
       results = live;
       update();

@@ -165,15 +165,15 @@ kernelTests(import.meta.filename, () => {
       ip(`route add ${route} proto 80`);
       const routes = ip("route show table all proto 80");
       const { release, restore } = readHostPaths(config)(address);
-      changeHostPath(release, config);
+      changeHostPath(release);
       assert.equal(deviceTo(address), "eth0");
-      changeHostPath(restore, config);
+      changeHostPath(restore);
       assert.equal(ip("route show table all proto 80"), routes);
     });
 
   it("removes a server's address from a tunnel device", () => {
     ip("address add 172.21.5.9/32 dev vxlan.calico");
-    changeHostPath(readHostPaths(config)("172.21.5.9").release, config);
+    changeHostPath(readHostPaths(config)("172.21.5.9").release);
     assert.equal(deviceTo("172.21.5.9"), "eth0");
   });
 

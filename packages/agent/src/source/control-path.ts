@@ -172,12 +172,12 @@ export class ControlPath {
     const release = async (address: string): Promise<void> => {
       const path = pathTo(address);
       if (path.release.length === 0) return;
-      changeHostPath(path.release, config);
+      changeHostPath(path.release);
       const server = servers.get(address);
       if (server === undefined || server.isOutside || (await answers(server, clock))) {
         for (const each of this.#servers) each.isOutside ||= each.address === address;
         logger.warn("Removed a route of the previous run that captured the path to a server", { address, role });
-      } else if (isStarting()) changeHostPath(path.restore, config);
+      } else if (isStarting()) changeHostPath(path.restore);
     };
     await Promise.all([...new Set([...gateways, ...servers.keys()])].map((each) => release(each).catch(this.#warn)));
     this.#publish();
@@ -213,12 +213,11 @@ export class ControlPath {
   }
 
   #findBackends(): void {
-    const config = dataplaneConfig(this.#options.settings());
     for (const front of this.#servers) {
       const { address: service, role } = front;
       // Discovery names a node only for a replica's own address. A resolver's backends are the cluster's DNS pods.
       if (front.node !== undefined || front.service !== undefined || role === RESOLVER) continue;
-      const backends = [...readBackends(service, front.port, config)].map(([address, port]) => ({
+      const backends = [...readBackends(service, front.port)].map(([address, port]) => ({
         role,
         address,
         port,

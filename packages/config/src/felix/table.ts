@@ -360,7 +360,6 @@ const NETWORKING = settings(
     IpsetsRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of IP sets; 0 disables it." },
     RouteRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of routes; 0 disables it." },
     InterfaceRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of interfaces; 0 disables it." },
-    NetlinkTimeoutSecs: { type: seconds(), default: 10, doc: "Time limit of a netlink request; 0 disables it." },
   },
 );
 

@@ -111,6 +111,9 @@ export const UNSUPPORTED: SettingsTable = {
     MaxIpsetSize: int(),
     NFTablesMode: text(),
   }),
+  ...unsupported("netlink reads never block, and DataplaneWatchdogTimeout detects a hung write", {
+    NetlinkTimeoutSecs: { type: seconds(), default: 10 },
+  }),
   ...unsupported("floating IPs are not translated", {
     FloatingIPs: { type: strictToggle, resourceDefault: "Disabled" },
   }),

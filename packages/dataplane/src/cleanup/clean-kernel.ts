@@ -11,6 +11,7 @@ import {
 import { openNftConnection } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { NO_ACCEPT_RULES, planAcceptRules } from "../features/iptables/accept-rules.ts";
+import { readSharedTable } from "../features/iptables/shared-table.ts";
 import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
 import { planBandwidth, IFB_DEVICE_PREFIX, ifbDeviceName } from "../features/qos/bandwidth-plan.ts";
 import { BIRD_PROTOCOL, hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership.ts";
@@ -77,16 +78,16 @@ export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter, 
     });
   step("hostPort rules", openNftConnection, (nft) => {
     for (const family of ["ip", "ip6"] as const) {
-      const nat = nft.readTable(family, "nat");
-      const removal = nat && planHostPortRemoval(nat);
-      if (removal?.isEmpty === false) remove(`hostPort rules in table ${family} nat`, () => nft.run(removal));
+      const nat = readSharedTable(nft, { family, name: "nat" }, "all");
+      const removal = planHostPortRemoval(nat);
+      if (!removal.isEmpty) remove(`hostPort rules in table ${family} nat`, () => nft.run(removal));
     }
   });
   step("iptables accept rules", openNftConnection, (nft) => {
     for (const family of ["ip", "ip6"] as const) {
-      const filter = nft.readTable(family, "filter");
-      const removal = filter && planAcceptRules(filter, NO_ACCEPT_RULES);
-      if (removal?.isEmpty === false) remove(`accept rules in table ${family} filter`, () => nft.run(removal));
+      const filter = readSharedTable(nft, { family, name: "filter" }, "entry");
+      const removal = planAcceptRules(filter, NO_ACCEPT_RULES);
+      if (!removal.isEmpty) remove(`accept rules in table ${family} filter`, () => nft.run(removal));
     }
   });
   // Delete the nftables tables last, because they filter traffic to the tunnel ports.

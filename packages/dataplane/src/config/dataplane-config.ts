@@ -93,7 +93,6 @@ export function dataplaneConfig(settings: FelixConfig) {
     wireguardDevice: byFamily(settings.WireguardInterfaceName, settings.WireguardInterfaceNameV6),
     wireguardTables: wireguardTables(settings),
     wireguardKeepaliveSeconds: Math.max(0, Math.round(settings.WireguardPersistentKeepAlive)),
-    netlinkTimeoutMs: toMs(settings.NetlinkTimeoutSecs),
     nftablesRefreshMs: toMs(settings.NftablesRefreshInterval),
     ipsetsRefreshMs: toMs(settings.IpsetsRefreshInterval),
     routeRefreshMs: toMs(settings.RouteRefreshInterval),

@@ -1,6 +1,5 @@
 import { closing } from "@bulrush/base";
 import {
-  type ConnectionOptions,
   openConntrack,
   openEthtool,
   dumpFlows,
@@ -15,6 +14,7 @@ import {
 import { openFirewallReader, openNftConnection, openNftWatch } from "@bulrush/nftables";
 import { hostFiles } from "./host-files.ts";
 import type { Kernel } from "./kernel.ts";
+import { BASE_CHAIN_NAMES } from "./nftables/tables.ts";
 import { procSysctls, virtualDevices } from "./setting-files.ts";
 import { newWireguardKey } from "./wireguard-key.ts";
 
@@ -32,21 +32,21 @@ const SYS_DIRECTORY = "BULRUSH_SYS_DIR";
  *
  * @throws CodedError from the netlink or nftables package if a socket cannot be opened.
  */
-export function openHostKernel(options: ConnectionOptions = {}): Kernel {
+export function openHostKernel(): Kernel {
   const opened = new DisposableStack();
   const track = <T extends { close: () => void }>(connection: T): T => opened.use(closing(connection));
   const close = (): void => opened.dispose();
   try {
     return {
-      nft: track(openNftConnection(options)),
-      firewall: track(openFirewallReader(options)),
-      routes: track(openRouteConnection(options)),
-      conntrack: track(openConntrack(options)),
+      nft: track(openNftConnection({ likelyChains: BASE_CHAIN_NAMES })),
+      firewall: track(openFirewallReader()),
+      routes: track(openRouteConnection()),
+      conntrack: track(openConntrack()),
       sysctls: procSysctls(process.env[SYSCTL_DIRECTORY] || undefined),
       virtualDevices: virtualDevices(process.env[SYS_DIRECTORY] || undefined),
       ethtool: track(openEthtool()),
       files: hostFiles(),
-      wireguard: { open: () => openWireguard(options), newKey: newWireguardKey },
+      wireguard: { open: () => openWireguard(), newKey: newWireguardKey },
       openMonitor: openRouteMonitor,
       openNftWatch,
       flowSockets: { dumpFlows, openFlowEvents, openPacketLog },

@@ -41,7 +41,8 @@ export function inspectKernel(config: DataplaneConfig, chainNames: readonly stri
   const chains = new Set([...nft.rules("ip", "filter"), ...nft.rules("ip6", "filter")].map(({ chain }) => chain));
   const firewall = kernel.firewall as FirewallReader;
   const legacy = firewall.readLegacy();
-  const dropPolicies = [...firewall.list().flatMap((ref) => firewall.read(ref) ?? []), ...legacy]
+  const refs = [...firewall.listInParts()].flat();
+  const dropPolicies = [...refs.flatMap((ref) => firewall.read(ref) ?? []), ...legacy]
     .filter(({ policy }) => policy === "drop")
     .map(({ family, table, name }) => ({ family, table, name }));
   const hasRules = (name: string): boolean => chains.has(name) || legacy.some((table) => table.rules(name).length > 0);

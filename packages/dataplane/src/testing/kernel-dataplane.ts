@@ -6,7 +6,7 @@ import type { ObservedFlow } from "../api/flow-record.ts";
 import type { DataplaneHandle } from "../api/handle.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import type { Kernel } from "../kernel/kernel.ts";
-import { isOwnTable } from "../kernel/nftables/tables.ts";
+import { BASE_CHAIN_NAMES, isOwnTable } from "../kernel/nftables/tables.ts";
 import { createDataplane } from "../loop/dataplane.ts";
 import type { DataplaneStatus } from "../api/status.ts";
 import { testConfig } from "./config.ts";
@@ -36,6 +36,9 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
         if (operation.kind === "add-rule" && isOwnTable(operation.table.name))
           assertNamedDrop(operation.table, operation.chain, operation.rule);
       kernel.nft.run(transaction, options);
+      for (const operation of transaction.operations)
+        if (operation.kind === "add-chain" && operation.base !== undefined && isOwnTable(operation.table.name))
+          assert.ok(BASE_CHAIN_NAMES.includes(operation.chain), `Add ${operation.chain} to BASE_CHAIN_NAMES`);
     },
   };
   const flows: ObservedFlow[] = [];

@@ -13,7 +13,7 @@ const options = workerData as DataplaneWorkerOptions;
 const post = (message: FromWorker): void => port.postMessage(message);
 const relay = (name: RelayedEvent, ...args: unknown[]): void => post({ kind: "event", name, args });
 
-const kernel = openHostKernel({ timeoutMs: options.config.netlinkTimeoutMs });
+const kernel = openHostKernel();
 const dataplane = createDataplane({
   config: options.config,
   kernel,

@@ -7,7 +7,7 @@ import type { MessageWriter } from "../message/message-writer.ts";
 import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { AF_UNSPEC } from "../route/constants.ts";
 import { kernelFamily } from "../route/text-codec.ts";
-import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
+import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import { CTA, decodeFlow, type FlowFilter, writeFilter } from "./flow-codec.ts";
 import type { ConntrackConnection, Flow, FlowEntry } from "./flow.ts";
 
@@ -26,14 +26,14 @@ const FLOWS_PER_FILTER = 15_000;
 /** Encodes the body of a dump request. */
 type DumpRequest = (writer: MessageWriter) => void;
 
-interface ConntrackOptions extends ConnectionOptions {
+interface ConntrackOptions {
   /** Overrides {@link FLOWS_PER_FILTER}. */
   readonly flowsPerFilter?: number;
 }
 
 /** Opens a conntrack connection in the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
 export function openConntrack(options: ConntrackOptions = {}): ConntrackConnection {
-  return createConntrack(() => NetlinkSocket.open(NETLINK_NETFILTER, options), options.flowsPerFilter);
+  return createConntrack(() => NetlinkSocket.open(NETLINK_NETFILTER), options.flowsPerFilter);
 }
 
 /**

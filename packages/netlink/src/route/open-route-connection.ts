@@ -4,7 +4,7 @@ import { NETLINK_ROUTE, NLM_F } from "../message/header.ts";
 import { errorFromAck } from "../message/kernel-ack.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import { MessageWriter } from "../message/message-writer.ts";
-import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
+import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import { decodeFilter } from "../tc/filter-codec.ts";
 import { decodeQdisc, writeTcBody } from "../tc/qdisc-codec.ts";
 import { type Filter, INGRESS_HANDLE, type Qdisc } from "../tc/qdisc.ts";
@@ -45,13 +45,30 @@ type Dump<T> = readonly [
   decode: (message: MessageReader) => T | undefined,
 ];
 
+/** The number of interrupted passes whose union stands in for a consistent dump. */
+const MERGED_PASSES = 3;
+
 /** Opens an rtnetlink connection in the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
-export function openRouteConnection(options: ConnectionOptions = {}): RouteConnection {
-  const socket = NetlinkSocket.open(NETLINK_ROUTE, options);
+export function openRouteConnection(): RouteConnection {
+  const socket = NetlinkSocket.open(NETLINK_ROUTE);
   const batch = new MessageWriter(16 * 1024);
 
+  /**
+   * Dumps objects that come and go with pods, where no pass may ever be free of interruptions. An interrupted pass can
+   * skip an object only if another is deleted just ahead of a datagram boundary, so several passes fill each other's gaps.
+   */
+  function dumpMerged<T>(dump: Dump<T>, keyOf: (item: T) => number | string, limit?: number): T[] {
+    const merged = new Map<number | string, T>();
+    for (let pass = 0; pass < MERGED_PASSES; pass++) {
+      const { items, isInterrupted } = socket.dumpOnce(...dump, limit);
+      if (!isInterrupted) return items;
+      for (const item of items) merged.set(keyOf(item), item);
+    }
+    return [...merged.values()].slice(0, limit);
+  }
+
   function links(): Link[] {
-    return socket.dump("List links", RTM.GETLINK, (writer) => writeLinkBody(writer), decodeLink);
+    return dumpMerged(["List links", RTM.GETLINK, (writer) => writeLinkBody(writer), decodeLink], ({ index }) => index);
   }
 
   function getLink(indexOrName: number | string, namespaceId?: number): Link | undefined {
@@ -64,13 +81,13 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
     try {
       const mac = getLink(parent, parentNamespaceId)?.mac;
       if (mac === undefined) return undefined;
-      const found = socket.dump(
+      const dump: Dump<InterfaceAddress> = [
         "List addresses of veth peer",
         RTM.GETADDR,
         (writer) => writeAddressFilter(writer, AF_UNSPEC, parent, parentNamespaceId),
         (message) => (message.type === RTM.NEWADDR ? decodeAddress(message) : undefined),
-        MAX_PEER_ADDRESSES,
-      );
+      ];
+      const found = dumpMerged(dump, addressKey, MAX_PEER_ADDRESSES);
       return { mac, addresses: found.map(({ address }) => address.slice(0, address.indexOf("/"))) };
     } catch (error) {
       // The kernel returns EINVAL for the ID of a deleted network namespace.
@@ -81,7 +98,7 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
 
   function addresses(filter: { readonly device?: number; readonly family?: 4 | 6 } = {}): InterfaceAddress[] {
     const family = filter.family === undefined ? AF_UNSPEC : kernelFamily(filter.family);
-    return socket.dump(
+    const dump: Dump<InterfaceAddress> = [
       "List addresses",
       RTM.GETADDR,
       (writer) => writeAddressFilter(writer, family, filter.device ?? 0),
@@ -90,7 +107,8 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
         const address = decodeAddress(message);
         return filter.device === undefined || address?.device === filter.device ? address : undefined;
       },
-    );
+    ];
+    return dumpMerged(dump, addressKey);
   }
 
   function routes(filter: RouteFilter = {}): Route[] {
@@ -104,7 +122,7 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
   }
 
   function* inParts<T>(dump: Dump<T>): Generator<T[]> {
-    using own = closing(NetlinkSocket.open(NETLINK_ROUTE, options));
+    using own = closing(NetlinkSocket.open(NETLINK_ROUTE));
     yield* own.dumpInParts(...dump);
   }
 
@@ -263,4 +281,8 @@ function neighborDump(filter: Parameters<RouteConnection["neighbors"]>[0] = {}):
       return filter.device === undefined || neighbor.device === filter.device ? neighbor : undefined;
     },
   ];
+}
+
+function addressKey({ address, device }: InterfaceAddress): string {
+  return `${device} ${address}`;
 }

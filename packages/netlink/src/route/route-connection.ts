@@ -20,7 +20,7 @@ export interface OperationFailure {
  * namespace. Not thread-safe.
  */
 export interface RouteConnection {
-  /** Lists all links. Like every dump, throws NETLINK_DUMP_INTERRUPTED if concurrent changes keep interrupting it. */
+  /** Lists all links. One that is added or deleted during the call may or may not be listed. */
   links(): Link[];
   /** Returns the link with this index or name, or `undefined` if it does not exist. */
   link(indexOrName: number | string): Link | undefined;

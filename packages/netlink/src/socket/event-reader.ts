@@ -1,6 +1,6 @@
 import { errnoName, systemError } from "../system/errno.ts";
 import { closeFd, receiveNonBlocking } from "../system/socket-fd.ts";
-import { type MonitorOptions, openMonitorFd } from "./open-monitor.ts";
+import { type MonitorOptions, type NetlinkMonitor, openMonitorFd, setMembership } from "./open-monitor.ts";
 
 const DATAGRAM_BYTES = 16 * 1024;
 
@@ -21,7 +21,7 @@ interface ReaderOptions extends Pick<MonitorOptions, "protocol" | "groups" | "re
 }
 
 /** Opens a socket in the current network namespace. Throws a NetlinkError. */
-export function openEventReader(options: ReaderOptions): EventReader {
+export function openEventReader(options: ReaderOptions): EventReader & Pick<NetlinkMonitor, "setMember"> {
   const fd = openMonitorFd(options);
   const buffer = Buffer.allocUnsafeSlow(DATAGRAM_BYTES);
   let hasOverflowed = false;
@@ -41,6 +41,7 @@ export function openEventReader(options: ReaderOptions): EventReader {
       }
       return limit;
     },
+    setMember: (group, joined) => setMembership(fd, group, joined),
     close: () => closeFd(fd),
   };
 }

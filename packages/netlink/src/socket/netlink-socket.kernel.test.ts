@@ -55,12 +55,9 @@ function withManyLinks(run: () => void): void {
 }
 
 kernelTests(import.meta.filename, () => {
-  test("stays usable after a dump that timed out or reached its limit", () =>
+  test("stays usable after a dump that reached its limit", () =>
     withManyLinks(() => {
-      let [nowMs, stepMs] = [0, 1000];
-      const socket = open({ timeoutMs: 1000, clock: { monotonicMs: () => (nowMs += stepMs) } });
-      assert.throws(() => listLinks(socket), { code: "NETLINK_TIMEOUT" });
-      stepMs = 0;
+      const socket = open();
       assert.equal(listLinks(socket, 2).length, 2);
       assert.ok(listLinks(socket).length > 120);
       socket.close();
@@ -258,6 +255,20 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(list(socket, 0), { attempts: 1, links: 1 + 2 * PAIRS });
       assert.deepEqual(list(socket, 2), { attempts: 3, links: 1 + 2 * (PAIRS + 2) });
       socket.close();
+    });
+
+    test("does not keep links() from listing every lasting link, although every pass is interrupted", (t) => {
+      const lasting = otherConnection.links().map(({ name }) => name);
+      const churn = openRouteConnection();
+      t.after(() => churn.close());
+      const { receive } = NetlinkSocket.prototype;
+      t.mock.method(NetlinkSocket.prototype, "receive", function (this: NetlinkSocket, op: string) {
+        if (op === "List links")
+          churn.write({ kind: "add-veth", veth: { name: `c${changes++}`, peer: { name: `d${changes}` } } });
+        return receive.call(this, op);
+      });
+      const listed = otherConnection.links().map(({ name }) => name);
+      assert.deepEqual(listed.filter((name) => lasting.includes(name)).sort(), lasting.sort());
     });
 
     test("fails after eight attempts without a partial result, and the socket remains usable", () => {

@@ -1,5 +1,5 @@
 import { readSync, writeSync } from "node:fs";
-import { type Clock, hasCode, systemClock } from "@bulrush/base";
+import { hasCode } from "@bulrush/base";
 import { hasErrno, NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NLM_F, NLMSG } from "../message/header.ts";
 import { decodeKernelAck, type KernelAck, errorFromAck } from "../message/kernel-ack.ts";
@@ -9,17 +9,20 @@ import { MessageWriter } from "../message/message-writer.ts";
 import { errnoName, errnoOf, systemError } from "../system/errno.ts";
 import { bindFd, closeFd, growBuffer, openSocketFd, SOCKET, trySetOption } from "../system/socket-fd.ts";
 
-/** The options that every kind of netlink connection accepts. */
-export interface ConnectionOptions {
-  /** The time limit for reading a response, including the restarts of a dump. Defaults to 10 s; 0 disables it. */
-  readonly timeoutMs?: number;
-}
-
-export interface NetlinkSocketOptions extends ConnectionOptions {
-  readonly clock?: Pick<Clock, "monotonicMs">;
+export interface NetlinkSocketOptions {
   /** Requested buffer sizes, by default 1 MiB for sending and 4 MiB for receiving. The kernel may grant less. */
   readonly sendBufferBytes?: number;
   readonly receiveBufferBytes?: number;
+}
+
+/** The outcome of one pass over a kernel list. */
+interface DumpResult<T> {
+  readonly items: T[];
+  /**
+   * True if the kernel set NLM_F_DUMP_INTR, which it does for any change to the subsystem in the network namespace. If
+   * the change moved the dumped objects, those at the boundary of two datagrams may be missing or repeated.
+   */
+  readonly isInterrupted: boolean;
 }
 
 /** The outcome of a batch of netlink requests. */
@@ -42,7 +45,6 @@ const RECEIVE_BYTES = 32 * 1024;
 /** The kernel's netlink_sendmsg() limits a write to the send buffer size minus this overhead. */
 const SEND_OVERHEAD_BYTES = 32;
 const MAX_DUMP_ATTEMPTS = 8;
-const DEFAULT_TIMEOUT_MS = 10_000;
 /** The number of consecutive failed requests after which the socket is replaced. */
 const MAX_FAILURES = 3;
 
@@ -53,8 +55,8 @@ const MAX_FAILURES = 3;
  * The socket is neither thread-safe nor reentrant: callbacks must not use it. It remains usable after errors. A receive
  * buffer overflow loses responses, so the caller must read the kernel state to learn the outcome.
  *
- * After a timeout or repeated failures, the next request opens a new socket in the calling thread's network namespace.
- * A write cannot time out, because the kernel does not let it be interrupted.
+ * Requests have no time limit, because every read either makes progress or fails at once. After repeated failures, the
+ * next request opens a new socket in the calling thread's network namespace.
  *
  * Invariant: no dump or request is in progress between calls. Responses with stale sequence numbers are discarded.
  */
@@ -66,7 +68,6 @@ export class NetlinkSocket {
   readonly #buffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
   readonly #protocol: number;
   readonly #options: NetlinkSocketOptions;
-  readonly #clock: Pick<Clock, "monotonicMs">;
   /** The file descriptor, or -1 if the socket is closed or must be reopened. */
   #fd = -1;
   #isClosed = false;
@@ -76,7 +77,6 @@ export class NetlinkSocket {
   private constructor(protocol: number, options: NetlinkSocketOptions) {
     this.#protocol = protocol;
     this.#options = options;
-    this.#clock = options.clock ?? systemClock();
     this.maxSendBytes = this.#connect() - SEND_OVERHEAD_BYTES;
   }
 
@@ -125,7 +125,7 @@ export class NetlinkSocket {
   }
 
   /**
-   * Runs a netlink request, and disconnects the socket after a timeout or too many consecutive failures. An error reply
+   * Runs a netlink request, and disconnects the socket after too many consecutive failures. An error reply
    * from the kernel does not count as a failure, except EBUSY, which indicates a stuck dump.
    */
   #track<T>(request: () => T): T {
@@ -135,13 +135,9 @@ export class NetlinkSocket {
       return result;
     } catch (error) {
       if (hasCode(error, NETLINK_ERROR_CODES.refused) && !hasErrno(error, "EBUSY")) this.#failures = 0;
-      else if (hasCode(error, NETLINK_ERROR_CODES.timeout) || ++this.#failures >= MAX_FAILURES) this.#disconnect();
+      else if (++this.#failures >= MAX_FAILURES) this.#disconnect();
       throw error;
     }
-  }
-
-  #deadlineMs(): number {
-    return this.#clock.monotonicMs() + ((this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS) || Infinity);
   }
 
   /** Sends encoded messages in one write. Throws NETLINK_TOO_LARGE and sends nothing if they exceed `maxSendBytes`. */
@@ -203,7 +199,7 @@ export class NetlinkSocket {
     this.#track(() => {
       this.send(op, this.#writer.bytes);
       let ack: KernelAck | undefined;
-      this.#receiveUntil(op, this.#deadlineMs(), (message) => {
+      this.#receiveUntil(op, (message) => {
         if (message.seq !== seq) return false;
         if (message.type !== NLMSG.ERROR) {
           onMessage?.(message);
@@ -248,7 +244,7 @@ export class NetlinkSocket {
     return this.#track(() => {
       this.send(op, bytes);
       try {
-        this.#receiveUntil(op, this.#deadlineMs(), (message) => {
+        this.#receiveUntil(op, (message) => {
           if (message.type !== NLMSG.ERROR || !isInBatch(message.seq)) return false;
           const ack = decodeKernelAck(message);
           if (ack.errno !== 0) rejections.push(ack);
@@ -267,7 +263,7 @@ export class NetlinkSocket {
    * Dumps kernel objects. `decode` converts each message, or returns `undefined` to skip it. A dump that a concurrent
    * change interrupts is restarted, so the result is complete unless it has `limit` items.
    *
-   * @throws NetlinkError NETLINK_DUMP_INTERRUPTED after eight interrupted attempts, or NETLINK_TIMEOUT.
+   * @throws NetlinkError NETLINK_DUMP_INTERRUPTED after eight interrupted attempts.
    */
   dump<T>(
     op: string,
@@ -276,15 +272,25 @@ export class NetlinkSocket {
     decode: (message: MessageReader) => T | undefined,
     limit: number = Infinity,
   ): T[] {
-    const bounds = { limit, deadlineMs: this.#deadlineMs() };
     for (let attempt = 0; attempt < MAX_DUMP_ATTEMPTS; attempt++) {
-      const list = this.#track(() => this.#dumpOnce(op, type, build, decode, bounds));
-      if (list !== undefined) return list;
+      const { items, isInterrupted } = this.dumpOnce(op, type, build, decode, limit);
+      if (!isInterrupted) return items;
     }
     throw new NetlinkError(`${op} failed: interrupted by concurrent changes ${MAX_DUMP_ATTEMPTS} times`, {
       code: NETLINK_ERROR_CODES.dumpInterrupted,
       op,
     });
+  }
+
+  /** Like {@link dump}, but leaves it to the caller to decide whether an interruption matters. */
+  dumpOnce<T>(
+    op: string,
+    type: number,
+    build: (writer: MessageWriter) => void,
+    decode: (message: MessageReader) => T | undefined,
+    limit: number = Infinity,
+  ): DumpResult<T> {
+    return this.#track(() => this.#readDump(op, type, build, decode, limit));
   }
 
   /**
@@ -300,7 +306,7 @@ export class NetlinkSocket {
     this.#requestDump(op, type, build);
     for (let isDone = false; !isDone; ) {
       const part: T[] = [];
-      this.#receiveUntil(op, Infinity, (message) => {
+      this.#receiveUntil(op, (message) => {
         isDone = message.type === NLMSG.ERROR || message.type === NLMSG.DONE;
         const ack = isDone ? decodeDumpEnd(message) : undefined;
         if (ack !== undefined && ack.errno !== 0) throw errorFromAck(op, ack);
@@ -329,19 +335,19 @@ export class NetlinkSocket {
     return seq;
   }
 
-  #dumpOnce<T>(
+  #readDump<T>(
     op: string,
     type: number,
     build: (writer: MessageWriter) => void,
     decode: (message: MessageReader) => T | undefined,
-    { deadlineMs, limit }: { readonly deadlineMs: number; readonly limit: number },
-  ): T[] | undefined {
+    limit: number,
+  ): DumpResult<T> {
     const seq = this.#requestDump(op, type, build);
     const list: T[] = [];
     let interrupted = false;
     let firstError: unknown;
     // Read the dump to its end even after an error. Otherwise the next dump would fail with EBUSY.
-    this.#receiveUntil(op, deadlineMs, (message) => {
+    this.#receiveUntil(op, (message) => {
       if (message.seq !== seq) return false;
       if (list.length >= limit) return true;
       if ((message.flags & NLM_F.DUMP_INTR) !== 0) interrupted = true;
@@ -360,13 +366,12 @@ export class NetlinkSocket {
       return false;
     });
     if (list.length >= limit) this.#disconnect();
-    if (interrupted) return undefined;
     if (firstError !== undefined) throw firstError as Error;
-    return list;
+    return { items: list, isInterrupted: interrupted };
   }
 
   /** Passes received messages to `onMessage` until it returns true. */
-  #receiveUntil(op: string, deadlineMs: number, onMessage: (message: MessageReader) => boolean): void {
+  #receiveUntil(op: string, onMessage: (message: MessageReader) => boolean): void {
     let overrun: NetlinkError | undefined;
     for (;;) {
       let datagram: MessageReader | undefined;
@@ -389,8 +394,6 @@ export class NetlinkSocket {
         if (overrun !== undefined) throw overrun;
         return;
       }
-      if (this.#clock.monotonicMs() >= deadlineMs)
-        throw new NetlinkError(`${op} failed: timed out`, { code: NETLINK_ERROR_CODES.timeout, op });
     }
     if (overrun !== undefined) throw overrun;
     throw new NetlinkError(`${op} failed: no response from the kernel`, { code: NETLINK_ERROR_CODES.noResponse, op });

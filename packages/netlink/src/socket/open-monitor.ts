@@ -124,8 +124,7 @@ export function openMonitor(options: MonitorOptions): NetlinkMonitor {
     get isClosing() {
       return closing;
     },
-    setMember: (group, joined) =>
-      trySetOption(fd, SOL_NETLINK, joined ? NETLINK_ADD_MEMBERSHIP : NETLINK_DROP_MEMBERSHIP, group) === 0,
+    setMember: (group, joined) => setMembership(fd, group, joined),
     close() {
       if (!closing) {
         closing = true;
@@ -134,6 +133,11 @@ export function openMonitor(options: MonitorOptions): NetlinkMonitor {
       return closed.promise;
     },
   };
+}
+
+/** Joins or leaves a multicast group, identified by number rather than bitmask. Returns false on failure. */
+export function setMembership(fd: number, group: number, joined: boolean): boolean {
+  return trySetOption(fd, SOL_NETLINK, joined ? NETLINK_ADD_MEMBERSHIP : NETLINK_DROP_MEMBERSHIP, group) === 0;
 }
 
 /** Opens and subscribes a socket, which the caller closes. */

@@ -2,7 +2,7 @@ import { hasErrno } from "../errors.ts";
 import { decodeFamilyId, GENL_ID_CTRL, writeFamilyRequest } from "../generic/generic-codec.ts";
 import { NETLINK_GENERIC } from "../message/header.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
-import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
+import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import {
   type ChangeFragment,
   decodeDevice,
@@ -23,8 +23,8 @@ const PEER_OVERHEAD = 3;
  * Opens a WireGuard netlink connection in the current network namespace, or returns `undefined` if the kernel lacks
  * WireGuard. The caller closes the connection. Throws NETLINK_SYSCALL.
  */
-export function openWireguard(options: ConnectionOptions = {}): WireguardConnection | undefined {
-  const socket = NetlinkSocket.open(NETLINK_GENERIC, options);
+export function openWireguard(): WireguardConnection | undefined {
+  const socket = NetlinkSocket.open(NETLINK_GENERIC);
   let family: number | undefined;
   try {
     family = findFamily(socket, WG_GENL_NAME);

@@ -1,5 +1,4 @@
 import {
-  type ConnectionOptions,
   AttributeReader,
   hasErrno,
   type MessageReader,
@@ -10,7 +9,9 @@ import {
   writeNfgen,
 } from "@bulrush/netlink";
 import type { DecodedExpression } from "../expression/expression.ts";
-import { readChain, writeChain } from "../object/chain-codec.ts";
+import { closing } from "@bulrush/base";
+import { dump } from "../kernel/dump.ts";
+import { hasHook, readChain, writeChain } from "../object/chain-codec.ts";
 import { type KernelElement, readElements, writeElements, writeElementsHeader } from "../object/element-codec.ts";
 import { readRule, writeRuleRef } from "../object/rule-codec.ts";
 import { readSet, writeSetRef } from "../object/set-codec.ts";
@@ -23,9 +24,10 @@ import { legacyChain } from "./legacy-chain.ts";
 export interface FirewallReader {
   /**
    * Lists the nftables chains on the given hooks (default: forward). The kernel cannot filter by hook, so the cost
-   * grows with the total number of chains.
+   * grows with the total number of chains. Each part covers one datagram, so that the caller can do other work in
+   * between. A chain can be missed if others are deleted meanwhile.
    */
-  list(hooks?: readonly FirewallHook[]): FirewallChainRef[];
+  listInParts(hooks?: readonly FirewallHook[]): Iterable<FirewallChainRef[]>;
   /**
    * Reads an nftables base chain. Returns undefined if the chain does not exist, is on another hook, or is
    * in a dormant table.
@@ -37,22 +39,10 @@ export interface FirewallReader {
 }
 
 /** Opens a reader for the calling thread's network namespace. The caller closes it. */
-export function openFirewallReader(options: ConnectionOptions = {}): FirewallReader {
-  const socket = NetlinkSocket.open(NETLINK_NETFILTER, options);
+export function openFirewallReader(): FirewallReader {
+  const socket = NetlinkSocket.open(NETLINK_NETFILTER);
   return {
-    list: (hooks = ["forward"]) =>
-      (["ip", "ip6", "inet"] as const).flatMap((family) =>
-        socket.dump(
-          "List chains",
-          NFT_MSG.GETCHAIN,
-          (writer) => writeNfgen(writer, FAMILY_NUMBER[family]),
-          (message) => {
-            const { table, name, base } = readChain(message, family);
-            const hook = hooks.find((wanted) => wanted === base?.hook);
-            return hook && { family, table, hook, name };
-          },
-        ),
-      ),
+    listInParts,
     read: (chain) => readFirewallChain(socket, chain),
     readLegacy: (hooks = ["forward"]) =>
       ([4, 6] as const).flatMap((family) =>
@@ -67,6 +57,22 @@ export function openFirewallReader(options: ConnectionOptions = {}): FirewallRea
       ),
     close: () => socket.close(),
   };
+}
+
+function* listInParts(hooks: readonly FirewallHook[] = ["forward"]): Generator<FirewallChainRef[]> {
+  using socket = closing(NetlinkSocket.open(NETLINK_NETFILTER));
+  for (const family of ["ip", "ip6", "inet"] as const)
+    yield* socket.dumpInParts(
+      "List chains",
+      NFT_MSG.GETCHAIN,
+      (writer) => writeNfgen(writer, FAMILY_NUMBER[family]),
+      (message) => {
+        if (!hasHook(message)) return undefined;
+        const { table, name, base } = readChain(message, family);
+        const hook = hooks.find((wanted) => wanted === base?.hook);
+        return hook && { family, table, hook, name };
+      },
+    );
 }
 
 type Build = (writer: MessageWriter) => void;
@@ -116,10 +122,12 @@ function readFirewallChain(
     name,
     policy: base.policy,
     rules: cached((chain) =>
-      socket.dump(
+      dump(
+        socket,
         op,
         NFT_MSG.GETRULE,
-        inFamily((writer) => writeRuleRef(writer, { table, chain })),
+        FAMILY_NUMBER[family],
+        (writer) => writeRuleRef(writer, { table, chain }),
         (message) => readRule(message).expressions.map(decodeExtension),
       ),
     ),

@@ -1,6 +1,6 @@
-import { hasCode, messageOf } from "@bulrush/base";
+import { isDeepStrictEqual } from "node:util";
+import { messageOf } from "@bulrush/base";
 import {
-  type ConnectionOptions,
   errnoName,
   hasErrno,
   type KernelAck,
@@ -16,18 +16,31 @@ import type { NftConnection } from "../connection.ts";
 import { NFT_ERROR_CODES, NftError, type NftFailure } from "../errors.ts";
 import { describeOperation, type TableRef } from "../operation.ts";
 import type { KnownElements, TableReadback } from "../readback.ts";
-import type { TableFamily } from "../state.ts";
 import type { Transaction } from "../transaction.ts";
 import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
 import { encodeTransaction } from "./encode-transaction.ts";
-import { listCountedRules, listSetElements, listTables, listTimeoutSets, readTableOnce } from "./read-table.ts";
+import { CommitObserver, type Generation } from "../watch/commit-observer.ts";
+import { listChainNames } from "./read-chains.ts";
+import {
+  readOneChain,
+  listCountedRules,
+  listSetElements,
+  listTables,
+  listTimeoutSets,
+  readTableOnce,
+} from "./read-table.ts";
 
-export interface NftConnectionOptions extends ConnectionOptions {
+export interface NftConnectionOptions {
   /**
    * The requested send buffer size, which limits the size of a transaction. Defaults to 64 MiB, enough for about
    * 300,000 messages or 4 million IPv4 set elements.
    */
   readonly sendBufferBytes?: number;
+  /**
+   * Names of chains that may be empty while nothing jumps to them, such as unused base chains. To find any other such
+   * chain, `readTable` must list the chains of all tables.
+   */
+  readonly likelyChains?: readonly string[];
 }
 
 const SEND_BUFFER_BYTES = 64 * 1024 * 1024;
@@ -41,24 +54,24 @@ const MAX_RETAINED_BUFFER_BYTES = 1024 * 1024;
  */
 export function openNftConnection(options: NftConnectionOptions = {}): NftConnection {
   const socket = NetlinkSocket.open(NETLINK_NETFILTER, {
-    ...options,
     sendBufferBytes: options.sendBufferBytes ?? SEND_BUFFER_BYTES,
   });
   let batch = new MessageWriter(64 * 1024);
+  const observer = new CommitObserver(getGeneration);
 
-  function generation(): number {
-    const id = socket.get(
+  function getGeneration(): Generation {
+    const response = socket.get(
       "Get generation",
       NFT_MSG.GETGEN,
       (writer) => writeNfgen(writer, 0),
-      (message) => message.attributes(NFGEN_BYTES).find(NFTA_GEN_ID)?.u32be(),
+      (message) => ({ id: message.attributes(NFGEN_BYTES).find(NFTA_GEN_ID)?.u32be(), port: message.port }),
     );
-    if (id === undefined)
+    if (response?.id === undefined)
       throw new NetlinkError("Failed to get the nftables generation: the response has no generation ID", {
         code: NETLINK_ERROR_CODES.malformed,
         op: "Get generation",
       });
-    return id;
+    return { id: response.id, port: response.port };
   }
 
   function run(transaction: Transaction, runOptions: { readonly expectedGeneration?: number } = {}): void {
@@ -80,37 +93,58 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     }
   }
 
-  function readTable(family: TableFamily, name: string, known?: KnownElements): TableReadback | undefined {
-    // A concurrent ruleset change can silently corrupt a table dump. Accept the dump only if the nftables generation
-    // ID is the same before and after it.
+  function readTable(table: TableRef, known: KnownElements | undefined): TableReadback | undefined {
+    const { family, name } = table;
+    let unconfirmed: TableReadback | undefined;
     for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
-      const before = generation();
+      let readback: TableReadback | undefined;
+      let changed: ReadonlySet<string> | undefined;
       try {
-        const table = readTableOnce(socket, { family, name }, known);
-        if (generation() === before) return table;
+        changed = observer.changesDuring(() => {
+          readback = readTableOnce(socket, table, known, options.likelyChains ?? []);
+        });
       } catch (error) {
-        // A repeatedly interrupted dump, or a set or table deleted during the read, indicates a concurrent change.
-        const isInterrupted = hasCode(error, NETLINK_ERROR_CODES.dumpInterrupted);
-        const isChanged = isInterrupted || (hasErrno(error, "ENOENT") && generation() !== before);
-        if (!isChanged) throw error;
+        // The table or one of its sets was deleted during the read.
+        if (hasErrno(error, "ENOENT")) continue;
+        throw error;
       }
+      if (readback === undefined || changed?.has(`${family} ${name}`) === false) return readback;
+      // A neighbor's commits can overflow the notification buffer every time. Two equal reads need no notifications.
+      if (unconfirmed !== undefined && isDeepStrictEqual(withoutCounters(unconfirmed), withoutCounters(readback)))
+        return readback;
+      unconfirmed = readback;
     }
-    throw new NftError(`Failed to read nftables table ${family} ${name}: the ruleset changed during every attempt`, {
+    throw new NftError(`Failed to read nftables table ${family} ${name}: it changed during every attempt`, {
       code: NFT_ERROR_CODES.unstable,
       op: `Read table ${family} ${name}`,
     });
   }
 
   return {
-    generation,
+    generation: () => getGeneration().id,
+    changesDuring: (work) => observer.changesDuring(work),
     run,
-    readTable: (family, name, known) => read("table", { family, name }, () => readTable(family, name, known)),
+    readTable: (family, name, known) => read("table", { family, name }, (table) => readTable(table, known)),
+    readChain: (family, name, chain) => read("rules", { family, name }, (table) => readOneChain(socket, table, chain)),
+    chainNames: (family, name) => listChainNames(socket, { family, name }),
     rules: (family, name, chain) => read("rules", { family, name }, (table) => listCountedRules(socket, table, chain)),
     setElements: (family, name, set) => listSetElements(socket, { family, name }, set),
     timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
     tables: () => listTables(socket),
-    close: () => socket.close(),
+    close() {
+      socket.close();
+      observer.close();
+    },
   };
+}
+
+function withoutCounters(table: TableReadback): TableReadback {
+  const chains = new Map(table.chains);
+  for (const [name, chain] of table.chains) {
+    const rules = chain.rules.map(({ counter: _counter, ...rule }) => rule);
+    chains.set(name, { ...chain, rules });
+  }
+  return { ...table, chains };
 }
 
 /** Reads a table or a part of it. Throws NFT_READ_FAILED in place of a NetlinkError. */
@@ -185,7 +219,6 @@ function translateError(error: NetlinkError, bytes: number): NftError | NetlinkE
         },
       );
     case NETLINK_ERROR_CODES.noResponse:
-    case NETLINK_ERROR_CODES.timeout:
     case NETLINK_ERROR_CODES.malformed:
       return unknownOutcomeError(bytes, error);
     default:

@@ -4,11 +4,10 @@ import { anonymousSetKey } from "../compile/anonymous-set.ts";
 import { decodeKey, keyFieldsOf, keyShape } from "../element/key-shape.ts";
 import { decodeMapElements, decodeSetElements } from "../element/set-elements.ts";
 import { type Expression, expressionKey, type DecodedExpression } from "../expression/expression.ts";
-import { type DecodedChain, readChain } from "../object/chain-codec.ts";
 import { type KernelElement, readElements, readIPv4Elements, writeElementsHeader } from "../object/element-codec.ts";
-import { type DecodedRule, readRule, writeRuleRef } from "../object/rule-codec.ts";
+import type { DecodedRule } from "../object/rule-codec.ts";
 import { type DecodedSet, readSet, SET_FLAG, writeSetRef } from "../object/set-codec.ts";
-import { readIsDormant, readTableName, writeTable } from "../object/table-codec.ts";
+import { readIsDormant, readObjectCount, readTableName, writeTable } from "../object/table-codec.ts";
 import type { TableRef } from "../operation.ts";
 import type {
   ChainReadback,
@@ -22,6 +21,8 @@ import type {
 import type { KeyField } from "../state.ts";
 import { DATATYPE } from "../wire/datatype.ts";
 import { FAMILY_NAME, FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
+import { dump } from "./dump.ts";
+import { getChain, listAllRules, listRules, readChains, targetOf } from "./read-chains.ts";
 
 /** The set flags that Bulrush writes, plus NFT_SET_CONCAT, which nft adds. Sets with other flags are unsupported. */
 const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | SET_FLAG.timeout | SET_FLAG.dynamic | 0x80;
@@ -30,11 +31,12 @@ const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | SET_FLAG.timeout 
 export function readTableOnce(
   socket: NetlinkSocket,
   table: TableRef,
-  known?: KnownElements,
+  known: KnownElements | undefined,
+  likelyChains: readonly string[],
 ): TableReadback | undefined {
   const family = FAMILY_NUMBER[table.family];
-  const dormant = isDormant(socket, family, table.name);
-  if (dormant === undefined) return undefined;
+  const header = getTable(socket, family, table.name);
+  if (header === undefined) return undefined;
 
   const sets = listSets(socket, table);
   const elements = new Map<string, KernelElement[]>();
@@ -47,111 +49,77 @@ export function readTableOnce(
     else addresses.set(set.name, texts);
   }
 
-  const chains = new Map<string, ChainReadback & { readonly rules: RuleReadback[] }>();
-  const listed = listChains(socket, table);
-  for (const { base, name } of listed) chains.set(name, { name, ...(base === undefined ? {} : { base }), rules: [] });
-  const anonymous = anonymousKeys(sets, elements);
-  const keys = new Map<string, string>();
-  listRules(socket, table, listed, (rule) => {
-    chains.get(rule.chain)?.rules.push(ruleReadback(rule, anonymous, keys));
-  });
-
   const named = sets.filter((set) => (set.flags & SET_FLAG.anonymous) === 0);
   const toSet = (set: DecodedSet): SetReadback => setReadback(set, elements.get(set.name), addresses.get(set.name));
   const isMap = (set: DecodedSet): boolean => (set.flags & SET_FLAG.map) !== 0;
+  const maps = new Map(named.filter(isMap).map((set) => [set.name, mapReadback(set, elements)]));
+
+  const verdicts = [...maps.values()].flatMap((map) => [...map.elements.values()]);
+  const mapTargets = verdicts.flatMap((verdict) => ("chain" in verdict ? verdict.chain : []));
+  const hints = { count: header.objects - named.length, mapTargets, likelyChains };
+  const anonymous = anonymousKeys(sets, elements);
+  const keys = new Map<string, string>();
+  const chains = readChains(socket, table, hints, (rule) => ruleReadback(rule, anonymous, keys));
   return {
     family: table.family,
     name: table.name,
-    dormant,
+    dormant: header.dormant,
     chains,
     sets: new Map(named.filter((set) => !isMap(set)).map((set) => [set.name, toSet(set)])),
-    maps: new Map(named.filter(isMap).map((set) => [set.name, mapReadback(set, elements)])),
+    maps,
   };
 }
 
 /** Lists the sets with timeouts of a table. The list is empty if the table does not exist. */
 export function listTimeoutSets(socket: NetlinkSocket, table: TableRef): SetReadback[] {
   const family = FAMILY_NUMBER[table.family];
-  if (isDormant(socket, family, table.name) === undefined) return [];
+  if (getTable(socket, family, table.name) === undefined) return [];
   return listSets(socket, table)
     .filter((set) => (set.flags & SET_FLAG.timeout) !== 0)
     .map((set) => setReadback(set, listElements(socket, family, set)));
 }
 
-/** Lists the elements of a named set. The result is empty if the set or its table does not exist. */
-export function listSetElements(socket: NetlinkSocket, table: TableRef, name: string): ReadonlySet<string> {
+/** Lists the elements of a named set. Returns `undefined` if the set or its table does not exist. */
+export function listSetElements(socket: NetlinkSocket, table: TableRef, name: string): ReadonlySet<string> | undefined {
   const family = FAMILY_NUMBER[table.family];
-  const sets = isDormant(socket, family, table.name) === undefined ? [] : listSets(socket, table);
+  const sets = getTable(socket, family, table.name) === undefined ? [] : listSets(socket, table);
   const set = sets.find((candidate) => candidate.name === name);
-  if (set === undefined) return new Set();
+  if (set === undefined) return undefined;
   return listAddresses(socket, family, set) ?? setReadback(set, listElements(socket, family, set)).elements;
 }
 
 function listSets(socket: NetlinkSocket, { family, name }: TableRef): DecodedSet[] {
   const attributes = (writer: MessageWriter): void => writeSetRef(writer, name, "");
-  const sets = list(socket, "List sets", NFT_MSG.GETSET, FAMILY_NUMBER[family], attributes, readSet);
+  const sets = dump(socket, "List sets", NFT_MSG.GETSET, FAMILY_NUMBER[family], attributes, readSet);
   return sets.filter(({ table }) => table === name);
 }
 
 /** Lists the tables of every supported family. */
 export function listTables(socket: NetlinkSocket): TableRef[] {
   return [...FAMILY_NAME].flatMap(([number, family]) =>
-    list(socket, "List tables", NFT_MSG.GETTABLE, number, () => {}, readTableName).map((name) => ({ family, name })),
+    dump(socket, "List tables", NFT_MSG.GETTABLE, number, () => {}, readTableName).map((name) => ({ family, name })),
   );
 }
 
 /** Lists the rules of a table with their counters. The list is empty if the table does not exist. */
 export function listCountedRules(socket: NetlinkSocket, table: TableRef, only?: string): CountedRule[] {
-  const counted: CountedRule[] = [];
-  listRules(socket, table, only ?? listChains(socket, table), (rule) => counted.push(countedRule(rule)));
-  return counted;
+  return only === undefined
+    ? listAllRules(socket, table, countedRule)
+    : listRules(socket, table, only).map(countedRule);
 }
 
-function listChains(socket: NetlinkSocket, { family, name }: TableRef): DecodedChain[] {
-  return list(
-    socket,
-    "List chains",
-    NFT_MSG.GETCHAIN,
-    FAMILY_NUMBER[family],
-    () => {},
-    (message) => {
-      const chain = readChain(message, family);
-      return chain.table === name ? chain : undefined;
-    },
-  );
+/** Reads one chain, or returns `undefined` if it does not exist. Rule keys name anonymous sets without expanding them. */
+export function readOneChain(socket: NetlinkSocket, table: TableRef, name: string): ChainReadback | undefined {
+  const header = getChain(socket, table, name);
+  if (header === undefined) return undefined;
+  const keys = new Map<string, string>();
+  return { ...header, rules: listRules(socket, table, name).map((rule) => ruleReadback(rule, new Map(), keys)) };
 }
 
-/**
- * Rule count above which a table is dumped one chain at a time. The kernel rescans from the first rule for every
- * datagram of a dump, so a whole-table dump takes quadratic time.
- */
-const MAX_RULES_PER_DUMP = 20_000;
-
-/** Calls `onRule` for each rule of a table, or of one named chain, in order, chain by chain. */
-function listRules(
-  socket: NetlinkSocket,
-  table: TableRef,
-  chains: readonly DecodedChain[] | string,
-  onRule: (rule: DecodedRule) => void,
-): void {
-  for (const chain of typeof chains === "string" ? [chains] : dumpsOf(chains)) {
-    const ref = { table: table.name, chain };
-    const attributes = (writer: MessageWriter): void => writeRuleRef(writer, ref);
-    const rules = list(socket, "List rules", NFT_MSG.GETRULE, FAMILY_NUMBER[table.family], attributes, readRule);
-    for (const rule of rules) if (rule.table === table.name) onRule(rule);
-  }
-}
-
-/** Returns the chains to dump, where "" stands for the whole table. */
-function dumpsOf(chains: readonly DecodedChain[]): string[] {
-  const uses = chains.reduce((sum, chain) => sum + chain.uses, 0);
-  return uses <= MAX_RULES_PER_DUMP ? [""] : chains.filter((chain) => chain.uses > 0).map(({ name }) => name);
-}
-
-function countedRule({ chain, comment, expressions }: DecodedRule): CountedRule {
+function countedRule(rule: DecodedRule): CountedRule {
+  const { chain, comment, expressions } = rule;
   const counter = counterOf(expressions);
-  let target: string | undefined;
-  for (const { expression } of expressions) target ??= targetOf(expression);
+  const target = targetOf(rule);
   return {
     chain,
     ...(comment === undefined ? {} : { comment }),
@@ -160,38 +128,23 @@ function countedRule({ chain, comment, expressions }: DecodedRule): CountedRule 
   };
 }
 
-function targetOf(expression: Expression): string | undefined {
-  if (expression.name !== "immediate" || expression.data === undefined || expression.data instanceof Uint8Array)
-    return undefined;
-  return "chain" in expression.data ? expression.data.chain : undefined;
+interface TableHeader {
+  readonly dormant: boolean;
+  /** See {@link readObjectCount}. */
+  readonly objects: number;
 }
 
-/** Returns whether a table is dormant, or `undefined` if the table does not exist. */
-function isDormant(socket: NetlinkSocket, family: number, name: string): boolean | undefined {
+/** Returns `undefined` if the table does not exist. */
+function getTable(socket: NetlinkSocket, family: number, name: string): TableHeader | undefined {
+  const decode = (message: MessageReader): TableHeader => ({
+    dormant: readIsDormant(message),
+    objects: readObjectCount(message),
+  });
   const request = (writer: MessageWriter): void => {
     writeNfgen(writer, family);
     writeTable(writer, name);
   };
-  return socket.get("Get table", NFT_MSG.GETTABLE, request, readIsDormant, ["ENOENT"]);
-}
-
-function list<T>(
-  socket: NetlinkSocket,
-  op: string,
-  type: number,
-  family: number,
-  attributes: (writer: MessageWriter) => void,
-  decode: Parameters<typeof socket.dump<T>>[3],
-): T[] {
-  return socket.dump(
-    op,
-    type,
-    (writer) => {
-      writeNfgen(writer, family);
-      attributes(writer);
-    },
-    decode,
-  );
+  return socket.get("Get table", NFT_MSG.GETTABLE, request, decode, ["ENOENT"]);
 }
 
 /** Limit on the dumps of one set. Only a set that keeps gaining elements reaches it. */
@@ -222,7 +175,7 @@ function listElements(socket: NetlinkSocket, family: number, set: DecodedSet): K
 /** Dumps the elements of a set once, and returns those of each message. */
 function dumpElements(socket: NetlinkSocket, family: number, { name, table }: DecodedSet): KernelElement[][] {
   const attributes = (writer: MessageWriter): void => writeElementsHeader(writer, table, name);
-  return list(socket, "List set elements", NFT_MSG.GETSETELEM, family, attributes, readElements);
+  return dump(socket, "List set elements", NFT_MSG.GETSETELEM, family, attributes, readElements);
 }
 
 /**
@@ -231,17 +184,13 @@ function dumpElements(socket: NetlinkSocket, family: number, { name, table }: De
  */
 function listAddresses(socket: NetlinkSocket, family: number, set: DecodedSet): Set<string> | undefined {
   if (set.flags !== 0 || set.keyDatatype !== DATATYPE.ipv4_addr || set.keyBytes !== 4) return undefined;
-  let texts = new Set<string>();
+  const texts = new Set<string>();
   let isPlain = true;
   const decode = (message: MessageReader): undefined => {
     isPlain = isPlain && readIPv4Elements(message, texts);
   };
-  // An interrupted dump restarts from the beginning, so discard the partial results.
-  const begin = (writer: MessageWriter): void => {
-    texts = new Set();
-    writeElementsHeader(writer, set.table, set.name);
-  };
-  list(socket, "List set elements", NFT_MSG.GETSETELEM, family, begin, decode);
+  const attributes = (writer: MessageWriter): void => writeElementsHeader(writer, set.table, set.name);
+  dump(socket, "List set elements", NFT_MSG.GETSETELEM, family, attributes, decode);
   return isPlain ? texts : undefined;
 }
 

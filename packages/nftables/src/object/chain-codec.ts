@@ -3,7 +3,7 @@ import { invalid } from "../invalid.ts";
 import type { BaseChain, TableFamily } from "../state.ts";
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_chain_attributes, nft_hook_attributes. */
-const NFTA_CHAIN = { TABLE: 1, NAME: 3, HOOK: 4, POLICY: 5, USE: 6, TYPE: 7 } as const;
+const NFTA_CHAIN = { TABLE: 1, NAME: 3, HOOK: 4, POLICY: 5, TYPE: 7 } as const;
 const NFTA_HOOK = { NUM: 1, PRIORITY: 2 } as const;
 
 type Hook = BaseChain["hook"];
@@ -36,12 +36,10 @@ export function writeChain(
   writer.attrString(NFTA_CHAIN.TYPE, base.type);
 }
 
-export interface DecodedChain {
+interface DecodedChain {
   readonly table: string;
   readonly name: string;
   readonly base: BaseChain | undefined;
-  /** The kernel's use count: the number of rules in the chain plus the number of jumps to it. */
-  readonly uses: number;
 }
 
 /** Decodes a chain. A base chain on an unsupported hook, such as ingress, is returned without `base`. */
@@ -57,6 +55,10 @@ export function readChain(message: MessageReader, family: TableFamily): DecodedC
     table: attributes.find(NFTA_CHAIN.TABLE)?.string() ?? "",
     name: attributes.find(NFTA_CHAIN.NAME)?.string() ?? "",
     base: hook && type && { type, hook, priority, policy },
-    uses: attributes.find(NFTA_CHAIN.USE)?.u32be() ?? 0,
   };
+}
+
+/** Returns whether a chain has a hook. This is much cheaper than {@link readChain}. */
+export function hasHook(message: MessageReader): boolean {
+  return message.attributes(NFGEN_BYTES).find(NFTA_CHAIN.HOOK) !== undefined;
 }

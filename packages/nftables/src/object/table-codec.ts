@@ -1,7 +1,7 @@
 import { type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/netlink";
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_table_attributes, nft_table_flags. */
-const NFTA_TABLE = { NAME: 1, FLAGS: 2 } as const;
+const NFTA_TABLE = { NAME: 1, FLAGS: 2, USE: 3 } as const;
 const NFT_TABLE_F_DORMANT = 1;
 
 /** Writes a table's attributes. If `dormant` is undefined, the flags attribute is omitted. */
@@ -18,4 +18,9 @@ export function readTableName(message: MessageReader): string | undefined {
 export function readIsDormant(message: MessageReader): boolean {
   const flags = message.attributes(NFGEN_BYTES).find(NFTA_TABLE.FLAGS)?.u32be() ?? 0;
   return (flags & NFT_TABLE_F_DORMANT) !== 0;
+}
+
+/** Returns the number of chains, named sets, stateful objects and flowtables in the table. */
+export function readObjectCount(message: MessageReader): number {
+  return message.attributes(NFGEN_BYTES).find(NFTA_TABLE.USE)?.u32be() ?? 0;
 }

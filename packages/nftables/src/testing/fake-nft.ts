@@ -42,6 +42,7 @@ export class FakeNft implements NftConnection {
   readonly #missingStatements: ReadonlySet<string>;
   #tables: ReadonlyMap<string, FakeTable> = new Map();
   #generation = 1;
+  #editedTables = new Set<string>();
   #lastHandle = 0;
   #runErrors: Error[] = [];
   #readErrors: Error[] = [];
@@ -73,6 +74,21 @@ export class FakeNft implements NftConnection {
     this.transactions.push(transaction);
   }
 
+  changesDuring(work: () => void): ReadonlySet<string> {
+    this.#editedTables = new Set();
+    work();
+    return new Set(this.#editedTables);
+  }
+
+  readChain(family: TableFamily, name: string, chain: string): ChainReadback | undefined {
+    const state = this.#tables.get(tableKey({ family, name }))?.chains.get(chain);
+    return state && chainReadback(chain, state, family);
+  }
+
+  chainNames(family: TableFamily, name: string): string[] {
+    return [...(this.#tables.get(tableKey({ family, name }))?.chains.keys() ?? [])];
+  }
+
   tables(): TableRef[] {
     return [...this.#tables.values()].map(({ ref: { family, name } }) => ({ family, name }));
   }
@@ -99,9 +115,9 @@ export class FakeNft implements NftConnection {
     };
   }
 
-  setElements(family: TableFamily, name: string, set: string): ReadonlySet<string> {
+  setElements(family: TableFamily, name: string, set: string): ReadonlySet<string> | undefined {
     const found = this.#tables.get(tableKey({ family, name }))?.sets.get(set);
-    return found?.kind === "set" ? setReadback(found).elements : new Set();
+    return found?.kind === "set" ? setReadback(found).elements : undefined;
   }
 
   rules(family: TableFamily, name: string, only?: string): CountedRule[] {
@@ -145,6 +161,7 @@ export class FakeNft implements NftConnection {
     const transaction = new Transaction();
     change(transaction);
     this.#commit(transaction);
+    for (const { table } of transaction.operations) this.#editedTables.add(`${table.family} ${table.name}`);
   }
 
   /** Rejects an invalid or oversized transaction in the same way as the real connection. */

@@ -1,10 +1,8 @@
 import { pushAll } from "@bulrush/base";
 import { NETLINK_NETFILTER, openMonitor } from "@bulrush/netlink";
+import { NFT_GROUP } from "../wire/message-type.ts";
 import { ChangeReader } from "./change-reader.ts";
 import type { NftChange, NftWatch, NftWatchOptions } from "./nft-watch.ts";
-
-/** The multicast group for nftables notifications (NFNLGRP_NFTABLES in linux/netfilter/nfnetlink.h). */
-const GROUP = 7;
 
 /** Opens an {@link NftWatch} in the current network namespace. It occupies one libuv pool thread until closed. */
 export function openNftWatch(options: NftWatchOptions): NftWatch {
@@ -12,7 +10,7 @@ export function openNftWatch(options: NftWatchOptions): NftWatch {
   let changes: NftChange[] = [];
   const monitor = openMonitor({
     protocol: NETLINK_NETFILTER,
-    groups: 1 << (GROUP - 1),
+    groups: 1 << (NFT_GROUP - 1),
     onDatagram: (datagram) => {
       pushAll(changes, reader.read(datagram));
     },
@@ -27,8 +25,8 @@ export function openNftWatch(options: NftWatchOptions): NftWatch {
     onError: options.onError,
   });
   return {
-    pause: () => void monitor.setMember(GROUP, false),
-    resume: () => void monitor.setMember(GROUP, true),
+    pause: () => void monitor.setMember(NFT_GROUP, false),
+    resume: () => void monitor.setMember(NFT_GROUP, true),
     close: () => monitor.close(),
   };
 }

@@ -2,6 +2,8 @@ import type { TableFamily } from "../state.ts";
 
 /** The nfnetlink subsystem ID of nftables (NFNL_SUBSYS_NFTABLES in linux/netfilter/nfnetlink.h). */
 export const NFT_SUBSYSTEM = 10;
+/** The multicast group for nftables notifications (NFNLGRP_NFTABLES in linux/netfilter/nfnetlink.h). */
+export const NFT_GROUP = 7;
 /** The message types that delimit a batch (NFNL_MSG_BATCH_BEGIN and NFNL_MSG_BATCH_END). They have no subsystem ID. */
 export const BATCH_BEGIN = 16;
 export const BATCH_END = 17;

@@ -27,7 +27,7 @@ interface HostPath {
 
 /** Reads the routing tables once, and returns a function that gives an address's path. Throws NETLINK_SYSCALL. */
 export function readHostPaths(config: DataplaneConfig): (address: string) => HostPath {
-  using kernel = closing(openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }));
+  using kernel = closing(openRouteConnection());
   const addresses = kernel.addresses();
   const links = new Map(kernel.links().map((link) => [link.index, link]));
   const main = kernel.routes();
@@ -70,8 +70,8 @@ export function readHostPaths(config: DataplaneConfig): (address: string) => Hos
 }
 
 /** Applies the `release` or `restore` of a path. Throws the first error. */
-export function changeHostPath(operations: readonly RouteOperation[], config: DataplaneConfig): void {
-  using kernel = closing(openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }));
+export function changeHostPath(operations: readonly RouteOperation[]): void {
+  using kernel = closing(openRouteConnection());
   const [failure] = kernel.apply(operations);
   if (failure !== undefined) throw failure.error;
 }
@@ -80,8 +80,8 @@ export function changeHostPath(operations: readonly RouteOperation[], config: Da
  * Returns the destinations to which the kernel has translated TCP connections to `address` and `port`, such as the
  * backends of a Service. Throws NETLINK_SYSCALL.
  */
-export function readBackends(address: string, port: number, config: DataplaneConfig): Map<string, number> {
-  using conntrack = closing(openConntrack({ timeoutMs: config.netlinkTimeoutMs }));
+export function readBackends(address: string, port: number): Map<string, number> {
+  using conntrack = closing(openConntrack());
   const flows = conntrack
     .flows({ originalDestination: address })
     .filter(

@@ -33,7 +33,8 @@ export function inspectHostFirewall(interfacePrefixes: readonly string[] = ["cal
   const filters = (["ip", "ip6"] as const).flatMap((family) => kernel.nft.readTable(family, "filter") ?? []);
   const leftovers = [...legacyLeftovers(firewall), ...filters.flatMap((table) => hostEndpointDependency(table) ?? [])];
   const probes = findProbes(kernel.routes, interfacePrefixes);
-  const chains = firewall.list().flatMap((ref) => (SKIPPED_TABLES.test(ref.table) ? [] : (firewall.read(ref) ?? [])));
+  const refs = [...firewall.listInParts()].flat();
+  const chains = refs.flatMap((ref) => (SKIPPED_TABLES.test(ref.table) ? [] : (firewall.read(ref) ?? [])));
   const blocked: ProtectionProblem[] = [];
   const handled: string[] = [];
   for (const chain of [...chains, ...firewall.readLegacy()]) {

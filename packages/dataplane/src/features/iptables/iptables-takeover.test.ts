@@ -63,26 +63,41 @@ describe("cleanup of leftover Felix iptables rules", () => {
     assert.ok(kinds.at(-1)?.every((name) => name === "filter"));
   });
 
-  it("scans once and writes nothing when there are no leftovers", async () => {
+  it("reads only the entry chains, once, and writes nothing when there are no leftovers", async (t) => {
     const clean = new FakeHost();
     clean.nft.edit((transaction) =>
       transaction.addTable(FILTER).addChain(FILTER, "DOCKER").addRule(FILTER, "DOCKER", accept()),
     );
-    const rules = clean.nft.rules.bind(clean.nft);
-    let listed = 0;
-    clean.nft.rules = (family, name, chain) => {
-      // Reading the counter of one of the agent's own chains is not a scan.
-      if (chain === undefined || !name.startsWith("calico")) listed++;
-      return rules(family, name, chain);
-    };
+    const readChain = t.mock.method(clean.nft, "readChain");
+    const chainNames = t.mock.method(clean.nft, "chainNames");
     const dataplane = clean.start();
     await clean.send(dataplane, IN_SYNC);
     await clean.send(dataplane, IN_SYNC);
-    assert.equal(listed, 8);
+    const read = readChain.mock.calls.map((call) => call.arguments.join(" "));
+    assert.deepEqual(
+      read.filter((chain) => /^ip filter (FORWARD|DOCKER)/.test(chain)),
+      ["ip filter FORWARD"],
+    );
+    assert.equal(chainNames.mock.callCount(), 0);
     assert.ok(
       clean.nft.transactions.flatMap(({ operations }) => operations).every(({ table }) => table.name !== "filter"),
     );
   });
+
+  for (const [chain, isValid] of [
+    ["KUBE-SERVICES", true],
+    ["FORWARD", false],
+  ] as const)
+    it(`${isValid ? "keeps" : "discards"} its plan if another program changes ${chain} during the read`, async (t) => {
+      const readChain = host.nft.readChain.bind(host.nft);
+      t.mock.method(host.nft, "readChain", (...args: Parameters<typeof readChain>) => {
+        if (args[2] === "DOCKER")
+          host.nft.edit((change) => change.addChain(FILTER, "KUBE-SERVICES").addRule(FILTER, chain, accept()));
+        return readChain(...args);
+      });
+      await host.send(host.start(), IN_SYNC);
+      assert.equal(host.nft.chainNames("ip", "filter").includes("cali-FORWARD"), !isValid);
+    });
 
   it("flushes but keeps a Felix chain that another program's chain jumps to", async () => {
     host.nft.edit((transaction) => transaction.addRule(FILTER, "DOCKER", jump("cali-from-wl")));

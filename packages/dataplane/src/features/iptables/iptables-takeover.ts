@@ -10,8 +10,9 @@ import { enabledFamilies } from "../../kernel/ipv6-support.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import { EMPTY_TOPOLOGY, type Topology } from "../policy/render/topology.ts";
 import { acceptRules, NO_ACCEPT_RULES, planAcceptRules } from "./accept-rules.ts";
-import { isFelixChain, OWN_CHAIN_PREFIX, planRemoval } from "./felix-rules.ts";
+import { isFelixChain, isFelixRule, OWN_CHAIN_PREFIX, planRemoval } from "./felix-rules.ts";
 import { failedRemoval, hostEndpointDependency, legacyLeftovers } from "./leftover-problems.ts";
+import { commitToSharedTables, readSharedTable } from "./shared-table.ts";
 
 /** The iptables-nft tables that Felix writes to. */
 const TABLES = ["filter", "raw", "mangle", "nat"] as const;
@@ -118,12 +119,7 @@ export class IptablesTakeover implements Reconciler {
     let leftovers: readonly TableReadback[] = [];
     try {
       const generation = kernel.nft.generation();
-      const tables = FAMILIES.flatMap(([family, name]) =>
-        (this.#mayHaveLeftovers ? TABLES : TABLES.slice(0, 1)).flatMap((table) => {
-          const readback = this.#read(name, table);
-          return readback === undefined ? [] : [{ family, table: readback }];
-        }),
-      );
+      const tables = FAMILIES.flatMap(([family, name]) => this.#read(name).map((table) => ({ family, table })));
       const filters = tables.filter(({ table }) => table.name === "filter");
       if (filters.some(({ table }) => [...table.chains.keys()].some(isTakeoverEvidence))) this.#recordTakeover();
       // Any value other than Auto confirms that the operator has reviewed the host firewall.
@@ -137,8 +133,8 @@ export class IptablesTakeover implements Reconciler {
         if (this.#mayHaveLeftovers)
           leftovers = tables.map(({ table }) => table).filter((table) => !planRemoval(table).isEmpty);
         for (const table of leftovers) transaction.append(planRemoval(table));
-        // Rule positions are valid only for the generation that was read.
-        kernel.nft.run(transaction, { expectedGeneration: generation });
+        const readbacks = tables.map(({ table }) => table);
+        commitToSharedTables(kernel.nft, transaction, readbacks, generation);
         this.#mayHaveLeftovers = false;
       }
       this.#generation = transaction.isEmpty ? generation : generation + 1;
@@ -152,20 +148,15 @@ export class IptablesTakeover implements Reconciler {
     }
   }
 
-  /**
-   * Reads a table, unless a cheaper listing shows that it needs no change. kube-proxy's nat table can be very large.
-   */
-  #read(family: "ip" | "ip6", name: string): TableReadback | undefined {
+  /** Reads what may need a change. Felix's chains are searched for only if a built-in chain has one of its rules. */
+  #read(family: "ip" | "ip6"): TableReadback[] {
     const { nft } = this.#host.kernel;
-    const isRelevant =
-      (name === "filter" && this.#wantsAcceptRules) ||
-      nft
-        .rules(family, name)
-        .some(
-          ({ chain, comment = "", target = "" }) =>
-            [chain, target].some(isTakeoverEvidence) || comment.startsWith("cali:"),
-        );
-    return isRelevant ? nft.readTable(family, name) : undefined;
+    const names = this.#mayHaveLeftovers ? TABLES : TABLES.slice(0, 1);
+    const entries = names.flatMap((name) => [...readSharedTable(nft, { family, name }, "entry").chains.values()]);
+    if (entries.some(({ rules }) => rules.some(isFelixRule)))
+      return names.map((name) => readSharedTable(nft, { family, name }, "all"));
+    const needsFilter = this.#wantsAcceptRules || entries.some(({ name }) => isTakeoverEvidence(name));
+    return needsFilter ? [readSharedTable(nft, { family, name: "filter" }, "reachable")] : [];
   }
 
   #desired(family: Family) {

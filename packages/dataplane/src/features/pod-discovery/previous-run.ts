@@ -15,18 +15,15 @@ export interface PreviousRun {
 
 /**
  * Reads the pod discovery state that the agent's previous run stored in the nftables ruleset. Returns `undefined` if
- * there is none. Throws an NftError if the ruleset cannot be read.
+ * there is none. Throws if the kernel refuses the read, but not because of concurrent commits.
  */
 export function readPreviousRun(nft: NftConnection): PreviousRun | undefined {
-  const table = nft.readTable("ip", TABLE_NAME, (set) => (set === POD_SETS.interfaces ? undefined : new Set()));
-  const interfaces = table?.sets.get(POD_SETS.interfaces);
-  if (table === undefined || interfaces === undefined) return undefined;
-  const records = [...table.chains.values()]
-    .flatMap(({ rules }) => rules)
-    .flatMap(({ comment = "" }) => parseBindingRecord(comment) ?? []);
+  const interfaces = nft.setElements("ip", TABLE_NAME, POD_SETS.interfaces);
+  if (interfaces === undefined) return undefined;
+  const records = nft.rules("ip", TABLE_NAME).flatMap(({ comment = "" }) => parseBindingRecord(comment) ?? []);
   return {
     bindings: new Map(records.map((record) => [record.digest, record])),
-    podInterfaces: new Set([...interfaces.elements, ...records.map(({ veth }) => veth)]),
+    podInterfaces: new Set([...interfaces, ...records.map(({ veth }) => veth)]),
   };
 }
 

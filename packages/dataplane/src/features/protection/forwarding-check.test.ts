@@ -15,7 +15,7 @@ async function start(context: TestContext, policy: FirewallChain["policy"]) {
     name: "FORWARD",
   } as const;
   host.firewall = {
-    list: () => [],
+    listInParts: () => [],
     read: () => undefined,
     readLegacy: () => [{ ...chain, policy, rules: () => [], lookup: () => "unknown" }],
     close: () => undefined,

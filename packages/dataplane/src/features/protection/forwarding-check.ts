@@ -66,6 +66,7 @@ const IPTABLES_CHAINS: readonly FirewallChainRef[] = (["ip", "ip6"] as const).fl
 export class ForwardingCheck implements Reconciler {
   readonly #host: Host;
   readonly #scan: BackgroundScan;
+  readonly #listingScan: BackgroundScan;
   /** Pod CIDRs of other nodes, by node name or route destination. */
   readonly #remote = new Map<string, readonly string[]>();
   /** The address of the node that each remote route leads to through VXLAN, by route destination. */
@@ -89,6 +90,7 @@ export class ForwardingCheck implements Reconciler {
   constructor(host: Host) {
     this.#host = host;
     this.#scan = new BackgroundScan(host);
+    this.#listingScan = new BackgroundScan(host);
     for (const changes of [host.endpoints.onInterfaceChange, host.interfaces.onChange])
       changes.add(() => {
         this.#probesExpireMs = -Infinity;
@@ -239,19 +241,25 @@ export class ForwardingCheck implements Reconciler {
   }
 
   #refreshListing(firewall: FirewallReader, generation: number): void {
+    if (generation === this.#listing.generation || this.#host.clock.monotonicMs() < this.#listing.nextMs) return;
+    // After a failure, the previous listing serves until a later poll repeats it.
+    this.#listingScan.start(this.#listChains(firewall, generation), () => {});
+  }
+
+  *#listChains(firewall: FirewallReader, generation: number): Scan {
     const { clock } = this.#host;
     const startMs = clock.monotonicMs();
-    if (generation === this.#listing.generation || startMs < this.#listing.nextMs) return;
     try {
-      const others = firewall
-        .list(HOOKS)
-        .filter(
-          (chain) =>
-            !SKIPPED_TABLES.test(chain.table) && !IPTABLES_CHAINS.some((known) => isDeepStrictEqual(known, chain)),
-        );
-      this.#listing.chains = [...IPTABLES_CHAINS, ...others];
+      const chains = [...IPTABLES_CHAINS];
+      const isNew = (chain: FirewallChainRef): boolean => !chains.some((known) => isDeepStrictEqual(known, chain));
+      yield* visitInSteps(firewall.listInParts(HOOKS), (chain) => {
+        if (!SKIPPED_TABLES.test(chain.table) && isNew(chain)) chains.push(chain);
+      });
+      const missed = this.#listing.chains.filter((chain) => isNew(chain) && firewall.read(chain) !== undefined);
+      this.#listing.chains = [...chains, ...missed];
       this.#listing.generation = generation;
       this.#generation = undefined;
+      return true;
     } finally {
       const endMs = clock.monotonicMs();
       this.#listing.nextMs = endMs + Math.min(LISTING_PAUSE.maxMs, LISTING_PAUSE.factor * (endMs - startMs));

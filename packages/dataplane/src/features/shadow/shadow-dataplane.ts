@@ -25,7 +25,7 @@ export function createShadowDataplane(
   { clock, config, state }: ShadowOptions,
   { onFlows, onLog, onStatus }: DataplaneEvents,
 ): DataplaneHandle {
-  const routes = openRouteConnection({ timeoutMs: config.netlinkTimeoutMs });
+  const routes = openRouteConnection();
   const capture = new FlowCapture({
     config,
     clock,

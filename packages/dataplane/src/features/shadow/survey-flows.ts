@@ -35,7 +35,7 @@ export async function surveyFlows(
   config: DataplaneConfig,
   { limit, visit }: Survey,
 ): Promise<{ readonly evaluated: number; readonly skipped: number }> {
-  using routes = closing(openRouteConnection({ timeoutMs: config.netlinkTimeoutMs }));
+  using routes = closing(openRouteConnection());
   const evaluator = new FlowEvaluator(inputsOf(state, config, routes));
   const flows = new Map<string, Flow>();
   let [evaluated, skipped] = [0, 0];

@@ -1,14 +1,11 @@
 import { closing } from "@bulrush/base";
-import { type ConnectionOptions, openWireguard, type WireguardDevice } from "@bulrush/netlink";
+import { openWireguard, type WireguardDevice } from "@bulrush/netlink";
 
 /**
  * Returns the named WireGuard devices without their private keys, omitting missing devices. Throws on netlink errors.
  */
-export function readWireguardDevices(
-  names: readonly string[],
-  options?: ConnectionOptions,
-): readonly Omit<WireguardDevice, "privateKey">[] {
-  const connection = openWireguard(options);
+export function readWireguardDevices(names: readonly string[]): readonly Omit<WireguardDevice, "privateKey">[] {
+  const connection = openWireguard();
   if (connection === undefined) return [];
   using wireguard = closing(connection);
   return names.flatMap((name) => {

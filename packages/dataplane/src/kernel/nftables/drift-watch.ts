@@ -56,6 +56,11 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     }
   }
 
+  /** Handles the tables that others changed while the watch was paused. `undefined` stands for any table. */
+  onMissedChanges(changed: ReadonlySet<string> | undefined): void {
+    if (changed === undefined || !changed.isDisjointFrom(this.#options.tables)) this.onExternalChange("");
+  }
+
   pause(): void {
     this.#watch?.pause();
   }

@@ -12,8 +12,8 @@ const IDLE_RATIO = 2;
 export type DifferingSets = ReadonlyMap<DesiredSet, ReadonlySet<string>>;
 
 /**
- * Reads large sets back separately from their tables. The read of a table must start again whenever any process changes
- * nftables, so it has to be short. A drift check reads the sets in steps, between which updates are applied.
+ * Reads large sets back separately from their tables. The read of a table must start again whenever that table
+ * changes, so it has to be short. A drift check reads the sets in steps, between which updates are applied.
  */
 export class LargeSetReader {
   readonly #nft: NftConnection;
@@ -67,7 +67,7 @@ export class LargeSetReader {
   #read(sets: Iterable<readonly [DesiredSet, DesiredTable]>): DifferingSets {
     const differing = new Map<DesiredSet, ReadonlySet<string>>();
     for (const [set, { family, name }] of sets) {
-      const actual = this.#nft.setElements(family, name, set.name);
+      const actual = this.#nft.setElements(family, name, set.name) ?? new Set<string>();
       if (actual.size !== set.size || !actual.isSubsetOf(set.state().elements)) differing.set(set, actual);
     }
     return differing;

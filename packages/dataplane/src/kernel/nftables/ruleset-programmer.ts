@@ -45,6 +45,8 @@ const DELETE_FROM_ATTEMPT = 9;
  */
 const SKIP_FROM_ATTEMPT = 3;
 const INITIAL_BACKOFF_MS = 1;
+/** The largest transaction that runs with notifications on. The kernel allocates a page for each change. */
+const MAX_OBSERVED_CHANGES = 1000;
 /** The errors that the kernel returns for an unsupported family, chain type or statement. */
 const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "EAFNOSUPPORT", "ENOENT"] as const;
 /** The fallback socket buffer size: net.core.wmem_default on most kernels. */
@@ -499,19 +501,23 @@ export class RulesetProgrammer {
   }
 
   /**
-   * Runs a transaction while nftables change notifications are paused. Changes that other processes make in the
-   * meantime are detected from the ruleset's generation number.
+   * Runs a transaction while the drift watch is paused, and then tells the watch what other processes changed meanwhile.
+   * For a large transaction, only the ruleset's generation number is affordable, which names no table.
    */
   #runUnwatched(transaction: Transaction, watch: DriftWatch): void {
     const { nft } = this.#options;
+    const run = (): void => {
+      watch.pause();
+      try {
+        nft.run(transaction);
+      } finally {
+        watch.resume();
+      }
+    };
+    if (countChanges(transaction) <= MAX_OBSERVED_CHANGES) return watch.onMissedChanges(nft.changesDuring(run));
     const before = nft.generation();
-    watch.pause();
-    try {
-      nft.run(transaction);
-    } finally {
-      watch.resume();
-    }
-    if (nft.generation() - before > 1) watch.onExternalChange("");
+    run();
+    if (nft.generation() - before > 1) watch.onMissedChanges(undefined);
   }
 
   #detectDriftGap(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
@@ -537,6 +543,16 @@ export class RulesetProgrammer {
 }
 
 const withoutElements = (): ReadonlySet<string> => new Set();
+
+/** Estimates the objects and elements that a transaction changes. A deleted table may hold any number. */
+function countChanges({ operations }: Transaction): number {
+  let count = 0;
+  for (const operation of operations) {
+    if (operation.kind === "delete-table") return Infinity;
+    count += "elements" in operation ? operation.elements.length : 1;
+  }
+  return count;
+}
 
 function isTooLarge(error: unknown): error is NftError {
   return error instanceof NftError && error.code === NFT_ERROR_CODES.tooLarge;

@@ -10,6 +10,27 @@ export const TABLE_NAME = "calico";
 /** The base chain through which the agent changes the domain name set. It filters no traffic. */
 export const DOMAIN_UPDATE_HOOK = "cali-dns-OUTPUT";
 
+const HOOKS = ["prerouting", "input", "forward", "output", "postrouting"];
+
+/**
+ * The names that base chains can have in the dataplane's tables. No rule leads to an empty base chain, so a read-back
+ * asks for these by name. Any other name makes it list the chains of all programs. Kernel tests check the list.
+ */
+export const BASE_CHAIN_NAMES: readonly string[] = [
+  ...HOOKS,
+  ...["raw", "mangle", "filter", "nat"].flatMap((layer) => HOOKS.map((hook) => `${layer}-${hook.toUpperCase()}`)),
+  "filter-INPUT-EARLY",
+  "filter-INPUT-LATE",
+  "filter-OUTPUT-LATE",
+  "filter-POSTROUTING-LATE",
+  "filter-INPUT-TUNNEL",
+  "filter-PREROUTING-TUNNEL",
+  DOMAIN_UPDATE_HOOK,
+  "queries",
+  "replies",
+  "local-replies",
+];
+
 /** True for the names of the dataplane's tables: `calico` and `calico-...`. */
 export function isOwnTable(name: string): boolean {
   return name === TABLE_NAME || name.startsWith(`${TABLE_NAME}-`);
