@@ -200,6 +200,8 @@ export interface Sandbox {
    * only its namespace's labels.
    */
   readonly isMirrorPodDue: boolean;
+  /** Set if this agent cannot publish early addresses, so other nodes learn of the pod only from another source. */
+  readonly isUnpublishable?: true;
 }
 
 /** A sandbox, and what the datastore knows about its pod. */
@@ -209,7 +211,10 @@ export interface MatchedSandbox extends Sandbox {
    * including those of `otherVeths`.
    */
   readonly endpoint: "datastore" | "synthetic" | "none";
-  /** False while the datastore lacks the pod's addresses, or still assigns one of them to another local pod. */
+  /**
+   * False while the pod must wait for other nodes: the datastore lacks addresses that the agent can publish, or still
+   * assigns one of them to another owner.
+   */
   readonly isPublished: boolean;
 }
 

@@ -153,6 +153,7 @@ describe("early pod addresses", { skip: skipWithoutKube() }, () => {
     const id = idOf(await admin.create(pod("rotated")));
     const rotating = await writerFor("rotating", await boundToken("kube-system", "bulrush-node-cleanup"));
     await assert.rejects(rotating.write(id, ["10.0.0.1"]), UNAUTHORIZED);
+    assert.deepEqual([await rotating.isPermitted(), await writer.isPermitted()], [false, true]);
     writeFileSync(join(kube.directory, "rotating", "token"), "expired");
     await assert.rejects(rotating.write(id, ["10.0.0.1"]), { code: "DATASTORE_FAILED" });
     writeFileSync(join(kube.directory, "rotating", "token"), token);

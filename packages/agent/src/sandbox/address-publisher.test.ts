@@ -17,19 +17,26 @@ const SANDBOX: Sandbox = {
 const SET = "web u1 10.0.0.5";
 const REMOVE = "web u1 ";
 
-/** A publisher on a node with the pod CIDR 10.0.0.0/24. Each step returns the writes that it caused. */
+/** A publisher on a node that has no pod CIDRs. Each step returns the writes that it caused. */
 class Rig {
   readonly clock = new ManualClock();
   readonly logger = recordingLogger();
   readonly missing: string[] = [];
   failure: ConstructorParameters<typeof DatastoreError>[1]["code"] | undefined;
+  /** The API server's answer about the permission, or undefined if it gives none. */
+  isPermitted: boolean | undefined = false;
+  /** The values of `canPublish` that the publisher has announced. */
+  readonly abilities: boolean[] = [];
   readonly #writes: string[] = [];
-  readonly #publisher = new AddressPublisher({
+  readonly #publisher: AddressPublisher = new AddressPublisher({
     hostname: "oak",
     clock: this.clock,
     random: () => 0,
     logger: this.logger,
     onMissing: ({ uid }) => this.missing.push(uid),
+    onAbilityChange: () => this.abilities.push(this.#publisher.canPublish),
+    isPermitted: () =>
+      this.isPermitted === undefined ? Promise.reject(new Error("timeout")) : Promise.resolve(this.isPermitted),
     write: ({ name, uid }, addresses) => {
       this.#writes.push(`${name} ${uid} ${addresses.join()}`);
       return this.failure ? Promise.reject(new DatastoreError("no", { code: this.failure })) : Promise.resolve();
@@ -37,8 +44,6 @@ class Rig {
   });
 
   constructor() {
-    const node = { apiVersion: "", kind: "Node", metadata: { name: "oak" }, status: { podCIDRs: ["10.0.0.0/24"] } };
-    this.#update({ type: "Resource", kind: "Node", namespace: "", name: "oak" }, node);
     this.#publisher.onInSync();
   }
 
@@ -97,10 +102,10 @@ test("removes the address of a pod that finishes before its status has one", asy
   assert.deepEqual([...(await rig.sandboxes()), ...(await rig.stream("deleted"))], [REMOVE]);
 });
 
-test("writes nothing for a pod that was running before, or whose address is outside the Node's pod CIDRs", async () => {
+test("writes nothing for a pod that was running before", async () => {
   const rig = new Rig();
   await rig.stream("status");
-  assert.deepEqual(await rig.sandboxes(SANDBOX, { ...SANDBOX, workload: "shop/b", addresses: ["10.0.1.5"] }), []);
+  assert.deepEqual(await rig.sandboxes(SANDBOX), []);
 });
 
 test("removes an address that no sandbox has, such as one from before a reboot or from a tenant", async () => {
@@ -143,6 +148,24 @@ test("seldom asks again without the permission, and logs that once", async () =>
     rig.logger.records.map(({ level }) => level),
     ["info"],
   );
+});
+
+test("reports that it cannot publish only while no pod could be written", async () => {
+  for (const [failure, isPermitted, expected] of [
+    ["DATASTORE_UNAUTHORIZED", false, [false, true]],
+    ["DATASTORE_BAD_CONFIG", undefined, [false, true]],
+    ["DATASTORE_UNAUTHORIZED", true, []],
+    ["DATASTORE_UNAUTHORIZED", undefined, []],
+    ["DATASTORE_FAILED", false, []],
+  ] as const) {
+    const rig = new Rig();
+    rig.failure = failure;
+    rig.isPermitted = isPermitted;
+    await rig.sandboxes(SANDBOX);
+    rig.failure = undefined;
+    assert.deepEqual(await rig.wait(FORBIDDEN_RETRY_MS), [SET]);
+    assert.deepEqual(rig.abilities, expected, `${failure}, ${isPermitted}`);
+  }
 });
 
 test("writes other pods while one is refused", async () => {

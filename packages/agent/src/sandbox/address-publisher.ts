@@ -1,8 +1,7 @@
 import { Backoff, type CancelTimer, hasCode, messageOf, setOrDelete } from "@bulrush/base";
-import { hostNets, isPodOf, podCidrsOf, workloadNets } from "@bulrush/calc";
+import { hostNets, isPodOf, workloadNets } from "@bulrush/calc";
 import type { PodAddressWriter } from "@bulrush/datastore";
-import { areWithin } from "@bulrush/ip";
-import { hasEarlyAddresses, type NodeResource, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import { hasEarlyAddresses, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import type { Sandbox } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/service";
 import { isStaticUid } from "./cni-result.ts";
@@ -15,6 +14,9 @@ const MAX_CONCURRENT_WRITES = 16;
 export interface AddressPublisherOptions extends Runtime {
   readonly hostname: string;
   readonly write: PodAddressWriter["write"];
+  readonly isPermitted: PodAddressWriter["isPermitted"];
+  /** Called when {@link AddressPublisher.canPublish} has changed. */
+  readonly onAbilityChange: () => void;
   /** Called when the API server says that it has no pod for a sandbox. */
   readonly onMissing: (sandbox: Sandbox) => void;
 }
@@ -44,25 +46,27 @@ export class AddressPublisher {
   readonly #writing = new Set<string>();
   /** The pods whose last write failed. One that is waiting has a timer, and does not delay the others. */
   readonly #retries = new Map<string, { readonly backoff: Backoff; cancel?: CancelTimer | undefined }>();
-  #podCidrs: readonly string[] = [];
   #sandboxes: readonly Sandbox[] | undefined;
   #isInSync = false;
   #isForbidden = false;
+  #canPublish = true;
   #isStopped = false;
 
   constructor(options: AddressPublisherOptions) {
     this.#options = options;
   }
 
+  /** False from a write that failed for want of the permission or the configuration, until a write succeeds. */
+  get canPublish(): boolean {
+    return this.#canPublish;
+  }
+
   onUpdates(updates: readonly Update[]): void {
     const { hostname } = this.#options;
     let hasChanged = false;
     for (const { key, value } of updates) {
-      if (key.type === "WorkloadEndpoint" && key.hostname === hostname && key.orchestrator === "k8s") {
-        this.#setEndpoint(key.workload, value as WorkloadEndpoint | undefined);
-      } else if (key.type === "Resource" && key.kind === "Node" && key.name === hostname)
-        this.#podCidrs = value === undefined ? [] : podCidrsOf(value as NodeResource);
-      else continue;
+      if (key.type !== "WorkloadEndpoint" || key.hostname !== hostname || key.orchestrator !== "k8s") continue;
+      this.#setEndpoint(key.workload, value as WorkloadEndpoint | undefined);
       hasChanged = true;
     }
     if (hasChanged) this.#reconcile();
@@ -120,7 +124,7 @@ export class AddressPublisher {
     const streamed = workloadNets(endpoint);
     const nets = hostNets(sandbox?.addresses ?? []);
     const matches = streamed.length > 0 && streamed.every((net) => nets.includes(net));
-    const isNeeded = sandbox !== undefined && (isEarly || !matches) && areWithin(nets, this.#podCidrs);
+    const isNeeded = sandbox !== undefined && (isEarly || !matches);
     if (!isNeeded) {
       const mayExist = last === undefined ? isEarly : last.addresses.length > 0;
       return mayExist ? { uid: last?.uid ?? sandbox?.uid ?? "", addresses: [] } : undefined;
@@ -140,6 +144,7 @@ export class AddressPublisher {
       await write({ namespace, name, uid, isStatic: isStaticUid(uid) }, addresses);
       this.#written.set(workload, annotation);
       this.#isForbidden = false;
+      this.#setCanPublish(true);
     } catch (error) {
       if (this.#isStopped) return;
       if (hasCode(error, "DATASTORE_NOT_FOUND")) {
@@ -147,11 +152,12 @@ export class AddressPublisher {
         if (sandbox !== undefined) onMissing(sandbox);
       } else if (hasCode(error, "DATASTORE_UNAUTHORIZED") || hasCode(error, "DATASTORE_BAD_CONFIG")) {
         if (!this.#isForbidden)
-          logger.info("Cannot publish pod addresses early; waiting for the status of each pod", {
+          logger.info("Cannot publish pod addresses early; other nodes learn them from the status of each pod", {
             reason: messageOf(error),
           });
         this.#isForbidden = true;
         this.#retry(workload, FORBIDDEN_RETRY_MS);
+        if (this.#canPublish && (await this.#affectsEveryPod(error))) this.#setCanPublish(false);
       } else {
         if (this.#retries.size === 0) logger.warn("Failed to publish a pod's addresses; retrying", { workload, error });
         this.#retry(workload);
@@ -160,6 +166,22 @@ export class AddressPublisher {
       this.#writing.delete(workload);
     }
     this.#reconcile();
+  }
+
+  /**
+   * Returns whether a refusal is known not to depend on the pod. A tenant may be able to make admission refuse writes
+   * to its pod, which must not let that pod skip its wait.
+   */
+  async #affectsEveryPod(refusal: unknown): Promise<boolean> {
+    if (hasCode(refusal, "DATASTORE_BAD_CONFIG")) return true;
+    const isPermitted = await this.#options.isPermitted().catch(() => undefined);
+    return isPermitted === false;
+  }
+
+  #setCanPublish(canPublish: boolean): void {
+    if (canPublish === this.#canPublish || this.#isStopped) return;
+    this.#canPublish = canPublish;
+    this.#options.onAbilityChange();
   }
 
   /** Tries a pod again after `delayMs`, or by default with backoff. */

@@ -52,10 +52,13 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
         writtenAtMs < startedAtMs ||
         sandboxes?.some((old) => old.uid === uid && old.isMirrorPodDue) === true ||
         (clock.nowMs() - writtenAtMs >= MIRROR_POD_WAIT_MS && agent?.syncProblem() === undefined));
+    // In other datastores, the CNI plugin or an administrator writes the endpoint, and does not wait for the pod.
+    const isUnpublishable = config.DatastoreType === "kubernetes" && !publisher.canPublish;
     const next = results.map((result): Sandbox => {
       const { addresses, mac, name, namespace, otherVeths, uid, veth } = result;
       const network = { interface: veth, mac, addresses, ...(otherVeths && { otherVeths }) };
-      return { workload: `${namespace}/${name}`, uid, ...network, isMirrorPodDue: isMirrorPodDue(result) };
+      const state = { isMirrorPodDue: isMirrorPodDue(result), ...(isUnpublishable && { isUnpublishable }) };
+      return { workload: `${namespace}/${name}`, uid, ...network, ...state };
     });
     cancelWait?.();
     if (next.some((sandbox) => isStaticUid(sandbox.uid) && !sandbox.isMirrorPodDue))
@@ -68,10 +71,19 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
 
   async function openWriter(): Promise<PodAddressWriter> {
     const datastore = datastoreOf(config, env);
-    if (datastore.type === "kubernetes") return openPodAddressWriter(datastore, clock);
-    throw new DatastoreError(`The ${datastore.type} datastore has no pod annotations`, {
-      code: "DATASTORE_BAD_CONFIG",
+    const code = "DATASTORE_BAD_CONFIG";
+    if (datastore.type !== "kubernetes")
+      throw new DatastoreError(`The ${datastore.type} datastore has no pod annotations`, { code });
+    if (datastore.ignoreEarlyAddresses) throw new DatastoreError("BULRUSH_IGNORE_EARLY_ADDRESSES is set", { code });
+    return openPodAddressWriter(datastore, clock);
+  }
+
+  function sharedWriter(): Promise<PodAddressWriter> {
+    writer ??= openWriter().catch((error: unknown) => {
+      writer = undefined;
+      throw error;
     });
+    return writer;
   }
 
   const publisher = new AddressPublisher({
@@ -79,13 +91,9 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
     clock,
     random,
     logger,
-    async write(pod, addresses) {
-      writer ??= openWriter().catch((error: unknown) => {
-        writer = undefined;
-        throw error;
-      });
-      return (await writer).write(pod, addresses);
-    },
+    write: async (pod, addresses) => (await sharedWriter()).write(pod, addresses),
+    isPermitted: async () => (await sharedWriter()).isPermitted(),
+    onAbilityChange: () => update(),
     onMissing: ({ uid }) => update(uid),
   });
   const cache = new ResultCache({

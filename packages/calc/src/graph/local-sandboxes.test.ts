@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { uidHash, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpoint } from "@bulrush/model";
+import {
+  CONTESTED_ADDRESSES_ANNOTATION,
+  uidHash,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
 import type { Sandbox } from "@bulrush/proto";
 import { labelMap, policy, profileLabels, profileRules, scope, setId, tier } from "../testing/fixtures.ts";
 import { GraphHarness, HOST, type KV } from "../testing/harness.ts";
@@ -116,6 +121,18 @@ describe("a local pod", () => {
     assert.deepEqual(outcome([pod("web")], [sandbox("web")]), published);
     assert.deepEqual(outcome([OWN_NODE, pod("web", EARLY)], [sandbox("web")]), published);
   });
+
+  for (const [reason, fields, own] of [
+    ["its agent cannot publish", PENDING, sandbox("web", { isUnpublishable: true })],
+    ["Typha removes its early address", { ...EARLY, ipv4_nets: [] }, sandbox("web")],
+  ] as const)
+    test(`waits only for a rival if ${reason}`, () => {
+      const waiting = { ...WEB, sandboxes: [["datastore", false]] };
+      const annotations = new Map(fields.annotations).set(CONTESTED_ADDRESSES_ANNOTATION, "true");
+      assert.deepEqual(outcome([pod("web", fields)], [own]), { ...WEB, sandboxes: [["datastore", true]] });
+      assert.deepEqual(outcome([pod("old"), pod("web", fields)], [own]), waiting);
+      assert.deepEqual(outcome([pod("web", { ...fields, annotations })], [own]), waiting);
+    });
 
   test("gets no endpoint while another node owns the address in its status", () => {
     const disputed = { ...PENDING, annotations: labelMap({ [UNCONFIRMED_ADDRESSES_ANNOTATION]: "disputed" }) };

@@ -1,7 +1,10 @@
 import { must, setOrDelete } from "@bulrush/base";
 import {
+  CONTESTED_ADDRESSES_ANNOTATION,
   formatKey,
+  hasContestedAddresses,
   hasDisputedAddresses,
+  hasEarlyAddresses,
   isPendingEndpoint,
   NAMESPACE_LABEL,
   NAMESPACE_PROFILE_PREFIX,
@@ -124,10 +127,10 @@ export class LocalSandboxes {
       if (own === undefined)
         return { ...sandbox, endpoint: "synthetic", isPublished: !nets.some((net) => holders.has(net)) };
       // The kubelet reports only the first address of each family.
-      const isPublished =
-        own.nets.length > 0 &&
-        own.nets.every((net) => nets.includes(net)) &&
-        nets.every((net) => (holders.get(net) ?? 0) === (own.nets.includes(net) ? 1 : 0));
+      const isStreamed = own.nets.length > 0 && own.nets.every((net) => nets.includes(net));
+      const hasLocalRival = nets.some((net) => (holders.get(net) ?? 0) > (own.nets.includes(net) ? 1 : 0));
+      const hasRival = hasLocalRival || hasContestedAddresses(own.value);
+      const isPublished = !hasRival && (isStreamed || !canPublish(sandbox, own));
       return { ...sandbox, endpoint: "datastore", isPublished };
     });
 
@@ -165,10 +168,20 @@ export class LocalSandboxes {
   }
 }
 
+/**
+ * Returns false if the agent may not write a pod's early addresses, or Typha has removed them. Such a pod must not wait
+ * for its status instead, because the kubelet reports that only after the postStart hooks, which may need the network.
+ */
+function canPublish({ isUnpublishable }: Sandbox, { isPending, value }: Endpoint): boolean {
+  const isRefused = isPending && hasEarlyAddresses(value);
+  return !isUnpublishable && !isRefused;
+}
+
 /** Returns the endpoint with the addresses that the runtime recorded, which confirms them. */
 function withNets(value: WorkloadEndpoint, nets: readonly string[]): WorkloadEndpoint {
   const annotations = new Map(value.annotations);
   annotations.delete(UNCONFIRMED_ADDRESSES_ANNOTATION);
+  annotations.delete(CONTESTED_ADDRESSES_ANNOTATION);
   return {
     ...value,
     annotations,

@@ -5,6 +5,7 @@ import { setOrDelete } from "@bulrush/base";
 import {
   applyDefaults,
   derivedVtepMac,
+  hasContestedAddresses,
   hasDisputedAddresses,
   isPendingEndpoint,
   type NodeResource,
@@ -285,6 +286,47 @@ test("an early address counts only inside its node's pod CIDRs, and waits quietl
   assert.deepEqual([reused.owners, reused.conflicts], [["web"], []]);
 });
 
+const STARTING = pod("new", "a", { annotations: { [EARLY]: "10.5.0.1" }, day: 1 });
+
+test("an unallocated early address counts if its node has no pod CIDRs, or the cluster ignores them", () => {
+  for (const cluster of [
+    [node("a", {})],
+    [node("a", {}), ...B],
+    [node("a", { cidr: "10.0.1.0/24" }), pod("web", "a", { ips: ["10.5.0.2"] })],
+    // A cloud provider lists the addresses that the node has reserved for pods.
+    [node("a", { addresses: ["192.0.2.1", "10.5.0.1"] })],
+  ]) {
+    const { conflicts, owners } = decide([...cluster, STARTING]);
+    assert.deepEqual([owners.includes("new"), conflicts], [true, []], JSON.stringify(cluster));
+  }
+  const { conflicts, endpoint, owners } = decide([A, WEB, STARTING]);
+  assert.deepEqual([owners, hasContestedAddresses(endpoint("new"))], [["web"], false]);
+  assert.deepEqual(conflicts, [
+    "warning: Pod shop/new: Early address 10.5.0.1 is outside the node's pod CIDRs; it is ignored",
+  ]);
+});
+
+test("an early address displaces no owner on a node without pod CIDRs, and marks its pod as contested", () => {
+  const a = node("a", {});
+  for (const cluster of [
+    [a, node("b", {}), pod("old", "b", { ips: ["10.5.0.1"], day: 2 })],
+    [a, node("b", {}), pod("old", "b", { ips: ["10.5.0.1"], isTerminating: true })],
+    [a, node("b", {}), pod("old", "b", { annotations: { "vpc.amazonaws.com/pod-ips": "10.5.0.1" } })],
+    [a, node("b", { taint: UNREACHABLE }), pod("old", "b", { ips: ["10.5.0.1"] })],
+    [a, node("b", { addresses: ["10.5.0.1"] })],
+    [a, node("b", { addresses: ["192.0.2.2", "10.5.0.1"] })],
+    [a, node("b", { cidr: "10.5.0.0/24" })],
+    [a, calico("HostEndpoint", "eth0", { node: "b", expectedIPs: ["10.5.0.1"] })],
+    [node("a", { addresses: ["10.5.0.1"] })],
+  ]) {
+    const { endpoint, owners, updates } = decide([...cluster, STARTING]);
+    const title = JSON.stringify(cluster);
+    const others = updates.filter(({ value }) => value !== endpoint("new"));
+    assert.deepEqual(others, decide(cluster).updates, title);
+    assert.deepEqual([owners.includes("new"), hasContestedAddresses(endpoint("new"))], [false, true], title);
+  }
+});
+
 test("a pod that loses one address loses all", () => {
   assert.deepEqual(decide([A, pod("dual", "b", { ips: ["192.0.2.1", "fd00::1"] })]).endpoint("dual").ipv6_nets, []);
 });
@@ -533,6 +575,9 @@ test("an edit that changes any input of a decision takes effect at once, and so 
       [],
       [block("10.0.1.0/26", "a")],
     ],
+    ["the pod CIDRs of a starting pod's node", [STARTING], [node("a", {})], [A]],
+    ["the previous owner of an early address", [STARTING, node("a", {})], [rival], []],
+    ["the owner of an early address outside the pod CIDRs", [STARTING, A, WEB], [rival], []],
     ["a borrower", [tunnel, POOL], [block("10.0.7.0/26", "a", 1)], [block("10.0.7.0/26", "a", 1, "x")]],
     ["the first block of a pool", [tunnel, POOL], [], [block("10.0.1.0/26", "a")]],
     [

@@ -3,6 +3,7 @@ import { type Cidr, CidrTrie, maxPrefixLength, parseCidr } from "@bulrush/ip";
 import {
   type Block,
   blockOwner,
+  CONTESTED_ADDRESSES_ANNOTATION,
   sameValue,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   type Update,
@@ -169,10 +170,10 @@ export class AddressOwnership {
   readonly #decide: Decide = (claim, outcome, rival) => {
     // Any other outcome may need a new description, which also depends on `allocatedTo`.
     if (outcome === "granted" && claim.outcome === "granted") return;
-    const [wasGranted, wasDisputed] = [isGranted(claim), isDisputed(claim)];
+    const previousEffect = effectOf(claim);
     claim.outcome = outcome;
     claim.rival = rival;
-    if (isGranted(claim) !== wasGranted || isDisputed(claim) !== wasDisputed) this.#staleClaimants.add(claim.claimant);
+    if (effectOf(claim) !== previousEffect) this.#staleClaimants.add(claim.claimant);
     this.#conflicts[outcome === "granted" ? "delete" : "add"](claim);
     this.#conflictChanges++;
   };
@@ -237,20 +238,28 @@ function hasSameClaims(a: Claimant, b: Claimant): boolean {
 }
 
 /**
- * Returns whether a running pod has lost its address to another node. If the rival is on the pod's own node, that node's
- * container runtime knows who has the address.
+ * Returns what a claim's outcome does to its object. A running pod that has lost its address to another node is
+ * "disputed". If the rival is on the pod's own node, that node's container runtime knows who has the address, so the pod
+ * is only "contested", like a starting or terminating pod with any rival.
  */
-function isDisputed(claim: Claim): boolean {
-  return claim.use === "pod" && !isGranted(claim) && claim.rival?.node !== claim.claimant.node;
+function effectOf(claim: Claim): "kept" | "removed" | "contested" | "disputed" {
+  const { claimant, outcome, rival, use } = claim;
+  if (isGranted(claim)) return "kept";
+  if (claimant.update.key.type !== "WorkloadEndpoint" || outcome === "deferred") return "removed";
+  return use === "pod" && rival?.node !== claimant.node ? "disputed" : "contested";
 }
 
 function withGrantedClaims({ claims, update }: Claimant): Update {
   if (claims.every(isGranted)) return update;
   const refused = new Set(claims.flatMap((claim) => (isGranted(claim) ? [] : `${claim.use} ${claim.text}`)));
   const value = filterClaims(update, (use, text) => !refused.has(`${use} ${text}`));
-  if (!claims.some(isDisputed)) return { ...update, value, type: value === undefined ? "deleted" : update.type };
+  const effects = new Set(claims.map(effectOf));
+  if (!effects.has("disputed") && !effects.has("contested"))
+    return { ...update, value, type: value === undefined ? "deleted" : update.type };
   const endpoint = value as WorkloadEndpoint;
-  const annotations = new Map(endpoint.annotations).set(UNCONFIRMED_ADDRESSES_ANNOTATION, "disputed");
+  const annotations = new Map(endpoint.annotations);
+  if (effects.has("disputed")) annotations.set(UNCONFIRMED_ADDRESSES_ANNOTATION, "disputed");
+  else annotations.set(CONTESTED_ADDRESSES_ANNOTATION, "true");
   return { ...update, value: { ...endpoint, annotations } };
 }
 

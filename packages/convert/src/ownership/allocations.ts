@@ -22,6 +22,9 @@ export class Allocations {
   readonly #podCidrs = new RangeTable();
   readonly #pools = new CidrTrie<true>();
   readonly #blocksByNode = new Map<string, number>();
+  readonly #podCidrsByNode = new Map<string, number>();
+  /** The early addresses of each node's pods. Their rows depend on whether the node has pod CIDRs. No set is empty. */
+  readonly #earlyByNode = new Map<string, Set<Claim>>();
   /** The number of addresses in the statuses of each node's pods, and how many are outside its pod CIDRs. */
   readonly #podsByNode = new Map<string, { total: number; outside: number }>();
   /** The number of primary addresses that each node has in a /24 or /64, by that subnet. */
@@ -43,6 +46,8 @@ export class Allocations {
   count(claim: Claim, change: 1 | -1): void {
     this.#tableOf(claim)?.[change > 0 ? "add" : "delete"](claim);
     if (claim.use === "block") addCount(this.#blocksByNode, claim.claimant.node, change);
+    if (claim.use === "pod-cidr") this.#countPodCidr(claim, change);
+    if (claim.use === "early") this.#countEarly(claim, change);
     if (claim.use === "node" || claim.use === "node-annotation") this.#countNode(claim, change);
     this.#countPod(claim, change);
   }
@@ -85,6 +90,7 @@ export class Allocations {
     const surroundings: Surroundings = {
       isInUnmanagedPool: () => pool !== undefined && this.#blocks.countWithin(pool, 1) === 0,
       isInNodeSubnet: () => ((address && this.#nodesBySubnet.get(formatCidr(subnetOf(address)))?.size) ?? 0) > 1,
+      lacksPodCidrs: (node) => this.#majority < 0 || !this.#podCidrsByNode.has(node),
     };
     for (const claim of claims) {
       if (claim.isInPodCidr !== (podCidrNode === claim.claimant.node)) {
@@ -118,6 +124,19 @@ export class Allocations {
 
   #tableOf({ use }: Claim): RangeTable | undefined {
     return use === "block" ? this.#blocks : use === "pod-cidr" ? this.#podCidrs : undefined;
+  }
+
+  #countPodCidr({ claimant: { node } }: Claim, change: 1 | -1): void {
+    addCount(this.#podCidrsByNode, node, change);
+    for (const early of this.#earlyByNode.get(node) ?? []) this.staleRanges.push(cidrOfClaim(early));
+  }
+
+  #countEarly(claim: Claim, change: 1 | -1): void {
+    const { node } = claim.claimant;
+    const claims = this.#earlyByNode.get(node) ?? new Set();
+    if (change > 0) claims.add(claim);
+    else claims.delete(claim);
+    setOrDelete(this.#earlyByNode, node, claims.size === 0 ? undefined : claims);
   }
 
   #countPod(claim: Claim, change: 1 | -1): void {

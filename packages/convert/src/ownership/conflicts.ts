@@ -15,23 +15,23 @@ export function isConflict({ claimant, outcome, use }: Claim): boolean {
   // Nodes behind one NAT gateway have the same ExternalIP.
   if (use === "node-secondary" && outcome === "shared") return false;
   // An address can be reused before the kubelet has withdrawn it from the previous pod.
-  return !((use === "early" || use === "terminating-pod") && outcome !== "ignored");
+  return !((use === "early" || use === "terminating-pod") && outcome !== "ignored" && outcome !== "deferred");
 }
 
-/** Describes a claim that passes {@link isConflict}. A refusal is an error, unless the claimant's node is gone. */
+/** Describes a claim that passes {@link isConflict}. A refusal is an error, unless it ends by itself. */
 export function conflictOf(claim: Claim): Problem {
   const { claimant, outcome, text, use } = claim;
   const message = `${USES[use]} ${isRange(use) ? text : text.replace(/\/(?:32|128)$/, "")} ${causeOf(claim)}`;
-  const isPod = claimant.update.key.type === "WorkloadEndpoint";
-  const effect = isGranted(claim) ? undefined : isPod ? "the pod is blocked" : "it is ignored";
-  const severity = effect && outcome !== "yielded" ? "error" : "warning";
+  const blocksPod = claimant.update.key.type === "WorkloadEndpoint" && outcome !== "deferred";
+  const effect = isGranted(claim) ? undefined : blocksPod ? "the pod is blocked" : "it is ignored";
+  const severity = effect && outcome !== "yielded" && outcome !== "deferred" ? "error" : "warning";
   return problemOf(subjectOf(claimant), { severity, code: ADDRESS_CONFLICT, path: [], message }, undefined, effect);
 }
 
 function causeOf(claim: Claim): string {
   const { allocatedTo, claimant, outcome, rival, use } = claim;
   if (isInvalid(claim)) return "is not a unicast address";
-  if (outcome === "ignored" && (allocatedTo ?? claimant.node) === claimant.node)
+  if ((outcome === "ignored" || outcome === "deferred") && (allocatedTo ?? claimant.node) === claimant.node)
     return `is outside the node's pod CIDRs${use === "tunnel" ? " and IPAM allocations" : ""}`;
   if (rival === undefined) return `is allocated to node ${allocatedTo}`;
   const other = objectName(subjectOf(rival));

@@ -10,7 +10,7 @@ interface Situation {
   readonly use: Use;
   /** The node to which the address is allocated, seen from the claimant. */
   readonly allocation: "own" | "none" | "foreign";
-  readonly isInPodCidr?: boolean;
+  readonly lacksPodCidrs?: boolean;
   readonly isInNodeSubnet?: boolean;
   readonly isInUnmanagedPool?: boolean;
 }
@@ -33,33 +33,38 @@ const TABLE: readonly (readonly Situation[])[] = [
   row("tunnel", ["none"], { isInUnmanagedPool: true }),
   [...row("node-secondary", NOT_FOREIGN), ...row("node-annotation", NOT_FOREIGN)],
   row("gateway", ["own"]),
-  [...row("pod-annotation", NOT_FOREIGN), ...row("early", NOT_FOREIGN, { isInPodCidr: true })],
+  row("pod-annotation", NOT_FOREIGN),
+  row("early", ["own"]),
   row("node", ["foreign"]),
+  row("early", ["none"], { lacksPodCidrs: true }),
 ];
 
 const IGNORED: readonly Situation[] = [
   ...(["pod", "terminating-pod", "pod-annotation", "early", "tunnel", "gateway", "node-secondary"] as const).flatMap(
-    (use) => row(use, ["foreign"], { isInPodCidr: true, isInNodeSubnet: true, isInUnmanagedPool: true }),
+    (use) => row(use, ["foreign"], { lacksPodCidrs: true, isInNodeSubnet: true, isInUnmanagedPool: true }),
   ),
   ...row("node-annotation", ["foreign"]),
   ...row("tunnel", ["none"]),
   ...row("gateway", ["none"]),
-  ...row("early", NOT_FOREIGN),
 ];
 
 function claimOf(situation: Situation, node: string, createdAtMs = 0, text = "10.0.0.1/32"): Claim {
-  const { use, allocation, isInPodCidr = false, isInNodeSubnet = false, isInUnmanagedPool = false } = situation;
+  const { use, allocation, lacksPodCidrs = false, isInNodeSubnet = false, isInUnmanagedPool = false } = situation;
   const claim: Claim = {
     claimant: { update: {} as Update, node, owner: node, createdAtMs, claims: [] },
     use,
     text,
     row: undefined,
     allocatedTo: { own: node, none: undefined, foreign: `${node}0` }[allocation],
-    isInPodCidr,
+    isInPodCidr: false,
     outcome: "granted",
     rival: undefined,
   };
-  claim.row = rowOf(claim, { isInNodeSubnet: () => isInNodeSubnet, isInUnmanagedPool: () => isInUnmanagedPool });
+  claim.row = rowOf(claim, {
+    isInNodeSubnet: () => isInNodeSubnet,
+    isInUnmanagedPool: () => isInUnmanagedPool,
+    lacksPodCidrs: () => lacksPodCidrs,
+  });
   return claim;
 }
 
@@ -80,7 +85,11 @@ const aloneOutcome = ({ use, allocation }: Situation): Outcome =>
 test("the documentation has the same table", () => {
   const page = readFileSync(new URL("../../../../docs/reference/address-ownership.md", import.meta.url), "utf8");
   const documented = page.split("\n").filter((line) => /^\| \d+ \| `[a-z-]+`[^|]* \| (own|none|other)/.test(line));
-  const conditions = { isInNodeSubnet: "In the nodes' subnet", isInUnmanagedPool: "In an IP pool without blocks" };
+  const conditions = {
+    isInNodeSubnet: "In the nodes' subnet",
+    isInUnmanagedPool: "In an IP pool without blocks",
+    lacksPodCidrs: "On a node without pod CIDRs that count",
+  };
   const rows = PRECEDENCE.map(({ uses, allocatedTo, onlyIf, tie }, index) => {
     const claims = uses.map((use) => `\`${use}\``).join(", ");
     return `| ${index + 1} | ${claims} | ${allocatedTo.join(", ")} | ${onlyIf ? conditions[onlyIf] : "-"} | ${tie} |`;
@@ -125,6 +134,13 @@ test("a claim that is not in the table gets no address, even alone, and takes no
   }
 });
 
+test("an unallocated early address of a node with pod CIDRs is not granted, and takes nothing", () => {
+  const early = (): Claim => claimOf({ use: "early", allocation: "none" }, "n1");
+  const weakest = claimOf({ use: "early", allocation: "none", lacksPodCidrs: true }, "n2");
+  assert.deepEqual(outcomesOf(early()), ["deferred"]);
+  assert.deepEqual(outcomesOf(early(), weakest), ["ignored", "granted"]);
+});
+
 test("of equal claims, nodes share an address, the older pod or tunnel wins, and annotations both lose", () => {
   for (const [use, byAge, atSameAge] of [
     ["node", ["shared", "shared"], "shared"],
@@ -137,7 +153,7 @@ test("of equal claims, nodes share an address, the older pod or tunnel wins, and
     ["pod-annotation", ["tied", "tied"], "tied"],
     ["early", ["tied", "tied"], "tied"],
   ] as const) {
-    const situation = { use, allocation: "none", isInPodCidr: true, isInUnmanagedPool: true } as const;
+    const situation = { use, allocation: "none", lacksPodCidrs: true, isInUnmanagedPool: true } as const;
     const against = (createdAtMs: number) =>
       outcomesOf(claimOf(situation, "n1", createdAtMs), claimOf(situation, "n10", 1));
     assert.deepEqual([against(2), against(1)], [byAge, [atSameAge, atSameAge]], use);

@@ -32,17 +32,22 @@ export const PRECEDENCE: readonly Row[] = [
   { uses: ["mac", "wireguard-key"], allocatedTo: ["none"], tie: "oldest" },
   { uses: ["gateway"], allocatedTo: ["own"], tie: "oldest" },
   // An annotation can be written at any time, so the age of its pod is no evidence.
-  { uses: ["pod-annotation", "early"], allocatedTo: ["own", "none"], tie: "neither" },
+  { uses: ["pod-annotation"], allocatedTo: ["own", "none"], tie: "neither" },
+  { uses: ["early"], allocatedTo: ["own"], tie: "neither" },
   // A range that covers a node's address must not cut that node off, so the node loses only to an actual use.
   { uses: ["node"], allocatedTo: ["other"], tie: "all" },
+  // Only the agent vouches for this claim, so it displaces no other kind.
+  { uses: ["early"], allocatedTo: ["none"], onlyIf: "lacksPodCidrs", tie: "neither" },
 ];
 
-/** Facts about an address that only some rows depend on. */
+/** Facts about an address and its claimants that only some rows depend on. */
 export interface Surroundings {
   /** Returns whether the address is in an IP pool without IPAM blocks. */
   isInUnmanagedPool(): boolean;
   /** Returns whether at least two nodes have their primary address in the address's /24 or /64. */
   isInNodeSubnet(): boolean;
+  /** Returns whether the claimant's node has no pod CIDRs, or pod CIDRs do not count in this cluster. */
+  lacksPodCidrs(node: string): boolean;
 }
 
 /** Facts about the nodes of claimants. */
@@ -78,7 +83,9 @@ export type Outcome =
   | "yielded"
   /** An equal claim exists, and neither is granted. */
   | "tied"
-  /** The claim is in no row. */
+  /** An early address is in no row, but has no owner. The pod gets it once its status has it. */
+  | "deferred"
+  /** Any other claim that is in no row. */
   | "ignored";
 
 export interface Claim {
@@ -126,12 +133,14 @@ export function isInvalid(claim: Claim): boolean {
   return claim.text === "00:00:00:00:00:00" || Number.parseInt(claim.text.slice(0, 2), 16) % 2 === 1;
 }
 
-/** Returns the row of a claim whose `allocatedTo` and `isInPodCidr` are current. */
+/** Returns the row of a claim whose `allocatedTo` is current. */
 export function rowOf(claim: Claim, surroundings: Surroundings): Row | undefined {
-  if (isInvalid(claim) || (claim.use === "early" && !claim.isInPodCidr)) return undefined;
+  if (isInvalid(claim)) return undefined;
   return PRECEDENCE.find(
     ({ uses, allocatedTo, onlyIf }) =>
-      uses.includes(claim.use) && allocatedTo.includes(allocationOf(claim)) && (!onlyIf || surroundings[onlyIf]()),
+      uses.includes(claim.use) &&
+      allocatedTo.includes(allocationOf(claim)) &&
+      (!onlyIf || surroundings[onlyIf](claim.claimant.node)),
   );
 }
 
@@ -154,7 +163,10 @@ export function contest(claims: readonly Claim[], nodes: Nodes, decide: Decide):
   const yields = (claim: Claim): boolean => hasLivePod && yieldsToLivePod(claim, nodes);
   // Some cloud providers list the addresses of a node's pods among its own.
   const podNodes = new Set(pods.map(({ claimant }) => claimant.node));
-  const standsAside = (claim: Claim): boolean => isAddressOfNode(claim) && podNodes.has(claim.claimant.node);
+  const earlyNodes = new Set(claims.flatMap(({ claimant, row, use }) => (use === "early" && row ? claimant.node : [])));
+  const standsAside = (claim: Claim): boolean =>
+    (isAddressOfNode(claim) && podNodes.has(claim.claimant.node)) ||
+    (claim.use === "node-secondary" && earlyNodes.has(claim.claimant.node));
 
   const contenders = claims.filter((claim) => !yields(claim) && !standsAside(claim));
   const top = PRECEDENCE.find((row) => contenders.some((claim) => claim.row === row));
@@ -167,7 +179,8 @@ export function contest(claims: readonly Claim[], nodes: Nodes, decide: Decide):
   for (const claim of claims) {
     const { node, owner } = claim.claimant;
     const rival = owner === first?.owner ? second : first;
-    if (claim.row === undefined) decide(claim, "ignored");
+    const isUnowned = first === undefined && claim.allocatedTo === undefined;
+    if (claim.row === undefined) decide(claim, claim.use === "early" && isUnowned ? "deferred" : "ignored");
     else if (claim.use === "declared") decide(claim, "granted");
     else if (yields(claim)) decide(claim, "yielded", rival);
     else if (standsAside(claim) && (first === undefined || winningNodes.has(node))) decide(claim, "granted");

@@ -29,6 +29,12 @@ export const SERVICE_ACCOUNT_PROFILE_PREFIX = "ksa.";
 export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresses";
 
 /**
+ * The annotation that Bulrush sets on a workload endpoint whose addresses were removed because something else has or
+ * claims one, unless it is "disputed". Other nodes may take the pod for that rival. Typha 0.1 does not set it.
+ */
+export const CONTESTED_ADDRESSES_ANNOTATION = "bulrush.io/contested-addresses";
+
+/**
  * The pod annotation in which the agent of the pod's node publishes the pod's addresses, separated by commas, until the
  * kubelet has reported them in the status.
  */
@@ -77,6 +83,11 @@ export function isMirrorPod(endpoint: Annotated): boolean {
 /** Returns whether an endpoint has no addresses because the pod's status has one that belongs to another node. */
 export function hasDisputedAddresses(endpoint: Annotated): boolean {
   return endpoint.annotations?.get(UNCONFIRMED_ADDRESSES_ANNOTATION) === "disputed";
+}
+
+/** Returns whether an endpoint has {@link CONTESTED_ADDRESSES_ANNOTATION}. */
+export function hasContestedAddresses(endpoint: Annotated): boolean {
+  return endpoint.annotations?.has(CONTESTED_ADDRESSES_ANNOTATION) === true;
 }
 
 /** Returns whether an endpoint's addresses come from {@link EARLY_ADDRESSES_ANNOTATION}. */

@@ -58,7 +58,7 @@ export interface AttachedPod {
   readonly index: number;
   readonly addresses: readonly string[];
   readonly isBridged: boolean;
-  /** False while only the container runtime says that the addresses are the pod's. */
+  /** False while the pod must wait for other nodes to learn its addresses. See `MatchedSandbox`. */
   readonly isPublished: boolean;
 }
 

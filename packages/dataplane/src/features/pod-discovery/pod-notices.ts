@@ -36,10 +36,10 @@ export function unpublishedPod({ addresses, workload }: MatchedSandbox): PodNoti
     subject: workload,
     message:
       `Pod ${workload} (${addresses.join(", ")}) cannot reach other nodes, because they do not know its address: ` +
-      "the pod's status lacks it, or another pod's status still has it",
+      "the agent has not published it yet, or something else still has it",
     remedy:
-      "If the pod waits in a postStart hook, give it an init container. Agents publish addresses early only with " +
-      "admissionPolicies enabled; on EKS, set ANNOTATE_POD_IP=true",
+      "Check the agent's log for failed writes to the API server, and whether another pod has the address. " +
+      "If the pod waits in a postStart hook, give it an init container",
   };
 }
 

@@ -1,6 +1,6 @@
 import type { Clock } from "@bulrush/base";
 import { KubeError, openTransport } from "@bulrush/kube";
-import { EARLY_ADDRESSES_ANNOTATION, MIRROR_ANNOTATION } from "@bulrush/model";
+import { EARLY_ADDRESSES_ANNOTATION, isObject, MIRROR_ANNOTATION } from "@bulrush/model";
 import { DatastoreError } from "../../api/errors.ts";
 import { throwAsDatastoreError, toDatastoreError } from "./errors.ts";
 import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
@@ -29,6 +29,12 @@ export interface PodAddressWriter {
     addresses: readonly string[],
     signal?: AbortSignal,
   ): Promise<void>;
+  /**
+   * Asks the API server whether this account may patch the status of pods, whatever admission says about one of them.
+   *
+   * @throws DatastoreError if the request fails.
+   */
+  isPermitted(): Promise<boolean>;
   /** Closes the connections, which fails the writes in progress. */
   close(): void;
 }
@@ -64,6 +70,20 @@ export async function openPodAddressWriter(
       } catch (error) {
         throw toWriteError(error);
       }
+    },
+    async isPermitted() {
+      const resourceAttributes = { verb: "patch", resource: "pods", subresource: "status" };
+      const request = transport.fetch({
+        op: "Check the permission to publish pod addresses",
+        method: "POST",
+        path: "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
+        body: JSON.stringify({ spec: { resourceAttributes } }),
+        timeoutMs: TIMEOUT_MS,
+        skipRateLimit: true,
+      });
+      const review = await request.catch(throwAsDatastoreError);
+      const status = isObject(review) ? review["status"] : undefined;
+      return isObject(status) && status["allowed"] === true;
     },
     close: () => transport.close(),
   };
