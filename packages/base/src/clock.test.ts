@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
 import { test, type TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { systemClock } from "./clock.ts";
 
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -14,7 +17,7 @@ function mockTimers(t: TestContext): { delayMs: number; callback: () => void }[]
   return timers;
 }
 
-test("after() chains timers for a delay above the setTimeout limit", (t) => {
+test("after() chains timers for a delay above the setTimeout limit", async (t) => {
   const timers = mockTimers(t);
   let fired = 0;
   systemClock().after(2 * MAX_TIMER_MS + 5, () => fired++);
@@ -22,6 +25,7 @@ test("after() chains timers for a delay above the setTimeout limit", (t) => {
   timers[1]?.callback();
   assert.deepEqual([timers.map(({ delayMs }) => delayMs), fired], [[MAX_TIMER_MS, MAX_TIMER_MS, 5], 0]);
   timers[2]?.callback();
+  await setImmediate();
   assert.deepEqual([timers.length, fired], [3, 1]);
 });
 
@@ -32,4 +36,20 @@ test("after() can be canceled during a later timer of a chain", (t) => {
   for (let n = 0; n < 3; n++) timers[n]?.callback();
   cancel();
   assert.deepEqual([timers.length, mock.callCount()], [4, 1]);
+});
+
+test("after() lets a stalled process read a waiting response before its timeout fires", async (t) => {
+  const path = `\0bulrush-clock-test-${process.pid}`;
+  const server = createServer().listen(path);
+  t.after(() => server.close());
+  const client = connect(path);
+  const [[peer]] = await Promise.all([once(server, "connection"), once(client, "connect")]);
+  const outcome = Promise.withResolvers<string>();
+  client.on("data", () => outcome.resolve("response"));
+  await setImmediate();
+
+  systemClock().after(1, () => outcome.resolve("timeout"));
+  peer.end("response");
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+  assert.equal(await outcome.promise, "response");
 });

@@ -16,18 +16,25 @@ export interface Clock {
 /** The longest delay that `setTimeout` supports, about 25 days. Node.js treats a longer delay as 1 ms. */
 const MAX_TIMER_MS: number = 2 ** 31 - 1;
 
-/** Returns the system clock. Its timers do not keep the process alive unless `keepAlive` is set. */
+/**
+ * Returns the system clock. Its timers do not keep the process alive unless `keepAlive` is set.
+ *
+ * A callback runs only after the event loop has polled for I/O once more. Node.js runs expired timers first, so a process
+ * that was starved of CPU would otherwise time out on responses that are already waiting in its sockets.
+ */
 export function systemClock(options: { keepAlive?: boolean } = {}): Clock {
   const after: Clock["after"] = (delayMs, callback) => {
-    if (delayMs > MAX_TIMER_MS) {
-      let cancel = after(MAX_TIMER_MS, () => {
-        cancel = after(delayMs - MAX_TIMER_MS, callback);
-      });
-      return () => cancel();
-    }
-    const timer = setTimeout(callback, delayMs);
+    const onExpired = (): void => {
+      if (delayMs > MAX_TIMER_MS) cancel = after(delayMs - MAX_TIMER_MS, callback);
+      else {
+        const immediate = setImmediate(callback);
+        cancel = () => clearImmediate(immediate);
+      }
+    };
+    const timer = setTimeout(onExpired, Math.min(delayMs, MAX_TIMER_MS));
     if (options.keepAlive !== true) timer.unref();
-    return () => clearTimeout(timer);
+    let cancel: CancelTimer = () => clearTimeout(timer);
+    return () => cancel();
   };
   return { nowMs: () => Date.now(), monotonicMs: () => performance.now(), after };
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { Socket } from "node:net";
 import { createServer, type AddressInfo } from "node:net";
 import { test } from "node:test";
-import { PROTOCOL_VERSION, type ServerMessage } from "@bulrush/proto";
+import { frameMessage, PROTOCOL_VERSION, type ServerMessage } from "@bulrush/proto";
 import { recordingLogger, waitFor } from "@bulrush/testkit";
 import { formatServerAddress } from "./server-address.ts";
 import {
@@ -246,6 +247,23 @@ test("disconnects from a silent server exactly at the read timeout", async (t) =
   assert.match(client.state().lastError?.message ?? "", /was silent for 1000 ms/);
   const next = await acceptReconnect(fixture, server);
   assert.deepEqual((await next.next("hello")).position, [POSITION]);
+});
+
+test("keeps a connection on which one message takes longer than the read timeout to arrive", async (t) => {
+  const fixture = await startFixture(t, { readTimeoutMs: 1000 });
+  const { client, clock, server } = fixture;
+  const peer = await sync(fixture, server);
+  const emit = t.mock.method(Socket.prototype, "emit");
+  for (const byte of frameMessage({ type: "ping", sentAtMs: 1 })) {
+    await clock.advance(900);
+    assert.equal(client.state().phase, "streaming");
+    emit.mock.resetCalls();
+    peer.socket.write(Uint8Array.of(byte));
+    await waitFor("the byte arrives", () =>
+      emit.mock.calls.some((call) => call.this !== peer.socket && String(call.arguments[0]) === "data"),
+    );
+  }
+  await peer.next("pong");
 });
 
 for (const [pingIntervalMs, readTimeoutMs, silenceMs] of [

@@ -65,7 +65,7 @@ export class Connection {
   #cancelDial: CancelTimer | undefined;
   #cancelRead: CancelTimer | undefined;
   readonly #cancelWrites = new Set<CancelTimer>();
-  #lastMessageMs: number;
+  #lastDataMs: number;
   #readTimeoutMs: number;
 
   /** Starts dialing immediately. Never invokes a callback synchronously. */
@@ -73,7 +73,7 @@ export class Connection {
     const { tls } = options;
     this.#options = options;
     this.#serverAddress = formatServerAddress(options.address);
-    this.#lastMessageMs = options.clock.monotonicMs();
+    this.#lastDataMs = options.clock.monotonicMs();
     this.#readTimeoutMs = options.readTimeoutMs;
     this.#cancelDial = options.clock.after(options.dialTimeoutMs, () => this.#timeOut("dial", options.dialTimeoutMs));
     try {
@@ -179,7 +179,7 @@ export class Connection {
 
   #resumeReading(): void {
     if (this.#isLost || this.#isPaused || this.#isSuspended) return;
-    this.#lastMessageMs = this.#options.clock.monotonicMs();
+    this.#lastDataMs = this.#options.clock.monotonicMs();
     this.#armRead();
     this.#socket?.resume();
   }
@@ -189,7 +189,7 @@ export class Connection {
       if (this.#isLost) return;
       this.#cancelDial?.();
       this.#cancelDial = undefined;
-      this.#lastMessageMs = this.#options.clock.monotonicMs();
+      this.#lastDataMs = this.#options.clock.monotonicMs();
       this.#armRead();
       this.#options.onOpen();
     });
@@ -198,8 +198,15 @@ export class Connection {
       if (this.#isSuspended) this.#deferredMessages.push({ data: data as Buffer, isBinary });
       else this.#receive(data as Buffer, isBinary);
     });
-    // A busy server pings a client whose snapshot is still queued.
-    socket.on("ping", () => (this.#lastMessageMs = this.#options.clock.monotonicMs()));
+    // Any bytes are progress: a part of a large message, or the ping of a busy server that has queued our snapshot.
+    socket.on("upgrade", (response) => {
+      // A listener starts the flow of data, so it must not precede that of the ws library.
+      socket.prependOnceListener("open", () => {
+        response.socket.on("data", () => {
+          this.#lastDataMs = this.#options.clock.monotonicMs();
+        });
+      });
+    });
     // The ws library emits both dial errors and later errors as "error", followed by "close".
     socket.on("error", (cause) => {
       if (this.#isLost || this.#probe !== undefined) return;
@@ -239,7 +246,7 @@ export class Connection {
   }
 
   #receive(data: Buffer, isBinary: boolean): void {
-    this.#lastMessageMs = this.#options.clock.monotonicMs();
+    this.#lastDataMs = this.#options.clock.monotonicMs();
     try {
       if (!isBinary) throw new SyncClientError("SYNC_CLIENT_PROTOCOL", "Server sent a text message, expected binary");
       this.#options.onMessage(decodeServerMessage(data));
@@ -253,14 +260,13 @@ export class Connection {
   /** Checks the idle time and reschedules itself, which avoids resetting a timer for every message. */
   #armRead(): void {
     const { clock } = this.#options;
-    const readTimeoutMs = this.#readTimeoutMs;
-    const silentMs = clock.monotonicMs() - this.#lastMessageMs;
-    if (silentMs >= readTimeoutMs) {
-      this.#timeOut("read", readTimeoutMs);
-      return;
-    }
+    const dueMs = this.#lastDataMs + this.#readTimeoutMs;
     this.#cancelRead?.();
-    this.#cancelRead = clock.after(readTimeoutMs - silentMs, () => this.#armRead());
+    this.#cancelRead = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => {
+      // If the deadline has moved, wait again even if it has passed too. This process may have stalled since it last read.
+      if (this.#lastDataMs + this.#readTimeoutMs > dueMs) this.#armRead();
+      else this.#timeOut("read", this.#readTimeoutMs);
+    });
   }
 
   #timeOut(phase: "dial" | "read" | "write", limitMs: number): void {
