@@ -433,7 +433,7 @@ spec:
               host: localhost
               path: /liveness
               port: 9098
-            initialDelaySeconds: 30
+            initialDelaySeconds: 120
             periodSeconds: 30
             timeoutSeconds: 10
           readinessProbe:
@@ -656,7 +656,7 @@ spec:
               host: localhost
               path: /liveness
               port: 9099
-            initialDelaySeconds: 30
+            initialDelaySeconds: 120
             periodSeconds: 30
             timeoutSeconds: 10
           readinessProbe:
@@ -1025,7 +1025,7 @@ spec:
               host: localhost
               path: /liveness
               port: 9086
-            initialDelaySeconds: 30
+            initialDelaySeconds: 120
             periodSeconds: 30
             timeoutSeconds: 10
           readinessProbe:

@@ -284,6 +284,21 @@ test("fails liveness when the dataplane hangs for longer than the watchdog timeo
   assert.equal(rig.health.summary().live, false);
 });
 
+for (const [title, millicores, isLive] of [
+  ["stays live while a starved dataplane works", 50, true],
+  ["fails liveness when the dataplane spins", 1000, false],
+] as const)
+  test(`${title} for five minutes`, async () => {
+    const rig = agentRig();
+    await rig.sync([readyFlag()]);
+    rig.dataplane.hangs = true;
+    for (let seconds = 0; seconds < 300; seconds += 10) {
+      rig.dataplane.cpuTimeMs += 10 * millicores;
+      await rig.clock.advance(10_000);
+    }
+    assert.equal(rig.health.summary().live, isLive);
+  });
+
 test("retries when the dataplane fails to start", async () => {
   const rig = agentRig();
   rig.dataplane.startError = new Error("Open netlink socket: EPERM");

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { Backoff, messageOf, sleep } from "@bulrush/base";
+import { CodedError, Backoff, messageOf, sleep } from "@bulrush/base";
 import { probeGraphConfig, probeSettings, type Rejection } from "@bulrush/calc";
 import { datastoreLayers, type FelixConfig } from "@bulrush/config";
 import { createWireValidator } from "@bulrush/convert";
@@ -62,11 +62,6 @@ export const EXIT_RESTART = 129;
 const SAVED_STATE_GRACE_MS = { warm: 10_000, cold: 2000 };
 /** Time allowed for starting the dataplane and reverting an unconfirmed change. */
 const REVERT_MARGIN_MS = 5000;
-/**
- * Time that the agent has to program the kernel at startup. If it takes longer and is then stopped, its startup counts
- * as failed.
- */
-const HUNG_START_MS = 15_000;
 
 /**
  * Dependencies of the agent. The agent closes `state` and stops the update source and dataplanes that it creates. The
@@ -168,11 +163,8 @@ export class Agent {
    * datastore.
    */
   #restored: { readonly savedAt: Date; readonly cancelGrace: () => void } | undefined;
-  /**
-   * Monotonic deadline for first programming the kernel. If the agent misses it and is then stopped, its startup counts
-   * as failed.
-   */
-  #startDeadlineMs = Infinity;
+  /** True after a fatal error that the saved state may have caused. */
+  #hasFailed = false;
   /** The namespaces of this node's static pods, oldest first. Undefined until sandboxes or saved state show them. */
   #staticNamespaces: ReadonlySet<string> | undefined;
   /** The position of the address changes as of the last time that no released address awaited its cleanup. */
@@ -325,9 +317,10 @@ export class Agent {
     this.#stopping.abort();
     this.#restored?.cancelGrace();
     this.#driver.stop();
+    // A slow start is not a failed one. Record that first, because a busy dataplane may outlast the time allowed to stop.
+    if (!this.#hasFailed && !this.#health.isDataplaneHung) void this.#options.state?.confirmStart();
     await this.#source.stop();
     await this.dataplane?.stop();
-    if (this.#options.clock.monotonicMs() < this.#startDeadlineMs) await this.#options.state?.confirmStart();
     await this.#options.state?.close();
     await this.#options.settings.flush();
     this.#protectionLog.stop();
@@ -374,7 +367,7 @@ export class Agent {
   }
 
   readonly #onStartFailed = (error: unknown): undefined => {
-    this.#startDeadlineMs = -Infinity;
+    this.#hasFailed = true;
     this.#stopping.abort();
     this.#driver.stop();
     this.#options.logger.fatal("Failed to start from the saved state; the next start will not use it", { error });
@@ -430,7 +423,6 @@ export class Agent {
     dataplane.setInputStale(this.#isInputStale());
     const { graph, encapsulation } = probeGraphConfig(probe, values);
     this.#state = { phase: "running", dataplane, encapsulation };
-    this.#startDeadlineMs = Math.min(this.#startDeadlineMs, this.#options.clock.monotonicMs() + HUNG_START_MS);
     this.#health.watch(dataplane);
     const mark = (sequence: number): void => {
       dataplane.setReplacedByStaged(this.#driver.lookups.replacedByStaged);
@@ -671,7 +663,9 @@ export class Agent {
       },
       onLog: (level, message, fields) => logger[level](message, fields),
       onFatal: (error) => {
-        this.#startDeadlineMs = -Infinity;
+        // The saved state has no influence on whether the kernel can be read.
+        const isReadFailure = error instanceof CodedError && error.data["code"] === "DATAPLANE_MONITOR";
+        this.#hasFailed ||= !isReadFailure;
         logger.fatal("The dataplane failed", { error });
         this.#options.shutdown.request({ reason: "dataplane failed", exitCode: 1 });
       },

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { CodedError } from "@bulrush/base";
 import type { Policy, Update } from "@bulrush/model";
 import { ADDRESS_CHANGES, type ToDataplane } from "@bulrush/proto";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
@@ -221,8 +222,11 @@ const isCalculated = (rig: AgentRig): boolean => rig.dataplane.sent.some(({ msg 
 const FAILED_STARTS: Readonly<Record<string, (rig: AgentRig) => Promise<void>>> = {
   "was killed": () => Promise.resolve(),
   "hung until it was stopped": async (rig) => {
-    await rig.clock.advance(90_000);
-    await rig.agent.stop();
+    rig.dataplane.hangs = true;
+    await rig.clock.advance(120_000);
+    const stopped = rig.agent.stop();
+    rig.dataplane.recovery.resolve();
+    await stopped;
   },
   "crashed the dataplane": async (rig) => {
     rig.dataplane.events?.onFatal?.(new Error("out of memory"));
@@ -243,6 +247,27 @@ for (const [title, fail] of Object.entries(FAILED_STARTS))
     await next.agent.stop();
     assert.deepEqual(await savedWorkloads(directory), ["+shop/b"]);
     await failed.agent.stop();
+  });
+
+const BLAMELESS_STARTS: Readonly<Record<string, (rig: AgentRig) => unknown>> = {
+  "was slow": (rig) => rig.clock.advance(120_000),
+  "could not read the kernel": (rig) => {
+    const error = new CodedError("Failed to list links", {
+      code: "DATAPLANE_WORKER",
+      data: { code: "DATAPLANE_MONITOR" },
+    });
+    rig.dataplane.events?.onFatal?.(error);
+  },
+};
+for (const [title, disturb] of Object.entries(BLAMELESS_STARTS))
+  test(`keeps the saved state after a start that ${title}`, async () => {
+    const directory = newDirectory();
+    await saveState(directory, pod("a"));
+    const rig = await startOn(directory, false);
+    await waitFor(() => isCalculated(rig));
+    await disturb(rig);
+    await rig.agent.stop();
+    assert.deepEqual(await savedWorkloads(directory), ["+shop/a"]);
   });
 
 async function savedWorkloads(directory: string): Promise<string[]> {

@@ -141,7 +141,8 @@ livenessProbe:
     host: localhost
     path: /liveness
     port: {{ . }}
-  initialDelaySeconds: 30
+  {{- /* On a busy node, loading the program can take more than a minute. */}}
+  initialDelaySeconds: 120
   periodSeconds: 30
   timeoutSeconds: 10
 readinessProbe:

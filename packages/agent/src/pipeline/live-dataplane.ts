@@ -227,6 +227,10 @@ export class LiveDataplane implements DataplaneHandle {
     return this.#active.handle.resolutions?.() ?? Promise.resolve([]);
   }
 
+  cpuTimeMs(): Promise<number> {
+    return this.#active.handle.cpuTimeMs?.() ?? Promise.resolve(0);
+  }
+
   /** The desired state. Callers must not modify it. */
   get state(): DataplaneState {
     return this.#state;

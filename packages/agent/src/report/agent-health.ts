@@ -4,11 +4,20 @@ import type { DataplaneHandle, DataplaneStatus } from "@bulrush/dataplane";
 import { problemText, protectionReport } from "@bulrush/proto";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
 
+const DATAPLANE_REPORTER = "InternalDataplaneMainLoop";
 const REPORT_INTERVAL_MS = 10_000;
 const GRAPH_TIMEOUT_MS = 30_000;
 /** Liveness timeout of the dataplane until the DataplaneWatchdogTimeout setting overrides it. */
 const WATCHDOG_MS = 90_000;
 const MIN_WATCHDOG_MS = 20_000;
+/** The CPU time per report interval that tells a working thread from one that only answers the measurement. */
+const MIN_PROGRESS_CPU_MS = 10;
+
+interface Probe {
+  firstCpuMs?: number;
+  lastCpuMs?: number;
+  isMeasuring?: boolean;
+}
 
 export interface AgentHealthOptions {
   readonly health: HealthAggregator;
@@ -21,7 +30,8 @@ export interface AgentHealthOptions {
  * Reports the health of the calculation graph and the dataplane every 10 seconds and on each change.
  *
  * The dataplane is probed with an empty send. At most one probe is outstanding, and the periodic report waits for it,
- * so a hung dataplane causes a health timeout.
+ * so a hung dataplane causes a health timeout. A dataplane that is merely short of CPU stays live for as long as its thread
+ * keeps running, until the same work would have exceeded the timeout on a whole core, as an endless loop does.
  */
 export class AgentHealth {
   readonly #options: AgentHealthOptions;
@@ -30,13 +40,15 @@ export class AgentHealth {
   #handle: DataplaneHandle | undefined;
   #status: DataplaneStatus | undefined;
   #cancel: CancelTimer = () => {};
-  #isProbing = false;
+  #watchdogMs = WATCHDOG_MS;
+  /** The outstanding probe, with the first and the latest CPU time of the dataplane since it became overdue. */
+  #probe: Probe | undefined;
 
   constructor(options: AgentHealthOptions) {
     this.#options = options;
     const { health } = options;
     this.#graph = health.register("CalculationGraph", GRAPH_TIMEOUT_MS);
-    this.#dataplane = health.register("InternalDataplaneMainLoop", WATCHDOG_MS);
+    this.#dataplane = health.register(DATAPLANE_REPORTER, WATCHDOG_MS);
     this.#tick();
   }
 
@@ -45,11 +57,15 @@ export class AgentHealth {
     return this.#status;
   }
 
+  /** True if the dataplane's watchdog has expired. */
+  get isDataplaneHung(): boolean {
+    return this.#options.health.rows().some(({ live, name }) => name === DATAPLANE_REPORTER && !live);
+  }
+
   onSettings({ DataplaneWatchdogTimeout, HealthTimeoutOverrides }: FelixConfig): void {
-    const timeouts = new Map([
-      ["InternalDataplaneMainLoop", Math.max(MIN_WATCHDOG_MS, DataplaneWatchdogTimeout * 1000)],
-    ]);
+    const timeouts = new Map([[DATAPLANE_REPORTER, Math.max(MIN_WATCHDOG_MS, DataplaneWatchdogTimeout * 1000)]]);
     for (const { name, timeoutMs } of HealthTimeoutOverrides) if (timeoutMs >= 0) timeouts.set(name, timeoutMs);
+    this.#watchdogMs = timeouts.get(DATAPLANE_REPORTER) ?? WATCHDOG_MS;
     this.#options.health.overrideTimeouts(timeouts);
   }
 
@@ -84,17 +100,32 @@ export class AgentHealth {
       this.#reportDataplane();
       return;
     }
-    if (this.#isProbing) return;
-    this.#isProbing = true;
+    if (this.#probe !== undefined) {
+      void this.#checkProgress(this.#handle, this.#probe);
+      return;
+    }
+    this.#probe = {};
     void this.#handle.send([]).then(
       () => {
-        this.#isProbing = false;
+        this.#probe = undefined;
         this.#reportDataplane();
       },
       // The probe's promise rejects only if the dataplane has failed permanently. Report nothing, so that the
       // dataplane's health check times out.
       () => {},
     );
+  }
+
+  async #checkProgress(handle: DataplaneHandle, probe: Probe): Promise<void> {
+    if (probe.isMeasuring) return;
+    probe.isMeasuring = true;
+    const cpuMs = await handle.cpuTimeMs?.().catch(() => undefined);
+    probe.isMeasuring = false;
+    if (cpuMs === undefined) return;
+    const isRunning = cpuMs - (probe.lastCpuMs ?? cpuMs) >= MIN_PROGRESS_CPU_MS;
+    probe.firstCpuMs ??= cpuMs;
+    probe.lastCpuMs = cpuMs;
+    if (isRunning && cpuMs - probe.firstCpuMs < this.#watchdogMs) this.#reportDataplane();
   }
 
   #reportDataplane(): void {

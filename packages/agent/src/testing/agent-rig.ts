@@ -55,8 +55,10 @@ class FakeDataplane {
   events: DataplaneEvents | undefined;
   /** If set, attempts to start the dataplane reject with this error. */
   startError: Error | undefined;
-  /** If true, sends to the dataplane never complete. */
+  /** If true, sends to the dataplane wait for `recovery`. */
   hangs = false;
+  readonly recovery: PromiseWithResolvers<void> = Promise.withResolvers();
+  cpuTimeMs = 0;
   stopped = false;
 
   start(settings: DataplaneConfig, events: DataplaneEvents): Promise<DataplaneHandle> {
@@ -66,8 +68,9 @@ class FakeDataplane {
     return Promise.resolve({
       send: (messages) => {
         this.sent.push(...messages);
-        return this.hangs ? new Promise(() => {}) : Promise.resolve();
+        return this.hangs ? this.recovery.promise : Promise.resolve();
       },
+      cpuTimeMs: () => Promise.resolve(this.cpuTimeMs),
       mark: (sequence) => void this.marks.push(sequence),
       stop: () => {
         this.stopped = true;

@@ -167,7 +167,11 @@ const REPORTING = settings(
       type: felix.timeoutOverrides,
       doc: "Timeouts of health reporters, as durations or seconds: `CalculationGraph=1m30s,InternalDataplaneMainLoop=120`.",
     },
-    DataplaneWatchdogTimeout: { type: seconds(), default: 90, doc: "Liveness timeout of the dataplane; at least 20." },
+    DataplaneWatchdogTimeout: {
+      type: seconds(),
+      default: 90,
+      doc: "Liveness timeout of the dataplane; at least 20. It is extended while one update is running and has used less CPU time than this.",
+    },
     FlowLogsFlushInterval: {
       type: seconds(),
       default: 300,

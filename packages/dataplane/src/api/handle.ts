@@ -34,6 +34,11 @@ export interface DataplaneHandle {
   setReplacedByStaged?(ids: ReadonlySet<string>): void;
   /** Returns the addresses that the local pods have resolved. Never rejects. */
   resolutions?(): Promise<readonly Resolution[]>;
+  /**
+   * Returns the CPU time of the dataplane's thread, even in the middle of an apply. Stays pending while the thread is
+   * blocked in a system call, and rejects if it has ended.
+   */
+  cpuTimeMs?(): Promise<number>;
   /** Stops the dataplane. Resolves after the last event callback has run. */
   stop(): Promise<void>;
 }

@@ -34,6 +34,7 @@ kernelTests(import.meta.filename, () => {
     await dataplane.send(INITIAL_MESSAGES);
     dataplane.mark(42);
     assert.equal(await applied, 42);
+    assert.ok(((await dataplane.cpuTimeMs?.()) ?? 0) > 0);
     assert.ok(messages.some(({ msg }) => msg === "DataplaneInSync"));
     const nft = openNftConnection();
     assert.ok(nft.readTable("ip", "calico")?.chains.has("filter-cali-tw-calia"));

@@ -108,6 +108,11 @@ class WorkerHandle implements InspectableDataplane {
     return this.#request("resolutions", [], []);
   }
 
+  async cpuTimeMs(): Promise<number> {
+    const { system, user } = await this.#worker.cpuUsage();
+    return (system + user) / 1000;
+  }
+
   async stop(): Promise<void> {
     this.#call("stop");
     await this.#exited;
