@@ -241,7 +241,7 @@ async function waitForRepair({ cluster }: LargeFixture, family: 4 | 6, meanwhile
     nft.run(new Transaction().addElements(table, { name, key, interval }, [element]));
     const isRepaired = (): Promise<boolean> => meanwhile().then(() => repairs() > before);
     await waitFor("the agent repairs the set", isRepaired, { timeoutMs: TIMEOUT_MS, ...agent.whileRunning });
-    assert.ok(!nft.setElements(table.family, table.name, name).has(element));
+    assert.ok(!nft.setElements(table.family, table.name, name)?.has(element));
   } finally {
     nft.close();
   }

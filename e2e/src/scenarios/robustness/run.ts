@@ -232,7 +232,11 @@ export class Run {
       // Terminated flows are blocked for a minute, by a table that a starting agent rewrites.
       for (const node of this.topology.nodes)
         assert.ok(
-          withNft(this.topology, node, (nft) => nft.setElements("ip", "calico-blocklist", "blocked-flows").size === 0),
+          withNft(
+            this.topology,
+            node,
+            (nft) => (nft.setElements("ip", "calico-blocklist", "blocked-flows")?.size ?? 0) === 0,
+          ),
         );
       before = generations();
       await this.observe(10);

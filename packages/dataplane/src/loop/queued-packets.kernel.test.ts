@@ -137,7 +137,7 @@ kernelTests(import.meta.filename, () => {
       blocklist.write(nft, now);
       assertHeld(`the write at ${nowMs} ms`);
     }
-    assert.equal(nft.setElements("ip", "calico-blocklist", "blocked-flows").size, 0);
+    assert.equal(nft.setElements("ip", "calico-blocklist", "blocked-flows")?.size ?? 0, 0);
   });
 
   test("a packet that is lost to another program's removal of a hook is counted", options, async (t) => {
