@@ -261,6 +261,9 @@ agent:
   wireguard: false
   # Terminate the established connections that a change of policy, labels or sets denies.
   terminateDeniedConnections: false
+  # Block new pods until their agent knows them, even while the cluster has no enforced policy. If null, this is on when
+  # terminateDeniedConnections and admissionPolicies.mirrorPodConsent both are, as in any version of the hardened profile.
+  alwaysFailClosed: null
   # Report allowed and denied flows to the manager, for the console and bulrushctl.
   flowLogs: true
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Policy, Update } from "@bulrush/model";
 import type { Sandbox } from "@bulrush/proto";
-import { tempDirectory } from "@bulrush/testkit";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { type AgentRig, agentRig, readyFlag, update } from "./testing/agent-rig.ts";
 
 const root = tempDirectory();
@@ -131,4 +131,35 @@ test("explain does not take absence from the scope for absence from the cluster"
       explain(rig, "shop/db", to).includes("does not go to a Service"),
     );
   assert.deepEqual([doubted(full), doubted(scoped)], [[], ["10.96.0.7", "api.ops"]]);
+});
+
+const NO_POLICY = update({ type: "Scope" }, { namespaces: [], clusterHasNoPolicy: true });
+const unknownPodUpdates = ({ dataplane }: AgentRig): boolean[] =>
+  dataplane.sent.flatMap((message) => (message.msg === "UnknownPodsUpdate" ? message.areAllowed : []));
+
+test("allows unknown pods only while Typha says that the cluster has no policy", async () => {
+  const rig = await synced([scope()]);
+  assert.deepEqual(unknownPodUpdates(rig), []);
+  for (const next of [NO_POLICY, scope(), NO_POLICY, update({ type: "Scope" }, undefined)]) {
+    await rig.source.onUpdates([next]);
+    await rig.clock.advance(100);
+  }
+  assert.deepEqual(unknownPodUpdates(rig), [true, false, true, false]);
+  await rig.agent.stop();
+});
+
+test("never allows unknown pods with AlwaysFailClosed", async () => {
+  const rig = await synced([NO_POLICY], { FELIX_ALWAYSFAILCLOSED: "true" });
+  assert.ok(rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  assert.deepEqual(unknownPodUpdates(rig), []);
+  await rig.agent.stop();
+});
+
+test("remembers that the cluster has no policy when it restarts without Typha", async () => {
+  const rig = await restarted([NO_POLICY]);
+  await waitFor("the saved state is in use", async () => {
+    await rig.clock.advance(10_000);
+    assert.deepEqual(unknownPodUpdates(rig), [true]);
+  });
+  await rig.agent.stop();
 });

@@ -213,6 +213,8 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
       const syncers = createSyncers(consumers, { driver, clock, budget: deps.budget });
       const syncerOf = (type: SyncerType) => must(syncers[SYNCER_TYPES.indexOf(type)], `the ${type} syncer`);
       const hasSharedRevisions = driver.type !== "file";
+      const scopes = must(felix.stream.scopes, "the scoped streams");
+      scopes.isKubernetes = driver.type === "kubernetes";
       for (const pipeline of pipelines) {
         const syncer = syncerOf(pipeline.type);
         const fed = pipeline.type === "bgp" ? bgp.upstream(syncer, syncerOf("felix")) : undefined;

@@ -21,6 +21,7 @@ export type ToDataplane =
   | WorkloadEndpointUpdate
   | Removal<"WorkloadEndpointRemove", WorkloadEndpointUpdate, "id">
   | SandboxesUpdate
+  | UnknownPodsUpdate
   | AddressesReleased
   | DomainTargetsUpdate
   | ResolversUpdate
@@ -222,6 +223,16 @@ export interface MatchedSandbox extends Sandbox {
 export interface SandboxesUpdate {
   readonly msg: "SandboxesUpdate";
   readonly sandboxes: readonly MatchedSandbox[];
+}
+
+/**
+ * Decides the traffic of unknown pods: local pods that have no endpoint. Until this message says otherwise, they are
+ * held and then denied, because a policy may select them.
+ */
+export interface UnknownPodsUpdate {
+  readonly msg: "UnknownPodsUpdate";
+  /** True while the cluster has no policy. No pod then waits for its own rules or for other nodes. */
+  readonly areAllowed: boolean;
 }
 
 /**

@@ -28,7 +28,7 @@ export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
 /** The default sync port, the same as in Calico's Typha. */
 export const SYNC_PORT = 5473;
 /** Increment when a message or a value changes shape. See "Versions" in proto/README.md. */
-export const PROTOCOL_VERSION = 6;
+export const PROTOCOL_VERSION = 7;
 /** The oldest protocol version that clients and servers still support. */
 export const MIN_PROTOCOL_VERSION = 6;
 /** The maximum length of `ScopeRequest.namespaces`. */

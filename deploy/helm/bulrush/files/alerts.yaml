@@ -11,7 +11,7 @@ groups:
         annotations:
           summary: No Typha replica is reporting metrics.
           description: >-
-            While Typha is down, agents enforce their last known policy and new pods have no connectivity.
+            While Typha is down, agents enforce their last known policy. If the cluster has a policy, new pods have no connectivity.
           runbook_url: docs/reference/runbooks.md#typhadown
       - alert: TyphaResourceKindDegraded
         expr: time() - bulrush_typha_kind_degraded_since_timestamp_seconds > 300

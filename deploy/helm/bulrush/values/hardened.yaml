@@ -8,6 +8,8 @@ cniGate:
 agent:
   # A change of policy also ends the established connections that it denies.
   terminateDeniedConnections: true
+  # A node that misses the cluster's first policy blocks its new pods.
+  alwaysFailClosed: true
 
 # A kubelet cannot pose as a workload by registering a static pod with its labels.
 admissionPolicies:

@@ -312,6 +312,17 @@ test("the hooks may write only Bulrush's CRDs and DaemonSet", async () => {
   assert.deepEqual(namesFor("Role", "bulrush-cleanup", "daemonsets"), [["bulrush-node-cleanup"]]);
 });
 
+test("the hardened profile always fails closed, also with the values that an upgrade from 0.1.0 reuses", async () => {
+  const failsClosed = async (...args: string[]): Promise<boolean> =>
+    JSON.stringify(find(await render(args), "DaemonSet", "bulrush-agent")).includes("FELIX_ALWAYSFAILCLOSED");
+  const reused =
+    "--set=cniGate.enabled=true,agent.terminateDeniedConnections=true,admissionPolicies.mirrorPodConsent=true";
+  assert.equal(await failsClosed(), false);
+  assert.equal(await failsClosed(`--values=${join(CHART, "values", "hardened.yaml")}`), true);
+  assert.equal(await failsClosed(reused), true);
+  assert.equal(await failsClosed(reused, "--set=agent.alwaysFailClosed=false"), false);
+});
+
 test("values/trusted-nodes.yaml confines every pod that has Typha's keys or may read them", async () => {
   const files = ["hardened", "trusted-nodes"].map((name) => `--values=${join(CHART, "values", name)}.yaml`);
   const objects = await render(files);

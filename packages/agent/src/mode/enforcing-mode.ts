@@ -14,14 +14,14 @@ import { registerRuleMetrics } from "../report/rule-metrics.ts";
 import { registerWireguardMetrics } from "../report/wireguard-metrics.ts";
 import { trackSandboxes } from "../sandbox/track-sandboxes.ts";
 import { ControlPath } from "../source/control-path.ts";
-import { closeWorkloads, recordWorkloadScope } from "../state/cold-start.ts";
+import { closeWorkloads, recordAbsenceOfPolicy, recordWorkloadScope } from "../state/cold-start.ts";
 import { StateStore } from "../state/state-store.ts";
 import type { Mode } from "./mode.ts";
 
 /**
  * Enters the mode in which the agent enforces policy. Every component that writes to the kernel, the datastore or the
  * state directory is created here, except the flow spool.
- * On a host without rules, this call blocks workload traffic.
+ * On a host without rules, this call blocks workload traffic, unless the cluster had no policy.
  *
  * @param local The local settings, which may still be invalid.
  */
@@ -56,7 +56,13 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
     return {
       hasRules,
       state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
-      listeners: [recordWorkloadScope(config, logger), controlPath, ...Object.values(controllers), sandboxes],
+      listeners: [
+        recordWorkloadScope(config, logger),
+        recordAbsenceOfPolicy(config, logger),
+        controlPath,
+        ...Object.values(controllers),
+        sandboxes,
+      ],
       async startDataplane(values, events) {
         worker = await startDataplaneWorker({ config: values }, events);
         controlPath.attach(worker);

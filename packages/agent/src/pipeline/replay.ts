@@ -3,6 +3,7 @@ import type { ToDataplane } from "@bulrush/proto";
 
 /** Yields the messages that recreate `state` in a new dataplane, with dependencies before the objects that use them. */
 export function* replay(state: DataplaneState): Generator<ToDataplane> {
+  if (state.allowsUnknownPods) yield { msg: "UnknownPodsUpdate", areAllowed: true };
   if (state.encapsulation !== undefined) yield state.encapsulation;
   if (state.globalBgpConfig !== undefined) yield state.globalBgpConfig;
   yield* state.hostMetadata.values();

@@ -22,6 +22,7 @@ const PROBLEM_LINES = {
 } as const;
 const NOTICE_LINES: Partial<Record<Problem["kind"], { level: "info" | "warn"; detected: string; resolved: string }>> = {
   BlockedPod: { level: "warn", detected: "Pod is blocked", resolved: "Pod is no longer blocked" },
+  UnknownPod: { level: "warn", detected: "Cannot identify a pod", resolved: "Pod is no longer unknown" },
   AddressRefused: { level: "warn", detected: "Refused a protected address", resolved: "Address is no longer refused" },
   MarkOverlap: { level: "warn", detected: "Packet marks overlap", resolved: "Packet marks no longer overlap" },
   DomainNamesIgnored: {

@@ -21,6 +21,7 @@ const LISTED_KINDS = [
   "ConnectionsKept",
   "DomainNamesIgnored",
   "MarkOverlap",
+  "UnknownPod",
 ];
 const MAX_PER_KIND = 3;
 
@@ -66,9 +67,11 @@ function stateNotSaved(reason: string): NodeProblem {
 /** Selects the notices that fit in one frame with the rest of the report, BlockedPod first. */
 function noticesWithin(report: NodeReport, notices: readonly NodeProblem[]): NonNullable<NodeReport["notices"]> {
   const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
-  const others = LISTED_KINDS.flatMap((listedKind) =>
+  const fewOfEachKind = LISTED_KINDS.flatMap((listedKind) =>
     notices.filter(({ kind }) => kind === listedKind).slice(0, MAX_PER_KIND),
   );
+  // One place remains for a blocked pod, and one for the summary of degraded identities.
+  const others = fewOfEachKind.slice(0, NODE_REPORT_LIMITS.notices - 2);
   const listed = [
     ...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1 - others.length),
     ...others,

@@ -33,6 +33,8 @@ export const TEMPORARY_FILE = "base.tmp";
 export const STARTING_FILE = "starting";
 /** Name of the file that stores the node's `WorkloadScope` as JSON. */
 export const SCOPE_FILE = "workloads.json";
+/** A marker file that exists while Typha's last word was that the cluster has no policy. */
+export const NO_POLICY_FILE = "no-policy";
 /** Name of the file that stores the addresses of the agent's servers as JSON. */
 export const SERVERS_FILE = "servers.json";
 /** Name of the directory in which the file datastore saves the last good version of each manifest. */
@@ -124,6 +126,7 @@ export async function listStateFiles(directory: string): Promise<string[]> {
     BASE_FILE,
     TEMPORARY_FILE,
     STARTING_FILE,
+    NO_POLICY_FILE,
     ...[SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryPath(name)]),
     ...journals,
     ...(await listSetAside(directory)),

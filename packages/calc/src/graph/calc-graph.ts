@@ -151,6 +151,7 @@ export class CalcGraph {
   readonly #stats = new StatsCollector(this.#profileLabels);
   #clusterCounts: GraphStats | undefined;
   #isScoped = false;
+  #allowsUnknownPods = false;
   #inSync = false;
   #inSyncSent = false;
 
@@ -198,7 +199,7 @@ export class CalcGraph {
     this.#wirePassthrough();
     this.#wireRoutes(config.routeSource === "WorkloadIPs");
     this.#wireConfig();
-    this.#wireScope();
+    this.#wireScope(config);
   }
 
   /** Applies a batch of validated updates. Values are retained without copying, so the caller must not modify them. */
@@ -462,9 +463,13 @@ export class CalcGraph {
     else this.#dispatcher.on("Block", (key, value, path) => routes.setBlock(path, key.cidr, value));
   }
 
-  #wireScope(): void {
+  #wireScope({ alwaysFailClosed }: CalcGraphConfig): void {
     this.#dispatcher.on("Scope", (_key, value) => {
       this.#isScoped = value !== undefined;
+      const areAllowed = value?.clusterHasNoPolicy === true && !alwaysFailClosed;
+      if (areAllowed === this.#allowsUnknownPods) return;
+      this.#allowsUnknownPods = areAllowed;
+      this.#sequencer.set({ msg: "UnknownPodsUpdate", areAllowed });
     });
     this.#dispatcher.on("ClusterCounts", (_key, value) => {
       this.#clusterCounts = value;

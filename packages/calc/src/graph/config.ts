@@ -33,6 +33,8 @@ export interface CalcGraphConfig {
   readonly dnsTrustedServers: readonly string[];
   /** Whether `WorkloadSourceSpoofing` lets a workload send from other addresses than its own. */
   readonly allowSpoofedSources: boolean;
+  /** Whether unknown pods are denied even while the cluster has no policy. */
+  readonly alwaysFailClosed: boolean;
   readonly limits: GuardLimits;
   /** When set, the pod CIDRs of Nodes are implicit IP pools with these settings. */
   readonly podCidrPools?: PodCidrPoolSettings;
@@ -56,6 +58,7 @@ export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
   explicitVXLANEnabled: undefined,
   dnsTrustedServers: ["k8s-service:kube-system/kube-dns"],
   allowSpoofedSources: false,
+  alwaysFailClosed: false,
   limits: {
     members: MAX_REPEATED_MEMBERS,
     bindings: MAX_BINDINGS,

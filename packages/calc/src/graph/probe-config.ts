@@ -54,6 +54,7 @@ export function probeGraphConfig(
     explicitVXLANEnabled: settings.VXLANEnabled,
     dnsTrustedServers: settings.DNSTrustedServers,
     allowSpoofedSources: settings.WorkloadSourceSpoofing === "Any",
+    alwaysFailClosed: settings.AlwaysFailClosed,
     ...(settings.NetworkingEnabled && {
       podCidrPools: {
         vxlan_mode: isBgp ? "" : vxlanMode,

@@ -1,4 +1,4 @@
-import { addMember, must, removeMember, setOrDelete } from "@bulrush/base";
+import { addMember, getOrInsert, must, removeMember, setOrDelete } from "@bulrush/base";
 import {
   formatKey,
   type Key,
@@ -7,8 +7,10 @@ import {
   type PeerGroup,
   NETWORKING_ANNOTATION,
   type Policy,
+  POLICY_KINDS,
   type Resource,
   type ProfileResource,
+  type Scope,
 } from "@bulrush/model";
 import type { KV, ScopeRequest } from "@bulrush/proto";
 import { claimsOf } from "../domains/claims.ts";
@@ -30,6 +32,11 @@ const SCOPE_PATH = formatKey({ type: "Scope" });
 export interface ScopeIndexOptions {
   /** Called with the previous and the new KV of each workload endpoint that changes. */
   readonly onWorkload?: (old: KV | undefined, next: KV) => void;
+  /**
+   * Returns true if the stream comes from Kubernetes. Only there does the absence of policy mean that every workload is
+   * open: in other datastores, profiles can deny traffic too. Default: false.
+   */
+  readonly isKubernetes?: () => boolean;
   /** Lower limits, with which tests reach them in a small cluster. */
   readonly maxExactSelectors?: number;
   readonly maxGroupSize?: number;
@@ -67,6 +74,10 @@ export class ScopeIndex {
   readonly #peers: PeerIndex;
   readonly #policies: PolicyIndex;
   readonly #dependencies: Dependencies;
+  /** The namespaces of each subscriber's last request. */
+  readonly #requestedNamespaces = new Map<Subscriber, Scope["namespaces"]>();
+  /** The number of policies that are not staged. An invalid or unconfirmed policy has a key like any other. */
+  #enforcedPolicies = 0;
   /** Created for the first rule with domain names, and then kept, so that no tenant can have it rebuilt at will. */
   #reduced: ReducedGroups | undefined;
 
@@ -104,11 +115,16 @@ export class ScopeIndex {
         ...this.#dependencies.ofLocalEndpoint({ profile_ids }),
         this.#nodeTopic(node),
       ]);
+      this.#requestedNamespaces.set(subscriber, namespaces);
       this.#topics.endRun();
-      subscriber({ path: SCOPE_PATH, value: { namespaces }, revision: "", updateType: "updated" });
+      subscriber(this.#scopeKV(namespaces));
       this.#topics.settle();
     };
-    return { request, close: () => this.#topics.disconnect(subscriber, root) };
+    const close = (): void => {
+      this.#requestedNamespaces.delete(subscriber);
+      this.#topics.disconnect(subscriber, root);
+    };
+    return { request, close };
   }
 
   /** Applies valid KVs of the full stream, and calls the subscribers that they affect. The KVs are not copied. */
@@ -123,6 +139,9 @@ export class ScopeIndex {
     // The graph takes a profile's labels from its resource.
     if (key === undefined || key.type === "ProfileLabels" || (old === undefined && value === undefined)) return;
     if (old === undefined || value === undefined) this.#count(key, path, value !== undefined);
+    const isEnforcedPolicy = key.type === "Policy" && !POLICY_KINDS[key.kind].staged;
+    // Nodes fail closed before they receive the first policy, and until they have deleted the last one.
+    if (isEnforcedPolicy && old === undefined) this.#countEnforcedPolicy(1);
     if (key.type === "WorkloadEndpoint") this.#regroup(old, kv);
     // This precedes the change, so that a node gets a new peer together with the profile's old labels.
     if (key.type === "Resource" && key.kind === "Profile")
@@ -137,6 +156,30 @@ export class ScopeIndex {
       this.#retag(path, oldTags, [...tagsOf(key, value), ...this.#policies.tagsOf(path)]);
     });
     this.#refreshReduced(this.#reduced?.shrink(before, after), revision);
+    if (isEnforcedPolicy && value === undefined) this.#countEnforcedPolicy(-1);
+  }
+
+  get #clusterHasNoPolicy(): boolean {
+    return this.#enforcedPolicies === 0 && this.#options.isKubernetes?.() === true;
+  }
+
+  /** Tells every node about the first and the last policy, even if that policy is not in its scope. */
+  #countEnforcedPolicy(change: 1 | -1): void {
+    const hadNoPolicy = this.#clusterHasNoPolicy;
+    this.#enforcedPolicies += change;
+    if (this.#clusterHasNoPolicy === hadNoPolicy) return;
+    this.#topics.endRun();
+    // Nodes that receive the same KV object share one encoded frame.
+    const shared = new Map<string, KV>();
+    for (const [subscriber, namespaces] of this.#requestedNamespaces) {
+      const kv = getOrInsert(shared, JSON.stringify(namespaces), () => this.#scopeKV(namespaces));
+      subscriber(kv);
+    }
+  }
+
+  #scopeKV(namespaces: Scope["namespaces"]): KV {
+    const value: Scope = this.#clusterHasNoPolicy ? { namespaces, clusterHasNoPolicy: true } : { namespaces };
+    return { path: SCOPE_PATH, value, revision: "", updateType: "updated" };
   }
 
   /** Recomputes reduced groups, and publishes those that changed. */

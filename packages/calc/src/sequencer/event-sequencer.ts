@@ -12,6 +12,7 @@ type Singleton =
   | "Encapsulation"
   | "GlobalBGPConfigUpdate"
   | "SandboxesUpdate"
+  | "UnknownPodsUpdate"
   | "AddressesReleased";
 
 /**
@@ -19,7 +20,7 @@ type Singleton =
  *
  * ```
  *   1  DatastoreNotReady         9  profile removes          17 wireguard removes, updates
- *   2  ConfigUpdate              10 policy removes           18 host metadata removes, updates
+ *   2  config, unknown pods      10 policy removes           18 host metadata removes, updates
  *   3  new IP sets               11 IP set removes           19 pool removes, updates
  *   4  IP set deltas             12 accounts, namespaces     20 Encapsulation
  *   5  policies                  13 route removes            21 global BGP configuration
@@ -67,6 +68,7 @@ export class EventSequencer {
     const sink = this.#sink;
     this.#flushSingleton("DatastoreNotReady");
     this.#flushSingleton("ConfigUpdate");
+    this.#flushSingleton("UnknownPodsUpdate");
     this.ipSets.flushAdded(sink);
     this.ipSets.flushDeltas(sink);
     for (const message of this.beforeRules.splice(0)) sink(message);

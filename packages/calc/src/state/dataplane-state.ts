@@ -58,6 +58,8 @@ export class DataplaneState {
   encapsulation: Encapsulation | undefined;
   globalBgpConfig: GlobalBGPConfigUpdate | undefined;
   sandboxes: SandboxesUpdate | undefined;
+  /** Whether local pods without an endpoint are allowed, which they are only while the cluster has no policy. */
+  allowsUnknownPods = false;
   /** The trusted resolvers, or `undefined` if they have no address or no rule has domain names. */
   resolvers: ResolversUpdate | undefined;
   /** The cluster's own addresses and pod networks. Empty unless a rule has domain names. */
@@ -220,6 +222,9 @@ export class DataplaneState {
         return;
       case "SandboxesUpdate":
         this.sandboxes = message;
+        return;
+      case "UnknownPodsUpdate":
+        this.allowsUnknownPods = message.areAllowed;
         return;
       case "Encapsulation":
         this.encapsulation = message;

@@ -77,6 +77,10 @@ const STARTUP = settings(
       critical: false,
       doc: "Minimum number of seconds for which an address learned from DNS accepts new connections.",
     },
+    AlwaysFailClosed: {
+      type: bool(),
+      doc: "Hold and block [new pods](cni.md#new-pods) until the agent knows them, even while the cluster has no enforced policy.",
+    },
     StateDir: {
       type: text("path"),
       default: "/var/lib/bulrush",

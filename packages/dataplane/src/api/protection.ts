@@ -80,6 +80,11 @@ export const POD_NOTICE_KINDS = [
    */
   "BlockedPod",
   /**
+   * The agent cannot identify a pod or an interface. Its traffic passes while the cluster has no policy, and the first
+   * policy in any namespace will block it. Remedy: Before you enforce a policy, proceed as for `BlockedPod`.
+   */
+  "UnknownPod",
+  /**
    * Policy is enforced, but the container runtime or the datastore did not say who the pod is. Remedy: Set the chart
    * value `cni.resultDir` to the runtime's CNI result cache. If a static pod has no mirror pod, find the reason in the
    * kubelet's log.

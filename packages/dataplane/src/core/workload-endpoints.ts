@@ -76,7 +76,8 @@ export function workloadKey(id: WorkloadEndpointID): string {
 }
 
 /**
- * Tracks the local workload endpoints and the owner of each interface. An interface without an owner drops all traffic.
+ * Tracks the local workload endpoints and the owner of each interface. An interface without an owner drops all traffic,
+ * unless unknown pods are allowed.
  *
  * Several endpoints can claim one interface, because a tenant can choose a pod name that hashes to another pod's
  * interface name. Pods whose addresses come only from an annotation lose to all other endpoints. Among the remaining
@@ -90,10 +91,17 @@ export class WorkloadEndpoints {
   readonly onInterfaceChange: Listeners<string> = new Listeners();
   readonly #byKey = new Map<string, LocalWorkload>();
   readonly #claims = new Map<string, string[]>();
+  #allowsUnknownPods = false;
+
+  /** True while pods without an endpoint have a network, because the cluster has no policy. */
+  get allowsUnknownPods(): boolean {
+    return this.#allowsUnknownPods;
+  }
 
   onUpdate(message: ToDataplane): void {
     if (message.msg === "WorkloadEndpointUpdate") this.put({ id: message.id, endpoint: message.endpoint });
     else if (message.msg === "WorkloadEndpointRemove") this.#remove(workloadKey(message.id));
+    else if (message.msg === "UnknownPodsUpdate") this.#allowsUnknownPods = message.areAllowed;
   }
 
   /** Returns the endpoint that owns the interface, if any. */

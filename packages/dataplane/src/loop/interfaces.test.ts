@@ -36,6 +36,16 @@ describe("interfaces, routes and sysctls", () => {
     assert.equal(host.routes.listing().length, 2);
   });
 
+  it("keeps the route of an unknown pod until the cluster has a policy", async () => {
+    host.routes.setLink(6, "calib");
+    host.routes.putRoute({ destination: "10.65.0.9/32", device: 6, protocol: 3, metric: 0 });
+    await host.send(dataplane, { msg: "UnknownPodsUpdate", areAllowed: true }, ...INITIAL_MESSAGES);
+    await host.advance(20_000);
+    assert.equal(host.routes.listing().length, 3);
+    await host.send(dataplane, { msg: "UnknownPodsUpdate", areAllowed: false });
+    assert.equal(host.routes.listing().length, 2);
+  });
+
   it("restores the configured route source address after the address is removed and re-added", async () => {
     await dataplane.stop();
     dataplane = host.start({ DeviceRouteSourceAddress: "192.168.0.7", DeviceRouteSourceAddressIPv6: "fd00::7" });

@@ -134,7 +134,7 @@ export function createReconcilers(
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
     { name: "address-purge", reconciler: { apply: (context) => released.purge(context) }, followsPeers: true },
     { name: "domain-names", reconciler: domainNames, followsPeers: true },
-    { name: "flow-log-table", reconciler: { apply: () => flowLog?.updateTable() } },
+    { name: "flow-log-table", reconciler: { apply: () => flowLog?.updateTable(pods.discovery?.network) } },
     { name: "drop-counts", reconciler: { apply: () => drops.count() } },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the

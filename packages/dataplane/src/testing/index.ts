@@ -1,3 +1,4 @@
 export { createDataplane } from "../loop/dataplane.ts";
+export { testConfig } from "./config.ts";
 export { PacketEvaluator } from "./packet-evaluator.ts";
 export type { FirstPacket } from "./packet-evaluator.ts";

@@ -270,6 +270,11 @@ export type PeerGroup = Infer<typeof peerGroup>;
 const scope = object({
   /** The namespaces for which the stream has every policy and profile that could apply to a static pod. */
   namespaces: required(list(string())),
+  /**
+   * True while a Kubernetes cluster has no policy other than staged ones. A node cannot tell this from its scope.
+   * Absent if there is a policy, and before protocol version 7.
+   */
+  clusterHasNoPolicy: boolean,
 });
 export type Scope = Infer<typeof scope>;
 

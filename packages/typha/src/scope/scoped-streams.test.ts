@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { seededRandom } from "@bulrush/base";
+import { must, seededRandom } from "@bulrush/base";
 import { type KV, labelMap, networkSet, policy, update, workload } from "@bulrush/calc/testing";
+import { convertResources } from "@bulrush/convert";
 import { formatKey, NAMESPACE_LABEL, type NetworkSet, parseKey, type PeerGroup, type Update } from "@bulrush/model";
 import { ADDRESS_CHANGES, type Hello } from "@bulrush/proto";
 import { createMetrics, silentLogger } from "@bulrush/service";
@@ -122,7 +123,7 @@ function start(
     await settle();
   };
   if (contents !== undefined) void publish(...contents);
-  return { advance, cache, clock, connect, publish, server };
+  return { advance, cache, clock, connect, publish, scopes: must(stream.scopes, "the scoped streams"), server };
 }
 
 test("sends a node its own endpoints, their policies and those policies' peers, and nothing else", async () => {
@@ -583,4 +584,57 @@ test("gives all nodes the same buffers for a large change whose keys they get on
   await settle();
   assert.ok(a.peers.length >= 2000);
   assert.ok(a.buffers.every((buffer) => c.buffers.includes(buffer)));
+});
+
+const NO_POLICY = { namespaces: [], clusterHasNoPolicy: true };
+const MAY_HAVE_POLICY = { namespaces: [] };
+const scopeOf = (node: NodeTransport): unknown => node.held("Scope").values().next().value;
+
+test("every node must acknowledge the cluster's first policy, even if that policy selects none of its pods", async () => {
+  const typha = start([WEB, policy("draft", {}, "StagedNetworkPolicy", "shop")].map(set));
+  typha.scopes.isKubernetes = true;
+  const node = await typha.connect("a");
+  const applied = (): unknown => typha.server.sessions()[0]?.stream?.progress().appliedSequence;
+  node.send({ type: "ack", sequence: 1 });
+  assert.deepEqual(scopeOf(node), NO_POLICY);
+
+  const first = admit("web", "all()");
+  await typha.publish(set(first));
+  assert.deepEqual(scopeOf(node), MAY_HAVE_POLICY);
+  assert.equal(node.held("Policy").size, 0);
+  assert.equal(applied(), 1);
+  node.send({ type: "ack", sequence: 2 });
+  assert.equal(applied(), 2);
+  assert.deepEqual(scopeOf(await typha.connect("b")), MAY_HAVE_POLICY);
+
+  const second = admit("db", "all()");
+  await typha.publish(set(admit("web", "has(app)")), set(second));
+  await typha.publish(drop(first));
+  assert.deepEqual(scopeOf(node), MAY_HAVE_POLICY);
+  await typha.publish(drop(second));
+  assert.deepEqual(scopeOf(node), NO_POLICY);
+});
+
+test("never says that a datastore other than Kubernetes has no policy, because its profiles can deny", async () => {
+  const node = await start([set(WEB)]).connect("a");
+  assert.deepEqual(scopeOf(node), MAY_HAVE_POLICY);
+});
+
+test("an invalid policy, and one that a deadline would restore, count as a policy", async () => {
+  const trial = { "bulrush.io/confirm-by": "2100-01-01T00:00:00Z", "bulrush.io/previous-spec": '{"selector":"all()"}' };
+  const cases = [
+    { spec: { selector: "app ==" }, annotations: {} },
+    { spec: "not an object", annotations: {} },
+    { spec: { stagedAction: "Delete" }, annotations: {} },
+    { spec: { selector: "!all()" }, annotations: trial },
+  ];
+  for (const { spec, annotations } of cases) {
+    const metadata = { namespace: "shop", name: "only", annotations };
+    const { updates } = convertResources([
+      { apiVersion: "projectcalico.org/v3", kind: "NetworkPolicy", metadata, spec },
+    ]);
+    const typha = start(updates);
+    typha.scopes.isKubernetes = true;
+    assert.deepEqual(scopeOf(await typha.connect("a")), MAY_HAVE_POLICY, JSON.stringify(spec));
+  }
 });

@@ -45,6 +45,8 @@ interface Client {
 export class ScopedStreams {
   /** Called when frames were queued without a new breadcrumb. */
   onQueued: () => void = () => {};
+  /** Whether the datastore is Kubernetes. Set it before the cache is in sync. */
+  isKubernetes = false;
   readonly #cache: SnapshotCache;
   readonly #clock: Clock;
   /** Opens and closes the streams, so that a burst of connections does not delay the updates of connected nodes. */
@@ -52,6 +54,7 @@ export class ScopedStreams {
   readonly #maxMessageKVs: number;
   readonly #addresses = new AddressLog();
   readonly #index = new ScopeIndex({
+    isKubernetes: () => this.isKubernetes,
     onWorkload: (old, next) => this.#addresses.onWorkload(old, next, this.#wasInSync ? this.#clock.nowMs() : undefined),
   });
   readonly #clients = new Set<Client>();

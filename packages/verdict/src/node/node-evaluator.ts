@@ -22,7 +22,9 @@ export type { IpSetLookup } from "../flow/match-rule.ts";
 
 /** The policy, settings and kernel state of one node. */
 export interface NodeFacts extends Omit<KernelTunnels, "isNode"> {
-  readonly state: PolicyState & TunnelState & Pick<DataplaneState, "globalBgpConfig" | "hostEndpoints">;
+  readonly state: PolicyState &
+    TunnelState &
+    Pick<DataplaneState, "allowsUnknownPods" | "globalBgpConfig" | "hostEndpoints">;
   /** Returns false for an address that is known to be outside all pod CIDRs and IP pools. */
   readonly mayBePod: (address: string) => boolean;
   /** The rules of all policies and profiles in `state`. */
@@ -176,6 +178,7 @@ export class NodeEvaluator {
     };
     const pod = ({ workload }: Link, direction: Direction): NodeDecision | undefined => {
       if (workload === undefined || direction !== (end ?? direction)) return undefined;
+      if (workload === "unknown" && state.allowsUnknownPods) return builtIn("allow", "default (no policy applies)");
       if (workload === "unknown") return builtIn("deny", "Unknown interface");
       const { endpoint, id } = workload;
       if (endpoint.state !== "active") return { ...builtIn("deny", "Endpoint admin down"), endpoint: id.workload };

@@ -110,6 +110,14 @@ resources:
 {{- if not .Values.agent.flowLogs }}
 - {name: FELIX_FLOWLOGSLOCALREPORTER, value: Disabled}
 {{- end }}
+{{- $alwaysFailClosed := .Values.agent.alwaysFailClosed }}
+{{- if kindIs "invalid" $alwaysFailClosed }}
+{{- /* An upgrade reuses the hardened values of 0.1.0, which lack this value. */}}
+{{- $alwaysFailClosed = and .Values.agent.terminateDeniedConnections .Values.admissionPolicies.mirrorPodConsent }}
+{{- end }}
+{{- if $alwaysFailClosed }}
+- {name: FELIX_ALWAYSFAILCLOSED, value: "true"}
+{{- end }}
 {{- if .Values.agent.terminateDeniedConnections }}
 - {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "true"}
 {{- end }}

@@ -106,6 +106,7 @@ function randomConfig(d: Choices): CalcGraphConfig {
     dnsTrustedServers: ["k8s-service:ns1/svc-1", "fd01::1"],
     limits: DEFAULT_CALC_CONFIG.limits,
     allowSpoofedSources: d.chance(0.2),
+    alwaysFailClosed: false,
     routeSource: d.pick(["CalicoIPAM", "CalicoIPAM", "WorkloadIPs"]),
     ipipEnabled: enabled(0.5),
     vxlanEnabled: enabled(0.6),

@@ -28,7 +28,7 @@ const DRAIN_MS = { handover: 20, stop: 500 } as const;
 /** A handover reads this many events whatever the time, which a busy host may have spent on other processes. */
 const HANDOVER_EVENTS = 256;
 /** How long the flows of an unknown local address wait for its endpoint, and how many may wait. */
-const WAIT_MS = 15_000;
+export const WAIT_MS = 15_000;
 const MAX_WAITING = 2000;
 
 // Recovery. Dumps find the connections whose events were lost, or that are older than the capture.
@@ -64,6 +64,9 @@ interface CaptureOptions extends JudgeOptions, Pick<Host, "log"> {
   readonly sources?: readonly Source[];
   /** Says what the capture cannot see at present, if anything. */
   readonly blindSpot: () => string | undefined;
+  /** Returns true if an address without an endpoint is that of a pod which the dataplane allows nonetheless. */
+  readonly isUnknownPod?: (address: string) => boolean;
+  /** Called for each new tally, and again when a waiting tally gets its pod. */
   readonly onTally?: (tally: Tally) => void;
   /** Converts a tally to the flows to report. */
   readonly report?: (tally: Tally) => ObservedFlow[];
@@ -231,8 +234,21 @@ export class FlowCapture {
       // An unanswered connection may have been meant for the address's previous pod.
       else if (nowMs - tally.lastMs < WAIT_MS && (tally.direction === "egress" || tally.answered > 0))
         this.#adopt(tally);
+      else this.#abandon(tally);
     }
-    this.#waiting = this.#waiting.slice(-MAX_WAITING);
+    const surplus = this.#waiting.splice(0, Math.max(0, this.#waiting.length - MAX_WAITING));
+    for (const tally of surplus) this.#abandon(tally);
+  }
+
+  /** Gives up on a flow whose pod stayed unknown. If the flow worked, a policy drafted without it could break it. */
+  #abandon({ answered, direction, firstMs, flow }: Tally): void {
+    if (answered === 0 || this.#options.isUnknownPod?.(addressAt(flow, direction)) !== true) return;
+    this.#addGap(
+      "partial",
+      "The connections of a pod that the agent does not know are not recorded",
+      undefined,
+      firstMs,
+    );
   }
 
   /** Gives a waiting flow to the pod that now has its address, if there is one. */
@@ -241,6 +257,7 @@ export class FlowCapture {
     const hasTime = pod !== undefined && this.#options.clock.monotonicMs() - this.#lastMs.close < DRAIN_MS.handover;
     if (!hasTime) return void this.#waiting.push(tally);
     const adopted = { ...tally, pod, isWaiting: false };
+    this.#options.onTally?.(adopted);
     this.#outbox.push({ ...adopted, verdicts: this.judge.decide(adopted) });
   }
 

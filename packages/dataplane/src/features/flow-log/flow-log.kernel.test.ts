@@ -300,6 +300,26 @@ kernelTests(import.meta.filename, () => {
           "default/b tcp": "2/2",
         },
       );
+
+      // Without policy, a pod can make its only lookup before the agent knows it.
+      flush();
+      const early = await record(
+        [{ msg: "UnknownPodsUpdate", areAllowed: true }, OPEN, pod("b", 3)],
+        async (send) => {
+          const socket = udpSocket("a");
+          socket.send("early.test", 53, SERVICE);
+          await once(socket, "message");
+          await lab.connect("a", EXT, 80);
+          // A change of another pod's address makes the agent read the events at once.
+          await send(pod("b", 4));
+          await send(pod("a", 2), pod("b", 3));
+        },
+        { DefaultEndpointToHostAction: "Accept" },
+      );
+      assert.deepEqual(
+        totals(early, (flow) => [flow.workload, flow.protocol, flow.domain]),
+        { "default/a udp": "1/1", "default/a tcp early.test": "1/1" },
+      );
     },
   );
 

@@ -4,6 +4,7 @@ import type { EventReader, Flow } from "@bulrush/netlink";
 import { NFT_ERROR_CODES, NftError } from "@bulrush/nftables";
 import { describeOperation } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
+import { testConfig } from "../../testing/config.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { hostEndpoint, IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
 import type { FlowSockets } from "../../kernel/kernel.ts";
@@ -226,3 +227,20 @@ for (const [title, backlog, expected, gap] of [
     const names = [...flows, ...(await collect()).flows].map((flow) => `${flow.workload?.split("/")[1]} ${flow.port}`);
     assert.deepEqual([names, gaps[0]?.kind], [expected, gap]);
   });
+
+test("the connections of a pod that stays unknown are a gap, and those of another program's bridge are not", async () => {
+  const { collect, connect, dataplane, host } = await start();
+  const device = 7;
+  host.routes.putLink({ index: device, name: "br0", kind: "bridge", up: true, running: true, flags: 0, mtu: 1500 });
+  host.routes.putRoute({ destination: "10.64.0.0/15", device });
+  const node = { hostname: testConfig().FelixHostname, ipv4_addr: `${NODE}/24`, ipv6_addr: "", asnumber: "" };
+  await host.send(
+    dataplane,
+    { msg: "HostMetadataUpdate", ...node, pod_cidrs: ["10.65.0.0/24"] },
+    { msg: "UnknownPodsUpdate", areAllowed: true },
+  );
+  connect(tcp("10.64.0.9", "203.0.113.1", 443));
+  assert.deepEqual((await collect(20_000)).gaps, []);
+  connect(tcp("10.65.0.9", "203.0.113.1", 443));
+  assert.partialDeepStrictEqual((await collect(20_000)).gaps, [{ kind: "partial" }]);
+});

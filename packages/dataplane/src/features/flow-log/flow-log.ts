@@ -1,4 +1,4 @@
-import { canonicalAddress, familyOf } from "@bulrush/ip";
+import { areWithin, canonicalAddress, familyOf } from "@bulrush/ip";
 import type { Flow, LogPacket } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
@@ -11,8 +11,10 @@ import type { DomainNames } from "../domain-names/domain-names.ts";
 import { parseSegment } from "../domain-names/segment.ts";
 import type { EnforcedPolicy } from "../flow-recheck/enforced-policy.ts";
 import type { DroppedPacket, DropWatch } from "../policy/drop-watch.ts";
+import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
 import { DeniedNames } from "./denied-names.ts";
+import { EarlyReplies } from "./early-replies.ts";
 import { FlowCapture, type Source } from "./flow-capture.ts";
 import { ObservedNames } from "./observed-names.ts";
 import { REPLY_GROUP, ReplyTable, UNTRACKED_REPLY } from "./reply-table.ts";
@@ -23,6 +25,8 @@ const READ_AHEAD = 100;
 /** The sources with which every interface configures itself: the unspecified and IPv6 link-local addresses. */
 const AUTOCONFIGURATION = /^(?:fe80:|::$|0\.0\.0\.0$)/;
 const TCP = 6;
+/** How the ptp, AWS VPC and Azure CNI plugins begin the names of their veths. */
+const POD_VETH_PREFIXES = ["veth", "eni", "azv"];
 
 interface FlowLogOptions {
   readonly sockets: FlowSockets;
@@ -45,9 +49,11 @@ export class FlowLog implements Reconciler {
   readonly #table: ReplyTable;
   readonly #replies: Source;
   readonly #deniedNames: DeniedNames;
+  readonly #earlyReplies = new EarlyReplies();
   readonly #names = new ObservedNames((resolver, isService) => this.#isTrusted(resolver, isService));
   /** The addresses of the trusted resolvers, as far as they are known. Built on demand. */
   #resolvers: ReadonlySet<string | undefined> | undefined;
+  #podCidrs: readonly string[] = [];
   #knowsResolvers = false;
   #havePodsChanged = false;
 
@@ -75,6 +81,7 @@ export class FlowLog implements Reconciler {
       sources: [denials, this.#replies],
       blindSpot: () =>
         copiesReplies() ? undefined : "Flows lack domain names: the kernel rejected the table calico-flows",
+      isUnknownPod: (address) => this.#isUnknownPod(address),
       onTally: ({ direction, flow, pod }) => {
         if (pod !== undefined && direction === "egress") this.#names.onConnection(pod, flow);
       },
@@ -87,6 +94,7 @@ export class FlowLog implements Reconciler {
     this.#capture.onUpdate(message);
     this.#deniedNames.onUpdate(message);
     this.#havePodsChanged ||= message.msg.startsWith("WorkloadEndpoint");
+    if (message.msg === "WorkloadEndpointUpdate") this.#readEarlyReplies();
     if (message.msg === "ResolversUpdate") this.#knowsResolvers = message.addresses.length > 0;
   }
 
@@ -95,9 +103,14 @@ export class FlowLog implements Reconciler {
   }
 
   /** Runs before the policy rules change, so that a new pod's first lookup is copied. */
-  updateTable(): void {
-    if (this.#havePodsChanged && this.#host.config.packetLog)
-      this.#table.update(new Set(this.#capture.pods.addresses()));
+  updateTable(network: PodNetwork | undefined): void {
+    const { bridges = [], cidrs = [] } = network ?? {};
+    this.#podCidrs = cidrs;
+    const { config, endpoints } = this.#host;
+    if (!config.packetLog) return;
+    const prefixes = [...new Set([...config.InterfacePrefix, ...POD_VETH_PREFIXES])];
+    this.#table.setUnknownPods(endpoints.allowsUnknownPods ? { prefixes, bridges } : undefined);
+    if (this.#havePodsChanged) this.#table.update(new Set(this.#capture.pods.addresses()));
     this.#havePodsChanged = false;
   }
 
@@ -135,11 +148,29 @@ export class FlowLog implements Reconciler {
     else this.#add(packet.prefix, packet, rule);
   }
 
+  #isUnknownPod(address: string): boolean {
+    if (!this.#host.endpoints.allowsUnknownPods) return false;
+    return areWithin([address], this.#podCidrs) || this.#capture.pods.hasSandboxAt(address);
+  }
+
+  #readEarlyReplies(): void {
+    const hasPod = (address: string): boolean => this.#capture.pods.at(address) !== undefined;
+    const nowMs = this.#host.clock.monotonicMs();
+    for (const { bytes, destination } of this.#earlyReplies.take(hasPod, nowMs)) {
+      const pod = this.#capture.pods.at(destination);
+      if (pod !== undefined) this.#names.onReply(pod, bytes, nowMs);
+    }
+  }
+
   /** Learns a name from a DNS reply. An untracked reply of this node, as from NodeLocal DNSCache, also shows a lookup. */
-  #onReply({ bytes, destination, destinationPort = 0, prefix, protocol, source }: LogPacket): void {
+  #onReply(packet: LogPacket): void {
+    const { bytes, destination, destinationPort = 0, prefix, protocol, source } = packet;
     const { judge, pods, window } = this.#capture;
     const pod = pods.at(destination);
-    if (pod === undefined) return;
+    if (pod === undefined) {
+      if (this.#host.endpoints.allowsUnknownPods) this.#earlyReplies.add(packet, this.#host.clock.monotonicMs());
+      return;
+    }
     this.#names.onReply(pod, bytes, this.#host.clock.monotonicMs());
     // Any other sender could invent a lookup, and a TCP connection counts once.
     const isLookup = prefix === UNTRACKED_REPLY && judge.evaluator.localAddresses.has(source);

@@ -28,6 +28,11 @@ export class LocalPods {
     return this.#byAddress.get(address);
   }
 
+  /** Returns true if the container runtime has a Kubernetes pod with this address, whether or not it has an endpoint. */
+  hasSandboxAt(address: string): boolean {
+    return this.#sandboxes.some(({ addresses, uid }) => uid !== "" && addresses.includes(address));
+  }
+
   addresses(): Iterable<string> {
     return this.#byAddress.keys();
   }

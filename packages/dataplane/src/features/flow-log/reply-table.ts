@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { familyOf } from "@bulrush/ip";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { rule } from "../policy/render/layer.ts";
@@ -8,6 +9,7 @@ import {
   goto,
   inDirection,
   meta,
+  outInterfaces,
   port,
   withoutFlow,
 } from "../policy/render/statements.ts";
@@ -31,10 +33,17 @@ const COPIES = [
 );
 const FAMILIES = [4, 6] as const;
 
+/** The interfaces behind which a pod may be before the agent knows it. */
+interface UnknownPodInterfaces {
+  readonly prefixes: readonly string[];
+  readonly bridges: readonly string[];
+}
+
 /** Maintains the table that copies the DNS replies to local pods to NFLOG. It holds and drops no packet. */
 export class ReplyTable {
   readonly #table: DesiredTable;
   #addresses: ReadonlySet<string> = new Set();
+  #unknownPods: UnknownPodInterfaces | undefined;
 
   constructor(table: DesiredTable) {
     this.#table = table;
@@ -50,20 +59,31 @@ export class ReplyTable {
       if (addresses.has(text)) this.#table.registerChain(name, () => ({ name, rules: COPIES }));
       else this.#table.unregisterChain(name);
     }
+    this.#render();
+  }
+
+  /** Also copies the replies to other addresses on these interfaces, within one shared limit. `undefined` ends that. */
+  setUnknownPods(interfaces: UnknownPodInterfaces | undefined): void {
+    if (isDeepStrictEqual(interfaces, this.#unknownPods)) return;
+    this.#unknownPods = interfaces;
+    this.#render();
+  }
+
+  #render(): void {
     for (const family of FAMILIES) {
-      const own = [...addresses].filter((text) => familyOf(text) === family);
+      const own = [...this.#addresses].filter((text) => familyOf(text) === family);
       const elements = new Map(own.map((text) => [text, { kind: "goto", chain: chainOf(text) } as const]));
       this.#table.registerMap({ name: `pods-v${family}`, key: addressKey(family), elements });
     }
-    if (!this.#table.shouldExist) this.#addHook();
-  }
-
-  /** The hook follows policy and the reversal of DNAT. The replies of NodeLocal DNSCache are untracked. */
-  #addHook(): void {
     const toPods = FAMILIES.map((family) =>
       rule({ kind: "vmap", key: address("dst", family), map: `pods-v${family}` }),
     );
-    this.#table.registerChain("to-pods", () => ({ name: "to-pods", rules: toPods }));
+    const { bridges = [], prefixes = [] } = this.#unknownPods ?? {};
+    const interfaces = [...prefixes.map(outInterfaces), ...bridges.map((name) => equals(meta("oifname"), name))];
+    const toUnknownPods = interfaces.map((match) => rule(match, goto("to-unknown-pods")));
+    this.#table.registerChain("to-unknown-pods", () => ({ name: "to-unknown-pods", rules: COPIES }));
+    this.#table.registerChain("to-pods", () => ({ name: "to-pods", rules: [...toPods, ...toUnknownPods] }));
+    // The hook follows policy and the reversal of DNAT. The replies of NodeLocal DNSCache are untracked.
     this.#table.registerBaseChain({
       name: "replies",
       base: { type: "filter", hook: "postrouting", priority: 120, policy: "accept" },

@@ -122,6 +122,7 @@ export class EnforcedPolicy {
     };
     return {
       ...this.#cluster,
+      allowsUnknownPods: this.#host.endpoints.allowsUnknownPods,
       policies: {
         get: (text) => {
           const found = this.#policies.get(text);

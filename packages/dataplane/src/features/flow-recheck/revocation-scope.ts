@@ -56,7 +56,7 @@ export class RevocationScope {
         return;
       }
       case "WorkloadEndpointRemove":
-        // An interface without an endpoint drops all packets, including those of established flows.
+        // While any policy exists, an interface without an endpoint drops even the packets of established flows.
         this.#workloads.delete(workloadKey(message.id));
         return;
       case "HostEndpointUpdate":

@@ -75,6 +75,12 @@ export function renderHoldTable(table: DesiredTable, scope: HoldScope, queue: Qu
   setBaseChain(table, "postrouting", isNeeded ? departureRules(table, scope, queue) : undefined);
 }
 
+/** Removes the rules, so that no packet is queued or dropped. */
+export function clearHoldTable(table: DesiredTable): void {
+  setBaseChain(table, "prerouting", undefined);
+  setBaseChain(table, "postrouting", undefined);
+}
+
 /** Renders the rules that queue packets from pods, except those by which an interface configures itself. */
 function arrivalRules(table: DesiredTable, scope: HoldScope, queue: QueueStatement): RuleState[] {
   const from = (name: string, interfaces: readonly string[]): Statement => {

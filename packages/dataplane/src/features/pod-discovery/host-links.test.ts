@@ -25,6 +25,7 @@ for (const [title, namedAddresses, endpointAddresses, isForPods] of CASES)
       routes: summarizeRoutes([]),
       interfaces,
       podCidrs: [CIDR],
+      routesOnBridge: () => [],
       otherCidrs: [],
       nodeAddresses: [],
       endpointAddresses,

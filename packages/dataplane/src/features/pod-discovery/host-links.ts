@@ -7,6 +7,7 @@ import type { RouteAccess } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import { isWithin, withoutOverlaps } from "../policy/render/without-overlaps.ts";
 import { singleAddress } from "../routes/kernel-route.ts";
+import { onLinkSubnets } from "./routed-subnets.ts";
 
 /** The AWS VPC CNI names a pod's veth like Calico does: a prefix and 11 hex digits of a hash of the pod's name. */
 const AWS_VETH = /^eni[0-9a-f]{11}$/;
@@ -117,6 +118,8 @@ function isNamespaceVeth({ kind, parentNamespaceId }: Link): boolean {
 export interface LinkEvidence {
   readonly links: HostLinks;
   readonly routes: RouteSummary;
+  /** Lists the routes on the bridge with this index. */
+  readonly routesOnBridge: (index: number) => readonly Route[];
   readonly interfaces: Interfaces;
   /** The pod CIDRs from the Node resource. */
   readonly podCidrs: readonly string[];
@@ -206,6 +209,7 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
     external: names(external),
     bridges: names(bridges),
     gateways: bridges.flatMap(addressesOn).sort(),
+    bridgeSubnets: onLinkSubnets(bridges.flatMap(({ index }) => evidence.routesOnBridge(index))),
     gatewayMacs: [...new Set(bridges.flatMap(({ mac }) => mac ?? []))].sort(),
     podPorts: names(ports.filter(isPodPort)),
     otherPorts: names(ports.filter((port) => !isPodPort(port))),

@@ -9,7 +9,7 @@ import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts"
 import type { DroppedPacket } from "../policy/drop-watch.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { clusterRanges } from "./cluster-ranges.ts";
-import { HOLD_QUEUE, type HoldScope, renderHoldTable } from "./hold-table.ts";
+import { clearHoldTable, HOLD_QUEUE, type HoldScope, renderHoldTable } from "./hold-table.ts";
 import type { AttachedPod, Discovery } from "./pod-attachments.ts";
 
 /** How long a packet waits for its pod's rules or address. It is less than the 5 s after which glibc asks again. */
@@ -47,6 +47,7 @@ interface Held {
  *     then are dropped          wait, then are dropped
  *
  * With the Kubernetes datastore the address is due within moments, so all packets of an unpublished pod wait at first.
+ * While the cluster has no policy, every pod is open, and no rule leads to the queue.
  *
  * Invariant: no packet is released between `apply` and `release`, while `#admissions` is ahead of the kernel.
  */
@@ -135,6 +136,7 @@ export class PacketHold implements Reconciler {
       const old =
         this.#discovery === undefined ? { sinceMs: nowMs, holdUntilMs: nowMs, ...pod } : previous.get(pod.index);
       const sinceMs = old?.sinceMs ?? nowMs;
+      if (this.#host.endpoints.allowsUnknownPods) return { ...pod, sinceMs, holdUntilMs: nowMs };
       if (pod.isPublished && old?.isPublished !== true) return { ...pod, sinceMs, holdUntilMs: nowMs + SETTLE_MS };
       const firstHoldMs = this.#host.config.kubernetesDatastore ? MAX_HOLD_MS : 0;
       return { ...pod, sinceMs, holdUntilMs: old?.holdUntilMs ?? nowMs + firstHoldMs };
@@ -146,7 +148,8 @@ export class PacketHold implements Reconciler {
   }
 
   #render({ links, network }: Discovery, context: ApplyContext): void {
-    const { config } = this.#host;
+    const { config, endpoints } = this.#host;
+    if (endpoints.allowsUnknownPods) return this.#holdNothing();
     const { nowMs } = context;
     const admissions = [...this.#admissions.values()];
     const unpublished = admissions.filter(({ isPublished }) => !isPublished);
@@ -177,6 +180,13 @@ export class PacketHold implements Reconciler {
     this.#ruleset.pods.setFloodingPorts(names(this.#flooding));
     const deadlines = admissions.map(({ holdUntilMs }) => holdUntilMs).concat(this.#failure?.retryAtMs ?? []);
     this.#renderAtMs = minOf(deadlines.filter((atMs) => atMs > nowMs));
+  }
+
+  #holdNothing(): void {
+    clearHoldTable(this.#ruleset.holdTable);
+    this.#flooding.clear();
+    this.#ruleset.pods.setFloodingPorts([]);
+    this.#renderAtMs = Infinity;
   }
 
   #remoteCidrs(pods: readonly Admission[]): string[] {
@@ -268,6 +278,8 @@ export class PacketHold implements Reconciler {
 
   /** Returns when the packet leaves the queue and, unless it is accepted, the name under which it is dropped. */
   #planRelease({ arrivedAtMs, packet }: Held): { readonly atMs: number; readonly drop?: DropName } {
+    // The last policy was deleted while the packet waited.
+    if (this.#host.endpoints.allowsUnknownPods) return { atMs: -Infinity };
     const { destination = "", source = "" } = readHeaders(packet.bytes) ?? {};
     const expiry = {
       atMs: arrivedAtMs + MAX_HOLD_MS,

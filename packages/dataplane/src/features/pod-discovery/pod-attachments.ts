@@ -140,6 +140,9 @@ export class PodAttachments implements Reconciler {
       this.#pods.delete(workloadKey(message.id));
       this.#dirty = true;
       this.#host.endpoints.onUpdate(message);
+    } else if (message.msg === "UnknownPodsUpdate") {
+      this.#dirty = true;
+      this.#host.endpoints.onUpdate(message);
     } else if (message.msg === "SandboxesUpdate") {
       const matched = message.sandboxes.filter(({ endpoint }) => endpoint !== "none");
       const keyOf = ({ workload }: MatchedSandbox): string =>
@@ -400,7 +403,7 @@ export class PodAttachments implements Reconciler {
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
       // A new pod must not inherit the conntrack entries of its address. Pods that predate the agent keep theirs.
-      if (this.#knowsRunningPods) this.#cleanup.markStale(pod.addresses);
+      if (this.#knowsRunningPods && !this.#host.endpoints.allowsUnknownPods) this.#cleanup.markStale(pod.addresses);
     }
     if (wasBound || binding.state === "bound") this.#publish(pod);
   }
@@ -452,6 +455,10 @@ export class PodAttachments implements Reconciler {
     return this.#routes;
   }
 
+  #routesOnBridge(device: number, kernel: Kernel): readonly Route[] {
+    return getOrInsert(this.#bridgeRoutes, device, () => kernel.routes.routes({ device }));
+  }
+
   /** Classifies the node's links and passes the result to the policy managers. */
   #classify(links: HostLinks, kernel: Kernel): PodNetwork {
     for (const indexes of [this.#used, this.#cniBridges, this.#owned, this.#recordedPods])
@@ -473,6 +480,7 @@ export class PodAttachments implements Reconciler {
       otherCidrs: secondVethCidrs(this.#host.config.InterfacePrefix),
       links,
       routes: this.#listRoutes(links, kernel),
+      routesOnBridge: (index) => this.#routesOnBridge(index, kernel),
       interfaces: this.#host.interfaces,
       endpointAddresses: [
         ...[...this.#pods.values()].flatMap(({ addresses, seenOnVeth }) => (seenOnVeth ? addresses : [])),
@@ -490,7 +498,7 @@ export class PodAttachments implements Reconciler {
   #findSubnets(links: HostLinks, { cidrs }: PodNetwork, kernel: Kernel): void {
     for (const pod of this.#pods.values()) {
       const device = pod.binding.state === "bound" ? links.byIndex.get(pod.binding.veth.index)?.master : undefined;
-      const routes = device ? getOrInsert(this.#bridgeRoutes, device, () => kernel.routes.routes({ device })) : [];
+      const routes = device ? this.#routesOnBridge(device, kernel) : [];
       const subnets = subnetsBehind(pod.addresses, routes, cidrs);
       if (isDeepStrictEqual(subnets, pod.subnets ?? [])) continue;
       pod.subnets = subnets;
@@ -532,31 +540,34 @@ export class PodAttachments implements Reconciler {
 
   #listNotices({ links, network }: Discovery): notice.DelayedNotice[] {
     const { CNIResultDir } = this.#host.config;
+    const isBlocked = !this.#host.endpoints.allowsUnknownPods;
     const notices: notice.DelayedNotice[] = [];
     const explained = new Set<string>();
     for (const [key, { addresses, binding, workload }] of this.#pods) {
       const { orchestrator, workload: name } = workload.id;
       const sandbox = this.#sandboxOf.get(key);
-      if (sandbox?.isPublished === false) notices.push(notice.unpublishedPod(sandbox));
+      if (isBlocked && sandbox?.isPublished === false) notices.push(notice.unpublishedPod(sandbox));
       if (sandbox?.endpoint === "synthetic") notices.push(notice.unmirroredPod(sandbox));
       if (binding.state === "bound" && sandbox === undefined && orchestrator === "k8s")
         notices.push(notice.discoveredPod(name, CNIResultDir));
       if (binding.state !== "delayed") continue;
-      notices.push(notice.reusedAddress(name, addresses, CNIResultDir));
+      notices.push(notice.reusedAddress(name, addresses, CNIResultDir, isBlocked));
       explained.add(binding.veth.name);
     }
     const guests = links.all.filter((link) => link.kind === "tun" || links.isBridgedVeth(link));
     for (const { index, name } of new Set(guests.flatMap((link) => links.bridgeOf(link) ?? [])))
-      if (network.bridges.includes(name) && !this.#used.has(index)) notices.push(notice.overlappingBridge(name));
+      if (network.bridges.includes(name) && !this.#used.has(index))
+        notices.push(notice.overlappingBridge(name, isBlocked));
     const podLinks = new Set([...network.interfaces, ...network.podPorts]);
     for (const link of links.all) {
       const { index, kind, name } = link;
       const sandbox = this.#sandboxes.get(name);
-      if (sandbox?.endpoint === "none" && this.#owned.has(index)) notices.push(notice.departedPod(sandbox));
+      if (sandbox?.endpoint === "none" && this.#owned.has(index)) notices.push(notice.departedPod(sandbox, isBlocked));
       if (kind === "bridge" || this.#owned.has(index) || explained.has(name)) continue;
-      if (sandbox === undefined && podLinks.has(name)) notices.push(notice.unknownInterface(name, CNIResultDir));
+      if (sandbox === undefined && podLinks.has(name))
+        notices.push(notice.unknownInterface(name, CNIResultDir, isBlocked));
       if (sandbox?.endpoint === "none" && (podLinks.has(name) || links.isNamedWorkload(link)))
-        notices.push(notice.unknownPod(sandbox));
+        notices.push(notice.unknownPod(sandbox, isBlocked));
     }
     return notices;
   }

@@ -10,22 +10,30 @@ const DEPARTED_DELAY_MS = 60_000;
 /** A notice, and how long its condition must last. Default: {@link NOTICE_DELAY_MS}. */
 export type DelayedNotice = PodNotice & { readonly delayMs?: number };
 
-export function departedPod({ addresses, workload }: MatchedSandbox): DelayedNotice {
+/** Describes what happens to a pod that has no endpoint. It is not blocked while the cluster has no policy. */
+function consequence(isBlocked: boolean): { readonly kind: PodNotice["kind"]; readonly effect: string } {
+  if (isBlocked) return { kind: "BlockedPod", effect: "has no network" };
+  return { kind: "UnknownPod", effect: "will lose its network with the cluster's first policy" };
+}
+
+export function departedPod({ addresses, workload }: MatchedSandbox, isBlocked: boolean): DelayedNotice {
+  const { kind, effect } = consequence(isBlocked);
   return {
-    kind: "BlockedPod",
+    kind,
     subject: workload,
-    message: `Pod ${workload} (${addresses.join(", ")}) has no network, because it still runs but its Pod was deleted or became invalid`,
+    message: `Pod ${workload} (${addresses.join(", ")}) ${effect}, because it still runs but its Pod was deleted or became invalid`,
     remedy: "Correct the Pod if it is among the rejected objects. Otherwise check why the kubelet does not stop it",
     delayMs: DEPARTED_DELAY_MS,
   };
 }
 
 /** The sandbox's pod is not among this node's endpoints. */
-export function unknownPod({ addresses, workload }: MatchedSandbox): PodNotice {
+export function unknownPod({ addresses, workload }: MatchedSandbox, isBlocked: boolean): PodNotice {
+  const { kind, effect } = consequence(isBlocked);
   return {
-    kind: "BlockedPod",
+    kind,
     subject: workload,
-    message: `Pod ${workload} (${addresses.join(", ")}) has no network, because its node has not received the pod or another node owns its address`,
+    message: `Pod ${workload} (${addresses.join(", ")}) ${effect}, because its node has not received the pod or another node owns its address`,
     remedy: "Check that the node's agent is connected to Typha, and that the pod is not among the rejected objects",
   };
 }
@@ -43,31 +51,39 @@ export function unpublishedPod({ addresses, workload }: MatchedSandbox): PodNoti
   };
 }
 
-export function unknownInterface(name: string, resultDirectory: string): PodNotice {
+export function unknownInterface(name: string, resultDirectory: string, isBlocked: boolean): PodNotice {
+  const { kind, effect } = consequence(isBlocked);
   return {
-    kind: "BlockedPod",
+    kind,
     subject: name,
-    message: `The pod on interface ${name} has no network, because neither the container runtime nor a pod's status identifies it`,
+    message: `The pod on interface ${name} ${effect}, because neither the container runtime nor a pod's status identifies it`,
     remedy: `If it belongs to a secondary network, give that network its own bridge. If no pod uses it, delete it. ${checkResults(resultDirectory)}`,
   };
 }
 
 /** A bridge counts as a pod bridge only because of its address, and has ports that no pod has used. */
-export function overlappingBridge(name: string): PodNotice {
+export function overlappingBridge(name: string, isBlocked: boolean): PodNotice {
+  const { kind, effect } = consequence(isBlocked);
   return {
-    kind: "BlockedPod",
+    kind,
     subject: name,
-    message: `Bridge ${name} has no known pod, but an address in the Node's pod CIDRs, so its guests are blocked as unknown pods`,
+    message: `Bridge ${name} has no known pod, but an address in the Node's pod CIDRs, so each of its guests is an unknown pod and ${effect}`,
     remedy:
       "If the bridge belongs to another program, such as libvirt or Docker, give it a subnet outside the pod CIDRs",
   };
 }
 
-export function reusedAddress(workload: string, addresses: readonly string[], resultDirectory: string): PodNotice {
+export function reusedAddress(
+  workload: string,
+  addresses: readonly string[],
+  resultDirectory: string,
+  isBlocked: boolean,
+): PodNotice {
+  const { kind, effect } = consequence(isBlocked);
   return {
-    kind: "BlockedPod",
+    kind,
     subject: workload,
-    message: `Pod ${workload} (${addresses.join(", ")}) has no network, because its address is on a new interface that may be another pod's`,
+    message: `Pod ${workload} (${addresses.join(", ")}) ${effect}, because its address is on a new interface that may be another pod's`,
     remedy: `Wait for the kubelet to update the pod's status. ${checkResults(resultDirectory)}`,
   };
 }

@@ -1,9 +1,16 @@
-import { formatCidr, parseCidr, subtractCidrs } from "@bulrush/ip";
+import { areWithin, formatCidr, parseCidr, subtractCidrs } from "@bulrush/ip";
 import type { Route } from "@bulrush/netlink";
 import { withoutOverlaps } from "../policy/render/without-overlaps.ts";
 
 /** Unspecified, link-local, multicast and broadcast addresses, which are behind no router. */
 const UNROUTABLE = ["0.0.0.0/8", "224.0.0.0/3", "::/128", "fe00::/7"];
+
+/** Returns the disjoint unicast CIDRs that the routes reach without a gateway, except link-local ones. */
+export function onLinkSubnets(routes: readonly Route[]): string[] {
+  const direct = routes.filter(({ hops, via }) => via === undefined && hops === undefined);
+  const destinations = direct.map(({ destination }) => destination);
+  return withoutOverlaps(destinations.filter((cidr) => !areWithin([cidr], UNROUTABLE)));
+}
 
 /**
  * Returns the disjoint CIDRs that a bridge's routes put behind a pod, such as a VPN gateway. They exclude `podCidrs` and

@@ -9,6 +9,7 @@ const GRACE_MS = 10_000;
 /**
  * Tracks the grace period during which unexpected routes on a new workload interface are kept. The CNI plugin adds a
  * pod's route before the agent receives the endpoint. The period ends early once the interface has desired routes.
+ * While unknown pods are allowed, it does not end otherwise, because such a pod needs its route.
  *
  * Invariant: `#firstSeenMs` holds the interfaces of the last {@link update}, by index. The value is -Infinity if the
  * grace period ended early.
@@ -17,6 +18,7 @@ export class InterfaceGrace {
   readonly #interfaces: Interfaces;
   readonly #prefixes: readonly string[];
   readonly #firstSeenMs = new Map<number, number>();
+  #durationMs = GRACE_MS;
 
   constructor(interfaces: Interfaces, prefixes: readonly string[]) {
     this.#interfaces = interfaces;
@@ -24,7 +26,8 @@ export class InterfaceGrace {
   }
 
   /** Records added and removed interfaces. `hasRoutes` returns whether an interface has desired routes. */
-  update(nowMs: number, hasRoutes: (interfaceName: string) => boolean): void {
+  update(nowMs: number, hasRoutes: (interfaceName: string) => boolean, allowsUnknownPods: boolean): void {
+    this.#durationMs = allowsUnknownPods ? Infinity : GRACE_MS;
     const indices = new Set<number>();
     for (const { index, name } of this.#interfaces.all()) {
       indices.add(index);
@@ -58,6 +61,7 @@ export class InterfaceGrace {
     const name = this.#interfaces.byIndex(route.device)?.name;
     if (name === undefined || !isWorkloadInterface(name, this.#prefixes)) return undefined;
     const seenMs = this.#firstSeenMs.get(route.device);
-    return seenMs === undefined ? undefined : seenMs + GRACE_MS;
+    if (seenMs === undefined || seenMs === -Infinity) return undefined;
+    return seenMs + this.#durationMs;
   }
 }

@@ -169,11 +169,12 @@ export class RouteTable {
    * Refreshes the cached kernel routes and deletes the routes of addresses that their workloads no longer own. Throws
    * if a listing fails or the outcome of the writes is unknown; the next call then lists the routes again.
    *
+   * @param allowsUnknownPods Whether the routes of workload interfaces that never had an endpoint must stay.
    * @returns The released addresses, whose conntrack entries must be deleted before they are routed again.
    */
-  release(context: ApplyContext): readonly string[] {
+  release(context: ApplyContext, allowsUnknownPods = false): readonly string[] {
     const { kernel, nowMs } = context;
-    this.#grace.update(nowMs, (name) => this.#candidates.hasRoutes(name));
+    this.#grace.update(nowMs, (name) => this.#candidates.hasRoutes(name), allowsUnknownPods);
     context.repaired([...this.#refresh(kernel.routes), ...this.#reportedDeletions.map(({ item }) => item)]);
     this.#reportedDeletions = [];
     const deletes: RouteWrite[] = [];

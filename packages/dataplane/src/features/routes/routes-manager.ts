@@ -102,7 +102,7 @@ export class RoutesManager implements Reconciler {
     this.#unlisted.clear();
     for (const [family, table] of this.tables)
       try {
-        this.#cleanup.markStale(table.release(context));
+        this.#cleanup.markStale(table.release(context, this.#endpoints.allowsUnknownPods));
       } catch (error) {
         this.#unlisted.add(family);
         table.queueResync();

@@ -77,7 +77,7 @@ export function inputsOf(state: DataplaneState, config: DataplaneConfig, routes:
     };
     policies.set(policyIdText(id), { id, policy: { ...policy, ...rules } });
   }
-  const { encapsulation, globalBgpConfig, hostMetadata, ipamPools } = state;
+  const { allowsUnknownPods, encapsulation, globalBgpConfig, hostMetadata, ipamPools } = state;
   const [profiles, ipSets, hostEndpoints] = [
     new Map(state.profiles),
     new Map(state.ipSets),
@@ -97,6 +97,7 @@ export function inputsOf(state: DataplaneState, config: DataplaneConfig, routes:
       hostEndpoints,
       encapsulation,
       globalBgpConfig,
+      allowsUnknownPods,
       hostMetadata,
       ipamPools,
     }),

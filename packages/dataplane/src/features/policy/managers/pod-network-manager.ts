@@ -35,6 +35,8 @@ export interface PodNetwork {
   readonly bridges: readonly string[];
   /** The host's addresses on the pod bridges. */
   readonly gateways: readonly string[];
+  /** The CIDRs that the host reaches directly on the pod bridges, except link-local ones. */
+  readonly bridgeSubnets: readonly string[];
   /** The MAC addresses of the pod bridges. */
   readonly gatewayMacs: readonly string[];
   /** Bridge ports that lead to a pod, whether or not the pod is known. */
@@ -56,6 +58,7 @@ const NO_POD_NETWORK: PodNetwork = {
   external: [],
   bridges: [],
   gateways: [],
+  bridgeSubnets: [],
   gatewayMacs: [],
   podPorts: [],
   otherPorts: [],
@@ -79,6 +82,8 @@ export class PodNetworkManager implements Manager {
     this.#tables = tables;
     this.#endpoints = endpoints;
     this.setFloodingPorts([]);
+    // The dispatch chains can refer to this set on a node that has no pod network.
+    for (const table of tables.values()) table.replaceSet(POD_SETS.foreign, "ifname", false, []);
     endpoints.onInterfaceChange.add(() => {
       this.#isBridgeTableStale = true;
     });
@@ -87,7 +92,7 @@ export class PodNetworkManager implements Manager {
   onUpdate(message: ToDataplane): void {
     if (message.msg === "ActiveProfileUpdate") this.#profiles.set(message.id, message.profile);
     else if (message.msg === "ActiveProfileRemove") this.#profiles.delete(message.id);
-    else return;
+    else if (message.msg !== "UnknownPodsUpdate") return;
     this.#isBridgeTableStale = true;
   }
 
@@ -163,7 +168,8 @@ export class PodNetworkManager implements Manager {
     this.#tables.get(6)?.replaceSet(POD_SETS.linkLocal, addressKey(6), false, pods.map(linkLocalOf));
     for (const [family, ip] of this.#tables)
       ip.replaceSet(POD_SETS.subnets, addressKey(family), true, setElements(this.subnets, family));
-    const { chains, maps, owners } = renderBridgeTable(pods, this.#network, (pod, side) => this.#isOpen(pod, side));
+    const bridges = { ...this.#network, allowsUnknownPods: this.#endpoints.allowsUnknownPods };
+    const { chains, maps, owners } = renderBridgeTable(pods, bridges, (pod, side) => this.#isOpen(pod, side));
     if (isDeepStrictEqual(chains, this.#bridgeChains)) return;
     const removed = new Map(this.#bridgeChains.map((chain) => [chain.name, chain]));
     for (const chain of chains) {

@@ -67,6 +67,7 @@ export class RulesetManagers implements Manager {
     const readTopology = (): Partial<Topology> => ({
       ...this.pods.topology,
       ...workloads.topology,
+      allowsUnknownPods: endpoints.allowsUnknownPods,
       hostEndpoints: hasInterfaces(this.hostEndpoints.match),
       packetRates: packetRates.isPresent,
       dscp: { ...dscp.present },

@@ -1,6 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import { type Family, familyOf, parseCidr } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
+import type { ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import {
   addressesOf,
@@ -61,6 +62,10 @@ export class WorkloadChainsManager implements Manager {
   /** Whether any workload is admin down, and whether any has a connection limit. */
   get topology(): Pick<Topology, "adminDown" | "connectionLimits"> {
     return { adminDown: this.#adminDown.size > 0, connectionLimits: this.#limitChains.size > 0 };
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (message.msg === "UnknownPodsUpdate") this.#dispatchStale = true;
   }
 
   completeDeferredWork(): void {
@@ -172,8 +177,8 @@ export class WorkloadChainsManager implements Manager {
             .filter((cidr) => familyOf(cidr) === family)
             .map((cidr) => ({ bridge, cidr, target: chainOf(endpoint.name) })),
         );
-        const targets = { byInterface, byAddress, bySubnet };
-        const { chain, maps } = workloadDispatch(dispatch, side, targets, family, this.#config.marks.foreign);
+        const targets = { byInterface, byAddress, bySubnet, allowsUnknownPods: this.#endpoints.allowsUnknownPods };
+        const { chain, maps } = workloadDispatch(dispatch, side, targets, family, this.#config);
         table.registerChain(chain.name, () => chain);
         for (const map of maps) table.registerMap(map);
       }

@@ -8,7 +8,7 @@
  *
  * Every pod port has a list of what is allowed. Until its pod is known, that is ARP, neighbor discovery and DHCP. Its
  * packets from an unclaimed pod address get as far as the IP hooks, which hold them for the pod (hold-table.ts) or drop
- * them.
+ * them. While the cluster has no policy, such a port also receives every frame that is not for a known pod.
  *
  * Policy cannot name a pod by a multicast, broadcast or link-local address. Such traffic therefore passes only from a pod
  * whose egress is open to a pod whose ingress is open. The ports of bridges without pods skip every rule.
@@ -16,6 +16,7 @@
  * Rules match `ether type` and not `meta protocol`, which looks through a VLAN tag. br_netfilter skips tagged frames,
  * so they must be dropped here.
  */
+import { pushAll } from "@bulrush/base";
 import type { BaseChain, ChainState, PayloadField, RuleState, Statement, VerdictMapState } from "@bulrush/nftables";
 import { addressesOf, type BridgedWorkload, linkLocalOf } from "../../../core/workload-endpoints.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
@@ -121,6 +122,8 @@ interface PodBridges {
   readonly gateways: readonly string[];
   readonly gatewayMacs: readonly string[];
   readonly allocation: readonly string[];
+  readonly bridgeSubnets: readonly string[];
+  readonly allowsUnknownPods: boolean;
 }
 
 /**
@@ -130,9 +133,10 @@ interface PodBridges {
  */
 export function renderBridgeTable(
   pods: readonly BridgedWorkload[],
-  { allocation, bridges, gatewayMacs, gateways }: PodBridges,
+  podBridges: PodBridges,
   isOpen: (pod: BridgedWorkload, direction: Direction) => boolean,
 ): BridgeRuleset {
+  const { bridges, gatewayMacs, gateways } = podBridges;
   if (pods.length + bridges.length === 0) return { chains: [], owners: new Map(), maps: [] };
   const addresses = pods.flatMap((pod) => [...addressesOf(pod.endpoint), linkLocalOf(pod)]);
   const macs = pods.map(({ attachment }) => attachment.mac);
@@ -175,10 +179,9 @@ export function renderBridgeTable(
         rule(inSet(meta("oifname"), PORT_SETS.pods), toUnknown),
         // The source shows that a new port is on a pod bridge.
         ...whenOneOf(TO_NEW_VETH, "ether saddr", macs, [toUnknown]),
-        ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), dropAs("bridge-destination")),
-        ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), dropAs("bridge-destination")),
+        ...denyDestinations(addresses),
       ]),
-      ...unknownPortChains(gatewayMacs, allocation),
+      ...unknownPortChains(podBridges, addresses),
       openPortChain(pods.filter((pod) => !isOpen(pod, "egress")).map(({ attachment }) => attachment.mac)),
       ...owners.keys(),
     ],
@@ -202,9 +205,12 @@ function openPortChain(restrictedMacs: readonly string[]): ChainState {
 }
 
 /** Renders the chains of the ports whose pod is not known. Claims of other pods' addresses are already dropped. */
-function unknownPortChains(gatewayMacs: readonly string[], allocation: readonly string[]): ChainState[] {
+function unknownPortChains(podBridges: PodBridges, knownAddresses: readonly string[]): ChainState[] {
+  const { allocation, allowsUnknownPods, gatewayMacs } = podBridges;
   const discovery = [rule(ARP, ...ALLOW), rule(...NEIGHBOR_DISCOVERY, ...ALLOW)];
   const deny = commented("Unknown pod", ...dropAs("unknown-pod"));
+  const otherSources = allowsUnknownPods ? checkUnknownSources(podBridges) : [deny];
+  const otherDestinations = allowsUnknownPods ? [...denyDestinations(knownAddresses), rule(...ALLOW)] : [deny];
   return [
     chain(LAYER, FROM_UNKNOWN, [
       ...whenOneOf([], "ether saddr", gatewayMacs, dropAs("spoofed-mac")),
@@ -215,9 +221,36 @@ function unknownPortChains(gatewayMacs: readonly string[], allocation: readonly 
       rule(inSet(meta("iifname"), PORT_SETS.flooding), ...dropAs("unknown-pod")),
       rule(IPV4, inSet(payload("ip saddr"), PORT_SETS.cidrs[4]), ...ALLOW),
       rule(IPV6, inSet(payload("ip6 saddr"), PORT_SETS.cidrs[6]), ...ALLOW),
-      deny,
+      ...otherSources,
     ]),
-    chain(LAYER, TO_UNKNOWN, [...discovery, rule(IPV4, ...udpPorts(DHCP.server, DHCP.client), ...ALLOW), deny]),
+    chain(LAYER, TO_UNKNOWN, [
+      ...discovery,
+      rule(IPV4, ...udpPorts(DHCP.server, DHCP.client), ...ALLOW),
+      ...otherDestinations,
+    ]),
+  ];
+}
+
+/** Renders the source check of an unknown pod that is allowed, for the addresses outside the known pod ranges. */
+function checkUnknownSources({ allocation, bridgeSubnets }: PodBridges): RuleState[] {
+  const rules = ON_LINK.map((net) =>
+    rule(IPV6, inNet(payload("ip6 saddr"), LINK_LOCAL), inNet(payload("ip6 daddr"), net), ...ALLOW),
+  );
+  if (allocation.length === 0 && bridgeSubnets.length === 0) {
+    // Neither the Node nor the bridge says which addresses pods get.
+    rules.push(rule(IPV4, ...ALLOW), rule(IPV6, ...ALLOW));
+  } else if (allocation.length === 0) {
+    pushAll(rules, allowNets(IPV4, "ip saddr", ipv4(bridgeSubnets)));
+    pushAll(rules, allowNets(IPV6, "ip6 saddr", ipv6(bridgeSubnets)));
+  }
+  return [...rules, commented("Not a pod address", ...dropAs("bridge-source"))];
+}
+
+/** Drops the copies of frames for the given addresses that a bridge floods to other ports. */
+function denyDestinations(addresses: readonly string[]): RuleState[] {
+  return [
+    ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), dropAs("bridge-destination")),
+    ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), dropAs("bridge-destination")),
   ];
 }
 

@@ -1,9 +1,14 @@
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { decide } from "./decision-chains.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
-import { addressKey, equals, fibType, goto, hasBits, inNet, RETURN, verdict } from "./statements.ts";
-import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
+import { addressKey, equals, established, fibType, goto, hasBits, inNet, RETURN, verdict } from "./statements.ts";
+import { allow } from "./verdicts.ts";
+import { addressOn, interfaceOn, isForeign, isPodBridge, type PacketSide } from "./workload-match.ts";
+
+const DENY_UNKNOWN = dropAs("unknown-pod", "deny");
 
 /** A dispatch chain and its verdict map. They have the same name. */
 export interface Dispatch {
@@ -34,18 +39,20 @@ export interface WorkloadChains {
   readonly byAddress: ReadonlyMap<string, string>;
   /** The CIDRs behind bridged pods. */
   readonly bySubnet: readonly { readonly bridge: string; readonly cidr: string; readonly target: string }[];
+  /** Whether the packets of any other pod are allowed. */
+  readonly allowsUnknownPods: boolean;
 }
 
 /**
- * Renders the chain that sends a packet to its workload's chain. It denies the packet if there is no such workload, or
- * if the conntrack mark has the bit `foreignMark`.
+ * Renders the chain that sends a packet to its workload's chain. It denies a connection that began on another
+ * network and, unless unknown pods are allowed, a packet that belongs to no workload.
  */
 export function workloadDispatch(
   name: string,
   side: PacketSide,
-  { byAddress, byInterface, bySubnet }: WorkloadChains,
+  { allowsUnknownPods, byAddress, byInterface, bySubnet }: WorkloadChains,
   family: Family,
-  foreignMark: number,
+  config: DataplaneConfig,
 ): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
   const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
   const lookupBridged = rule(isPodBridge(side), { kind: "vmap", key: addressOn(side, family), map: bridged.name });
@@ -57,16 +64,26 @@ export function workloadDispatch(
   const toGroups = side === "out" ? groups.map((group) => rule(isPodBridge(side), group, verdict(RETURN))) : [];
   return {
     chain: chain("filter", name, [
-      commented("Connection of another network", hasBits("mark", foreignMark), ...dropAs("foreign-flow")),
+      commented("Connection of another network", hasBits("mark", config.marks.foreign), ...dropAs("foreign-flow")),
       lookup("filter", name, side),
       ...(byAddress.size > 0 ? [lookupBridged, ...toGroups] : []),
       ...bySubnet.map(({ bridge, cidr, target }) =>
         rule(equals(interfaceOn(side), bridge), inNet(addressOn(side, family), cidr), goto(layered("filter", target))),
       ),
-      commented("Unknown interface", ...dropAs("unknown-pod", "deny")),
+      ...(allowsUnknownPods ? allowUnknownPods(side, config) : [commented("Unknown interface", ...DENY_UNKNOWN)]),
     ]),
     maps: [dispatchMap("filter", name, byInterface), bridged],
   };
+}
+
+/** Renders the rules that treat an unknown pod like a pod that no policy selects. */
+function allowUnknownPods(side: PacketSide, config: DataplaneConfig): RuleState[] {
+  return [
+    // This is the source check of other programs' networks, such as Docker's.
+    commented("Pod address on another network", isForeign(side), ...DENY_UNKNOWN),
+    rule(established(), ...allow("filter", config)),
+    commented("Unknown pod in a cluster without policy", decide("filter", "accepted")),
+  ];
 }
 
 /** Describes the jump to the wildcard host endpoint, which covers every interface that has no endpoint of its own. */

@@ -114,7 +114,9 @@ export function forwardChain(config: DataplaneConfig, topology: Topology, family
         verdict(ACCEPT),
       ),
     );
-  if (topology.discoveredPods) pushAll(rules, markForeignFlows(config, topology, family));
+  // The veth of an unknown pod looks like an interface without pods, so the mark would block that pod.
+  if (topology.discoveredPods && !topology.allowsUnknownPods)
+    pushAll(rules, markForeignFlows(config, topology, family));
   pushAll(rules, transitRules(config, topology, family, rejectMarked(config)));
   if (topology.serviceCidrs.length > 0) rules.push(rule(jumpTo(CHAIN.cidrBlock)));
   return chain(LAYER, CHAIN.forward, rules);

@@ -4,6 +4,8 @@ export interface Topology {
   readonly discoveredPods: boolean;
   /** At least one bridge carries pods. */
   readonly podBridges: boolean;
+  /** Pods without an endpoint are allowed, because the cluster has no policy. */
+  readonly allowsUnknownPods: boolean;
   /** At least one host endpoint is bound to an interface or is a wildcard. */
   readonly hostEndpoints: boolean;
   /** At least one workload is administratively down. */
@@ -33,6 +35,7 @@ export interface Topology {
 export const EMPTY_TOPOLOGY: Topology = {
   discoveredPods: false,
   podBridges: false,
+  allowsUnknownPods: false,
   hostEndpoints: false,
   adminDown: false,
   packetRates: false,

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import type { FelixConfig } from "@bulrush/config";
+import { testConfig } from "@bulrush/dataplane/testing";
+import { silentLogger } from "@bulrush/service";
+import { kernelTests, tempDirectory } from "@bulrush/testkit";
+import { update } from "../testing/agent-rig.ts";
+import { closeWorkloads, recordAbsenceOfPolicy } from "./cold-start.ts";
+
+const NO_POLICY = update({ type: "Scope" }, { namespaces: [], clusterHasNoPolicy: true });
+const HAS_POLICY = update({ type: "Scope" }, { namespaces: [] });
+
+function blocksAfterReboot(config: FelixConfig): boolean {
+  execFileSync("nft", ["flush", "ruleset"]);
+  closeWorkloads(config, silentLogger);
+  return execFileSync("nft", ["list", "ruleset"], { encoding: "utf8" }).includes("drop");
+}
+
+kernelTests(import.meta.filename, () => {
+  test("a cold start blocks workloads unless Typha last said that the cluster has no policy", () => {
+    const config = testConfig({ StateDir: tempDirectory() });
+    const listener = recordAbsenceOfPolicy(config, silentLogger);
+    assert.equal(blocksAfterReboot(config), true);
+
+    listener.onUpdates?.([NO_POLICY]);
+    listener.onInSync?.();
+    assert.equal(blocksAfterReboot(config), false);
+    assert.equal(blocksAfterReboot({ ...config, AlwaysFailClosed: true }), true);
+
+    listener.onUpdates?.([HAS_POLICY]);
+    assert.equal(blocksAfterReboot(config), true);
+
+    listener.onUpdates?.([NO_POLICY]);
+    const withoutTypha = recordAbsenceOfPolicy(config, silentLogger);
+    withoutTypha.onInSync?.();
+    assert.equal(blocksAfterReboot(config), true);
+  });
+});

@@ -1,0 +1,4 @@
+import { kernelTests } from "@bulrush/testkit";
+import { noPolicySuite } from "../../testing/no-policy-suite.ts";
+
+kernelTests(import.meta.filename, () => noPolicySuite("bridge"));

@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import type { ToDataplane } from "@bulrush/proto";
+import { CniLab, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
+import { assertPaths, cniPod, startCniDataplane } from "./cni-suite.ts";
+import type { KernelDataplane } from "./kernel-dataplane.ts";
+import type { DatagramSocket } from "./kernel-lab.ts";
+
+const OUTSIDE = "192.168.7.2";
+const OUTSIDE_V6 = "fd07::2";
+const NO_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: true };
+const FIRST_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: false };
+const NODE_WITHOUT_CIDRS: ToDataplane = {
+  msg: "HostMetadataUpdate",
+  hostname: "node",
+  ipv4_addr: "192.168.7.1/24",
+  ipv6_addr: "",
+  asnumber: "",
+};
+
+/** Registers the behavior of unknown pods in a cluster without policy. The tests share one node and run in order. */
+export function noPolicySuite(plugin: "ptp" | "bridge"): void {
+  void describe(`without any policy, an unknown pod of the ${plugin} plugin`, { skip: SKIP_WITHOUT_CNI }, () => {
+    const known = cniPod("known", 2, "open");
+    let lab: CniLab;
+    let dataplane: KernelDataplane;
+    let server: DatagramSocket;
+
+    /** Starts a pod, and asserts that its only datagram arrives and that connections work in both directions. */
+    async function assertStarts(name: string, host: number): Promise<void> {
+      lab.attach(plugin, name, host);
+      const [socket] = await Promise.all([lab.openUdpSocket(name, "0.0.0.0", 0), lab.serve(name, 80)]);
+      const received = server.receive();
+      socket.send(OUTSIDE, 53, name);
+      assert.equal(await received, name);
+      await assertPaths(lab, {
+        open: [
+          [name, [OUTSIDE_V6, "10.65.0.2"]],
+          ["ext", host],
+        ],
+      });
+    }
+
+    /** Asserts that a pod's datagram from another address is dropped, by sending a genuine one after it. */
+    async function assertCannotForge(name: string, source: string): Promise<void> {
+      lab.run(`ip -n ${name} addr add ${source}/32 dev lo`);
+      const forger = await lab.openUdpSocket(name, source, 0);
+      const received = server.receive();
+      forger.send(OUTSIDE, 53, "forged");
+      const genuine = await lab.openUdpSocket(name, "0.0.0.0", 0);
+      genuine.send(OUTSIDE, 53, "genuine");
+      assert.equal(await received, "genuine");
+      lab.run(`ip -n ${name} addr del ${source}/32 dev lo`);
+    }
+
+    before(async () => {
+      lab = new CniLab();
+      lab.attach(plugin, "known", 2);
+      await Promise.all([lab.serve("ext", 80), lab.serve("known", 80)]);
+      server = await lab.openUdpSocket("ext", "0.0.0.0", 53);
+      dataplane = await startCniDataplane(NO_POLICY, known);
+    });
+    after(async () => {
+      lab.close();
+      await dataplane.stop();
+    });
+
+    void test("has a network while the agent runs, and no packet waits for the agent", async () => {
+      await assertStarts("early", 3);
+      assert.doesNotMatch(lab.run("nft list ruleset"), /queue/i);
+    });
+
+    void test("keeps its translated connections when the agent learns who it is", async () => {
+      lab.nft(
+        "table ip cni { chain post { type nat hook postrouting priority srcnat; ip saddr 10.65.0.3 masquerade fully-random; }; }",
+      );
+      const echo = await lab.openConnection("early", OUTSIDE, 80);
+      assert.equal(await echo("before"), "before");
+      await dataplane.send(cniPod("early", 3, "open"));
+      assert.equal(await echo("after"), "after");
+    });
+
+    void test("has a network while the agent is down, but only with its own address", async () => {
+      await dataplane.stop();
+      await assertStarts("late", 4);
+      await assertCannotForge("late", "10.65.0.2");
+      await assertCannotForge("late", "192.168.7.77");
+      dataplane = await startCniDataplane(NO_POLICY, known);
+    });
+
+    void test("has a network and a source check on a node without pod CIDRs", async () => {
+      await dataplane.send(NODE_WITHOUT_CIDRS);
+      await assertStarts("unallocated", 5);
+      await assertCannotForge("unallocated", "192.168.7.77");
+    });
+
+    void test("is blocked by the time that the first policy is acknowledged", async () => {
+      await dataplane.send(FIRST_POLICY);
+      await assertPaths(lab, {
+        open: [["known", [OUTSIDE]]],
+        closed: [
+          ["late", [OUTSIDE, OUTSIDE_V6]],
+          ["ext", 4],
+        ],
+      });
+    });
+  });
+}
