@@ -596,7 +596,7 @@ spec:
             limits:
               memory: 2Gi
             requests:
-              cpu: 100m
+              cpu: 250m
               memory: 224Mi
           env:
             - name: DATASTORE_TYPE

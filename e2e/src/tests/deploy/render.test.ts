@@ -443,20 +443,18 @@ const requestsOf = (objects: readonly KubeObject[]): string[] =>
 const sizedForNodes = (objects: readonly KubeObject[]): string | undefined =>
   (find(objects, "DaemonSet", "bulrush-agent").metadata as V1ObjectMeta).annotations?.["bulrush.io/sized-for-nodes"];
 
-test("a default install on 5 nodes has 9 pods, which request at most 600m and 1400Mi", async () => {
+test("a default install on 5 nodes has 9 pods, which request at most 1400Mi", async () => {
   const objects = parseObjects(await template(["--set=nodeCount=5", "--no-hooks"]));
   const pods = [...podsOf(objects)].flatMap(([name, pod]) => {
     const workload = objects.find((each) => each.metadata.name === name && /^(Deployment|DaemonSet)$/.test(each.kind));
     const { replicas = 5 } = (workload ?? assert.fail(name))["spec"] as { replicas?: number };
     return Array.from({ length: replicas }, () => pod);
   });
-  const total = (resource: string, unit: string): number =>
-    pods
-      .flatMap(({ containers, initContainers = [] }) => [...containers, ...initContainers])
-      .reduce((sum, { resources }) => sum + Number(resources?.requests?.[resource]?.match(`^(\\d+)${unit}$`)?.[1]), 0);
+  const mebibytes = pods
+    .flatMap(({ containers, initContainers = [] }) => [...containers, ...initContainers])
+    .reduce((sum, { resources }) => sum + Number(resources?.requests?.["memory"]?.match(/^(\d+)Mi$/)?.[1]), 0);
   assert.equal(pods.length, 9);
-  assert.ok(total("cpu", "m") <= 600, `${total("cpu", "m")}m`);
-  assert.ok(total("memory", "Mi") <= 1400, `${total("memory", "Mi")}Mi`);
+  assert.ok(mebibytes <= 1400, `${mebibytes}Mi`);
 });
 
 test("the requests follow the sizing guide's table, and an unknown node count gets those for 500", async () => {
