@@ -23,7 +23,8 @@ export function countKernelObjects(namespace: NetNamespace): KernelObjects {
     const sizes = (collections: Iterable<{ readonly elements: Iterable<unknown> }>): number =>
       [...collections].reduce((total, { elements }) => total + [...elements].length, 0);
     return {
-      chains: sum(({ chains }) => chains.size),
+      // A base chain that is no longer needed stays, without rules.
+      chains: sum(({ chains }) => [...chains.values()].filter(({ base, rules }) => !base || rules.length > 0).length),
       rules: sum(({ chains }) => [...chains.values()].reduce((total, { rules }) => total + rules.length, 0)),
       sets: sum(({ sets, maps }) => sets.size + maps.size),
       elements: sum(({ sets, maps }) => sizes(sets.values()) + sizes(maps.values())),

@@ -11,12 +11,17 @@ export class FakeFlows implements FlowAccess {
   readonly deleted: string[] = [];
   /** Snapshot of the routing table at each `flowsOf` call. */
   readonly routesAtDeletion: (readonly string[])[] = [];
-  /** Address for which `flowsOf` fails, or "*" to make `deleteFlowsWhere` fail. */
+  /** Address for which `flowsOf` fails, or "*" to make `addresses` and `deleteFlowsWhere` fail. */
   failing: string | undefined;
   readonly #routes: FakeRoutes;
 
   constructor(routes: FakeRoutes) {
     this.#routes = routes;
+  }
+
+  *addresses(): Generator<ReadonlySet<string>> {
+    if (this.failing === "*") throw new Error("EBUSY");
+    for (const { original, reply } of this.tracked) yield new Set([original.source, reply.source]);
   }
 
   *flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {

@@ -101,6 +101,31 @@ export function decodeFlow(message: MessageReader): Flow | undefined {
   return flow;
 }
 
+/** The source address of each direction of a flow. */
+export interface FlowEnds {
+  readonly family: Family;
+  readonly original: string;
+  readonly reply: string;
+}
+
+/** Like {@link decodeFlow}, but decodes only what a search by address needs. */
+export function decodeEnds(message: MessageReader): FlowEnds | undefined {
+  const addressFamily = message.u8(0);
+  if (addressFamily !== AF_INET && addressFamily !== AF_INET6) return undefined;
+  const family = addressFamily === AF_INET ? 4 : 6;
+  const { bodyEnd: end, bodyStart, bytes } = message;
+  const start = bodyStart + NFGEN_BYTES;
+  const original = find(bytes, start, end, CTA.TUPLE_ORIG);
+  const reply = find(bytes, start, end, CTA.TUPLE_REPLY);
+  if (original === undefined || reply === undefined) return undefined;
+  return { family, original: decodeSource(bytes, original, family), reply: decodeSource(bytes, reply, family) };
+}
+
+function decodeSource(bytes: Uint8Array, tuple: number, family: Family): string {
+  const ip = child(bytes, tuple, CTA_TUPLE.IP);
+  return decodeAddress(bytes, child(bytes, ip, family === 4 ? CTA_IP.V4_SRC : CTA_IP.V6_SRC));
+}
+
 function decodeTuple(bytes: Uint8Array, tuple: number, family: Family): FlowTuple {
   const isIPv4 = family === 4;
   const ip = child(bytes, tuple, CTA_TUPLE.IP);

@@ -54,6 +54,8 @@ export interface ConntrackConnection {
    * addresses costs no more than reading the table once.
    */
   flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]>;
+  /** Lists the addresses for which {@link flowsOf} finds a flow, in steps like it. An address can be in several parts. */
+  addresses(): Generator<ReadonlySet<string>>;
   /**
    * Deletes the flows that satisfy `matches`. Returns the number deleted, excluding flows that had already expired.
    * `beforeDelete` runs after all flows have been matched and before any is deleted. If a deletion fails, the other flows

@@ -8,7 +8,7 @@ import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { AF_UNSPEC } from "../route/constants.ts";
 import { kernelFamily } from "../route/text-codec.ts";
 import { NetlinkSocket } from "../socket/netlink-socket.ts";
-import { CTA, decodeFlow, type FlowFilter, writeFilter } from "./flow-codec.ts";
+import { CTA, decodeEnds, decodeFlow, type FlowEnds, type FlowFilter, writeFilter } from "./flow-codec.ts";
 import type { ConntrackConnection, Flow, FlowEntry } from "./flow.ts";
 
 /** ctnetlink message types: the high byte is the nfnetlink subsystem (1) and the low byte is the command. */
@@ -51,7 +51,7 @@ export function createConntrack(
   flowsPerFilter: number = FLOWS_PER_FILTER,
 ): ConntrackConnection {
   const socket = openSocket();
-  /** The number of flows of each IP family when `flowsOf` last listed all of them. */
+  /** The number of flows of each IP family when `flowsOf` or `listAddresses` last listed all of them. */
   const sizes = { 4: 0, 6: 0 };
   /**
    * Cleared once a filtered dump has returned a flow that does not match. Kernels before 5.8 ignore the filter, and
@@ -87,24 +87,22 @@ export function createConntrack(
   function* flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {
     const wanted = new Set(addresses);
     using dumps = closing(openSocket());
-    const list = (family: number, filter: FlowFilter | undefined, onFlow: (flow: Flow) => void) =>
-      dumps.dumpInParts(
-        "List flows",
-        CT_GET,
-        dumpRequest(family, filter),
-        withFlow((flow, message) => {
-          onFlow(flow);
-          return wanted.has(flow.original.source) || wanted.has(flow.reply.source) ? entryOf(flow, message) : undefined;
-        }),
-      );
+    const decodeEntry = withFlow(entryOf);
+    const list = (family: number, filter: FlowFilter | undefined, onFlow: (ends: FlowEnds) => void) =>
+      dumps.dumpInParts("List flows", CT_GET, dumpRequest(family, filter), (message) => {
+        const ends = decodeEnds(message);
+        if (ends === undefined) return undefined;
+        onFlow(ends);
+        return wanted.has(ends.original) || wanted.has(ends.reply) ? decodeEntry(message) : undefined;
+      });
     const unfiltered: Family[] = [];
     for (const [family, sources] of Map.groupBy(wanted, familyOf)) {
       const isFiltered = sources.length <= MAX_FILTERED_ADDRESSES && sizes[family] >= sources.length * flowsPerFilter;
       for (const source of isFiltered ? sources : [])
         for (const direction of ["original", "reply"] as const)
           if (canFilter[family])
-            yield* list(kernelFamily(family), { direction, end: "source", address: source }, (flow) => {
-              canFilter[family] &&= flow[direction].source === source;
+            yield* list(kernelFamily(family), { direction, end: "source", address: source }, (ends) => {
+              canFilter[family] &&= ends[direction] === source;
             });
       if (!isFiltered || !canFilter[family]) unfiltered.push(family);
     }
@@ -112,6 +110,20 @@ export function createConntrack(
     if (first === undefined) return;
     for (const family of unfiltered) sizes[family] = 0;
     yield* list(second === undefined ? kernelFamily(first) : AF_UNSPEC, undefined, ({ family }) => sizes[family]++);
+  }
+
+  function* listAddresses(): Generator<ReadonlySet<string>> {
+    using dumps = closing(openSocket());
+    const counts = { 4: 0, 6: 0 };
+    for (const part of dumps.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC), decodeEnds)) {
+      const found = new Set<string>();
+      for (const { family, original, reply } of part) {
+        counts[family]++;
+        found.add(original).add(reply);
+      }
+      yield found;
+    }
+    Object.assign(sizes, counts);
   }
 
   function entryOf(flow: Flow, message: MessageReader): FlowEntry {
@@ -169,6 +181,7 @@ export function createConntrack(
     flows,
     forEachFlow,
     flowsOf,
+    addresses: listAddresses,
     deleteFlowsWhere,
     close: () => socket.close(),
   };

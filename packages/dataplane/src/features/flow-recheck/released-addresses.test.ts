@@ -4,7 +4,18 @@ import type { Flow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
-import { IN_SYNC, ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+import {
+  IN_SYNC,
+  ipSet,
+  ipSetDelta,
+  policy,
+  policyId,
+  profile,
+  rule,
+  tier,
+  workload,
+  workloadRemove,
+} from "../../testing/messages.ts";
 import { EndpointStatuses } from "../endpoint-status/endpoint-statuses.ts";
 
 const [LOCAL, X, Y] = ["10.65.0.2", "10.65.1.2", "10.65.1.3"];
@@ -181,6 +192,99 @@ describe("released addresses", () => {
     assert.deepEqual(host.flows.tracked, [TCP, UDP]);
     await dataplane.stop();
     assert.deepEqual(host.flows.tracked, []);
+  });
+
+  describe("of a new pod that another CNI plugin attaches", () => {
+    const NEW = "10.65.0.9";
+    const outbound = (protocol: "tcp" | "udp"): Flow => {
+      const { original, reply, ...rest } = flow(protocol, NEW);
+      return { ...rest, original: { ...original, destination: X }, reply: { ...reply, source: X } };
+    };
+    const [CONNECTION, LOOKUP] = [outbound("tcp"), outbound("udp")];
+    const allowUnknownPods = (areAllowed: boolean): Promise<void> =>
+      host.send(dataplane, { msg: "UnknownPodsUpdate", areAllowed });
+    let index = 10;
+
+    /** Starts a pod with the address. Returns true if conntrack was searched before the pod's rules were written. */
+    async function startPod(name: string, profiles = ["open"]): Promise<boolean> {
+      const { flows, nft } = host;
+      const veth = `veth${++index}`;
+      const list = flows.flowsOf.bind(flows);
+      const hasRules = (): boolean => nft.rules("ip", "calico").some(({ chain }) => chain.includes(veth));
+      let hasWaited = false;
+      flows.flowsOf = (addresses) => {
+        hasWaited ||= !hasRules();
+        return list(addresses);
+      };
+      host.routes.putLink({ index, name: veth, kind: "veth", up: true, running: true, flags: 0, mtu: 1500 });
+      host.routes.putRoute({ destination: `${NEW}/32`, device: index });
+      const pod = workload(name, { ipv4_nets: [`${NEW}/32`], profile_ids: profiles });
+      const sandbox = { workload: pod.id.workload, uid: name, interface: veth, mac: "", addresses: [NEW] };
+      const state = { isMirrorPodDue: false, endpoint: "datastore", isPublished: true } as const;
+      await host.send(dataplane, { msg: "SandboxesUpdate", sandboxes: [{ ...sandbox, ...state }] }, pod);
+      await host.advance(100);
+      assert.ok(hasRules());
+      return hasWaited;
+    }
+
+    async function restartWith(tracked: Flow[]): Promise<void> {
+      await dataplane.stop();
+      host.flows.tracked = tracked;
+      dataplane = host.start();
+      await host.send(dataplane, ...INITIAL_MESSAGES);
+    }
+
+    it("does not delay an unused address, even while others await their sweep", async () => {
+      for (const address of [Y, X]) await host.send(dataplane, released([address]));
+      assert.equal(await startPod("new"), false);
+    });
+
+    it("does not delay a reused address that has been swept", async () => {
+      await startPod("old");
+      await host.send(dataplane, workloadRemove("old"), released([NEW]));
+      await host.advance(1000);
+      assert.equal(await startPod("new"), false);
+    });
+
+    it("deletes the denied flows that an unused address got before the pod was known", async () => {
+      host.flows.tracked = [CONNECTION];
+      assert.deepEqual([await startPod("new", []), host.flows.tracked], [false, []]);
+    });
+
+    for (const [owner, prepare] of Object.entries({
+      "whose release has not been reported": async () => {
+        await startPod("old");
+        await host.send(dataplane, workloadRemove("old"));
+      },
+      "whose sweep is postponed": async () => {
+        for (const address of [Y, NEW]) await host.send(dataplane, released([address]));
+      },
+      "from before a restart": () => restartWith([LOOKUP]),
+      "that the running scan has not reached": () => restartWith([...Array.from({ length: 1000 }, () => UDP), LOOKUP]),
+      "that a failed scan missed": () => {
+        host.flows.failing = "*";
+        return restartWith([LOOKUP]);
+      },
+      "that came and went unseen before the first policy": async () => {
+        await allowUnknownPods(true);
+        host.flows.tracked = [LOOKUP];
+        await allowUnknownPods(false);
+      },
+    }))
+      it(`first deletes the flows of an owner ${owner}`, async () => {
+        await prepare();
+        host.flows.tracked = [CONNECTION, LOOKUP];
+        assert.deepEqual([await startPod("new"), host.flows.tracked], [true, []]);
+      });
+
+    it("keeps the pod's own flows without policy, and its connections if the address is reused at once", async () => {
+      await allowUnknownPods(true);
+      host.flows.tracked = [CONNECTION, LOOKUP];
+      assert.deepEqual([await startPod("old"), host.flows.tracked], [false, [CONNECTION, LOOKUP]]);
+      await host.send(dataplane, workloadRemove("old"));
+      await startPod("new");
+      assert.deepEqual(host.flows.tracked, [CONNECTION]);
+    });
   });
 
   it("retries a failure, and gives up with a warning if it persists", async () => {

@@ -8,6 +8,7 @@ import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import { isOpenConnection } from "./denied-flows.ts";
 import type { FlowRecheck } from "./flow-recheck.ts";
 import { PodRanges } from "./pod-ranges.ts";
+import { UsedAddresses } from "./used-addresses.ts";
 
 /** Maximum number of consecutive attempts. A kernel that cannot list its flows must not keep pods off the network. */
 const MAX_ATTEMPTS = 4;
@@ -50,6 +51,8 @@ interface Sweep {
  *     AddressesReleased ──> queued ──the new sets are in the kernel──> sweep, in turns between applies
  *     markStale() ────┬───────^
  *                     └──a local workload has the address──> purge(), before the rules change
+ *     onAttached() ──an earlier owner may have left flows──> markStale()
+ *                  └─otherwise──> queued, so that the pod does not wait
  *
  * A sweep follows the rules, so that a packet cannot recreate an entry under the previous owner's policy. All addresses
  * that are released during a sweep or the pause after it share the next one. Only a running sweep with a handover
@@ -64,6 +67,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   readonly #handoverPacer = new ReadBackPacer({ idleRatio: IDLE_RATIO, minPauseMs: 0 });
   readonly #podRanges = new PodRanges();
   readonly #stale = new Set<string>();
+  readonly #used: UsedAddresses;
   readonly #attempts = { purge: 0, sweep: 0 };
   #blocked: ReadonlySet<string> = new Set();
   #queued = new Map<string, Spared>();
@@ -76,6 +80,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   constructor(host: Host, recheck: FlowRecheck) {
     this.#host = host;
     this.#recheck = recheck;
+    this.#used = new UsedAddresses(host);
   }
 
   get isCleaningUp(): boolean {
@@ -85,6 +90,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   onUpdate(message: ToDataplane): void {
     this.#podRanges.onUpdate(message);
     if (message.msg !== "AddressesReleased") return;
+    if (message.isIncomplete) this.#used.invalidate();
     // A kubelet can report any outside address for a pod, so its release must not end the connections to the real owner.
     for (const address of message.addresses)
       this.#enqueue(address, this.#podRanges.excludes(address) ? "connections" : "none");
@@ -94,29 +100,58 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   }
 
   markStale(addresses: Iterable<string>): void {
-    for (const address of addresses) this.#stale.add(address);
+    for (const address of addresses) {
+      this.#stale.add(address);
+      this.#used.add(address);
+    }
+  }
+
+  onAttached(addresses: Iterable<string>, { isNew }: { readonly isNew: boolean }): void {
+    for (const address of addresses) {
+      if (isNew && this.#mayInheritFlows(address)) this.#stale.add(address);
+      // Packets may have passed before the rules knew the address as a pod's. Without policy, none is denied.
+      else if (isNew && !this.#host.endpoints.allowsUnknownPods) this.#enqueue(address, "all");
+      this.#used.add(address);
+    }
+  }
+
+  #mayInheritFlows(address: string): boolean {
+    if (this.#awaitsDeletion(address)) return true;
+    // While unknown pods have a network, a scan cannot tell an earlier owner's flows from the pod's own.
+    const knowsOwners = this.#host.endpoints.allowsUnknownPods || this.#used.finishScan();
+    return !knowsOwners || this.#used.has(address);
+  }
+
+  #awaitsDeletion(address: string): boolean {
+    return awaitsDeletion(this.#queued, address) || awaitsDeletion(this.#sweep?.addresses, address);
+  }
+
+  #localAddresses(): Set<string> {
+    return new Set([...this.#host.endpoints.all()].flatMap(allAddressesOf));
   }
 
   isBlocked(address: string): boolean {
     return this.#blocked.has(address);
   }
 
-  /** Deletes all flows of the stale addresses that local workloads have. Call it before the rules change. */
+  /** Deletes the flows of the stale addresses that local workloads have. Call it before the rules change. */
   purge(context: ApplyContext): void {
     this.#blocked = new Set();
     if (this.#stale.size === 0) return;
-    const local = new Set([...this.#host.endpoints.all()].flatMap(allAddressesOf));
+    const local = this.#localAddresses();
     const taken = this.#stale.intersection(local);
     for (const address of this.#stale.difference(local))
-      if (!awaitsDeletion(this.#queued, address) && !awaitsDeletion(this.#sweep?.addresses, address))
-        this.#enqueue(address, "none");
+      if (!this.#awaitsDeletion(address)) this.#enqueue(address, "none");
     if (taken.size === 0) return;
     for (const address of taken) if (!awaitsDeletion(this.#queued, address)) this.#queued.delete(address);
     this.#spare(taken, "connections");
+    // A pod that had a network before the agent knew it may have opened connections. See `Spared`.
+    const keepsConnections = this.#host.endpoints.allowsUnknownPods;
     let error: unknown;
     try {
       for (const part of context.kernel.conntrack.flowsOf(taken))
-        for (const entry of part) error = tryDelete(entry) ?? error;
+        for (const entry of part)
+          if (!keepsConnections || !isOpenConnection(entry.flow)) error = tryDelete(entry) ?? error;
     } catch (cause) {
       error = cause;
     }
@@ -128,6 +163,9 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   /** Starts, continues or completes a sweep. Call it after the rules and routes are written. */
   apply(context: ApplyContext): void {
     this.#hasApplied = true;
+    // A pod that comes and goes unseen leaves flows only while unknown pods have a network.
+    if (this.#host.endpoints.allowsUnknownPods) this.#used.invalidate();
+    else this.#used.startScan();
     if (this.#overflow > 0)
       context.log("warn", "Too many released addresses; some keep their flows", { addresses: this.#overflow });
     this.#overflow = 0;
@@ -145,6 +183,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
 
   /** Completes the remaining work, because the next dataplane will not hear of these addresses. */
   stop(): void {
+    this.#used.invalidate();
     const context = new ApplyContext(this.#host, this.#host.clock.monotonicMs());
     while (this.#hasApplied && (this.#sweep !== undefined || this.#queued.size > 0))
       this.#advance(this.#sweep ?? this.#startSweep(), context, Infinity);
@@ -152,7 +191,10 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
 
   #enqueue(address: string, spared: Spared): void {
     if (this.#queued.size < MAX_QUEUED) this.#queued.set(address, spared);
-    else this.#overflow++;
+    else {
+      this.#overflow++;
+      this.#used.add(address);
+    }
   }
 
   #spare(addresses: Iterable<string>, spared: Spared): void {
@@ -186,11 +228,20 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
     if (hasHandover(sweep.addresses)) this.#handoverPacer.record(endMs - sweep.busyMs, endMs);
     this.#pauseUntilMs = endMs + Math.min(Math.max(IDLE_RATIO * sweep.busyMs, PAUSE_MS.min), PAUSE_MS.max);
     this.#recheck.unblockAddresses(context, { has: (address) => awaitsDeletion(sweep.addresses, address) });
+    this.#updateUsed(sweep);
     const mustRetry = this.#mustRetry("sweep", sweep.error, context);
     for (const [address, spared] of sweep.addresses) {
       if (awaitsDeletion(this.#queued, address)) continue;
       if (mustRetry) this.#enqueue(address, spared);
       else if (spared !== "all" && !this.#blocked.has(address)) this.#stale.delete(address);
+    }
+  }
+
+  #updateUsed({ addresses, error }: Sweep): void {
+    const local = this.#localAddresses();
+    for (const [address, spared] of addresses) {
+      if (error !== undefined || spared === "connections") this.#used.add(address);
+      else if (spared === "none" && !local.has(address)) this.#used.delete(address);
     }
   }
 

@@ -403,7 +403,7 @@ export class PodAttachments implements Reconciler {
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
       // A new pod must not inherit the conntrack entries of its address. Pods that predate the agent keep theirs.
-      if (this.#knowsRunningPods && !this.#host.endpoints.allowsUnknownPods) this.#cleanup.markStale(pod.addresses);
+      this.#cleanup.onAttached(pod.addresses, { isNew: this.#knowsRunningPods });
     }
     if (wasBound || binding.state === "bound") this.#publish(pod);
   }
@@ -511,7 +511,7 @@ export class PodAttachments implements Reconciler {
     const isPod = sandbox.endpoint !== "none" || this.#isClusterPod(sandbox);
     if (!isPod || !links.isRoutedVeth(link) || this.#used.has(link.index)) return;
     this.#used.add(link.index);
-    if (this.#knowsRunningPods) this.#cleanup.markStale(sandbox.otherVeths?.addresses ?? []);
+    this.#cleanup.onAttached(sandbox.otherVeths?.addresses ?? [], { isNew: this.#knowsRunningPods });
   }
 
   /**
