@@ -47,6 +47,8 @@ const queue = openPacketQueue({
 
 /** Ends the thread. A socket outlives its thread, and a queue that stays bound would hold every later DNS packet. */
 function fail(error: unknown): void {
+  // Only reported elements are closed on time.
+  post(inspector.takeReport());
   set.close();
   void queue.close().then(() => {
     process.off("uncaughtException", fail);

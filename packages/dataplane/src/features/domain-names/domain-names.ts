@@ -33,7 +33,7 @@ type Obstacle = readonly [cause: string, remedy: string];
  *                                     ^         └──reports──> Resolutions ──changes──┘
  *     rules, pods, cluster addresses ─┴─── Scope ─────────────────^
  *
- * Elements expire in the kernel, and packets bypass the queue while it is unbound, so neither depends on the agent.
+ * While no agent runs, packets bypass the queue, and the kernel expires the elements after a margin.
  * Without a selected pod there is no thread, queue or table.
  */
 export class DomainNames implements Reconciler {
@@ -108,6 +108,8 @@ export class DomainNames implements Reconciler {
     this.#setTables(this.trustedResolvers());
     if (this.#thread === undefined && mayRetry && this.#canQueue()) await this.#startThread();
     else if (update !== undefined) await this.#thread?.update(update);
+    // An address that expired during an outage closes only now, when a lookup can open it again.
+    this.#resolutions.resumeExpiry();
   }
 
   /** Runs after the policy rules change. Refills the sets if they were recreated, and reports why a rule cannot work. */

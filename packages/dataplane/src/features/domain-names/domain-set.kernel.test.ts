@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openLoopbackSender } from "@bulrush/netlink";
-import { kernelTests } from "@bulrush/testkit";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
 import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
@@ -39,7 +39,7 @@ kernelTests(import.meta.filename, () => {
     for (const element of [elementOf(LIST, POD, SITE, PEER), elementOf(LIST, POD6, "2001:db8::1", "fd00::2")]) {
       assert.equal(unmarked.write(element, 60_000), "the set is missing or full");
       assert.deepEqual(readDomainSets(nft), []);
-      for (const lifetimeMs of [86_400_000, 300_000]) {
+      for (const lifetimeMs of [86_400_000, 600_000]) {
         assert.equal(set.write(element, lifetimeMs), undefined);
         const [found, ...others] = readDomainSets(nft);
         assert.deepEqual([found?.element, others], [element, []]);
@@ -50,6 +50,34 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(readDomainSets(nft), []);
     }
     assert.equal(nft.generation(), generation);
+  });
+
+  test("a restarted agent closes the addresses that expired without it, and gives the others a margin", async (t) => {
+    const StateDir = mkdtempSync(join(tmpdir(), "resolutions-"));
+    const previous = startKernelDataplane();
+    await previous.send(...MESSAGES);
+    await previous.stop();
+    const [overdue, unsaved] = ["203.0.113.2", "203.0.113.3"];
+    const expiresAtMs = Date.now() + 120_000;
+    const saved = [
+      { names: ["example.com"], address: SITE, expiresAtMs },
+      { names: ["example.com"], address: overdue, expiresAtMs: Date.now() - 1000 },
+    ];
+    writeFileSync(resolutionsRecord(StateDir), encodeResolutions([[`calia default/a ${POD} ${POD6}`, saved]], 0));
+    const set = new DomainSet(openLoopbackSender, testConfig().marks);
+    for (const address of [overdue, unsaved])
+      assert.equal(set.write(elementOf(LIST, POD, address, address), 300_000), undefined);
+
+    const dataplane = startKernelDataplane({ StateDir });
+    t.after(async () => {
+      await dataplane.stop();
+      rmSync(StateDir, { recursive: true });
+    });
+    await dataplane.send(...MESSAGES);
+    await waitFor("two addresses close", () => readDomainSets(dataplane.kernel.nft).length === 1);
+    const [kept] = readDomainSets(dataplane.kernel.nft);
+    assert.equal(kept?.element, elementOf(LIST, POD, SITE, SITE));
+    assert.ok(Date.now() + kept.timeoutMs >= expiresAtMs + 300_000);
   });
 
   test("a restart keeps a pod's addresses, saved or not, until they or the pod's address are released", async (t) => {

@@ -14,7 +14,7 @@ import { DROP, equals, goto, isPort, isProtocol, meta, outInterface, verdict } f
  * The domain name set is written from the packet path. A transaction would wait for those of other programs, and would
  * make iptables-nft and nft start over, so that frequent lookups could stop kube-proxy.
  *
- *     DomainSet.write ──UDP to loopback──> output hook ──> update @cali-dns { payload timeout 2^n s } drop
+ *     DomainSet.write ──UDP to loopback──> output hook ──> update @cali-dns { payload timeout TIMEOUTS_MS[n] } drop
  *
  * The payload is n as one byte, three bytes of padding, and the element. An n of 0 deletes the element. Only a process
  * with network capabilities can set the packet mark that the hook requires.
@@ -23,8 +23,15 @@ import { DROP, equals, goto, isPort, isProtocol, meta, outInterface, verdict } f
 /** The discard port. */
 const PORT = 9;
 const UPDATE_CHAIN = "cali-dns-update";
-/** 2^17 s exceeds the longest TTL, which is one day. */
-const MAX_EXPONENT = 17;
+/** How long an element outlives its address if no agent closes it, so that an outage does not end allowed traffic. */
+export const OUTAGE_MARGIN_MS = 300_000;
+/** How long an element lasts after the agent has found its address expired. */
+export const CLOSING_MS = 2000;
+/**
+ * The timeouts that an element can have, in ascending order. From index 2 on, they are 2^n s plus the margin. 2^17 s
+ * exceeds the longest TTL, which is one day.
+ */
+const TIMEOUTS_MS = [0, CLOSING_MS, ...Array.from({ length: 16 }, (_, i) => 1000 * 2 ** (i + 2) + OUTAGE_MARGIN_MS)];
 const UDP_HEADER_BYTES = 8;
 
 /** An element of the domain name set, as `LIST-ID POD ADDRESS TRANSLATED-ADDRESS`. */
@@ -43,8 +50,7 @@ export function addUpdateChains(table: DesiredTable, family: Family, marks: Mark
   const raw = (offset: number, bytes: number): Operand => ({ kind: "raw", offset: UDP_HEADER_BYTES + offset, bytes });
   const bytes = family === 4 ? 4 : 16;
   const parts = [raw(4, 4), raw(8, 4), ...[0, 1, 2].map((i) => raw(12 + i * bytes, bytes))];
-  const rules = Array.from({ length: MAX_EXPONENT + 1 }, (_, n): RuleState => {
-    const timeoutMs = n === 0 ? 0 : 1000 * 2 ** n;
+  const rules = TIMEOUTS_MS.map((timeoutMs, n): RuleState => {
     const key = { kind: "concat", parts } as const;
     return rule(equals(raw(0, 1), n), { kind: "update-set", set: DOMAIN_SET, key, timeoutMs }, verdict(DROP));
   });
@@ -68,13 +74,14 @@ export class DomainSet {
   }
 
   /**
-   * Makes an element expire after `lifetimeMs`, rounded up to a power of two seconds, even if it would have lasted
+   * Makes an element expire after `lifetimeMs`, rounded up to one of {@link TIMEOUTS_MS}, even if it would have lasted
    * longer. A lifetime of 0 deletes it. Returns the reason if the kernel did not take the change.
    */
   write(element: Element, lifetimeMs: number): string | undefined {
     const [list = "", ...addresses] = element.split(" ");
     const payload = this.#payload;
-    payload[0] = lifetimeMs === 0 ? 0 : Math.min(MAX_EXPONENT, Math.max(1, Math.ceil(Math.log2(lifetimeMs / 1000))));
+    const timeoutIndex = TIMEOUTS_MS.findIndex((timeoutMs) => timeoutMs >= lifetimeMs);
+    payload[0] = timeoutIndex < 0 ? TIMEOUTS_MS.length - 1 : timeoutIndex;
     payload.write(list, 4, "hex");
     // The two halves of the list's ID are of type `mark`, which is in host byte order.
     payload.subarray(4, 12).swap32();

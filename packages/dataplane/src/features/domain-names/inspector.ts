@@ -3,15 +3,13 @@ import type { QueuedPacket } from "@bulrush/netlink";
 import type { ClosedReason, ReplyResult } from "../../api/resolution.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { Answer } from "./dns-message.ts";
-import type { DomainSet, Element } from "./domain-set.ts";
+import { type DomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
 import { FairQueue } from "./fair-queue.ts";
 import { Lookups } from "./lookups.ts";
 import { elementsOf, Scope, type ScopedPod, type ScopeUpdate, sourcesFor } from "./scope.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
 const MAX_TTL_SECONDS = 86_400;
-/** How long an element outlives its address in the kernel, so that the dataplane can extend it while it is in use. */
-export const MARGIN_MS = 2000;
 /**
  * Limit on the packets that wait for inspection. With the overhead, it is at most half of the kernel's queue, so that a
  * flood loses its own packets here before the kernel drops those of other pods.
@@ -29,7 +27,7 @@ const LIMITS = {
   renewed: { burst: 500, intervalMs: 2 },
   closed: { burst: 200, intervalMs: 20 },
 } as const;
-/** A repeated answer that extends an address by less than this is skipped. It must be below {@link MARGIN_MS}. */
+/** A repeated answer that extends an address by less than this is skipped. It must be below `CLOSING_MS`. */
 const REPEAT_MS = 1000;
 const MAX_REPEATS = 256;
 
@@ -199,7 +197,7 @@ export class Inspector {
     if (typeof destinations !== "string" && mayUse(kind)) {
       const elements = elementsOf(state.pod, lists, address, destinations);
       report(kind, observation, elements);
-      const failed = elements.filter((element) => this.#set.write(element, expiresAtMs - nowMs + MARGIN_MS));
+      const failed = elements.filter((element) => this.#set.write(element, expiresAtMs - nowMs + OUTAGE_MARGIN_MS));
       if (failed.length > 0) return "write-failed";
       putRecent(state.recent, key, { atMs: nowMs, expiresAtMs }, MAX_REPEATS);
       return "opened";

@@ -7,6 +7,7 @@ import { MAX_ENTRIES, PodResolutions } from "./pod-resolutions.ts";
 import { Scope } from "./scope.ts";
 
 const POD = "10.0.0.1";
+const FIVE_MINUTES_MS = 300_000;
 const LISTS = [
   { id: "exact", patterns: ["a.test"] },
   { id: "wild", patterns: ["*.test"] },
@@ -115,9 +116,9 @@ test("an address lasts for the longest of its names, and then for as long as it 
   store.learn({ names: ["a.test"], address, expiresAtMs: 300_000 }, 0);
   store.learn({ names: ["b.test"], address, expiresAtMs: 30_000 }, 0);
   store.expire(30_000, 30_000, () => false);
-  assert.deepEqual(lifetimes(), [272_000]);
+  assert.deepEqual(lifetimes(), [270_000 + FIVE_MINUTES_MS]);
   store.expire(300_000, 30_000, () => true);
-  assert.deepEqual(lifetimes(), [32_000]);
+  assert.deepEqual(lifetimes(), [30_000 + FIVE_MINUTES_MS]);
   store.expire(330_000, 30_000, () => false);
   assert.deepEqual(lifetimes(), [2000]);
   assert.deepEqual(
@@ -130,6 +131,25 @@ test("an address lasts for the longest of its names, and then for as long as it 
   );
   store.expire(1_000_000, 30_000, () => false);
   assert.deepEqual([store.list(0), lifetimes(), store.nextExpiryMs], [[], [], Infinity]);
+});
+
+test("an expired name does not keep an address open after its other name is evicted", () => {
+  const { kernel, store } = start();
+  const address = "192.0.2.1";
+  const element = `wild ${POD} ${address} ${address}`;
+  const learnOthers = (first: number, count: number): void => {
+    for (let n = first; n < first + count; n++)
+      store.learn({ names: ["c.test"], address: `198.18.${n >> 8}.${n & 255}`, expiresAtMs: 60_000 }, 0);
+  };
+  // The first eviction uses up this second's search for expired entries.
+  learnOthers(0, MAX_ENTRIES + 1);
+  store.learn({ names: ["a.test"], address, expiresAtMs: 60_000 }, 0);
+  store.learn({ names: ["b.test"], address, expiresAtMs: 1 }, 0);
+  store.expire(1, 0, () => false);
+  learnOthers(2000, MAX_ENTRIES - 2);
+  assert.ok(kernel.has(element));
+  learnOthers(4000, 1);
+  assert.deepEqual([kernel.has(element), store.list(1, address).length], [false, 1]);
 });
 
 test("a full pod evicts expired addresses, then the least recently resolved, and never for a closed one", () => {

@@ -1,8 +1,8 @@
 import { addMember, removeMember } from "@bulrush/base";
 import { matchesDomain } from "@bulrush/model";
 import type { ClosedReason, Resolution } from "../../api/resolution.ts";
-import type { DomainSet, Element } from "./domain-set.ts";
-import { MARGIN_MS, type Observation } from "./inspector.ts";
+import { CLOSING_MS, type DomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
+import type { Observation } from "./inspector.ts";
 import { elementsOf, type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
 
 /**
@@ -23,7 +23,7 @@ type Outcome = readonly Element[] | ClosedReason;
 interface Entry extends Learned {
   readonly key: string;
   expiresAtMs: number;
-  /** True once {@link PodResolutions.expire} has found it due and unused. Its elements then end within the margin. */
+  /** True once {@link PodResolutions.expire} has found it due and unused. Its elements then end within `CLOSING_MS`. */
   isExpired: boolean;
   /** True if a rule has ever allowed it. */
   wasOpen: boolean;
@@ -65,8 +65,10 @@ export class PodResolutions {
     return this.#entries().reduce((next, entry) => Math.min(next, dueAtMs(entry)), Infinity);
   }
 
-  hasElement(element: Element): boolean {
-    return this.#holders.has(element);
+  /** Returns whether an entry that has not expired needs the element. */
+  needsElement(element: Element): boolean {
+    const holders = this.#holders.get(element);
+    return holders !== undefined && holders.values().some(({ isExpired }) => !isExpired);
   }
 
   /** Records an address and writes its elements. An earlier answer for the same names is never cut short. */
@@ -133,18 +135,21 @@ export class PodResolutions {
 
   /** Writes all elements again, after the set was recreated. */
   restore(nowMs: number): void {
-    for (const [element, holders] of this.#holders)
-      if (holders.values().some(({ isExpired }) => !isExpired)) this.#write(element, nowMs);
+    for (const element of this.#holders.keys()) if (this.needsElement(element)) this.#write(element, nowMs);
   }
 
   /**
    * Extends the due entries whose address `isInUse` by `extensionMs`, and lets the others end. They are shortened and
    * not deleted, because the DNS thread may just have renewed them; its report then restores their lifetime.
+   *
+   * @returns Whether an open address was extended or has ended.
    */
-  expire(nowMs: number, extensionMs: number, isInUse: (podAddress: string, address: string) => boolean): void {
+  expire(nowMs: number, extensionMs: number, isInUse: (podAddress: string, address: string) => boolean): boolean {
+    let hasChanged = false;
     for (const entry of this.#entries()) {
       if (dueAtMs(entry) > nowMs) continue;
       const { address, closed, isExpired } = entry;
+      hasChanged ||= !isExpired && closed === undefined;
       if (isExpired) this.#remove(entry);
       else if (closed === undefined && sourcesFor(this.pod, address).some((source) => isInUse(source, address)))
         this.learn({ ...entry, expiresAtMs: nowMs + extensionMs }, nowMs);
@@ -153,6 +158,7 @@ export class PodResolutions {
         for (const element of entry.elements) this.#write(element, nowMs);
       }
     }
+    return hasChanged;
   }
 
   /**
@@ -216,8 +222,12 @@ export class PodResolutions {
     for (const element of previous) this.#holders.get(element)?.delete(entry);
     [entry.elements, entry.closed] = typeof outcome === "object" ? [outcome, undefined] : [[], outcome];
     for (const element of entry.elements) addMember(this.#holders, element, entry);
-    for (const element of previous)
-      if (this.#holders.get(element)?.size === 0 && this.#holders.delete(element)) this.#set.write(element, 0);
+    for (const element of previous) {
+      const isUnused = this.#holders.get(element)?.size === 0;
+      if (isUnused) this.#holders.delete(element);
+      // Entries that have already expired would never end the lifetime that this entry gave the element.
+      if (isUnused || (!entry.isExpired && !this.needsElement(element))) this.#set.write(element, 0);
+    }
     if (outcome === undefined) return;
     entry.wasOpen ||= entry.closed === undefined;
     const to = this.#poolOf(entry);
@@ -256,11 +266,12 @@ export class PodResolutions {
     this.#remove(entry);
   }
 
-  /** Gives an element the lifetime of the entry that needs it longest. */
+  /** Gives an element the lifetime of the entry that needs it longest, plus the margin. Closes it if none does. */
   #write(element: Element, nowMs: number): void {
-    let expiresAtMs = nowMs;
-    for (const entry of this.#holders.get(element) ?? []) expiresAtMs = Math.max(expiresAtMs, entry.expiresAtMs);
-    this.#set.write(element, expiresAtMs - nowMs + MARGIN_MS);
+    let lifetimeMs = CLOSING_MS;
+    for (const { expiresAtMs, isExpired } of this.#holders.get(element) ?? [])
+      if (!isExpired) lifetimeMs = Math.max(lifetimeMs, expiresAtMs - nowMs + OUTAGE_MARGIN_MS);
+    this.#set.write(element, lifetimeMs);
   }
 }
 

@@ -3,13 +3,13 @@ import type { ExpiringElement } from "@bulrush/nftables";
 import type { ReplyResult } from "../../api/resolution.ts";
 import { Alarm } from "../../core/alarm.ts";
 import type { Host } from "../../core/reconciler.ts";
-import type { DomainSet } from "./domain-set.ts";
+import { type DomainSet, OUTAGE_MARGIN_MS } from "./domain-set.ts";
 import type { Report } from "./inspector.ts";
 import { PodResolutions } from "./pod-resolutions.ts";
 import { decodeResolutions, encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
 import type { Scope, ScopedPod } from "./scope.ts";
 
-/** The shortest interval between two passes over the due addresses. It must be below the elements' margin. */
+/** The shortest interval between two passes over the due addresses. */
 const EXPIRY_INTERVAL_MS = 1000;
 /** The shortest time by which an address in use is extended. */
 const MIN_EXTENSION_MS = 5000;
@@ -27,6 +27,8 @@ export class Resolutions {
   readonly #byKey = new Map<string, PodResolutions>();
   #byAddress = new Map<string, PodResolutions>();
   readonly #expiry: Alarm;
+  /** True while the expiry alarm does not cover the adopted addresses. */
+  #hasUnscheduled = false;
   #expiredAtMs = -Infinity;
   #nextListingMs = -Infinity;
   #cancelSave: CancelTimer | undefined;
@@ -81,7 +83,7 @@ export class Resolutions {
       store?.learn(observation, nowMs);
       // The DNS thread may have acted on a pod or rule that has changed since.
       for (const element of observation.written)
-        if (this.at(element.split(" ")[1] ?? "")?.hasElement(element) !== true) this.#set.write(element, 0);
+        if (this.at(element.split(" ")[1] ?? "")?.needsElement(element) !== true) this.#set.write(element, 0);
     }
     if (observations.length === 0) return;
     this.#scheduleExpiry(observations.reduce((next, { expiresAtMs }) => Math.min(next, expiresAtMs), Infinity));
@@ -90,7 +92,7 @@ export class Resolutions {
 
   /**
    * Takes over the previous run's addresses. An element that is newer than the saved file is kept without its name, if
-   * the file shows that the same pod had its address.
+   * the file shows that the same pod had its address. Call {@link resumeExpiry} afterward.
    */
   adopt(elements: readonly ExpiringElement[], nowMs: number): void {
     const saved = this.#load();
@@ -98,11 +100,17 @@ export class Resolutions {
     for (const { element, timeoutMs } of elements) {
       const [list = "", podAddress = "", address = ""] = element.split(" ");
       const store = this.at(podAddress);
-      if (store !== undefined && saved.has(store.pod.key) && !store.hasElement(element))
-        store.learn({ names: [], lists: [list], address, expiresAtMs: nowMs + timeoutMs }, nowMs);
-      if (store?.hasElement(element) !== true) this.#set.write(element, 0);
+      if (store !== undefined && saved.has(store.pod.key) && !store.needsElement(element))
+        store.learn({ names: [], lists: [list], address, expiresAtMs: nowMs + timeoutMs - OUTAGE_MARGIN_MS }, nowMs);
+      if (store?.needsElement(element) !== true) this.#set.write(element, 0);
     }
-    this.#scheduleExpiry(nowMs);
+    this.#hasUnscheduled = true;
+  }
+
+  /** Starts to expire the adopted addresses. Does nothing if that has been done. */
+  resumeExpiry(): void {
+    if (this.#hasUnscheduled) this.#scheduleExpiry(this.#host.clock.monotonicMs());
+    this.#hasUnscheduled = false;
   }
 
   /** Cancels the timers and saves any change. */
@@ -124,8 +132,10 @@ export class Resolutions {
     const isInUse = (source: string, address: string): boolean =>
       pauseMs > 0 || (used ??= this.#readUsed(nowMs)).has(`${source} ${address}`);
     const extensionMs = pauseMs > 0 ? pauseMs : Math.max(1000 * config.DNSMinimumTTL, MIN_EXTENSION_MS);
-    for (const store of this.all()) store.expire(nowMs, extensionMs, isInUse);
-    if (used?.size) this.#scheduleSave();
+    for (const store of this.all()) {
+      const hasChanged = store.expire(nowMs, extensionMs, isInUse);
+      if (hasChanged) this.#scheduleSave();
+    }
     this.#scheduleExpiry(minOf(this.all().map(({ nextExpiryMs }) => nextExpiryMs)));
   }
 
