@@ -28,6 +28,8 @@ export const LIFETIME: LabChecks = {
     "www.widened A 198.19.5.12",
     "a.narrowed A 198.19.5.14",
     "b.narrowed A 198.19.5.14",
+    "outage.allowed 5 A 198.19.5.15",
+    "overdue.allowed 5 A 198.19.5.16",
   ],
   checks: {
     async "keeps a one-way UDP flow after its TTL, and closes an unused address"(dns) {
@@ -71,9 +73,30 @@ export const LIFETIME: LabChecks = {
       await dns.expect(CLIENT, [kept, added], true);
       await dns.expect(CLIENT, [dropped], false);
     },
+    async "keeps addresses beyond their TTL without an agent, and the next agent closes them"(dns) {
+      const [used = "", unused = ""] = await resolveAll(dns, "outage.allowed.test", "overdue.allowed.test");
+      await dns.lab.agent.stop("SIGTERM");
+      await waitFor("only the margin is left", () => elementFor(dns, used).expires.startsWith("4m"), {
+        intervalMs: 500,
+      });
+      await dns.expect(CLIENT, [used], true);
+      assert.ok(dns.isInKernel(unused));
+      dns.lab.start();
+      await dns.lab.waitUntilReady();
+      await waitFor("the unused address closes", () => !dns.isInKernel(unused), { intervalMs: 200 });
+      await dns.expect(CLIENT, [unused], false);
+    },
     "ends the connections that no name allows, and keeps those whose address has expired": checkRevocation,
   },
 };
+
+/** Returns the key and the remaining time of the element that opens an IPv4 address, as nft prints them. */
+function elementFor(dns: DnsLab, address: string): { key: string; expires: string } {
+  const pattern = new RegExp(`(0x[^,{]* ${address.replaceAll(".", "\\.")}) [^,]*expires (\\w+)`);
+  const [, key, expires] = pattern.exec(dns.nft("list set ip calico cali-dns")) ?? [];
+  assert.ok(key !== undefined && expires !== undefined, `no element opens ${address}`);
+  return { key, expires };
+}
 
 async function checkRevocation(dns: DnsLab): Promise<void> {
   const connections: Connection[] = [];
@@ -114,10 +137,10 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
     const widened = await lookUp("www.widened.test");
     const neverResolved = await open("a connection to an address that no name has", unlisted);
     await waitFor("the names are saved", () => readFileSync(SAVED_NAMES, "utf8").includes("www.widened.test"));
-    // The kernel expires addresses while the agent is down, so that the next agent finds only the connection.
     await dns.lab.agent.stop("SIGKILL");
     const whileDown = await resolveAll(dns, "down.allowed.test");
-    await waitFor("the address expires", () => !dns.isInKernel(expired.plan.address));
+    // As after an outage that outlasts the margin, the next agent finds only the connection.
+    dns.nft(`delete element ip calico cali-dns { ${elementFor(dns, expired.plan.address).key} }`);
     await dns.expect(CLIENT, [expired.plan.address, ...whileDown], false);
     dns.write(names);
     dns.lab.start();

@@ -212,7 +212,7 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
   metrics.counterFamilyFrom(
     {
       name: "bulrush_agent_dns_replies_total",
-      help: "DNS replies to pods with domain name rules: those that opened an address, and the others by reason",
+      help: "DNS replies to pods with domain name rules: those that opened an address, and the others by reason. Late replies matched no rule and passed uninspected",
       labels: ["result"],
     },
     () => REPLY_RESULTS.map((result) => [{ result }, read()?.dnsReplies[result] ?? 0]),

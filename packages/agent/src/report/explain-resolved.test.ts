@@ -123,6 +123,7 @@ test("the metric of DNS replies has every result before the first reply", option
   assert.deepEqual(Object.fromEntries(lines.map(([, result, count]) => [result, Number(count)])), {
     opened: 0,
     unsolicited: 0,
+    late: 0,
     "no-address": 0,
     "name-not-allowed": 0,
     "untrusted-resolver": 2,

@@ -14,11 +14,12 @@ export const CLOSED_REASONS = {
 export type ClosedReason = keyof typeof CLOSED_REASONS;
 
 /**
- * The results of an inspected DNS reply, and the `result` label of the agent's metric. `unsolicited` answers no recent
- * query, and `no-address` is an error, a malformed reply, or one without addresses.
+ * The results of a DNS reply, and the `result` label of the agent's metric. `unsolicited` answers no recent
+ * query, and `no-address` is an error, a malformed reply, or one without addresses. `late` has no name that a rule
+ * matches, and passed uninspected because the agent was behind.
  */
 export const REPLY_RESULTS = [
-  ...(["opened", "unsolicited", "no-address"] as const),
+  ...(["opened", "unsolicited", "no-address", "late"] as const),
   ...(Object.keys(CLOSED_REASONS) as ClosedReason[]).filter((reason) => reason !== "expired"),
 ];
 

@@ -179,9 +179,10 @@ export function openPacketQueue(options: PacketQueueOptions): PacketQueue {
         if (reader.type === NLMSG.ERROR) onAck(reader);
         const packet = decodePacket(reader);
         if (packet === undefined) continue;
-        const { id, ...fields } = packet;
+        // Object rest and spread would cost more than decoding the packet.
+        const { bytes, id, inputDevice, isPrerouting, mark } = packet;
         held++;
-        onPacket({ ...fields, release: (action) => release(id, action) });
+        onPacket({ bytes, inputDevice, isPrerouting, mark, release: (action) => release(id, action) });
       }
     },
     onBurst(lost) {

@@ -25,27 +25,80 @@ export const HEADER_BYTES = 12;
 /** Bits of the header's flags (RFC 1035, section 4.1.1). */
 const FLAGS = { reply: 0x8000, opcode: 0x7800, truncated: 0x200, error: 0xf } as const;
 const CLASS_IN = 1;
+const TYPE_CNAME = 5;
+/** The bits that mark a compression pointer in the length of a label (RFC 1035, section 4.1.4). */
+const POINTER = 0xc0;
+const ASCII = { dot: 0x2e, firstVisible: 0x21, lastVisible: 0x7e, upperA: 0x41, upperZ: 0x5a, toLower: 0x20 } as const;
 /** Limits that bound the cost of one message. */
 const MAX_ANSWERS = 512;
 const MAX_CNAMES = 16;
 const MAX_NAME_BYTES = 255;
+const MAX_POINTERS = 16;
+/** Scratch space of {@link readName}. */
+const nameBytes = Buffer.alloc(MAX_NAME_BYTES);
 
 /** Returns the question of a standard query or reply that asks for addresses, or `undefined` for any other input. */
 export function parseQuestion(message: Buffer, kind: "query" | "reply"): Question | undefined {
   if (message.length < HEADER_BYTES || message.readUInt16BE(4) !== 1) return undefined;
   if ((message.readUInt16BE(2) & (FLAGS.reply | FLAGS.opcode)) !== (kind === "reply" ? FLAGS.reply : 0))
     return undefined;
-  const labels: string[] = [];
-  let at = HEADER_BYTES;
-  for (let length = message[at]; length; length = message[(at += length + 1)]) {
-    const label = message.toString("latin1", at + 1, at + 1 + length);
-    // A label that contains a dot would pass for two labels of another zone.
-    if (length > 63 || at > MAX_NAME_BYTES + HEADER_BYTES || !/^[!--/-~]+$/.test(label)) return undefined;
-    labels.push(label);
+  const name = readName(message, HEADER_BYTES, 0);
+  if (name === undefined) return undefined;
+  const at = endOfName(message, HEADER_BYTES);
+  if (at + 4 > message.length || message.readUInt16BE(at + 2) !== CLASS_IN) return undefined;
+  const type = TYPES[message.readUInt16BE(at)];
+  return type === undefined ? undefined : { name, type };
+}
+
+/** Returns the name that rules match: for a service's bindings, without `_8443._https.` (RFC 9460, section 2.3). */
+export function hostNameOf({ name, type }: Question): string {
+  return type === "A" || type === "AAAA" ? name : name.replace(/^(_[^.]+\.)+/, "");
+}
+
+/**
+ * Returns the targets of all CNAME records in a reply's answer section, at a fraction of the cost of
+ * {@link parseAnswer}. Returns `undefined` if there are more than `limit`, or if one cannot be read.
+ */
+export function cnameTargets(reply: Buffer, limit: number): string[] | undefined {
+  const targets: string[] = [];
+  let at = endOfName(reply, HEADER_BYTES) + 4;
+  for (let left = Math.min(reply.readUInt16BE(6), MAX_ANSWERS); left > 0; left--) {
+    const typeAt = endOfName(reply, at);
+    const dataAt = typeAt + 10;
+    if (dataAt > reply.length) break;
+    if (reply.readUInt16BE(typeAt) === TYPE_CNAME) {
+      const target = readName(reply, dataAt, MAX_POINTERS);
+      if (target === undefined || targets.length === limit) return undefined;
+      targets.push(target);
+    }
+    at = dataAt + reply.readUInt16BE(dataAt - 2);
   }
-  if (at + 5 > message.length || message.readUInt16BE(at + 3) !== CLASS_IN) return undefined;
-  const type = TYPES[message.readUInt16BE(at + 1)];
-  return type === undefined ? undefined : { name: canonicalDomain(labels.join(".")), type };
+  return targets;
+}
+
+/** Returns the canonical name at an offset, or `undefined` if it is malformed or has too many compression pointers. */
+function readName(message: Buffer, start: number, maxPointers: number): string | undefined {
+  let size = 0;
+  let pointers = 0;
+  let at = start;
+  for (let length = message[at]; length !== 0; length = message[at]) {
+    if (length === undefined || at + 2 > message.length) return undefined;
+    if (length >= POINTER && pointers < maxPointers) {
+      pointers++;
+      at = message.readUInt16BE(at) & 0x3fff;
+      continue;
+    }
+    if (length > 63 || size + length >= MAX_NAME_BYTES) return undefined;
+    if (size > 0) nameBytes[size++] = ASCII.dot;
+    for (let i = 1; i <= length; i++) {
+      const byte = message[at + i] ?? 0;
+      // A label that contains a dot would pass for two labels of another zone.
+      if (byte < ASCII.firstVisible || byte > ASCII.lastVisible || byte === ASCII.dot) return undefined;
+      nameBytes[size++] = byte >= ASCII.upperA && byte <= ASCII.upperZ ? byte + ASCII.toLower : byte;
+    }
+    at += length + 1;
+  }
+  return nameBytes.toString("latin1", 0, size);
 }
 
 /**
@@ -58,8 +111,7 @@ export function parseAnswer(reply: Buffer, { name, type }: Question): Answer | u
   );
   if (records === undefined) return undefined;
   const byOwner = Map.groupBy(records, (record) => canonicalDomain(record.name));
-  // The question for a service's bindings has a prefix such as `_8443._https.` (RFC 9460, section 2.3).
-  const names = [type === "A" || type === "AAAA" ? name : name.replace(/^(_[^.]+\.)+/, "")];
+  const names = [hostNameOf({ name, type })];
   let owned = byOwner.get(name) ?? [];
   let chainTtl = Infinity;
   for (let alias; (alias = owned.find((record) => record.type === "CNAME")); ) {

@@ -63,8 +63,7 @@ port.on("message", (message: ToDnsThread) => {
     isReporting = false;
     scheduleReport();
   } else if (message === "stop") {
-    // Closing the queue drops the packets that it holds.
-    inspector.inspectBacklog(Infinity);
+    inspector.drain();
     post(inspector.takeReport());
     set.close();
     void queue.close().then(() => port.close());

@@ -1,17 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom, systemClock } from "@bulrush/base";
+import { seededRandom } from "@bulrush/base";
 import { SEED } from "@bulrush/testkit";
 import { type Answer, encode } from "dns-packet";
 import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
-import { testConfig } from "../../testing/config.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
 import { dropAs, dropChain } from "../policy/render/named-drop.ts";
 import { equals, meta } from "../policy/render/statements.ts";
-import { parseAnswer, parseQuestion } from "./dns-message.ts";
+import { cnameTargets, parseAnswer, parseQuestion } from "./dns-message.ts";
 import { FairQueue } from "./fair-queue.ts";
-import { Inspector } from "./inspector.ts";
 import { Lookups } from "./lookups.ts";
 import { MessageStream } from "./message-stream.ts";
 import { QueueTable } from "./queue-table.ts";
@@ -79,6 +77,19 @@ test("a label that contains a dot does not pass for two labels", () => {
   assert.deepEqual(parseQuestion(QUERY, "query"), QUESTION);
   const oneLabel = Buffer.from(QUERY.toString("latin1").replace("\x03api\x07example", "\x0bapi.example"), "latin1");
   assert.equal(parseQuestion(oneLabel, "query"), undefined);
+});
+
+test("a CNAME target is read through compression pointers, but not through a loop or beyond the message", () => {
+  const withTarget = (data: string): Buffer => {
+    const record = Buffer.from(`c00c000500010000003c0006${data}`, "hex");
+    return Buffer.concat([replyWith(), record]).fill(1, 7, 8);
+  };
+  // The label `CDN`, and a pointer to the question's second label, to `CDN` again, or to nothing.
+  const valid = withTarget("0343444ec010");
+  assert.deepEqual(cnameTargets(valid, 1), ["cdn.example.com"]);
+  assert.equal(cnameTargets(valid, 0), undefined);
+  for (const data of ["0343444ec02d", "c02d", "0343444effff", "0343444ec0", "0343"])
+    assert.equal(cnameTargets(withTarget(data), 1), undefined);
 });
 
 test("the authority and additional sections are not decoded", () => {
@@ -183,6 +194,7 @@ test(`corrupt and truncated packets never throw (seed ${SEED})`, () => {
     for (let i = pick(4); i > 0; i--) packet[pick(packet.length)] = [0, 6, 0x60, 0xc0, pick(256)][pick(5)] ?? 0;
     const segment = parseSegment(random() < 0.1 ? packet.subarray(0, pick(packet.length)) : packet);
     if (segment === undefined) continue;
+    if (parseQuestion(segment.payload, "reply")) cnameTargets(segment.payload, 4);
     lookups.onQuery(segment, 0);
     parsed += lookups.onReply(segment, 0).filter((result) => typeof result === "object").length;
   }
@@ -207,36 +219,6 @@ test("a kernel that cannot queue is reported while a rule selects a pod, and the
   await host.send(dataplane, workload("a", { ipv4_nets: ["10.65.0.7/32"] }));
   await host.advance(1000);
   assert.deepEqual(problems(), []);
-});
-
-test("repeated lookups of a large Service leave a pod's limit for new addresses", () => {
-  let nowMs = 0;
-  const config = testConfig();
-  const clock = { ...systemClock(), monotonicMs: () => nowMs };
-  const inspector = new Inspector(config, clock, { write: () => undefined }, () => {});
-  const backends = Array.from({ length: 1000 }, (_, n) => `10.1.${n >> 8}.${n & 255}`);
-  inspector.update({
-    pods: [{ key: "k", name: "a/b", addresses: ["10.0.0.1"], lists: new Set(["list"]) }],
-    lists: [{ id: "list", patterns: [QUESTION.name] }],
-    targets: new Map([["192.0.2.1", { kind: "service", backends }]]),
-  });
-  const lookUp = (reply: Buffer): unknown => {
-    for (const message of [QUERY, reply]) {
-      const ends = message === QUERY ? "0a000001 0a60000a 03e7 0035" : "0a60000a 0a000001 0035 03e7";
-      const headers = Buffer.from(`45000000 00000000 40110000 ${ends} 00000000`.replaceAll(" ", ""), "hex");
-      const bytes = Buffer.concat([headers, message]);
-      bytes.writeUInt16BE(bytes.length, 2);
-      bytes.writeUInt16BE(bytes.length - 20, 24);
-      const mark = config.marks.scratch0;
-      inspector.onPacket({ bytes, mark, isPrerouting: message === QUERY, inputDevice: 0, release() {} });
-    }
-    inspector.inspectBacklog(Infinity);
-    return inspector.takeReport().replies;
-  };
-  for (let n = 2; n < 60; n++, nowMs += 1100) {
-    assert.deepEqual(lookUp(REPLY), { opened: 1 });
-    assert.deepEqual(lookUp(replyWith({ type: "A", name: QUESTION.name, data: `192.0.2.${n}` })), { opened: 1 });
-  }
 });
 
 test("the fair queue shares time and not turns, and a new owner goes first", () => {

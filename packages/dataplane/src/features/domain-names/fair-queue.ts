@@ -58,8 +58,20 @@ export class FairQueue<T> {
       if (this.isEmpty || finishMs <= this.#virtualMs) this.#finishMs.delete(other);
   }
 
+  /** Removes items from the front of each backlog for as long as they satisfy `isLate`. Returns their number. */
+  discardWhile(isLate: (item: T) => boolean): number {
+    let count = 0;
+    for (const entry of this.#backlogs) {
+      const { entries } = entry[1];
+      for (; entries[0] !== undefined && isLate(entries[0].item); count++) this.#take(entry, "shift");
+    }
+    return count;
+  }
+
   #lowest(rank: (backlog: Backlog<T>) => number): [string, Backlog<T>] {
-    return this.#backlogs.entries().reduce((best, other) => (rank(other[1]) < rank(best[1]) ? other : best));
+    let lowest: [string, Backlog<T>] | undefined;
+    for (const entry of this.#backlogs) if (lowest === undefined || rank(entry[1]) < rank(lowest[1])) lowest = entry;
+    return must(lowest, "a backlog");
   }
 
   #take([owner, backlog]: [string, Backlog<T>], end: "pop" | "shift"): T {

@@ -2,7 +2,7 @@ import { type Clock, putRecent, Throttle } from "@bulrush/base";
 import type { QueuedPacket } from "@bulrush/netlink";
 import type { ClosedReason, ReplyResult } from "../../api/resolution.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import type { Answer } from "./dns-message.ts";
+import { type Answer, cnameTargets, hostNameOf, parseAnswer, parseQuestion, type Question } from "./dns-message.ts";
 import { type DomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
 import { FairQueue } from "./fair-queue.ts";
 import { Lookups } from "./lookups.ts";
@@ -16,8 +16,20 @@ const MAX_TTL_SECONDS = 86_400;
  */
 const BACKLOG_BYTES = 2 * 1024 * 1024;
 const PACKET_OVERHEAD_BYTES = 1024;
-/** How long to inspect packets before reading new ones, which may belong to a pod without a backlog. */
-const TURN_MS = 1;
+/**
+ * How long to inspect held packets before reading new ones, which may belong to a pod without a backlog. Within these
+ * bounds, a turn lasts as long as the read before it, so that other lookups cannot starve those of allowed names.
+ */
+const TURN_MS = { least: 1, most: 200 } as const;
+/**
+ * A UDP query that was held for longer is dropped. Its reply would wait as long again, and clients give up after 5 s,
+ * so a longer backlog would make every lookup fail.
+ */
+const MAX_QUERY_WAIT_MS = 2000;
+/** A copy of a reply that has waited for longer is discarded. */
+const MAX_COPY_WAIT_MS = 250;
+/** A reply with more CNAME records is held whatever their names are. */
+const MAX_SCREENED_CNAMES = 4;
 /**
  * Limits on the elements that one pod may write, and on the closed addresses that it may report. Early renewals have
  * their own limit, so that a client without a cache does not use up the one for new addresses.
@@ -43,7 +55,7 @@ export interface Observation {
 
 /** The results of the replies since the last report. Supports structured cloning. */
 export interface Report {
-  /** The number of packets that were dropped because too many waited. */
+  /** The number of packets that were dropped because too many waited, or for too long. */
   dropped: number;
   /** Each with the key of its pod, and the elements that were written for it. */
   readonly observations: (Observation & { readonly pod: string; readonly written: readonly Element[] })[];
@@ -62,12 +74,32 @@ interface PodState {
   unreported: number;
 }
 
+/** A packet that the kernel holds until it is inspected. */
+interface HeldPacket {
+  readonly packet: QueuedPacket;
+  readonly segment: Segment;
+  readonly readAtMs: number;
+}
+
+/** A released reply that answers a query, and has no name that a rule matches. */
+interface ReplyCopy {
+  readonly state: PodState;
+  readonly segment: Segment;
+  readonly question: Question;
+  readonly isTrusted: boolean;
+  readonly readAtMs: number;
+}
+
 /**
  * Inspects the queued DNS packets, and opens the addresses of each reply before it releases the reply.
  *
  *     query ──> FairQueue ──> Lookups (remember) ──> release
  *     reply ──> FairQueue ──> Lookups (match) ──> Scope ──> DomainSet ──> release
  *                                                   └──> Report
+ *
+ * Most lookups are for names that no rule matches. They can open nothing, so their UDP packets are released as they are
+ * read. A copy of such a reply is inspected if there is time, to explain denials and for rules that are added later.
+ * TCP segments are always held, because a stream must be seen whole.
  */
 export class Inspector {
   readonly #config: InspectorConfig;
@@ -75,10 +107,13 @@ export class Inspector {
   readonly #set: Pick<DomainSet, "write">;
   readonly #onResult: () => void;
   readonly #scope: Scope;
-  readonly #backlog = new FairQueue<{ readonly packet: QueuedPacket; readonly segment: Segment }>(BACKLOG_BYTES);
+  readonly #backlog = new FairQueue<HeldPacket>(BACKLOG_BYTES);
+  readonly #copies = new FairQueue<ReplyCopy>(BACKLOG_BYTES);
   #byAddress = new Map<string, PodState>();
   #report: Report = { observations: [], replies: {}, dropped: 0 };
   #nextTurn: NodeJS.Immediate | undefined;
+  /** When the first packet since the last turn was read, if another turn is due. */
+  #readingSinceMs: number | undefined;
   #updatedAtMs = -Infinity;
 
   /** @param onResult Called whenever {@link takeReport} has something new. */
@@ -107,26 +142,19 @@ export class Inspector {
     const segment = parseSegment(packet.bytes);
     const state = segment && this.#stateOf(segment, packet);
     if (segment === undefined || state === undefined) return packet.release("accept");
-    const evicted = this.#backlog.push(state.pod.key, { packet, segment }, packet.bytes.length + PACKET_OVERHEAD_BYTES);
-    for (const item of evicted) item.packet.release("drop");
-    this.#report.dropped += evicted.length;
-    if (evicted.length > 0) this.#onResult();
-    this.#nextTurn ??= setImmediate(() => this.inspectBacklog(TURN_MS));
+    const readAtMs = this.#clock.monotonicMs();
+    const held = { packet, segment, readAtMs };
+    if (this.#screen(state, held) === "hold") {
+      const evicted = this.#backlog.push(state.pod.key, held, sizeOf(packet));
+      for (const item of evicted) this.#drop(item.packet);
+    } else packet.release("accept");
+    this.#scheduleTurn();
+    if (this.#nextTurn !== undefined) this.#readingSinceMs ??= readAtMs;
   }
 
-  /** Inspects and releases waiting packets for about `durationMs`, and schedules another turn if some remain. */
-  inspectBacklog(durationMs: number): void {
-    const clock = this.#clock;
-    clearImmediate(this.#nextTurn);
-    const endMs = clock.monotonicMs() + durationMs;
-    while (!this.#backlog.isEmpty && clock.monotonicMs() < endMs)
-      this.#backlog.serve(({ packet, segment }) => {
-        const startMs = clock.monotonicMs();
-        this.#inspect(segment, packet, startMs);
-        packet.release("accept");
-        return clock.monotonicMs() - startMs;
-      });
-    this.#nextTurn = this.#backlog.isEmpty ? undefined : setImmediate(() => this.inspectBacklog(TURN_MS));
+  /** Inspects the held packets and then the copies. Call it before the queue closes, which drops held packets. */
+  drain(): void {
+    while (!this.#backlog.isEmpty || !this.#copies.isEmpty) this.#takeTurn();
   }
 
   takeReport(): Report {
@@ -151,16 +179,91 @@ export class Inspector {
     return this.#byAddress.get(isQuery ? source : destination);
   }
 
-  #inspect(segment: Segment, packet: QueuedPacket, nowMs: number): void {
-    const state = this.#stateOf(segment, packet);
-    if (state === undefined) return;
-    if (packet.isPrerouting) return state.lookups.onQuery(segment, nowMs);
-    const isTrusted = (packet.mark & this.#config.marks.scratch0) !== 0;
-    for (const answer of state.lookups.onReply(segment, nowMs)) {
-      const result = typeof answer === "string" ? answer : this.#open(state, answer, isTrusted, nowMs);
-      this.#report.replies[result] = (this.#report.replies[result] ?? 0) + 1;
-      this.#onResult();
+  /** Decides whether a packet must wait for inspection. Its time is charged to no pod, so its work must stay small. */
+  #screen(state: PodState, { packet, readAtMs, segment }: HeldPacket): "hold" | "release" {
+    if (segment.tcp !== undefined) return "hold";
+    const question = parseQuestion(segment.payload, packet.isPrerouting ? "query" : "reply");
+    if (question === undefined) return "release";
+    if (this.#scope.mayMatch(state.pod, hostNameOf(question))) return "hold";
+    if (packet.isPrerouting) {
+      state.lookups.onUnmatchedQuery(segment, question, readAtMs);
+      return "release";
     }
+    const targets = cnameTargets(segment.payload, MAX_SCREENED_CNAMES);
+    if (targets === undefined || targets.some((name) => this.#scope.mayMatch(state.pod, name))) return "hold";
+    if (state.lookups.onUnmatchedReply(segment, question, readAtMs)) {
+      const copy = { state, segment, question, isTrusted: this.#isTrusted(packet), readAtMs };
+      const evicted = this.#copies.push(state.pod.key, copy, sizeOf(packet));
+      this.#count("late", evicted.length);
+    } else this.#count("unsolicited");
+    return "release";
+  }
+
+  #scheduleTurn(): void {
+    if (this.#backlog.isEmpty && this.#copies.isEmpty) return;
+    this.#nextTurn ??= setImmediate(() => this.#takeTurn());
+  }
+
+  #takeTurn(): void {
+    const startMs = this.#clock.monotonicMs();
+    const readMs = startMs - (this.#readingSinceMs ?? startMs);
+    clearImmediate(this.#nextTurn);
+    this.#nextTurn = undefined;
+    this.#readingSinceMs = undefined;
+    const turnMs = Math.min(Math.max(readMs, TURN_MS.least), TURN_MS.most);
+    this.#serve(this.#backlog, startMs + turnMs, (held, nowMs) => this.#inspectHeld(held, nowMs));
+    this.#serve(this.#copies, startMs + TURN_MS.least, (copy, nowMs) => this.#inspectCopy(copy, nowMs));
+    const late = this.#copies.discardWhile(({ readAtMs }) => startMs - readAtMs > MAX_COPY_WAIT_MS);
+    this.#count("late", late);
+    this.#scheduleTurn();
+  }
+
+  /** Handles items until `endMs`, but at least one, so that another pod's flood does not starve a quiet pod. */
+  #serve<T>(queue: FairQueue<T>, endMs: number, handle: (item: T, nowMs: number) => void): void {
+    let nowMs = this.#clock.monotonicMs();
+    while (!queue.isEmpty) {
+      queue.serve((item) => {
+        const startMs = nowMs;
+        handle(item, startMs);
+        nowMs = this.#clock.monotonicMs();
+        return nowMs - startMs;
+      });
+      if (nowMs >= endMs) return;
+    }
+  }
+
+  #inspectHeld({ packet, readAtMs, segment }: HeldPacket, nowMs: number): void {
+    const isUdpQuery = packet.isPrerouting && segment.tcp === undefined;
+    if (isUdpQuery && nowMs - readAtMs > MAX_QUERY_WAIT_MS) return this.#drop(packet);
+    const state = this.#stateOf(segment, packet);
+    if (packet.isPrerouting) state?.lookups.onQuery(segment, nowMs);
+    else if (state !== undefined)
+      for (const answer of state.lookups.onReply(segment, nowMs))
+        this.#count(typeof answer === "string" ? answer : this.#open(state, answer, this.#isTrusted(packet), nowMs));
+    packet.release("accept");
+  }
+
+  #inspectCopy({ isTrusted, question, segment, state }: ReplyCopy, nowMs: number): void {
+    // Another pod may have the address by now.
+    if (this.#byAddress.get(segment.destination) !== state) return;
+    const answer = parseAnswer(segment.payload, question);
+    this.#count(answer === undefined ? "no-address" : this.#open(state, answer, isTrusted, nowMs));
+  }
+
+  #isTrusted({ mark }: QueuedPacket): boolean {
+    return (mark & this.#config.marks.scratch0) !== 0;
+  }
+
+  #drop(packet: QueuedPacket): void {
+    packet.release("drop");
+    this.#report.dropped++;
+    this.#onResult();
+  }
+
+  #count(result: ReplyResult, replies = 1): void {
+    if (replies === 0) return;
+    this.#report.replies[result] = (this.#report.replies[result] ?? 0) + replies;
+    this.#onResult();
   }
 
   /** Returns "opened" if any address opened, and otherwise the reason for the last one. */
@@ -207,4 +310,8 @@ export class Inspector {
     if (mayUse("closed")) report("closed", closed, []);
     return typeof destinations === "string" ? (destinations as ReplyResult) : "over-limit";
   }
+}
+
+function sizeOf({ bytes }: QueuedPacket): number {
+  return bytes.length + PACKET_OVERHEAD_BYTES;
 }

@@ -5,6 +5,7 @@ import type { Segment } from "./segment.ts";
 
 /** Limits for one pod. At a limit, the oldest query or connection is forgotten. */
 const MAX_QUERIES = 512;
+const MAX_UNMATCHED_QUERIES = 1024;
 const MAX_CONNECTIONS = 32;
 const MAX_QUERY_BYTES = 1024;
 const MAX_REPLY_BYTES = 16_384;
@@ -18,6 +19,8 @@ const QUERY_TIMEOUT_MS = 30_000;
 export class Lookups {
   /** The time of each unanswered query. */
   readonly #queries = new Map<string, number>();
+  /** The same for names that no rule matches. They are kept apart, so that they cannot displace an allowed name. */
+  readonly #unmatchedQueries = new Map<string, number>();
   readonly #connections = new Map<string, { readonly queries: MessageStream; replies?: MessageStream }>();
 
   /** Handles a packet from the pod to a resolver. */
@@ -46,11 +49,36 @@ export class Lookups {
       const question = parseQuestion(message, "reply");
       if (question === undefined) return [];
       const key = queryKey(flow, message, question);
-      if (nowMs - (this.#queries.get(key) ?? -Infinity) > QUERY_TIMEOUT_MS) return "unsolicited";
+      if (!this.#isPending(key, nowMs)) return "unsolicited";
       const answer = parseAnswer(message, question);
-      if (answer !== undefined) this.#queries.delete(key);
+      if (answer !== undefined) this.#forget(key);
       return answer?.addresses.length ? answer : "no-address";
     });
+  }
+
+  /** Handles a UDP query for a name that no rule matches. Its reply may still have an allowed name as a CNAME. */
+  onUnmatchedQuery(segment: Segment, question: Question, nowMs: number): void {
+    const flow = flowKey(segment, segment.source, segment.sourcePort, segment.destination);
+    putRecent(this.#unmatchedQueries, queryKey(flow, segment.payload, question), nowMs, MAX_UNMATCHED_QUERIES);
+  }
+
+  /** Handles a UDP reply without decoding its records. Returns whether it answers a query. */
+  onUnmatchedReply(segment: Segment, question: Question, nowMs: number): boolean {
+    const flow = flowKey(segment, segment.destination, segment.destinationPort, segment.source);
+    const key = queryKey(flow, segment.payload, question);
+    const isAnswer = segment.payload.length <= MAX_REPLY_BYTES && this.#isPending(key, nowMs);
+    if (isAnswer) this.#forget(key);
+    return isAnswer;
+  }
+
+  #isPending(key: string, nowMs: number): boolean {
+    const askedAtMs = Math.max(this.#queries.get(key) ?? -Infinity, this.#unmatchedQueries.get(key) ?? -Infinity);
+    return nowMs - askedAtMs <= QUERY_TIMEOUT_MS;
+  }
+
+  #forget(key: string): void {
+    this.#queries.delete(key);
+    this.#unmatchedQueries.delete(key);
   }
 }
 

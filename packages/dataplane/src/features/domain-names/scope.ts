@@ -1,4 +1,4 @@
-import { getOrInsert, setOrDelete } from "@bulrush/base";
+import { addMember, getOrInsert, setOrDelete } from "@bulrush/base";
 import { type Address, CidrTrie, familyOf, parseAddress, parseCidr } from "@bulrush/ip";
 import { matchesDomain, patternsMatching } from "@bulrush/model";
 import type { DomainTarget } from "@bulrush/proto";
@@ -25,6 +25,8 @@ const SPECIAL_NETWORKS = [
 ];
 /** Maximum number of elements for one address: its matching rules times the pods behind it. */
 const MAX_ELEMENTS = 2000;
+/** Limits on the work of {@link Scope.mayMatch}, beyond which it assumes a match. */
+const MAX_SCREENED = { labels: 16, lists: 64 } as const;
 
 /** A local pod and the IDs of its pattern lists. `key` tells it apart from other pods, also across a restart. */
 export interface ScopedPod {
@@ -52,6 +54,8 @@ export class Scope {
   #listsByPattern = new Map<string, string[]>();
   /** The patterns of each list that have a wildcard after their first label, and so cannot be looked up. */
   #infixes = new Map<string, readonly string[]>();
+  /** The lists by the ending that a pattern requires of a name. See {@link endingOf}. */
+  #listsByEnding = new Map<string, Set<string>>();
 
   /** @param allowedNetworks The value of `DNSAllowedInternalNetworks`. */
   constructor(allowedNetworks: readonly string[]) {
@@ -71,9 +75,11 @@ export class Scope {
     }
     if (lists === undefined) return;
     [this.#listsByPattern, this.#infixes] = [new Map(), new Map()];
+    this.#listsByEnding = new Map();
     for (const { id, patterns } of lists) {
       for (const pattern of patterns) {
         getOrInsert(this.#listsByPattern, pattern, () => []).push(id);
+        addMember(this.#listsByEnding, endingOf(pattern), id);
       }
       const infixes = patterns.filter((pattern) => pattern.indexOf("*") > 0);
       if (infixes.length > 0) this.#infixes.set(id, infixes);
@@ -88,6 +94,18 @@ export class Scope {
     for (const [id, patterns] of this.#infixes)
       if (pod.lists.has(id) && names.some((name) => matchesDomain(patterns, name))) found.add(id);
     return [...found];
+  }
+
+  /** Returns false only if none of the pod's lists matches the name. No rule or name can make it slow. */
+  mayMatch(pod: ScopedPod, name: string): boolean {
+    let ending = name;
+    for (let labels = 0; labels <= MAX_SCREENED.labels; labels++) {
+      const ids = this.#listsByEnding.get(ending);
+      if (ids !== undefined && (pod.lists.size > MAX_SCREENED.lists || !ids.isDisjointFrom(pod.lists))) return true;
+      if (ending === "") return false;
+      ending = fromNextDot(ending, 1);
+    }
+    return true;
   }
 
   /** Returns whether an address belongs to a pod or a pod network, or is in `DNSAllowedInternalNetworks`. */
@@ -114,6 +132,17 @@ export class Scope {
     if (typeof destinations === "string") return destinations;
     return lists.length * destinations.length > MAX_ELEMENTS ? "over-limit" : destinations;
   }
+}
+
+/** Returns an exact pattern itself, and otherwise the labels after the wildcard, such as `.org` for `www.*.org`. */
+function endingOf(pattern: string): string {
+  const wildcard = pattern.indexOf("*");
+  return wildcard < 0 ? pattern : fromNextDot(pattern, wildcard);
+}
+
+function fromNextDot(text: string, start: number): string {
+  const dot = text.indexOf(".", start);
+  return dot < 0 ? "" : text.slice(dot);
 }
 
 /** Returns the elements that open an address toward its destinations, in the given lists of a pod. */

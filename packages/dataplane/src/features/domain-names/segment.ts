@@ -21,19 +21,22 @@ const TCP_RST = 0x04;
  * a protocol other than UDP and TCP. The payload shares the packet's memory.
  */
 export function parseSegment(bytes: Uint8Array): Segment | undefined {
-  const ip = parseIp(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+  const ip = parseIp(Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
   if (ip === undefined || ip.body.length < 8) return undefined;
   const { body, destination, protocol, source } = ip;
-  const ends = { source, destination, sourcePort: body.readUInt16BE(0), destinationPort: body.readUInt16BE(2) };
-  if (protocol === UDP)
-    return body.readUInt16BE(4) === body.length ? { ...ends, payload: body.subarray(8) } : undefined;
+  const sourcePort = body.readUInt16BE(0);
+  const destinationPort = body.readUInt16BE(2);
+  if (protocol === UDP) {
+    if (body.readUInt16BE(4) !== body.length) return undefined;
+    return { source, destination, sourcePort, destinationPort, payload: body.subarray(8) };
+  }
   if (protocol !== TCP || body.length < 20) return undefined;
   const headerBytes = (body.readUInt8(12) >> 4) * 4;
   if (headerBytes < 20 || headerBytes > body.length) return undefined;
   const flags = body.readUInt8(13);
   const isSyn = (flags & TCP_SYN) !== 0;
   const tcp = { sequence: (body.readUInt32BE(4) + Number(isSyn)) >>> 0, isSyn, isReset: (flags & TCP_RST) !== 0 };
-  return { ...ends, tcp, payload: body.subarray(headerBytes) };
+  return { source, destination, sourcePort, destinationPort, tcp, payload: body.subarray(headerBytes) };
 }
 
 function parseIp(packet: Buffer): { source: string; destination: string; protocol: number; body: Buffer } | undefined {
