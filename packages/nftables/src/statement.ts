@@ -49,8 +49,8 @@ export type Operand =
   | { readonly kind: "payload"; readonly field: PayloadField }
   | { readonly kind: "meta"; readonly key: MetaKey }
   | { readonly kind: "ct"; readonly key: CtKey }
-  /** Bytes at an offset from the start of the transport header. */
-  | { readonly kind: "raw"; readonly offset: number; readonly bytes: number }
+  /** Bytes at an offset from the start of the transport header. A `mask` keeps only its bits of up to four bytes. */
+  | { readonly kind: "raw"; readonly offset: number; readonly bytes: number; readonly mask?: number }
   /** A fixed value of type `mark`, for a concatenation. nft has no syntax for one, so it is `meta mark & 0 | value`. */
   | { readonly kind: "constant"; readonly value: number }
   /** The result of a route lookup: the output interface index, or the address type such as "local" or "unicast". */

@@ -3,11 +3,12 @@ import type { ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 import { CLIENT } from "./lab-checks.ts";
 import { checkRemoval, LIFETIME, restart } from "./lifetime.ts";
 import { NAMES } from "./names.ts";
+import { OVERLOAD } from "./overload.ts";
 import { REPORTS, REPORTS_ENV } from "./reports.ts";
 import { RESOLVERS } from "./resolvers.ts";
 import { TARGETS, WIDENED_NETWORKS } from "./targets.ts";
 
-const GROUPS = [NAMES, RESOLVERS, TARGETS, REPORTS, LIFETIME];
+const GROUPS = [NAMES, RESOLVERS, TARGETS, REPORTS, OVERLOAD, LIFETIME];
 const ENV = {
   ...REPORTS_ENV,
   FELIX_DNSMINIMUMTTL: "2",

@@ -408,6 +408,7 @@ export class LiveDataplane implements DataplaneHandle {
       nftTransactions: before.nftTransactions + current.nftTransactions,
       nftReads: before.nftReads + current.nftReads,
       routeWrites: before.routeWrites + current.routeWrites,
+      dnsBypassed: before.dnsBypassed + current.dnsBypassed,
       uncertainFlows: before.uncertainFlows + current.uncertainFlows,
       firstApplyMs: before.firstApplyMs,
     };

@@ -35,7 +35,14 @@ export interface MetricSources {
   logDropped(): number;
 }
 
-type NumericCounter = "applies" | "applyFailures" | "nftTransactions" | "nftReads" | "routeWrites" | "uncertainFlows";
+type NumericCounter =
+  | "applies"
+  | "applyFailures"
+  | "nftTransactions"
+  | "nftReads"
+  | "routeWrites"
+  | "uncertainFlows"
+  | "dnsBypassed";
 
 const STATUS_NUMBER: Readonly<Record<SyncStatus, number>> = { "wait-for-ready": 1, resync: 2, "in-sync": 3 };
 const FAMILIES = ["ip", "ip6"] as const;
@@ -174,6 +181,11 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
     "bulrush_agent_uncertain_connections",
     "Times that revocation or a recheck kept a connection because its verdict was uncertain",
     "uncertainFlows",
+  );
+  counter(
+    "bulrush_agent_dns_bypassed_packets_total",
+    "DNS queries and replies for names that no rule matches, which passed unread because the agent was behind",
+    "dnsBypassed",
   );
   seconds("felix_int_dataplane_apply_time_seconds", "Duration of the last apply, in seconds", "lastApplyMs");
   seconds("felix_int_dataplane_initial_resync_time_seconds", "Duration of the first apply, in seconds", "firstApplyMs");

@@ -36,6 +36,7 @@ export const COUNTERS: DataplaneCounters = {
   routeWrites: 0,
   uncertainFlows: 0,
   dnsReplies: {},
+  dnsBypassed: 0,
   drops: {},
   drift: { chain: 0, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 },
   chains: { ip: 0, ip6: 0 },

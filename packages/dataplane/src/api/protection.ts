@@ -40,7 +40,7 @@ export const PROTECTION_PROBLEM_KINDS = [
   /**
    * A rule with domain names selects a local pod, but the agent cannot learn addresses. Remedy: Load
    * `nfnetlink_queue`, and either `nft_queue` or both `nft_compat` and `xt_NFQUEUE`. Stop any other program that uses
-   * NFQUEUE 25353. If no trusted resolver has an endpoint, start its pods or correct `FELIX_DNSTRUSTEDSERVERS`.
+   * NFQUEUE 25353 or 25355. If no trusted resolver has an endpoint, start its pods or correct `FELIX_DNSTRUSTEDSERVERS`.
    */
   "DomainNamesUnavailable",
   /**

@@ -52,6 +52,8 @@ export interface DataplaneCounters {
   uncertainFlows: number;
   /** Number of inspected DNS replies, by result. */
   dnsReplies: Partial<Record<ReplyResult, number>>;
+  /** Number of DNS packets that passed uninspected because the best-effort queue was full. */
+  dnsBypassed: number;
   /** Number of packets that built-in rules dropped, by name. */
   drops: Partial<Record<DropName, number>>;
   /** Number of drifted kernel objects found after the initial sync, by kind. */
@@ -77,6 +79,7 @@ export function zeroCounters(): DataplaneCounters {
     routeWrites: 0,
     uncertainFlows: 0,
     dnsReplies: {},
+    dnsBypassed: 0,
     drops: {},
     drift: { chain: 0, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 },
     chains: { ip: 0, ip6: 0 },

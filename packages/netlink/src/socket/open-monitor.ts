@@ -23,7 +23,6 @@ const NETLINK_DROP_MEMBERSHIP = 2;
 const RECEIVE_BUFFER_BYTES = 8 * 1024 * 1024;
 /** Timeout of the blocking read. It bounds the shutdown delay if the wake-up from `close` is lost. */
 const READ_TIMEOUT_MS = 1000;
-/** Maximum number of datagrams to read before yielding to the event loop. */
 const BURST_DATAGRAMS = 512;
 /** Maximum number of datagrams to drain after an overflow. Exceeds the receive buffer's capacity. */
 const DRAIN_DATAGRAMS = 1_000_000;
@@ -37,6 +36,8 @@ export interface MonitorOptions {
   readonly groups: number;
   /** Requested receive buffer size. Defaults to 8 MiB. The kernel may grant less. */
   readonly receiveBufferBytes?: number;
+  /** Maximum number of datagrams to read before yielding to the event loop. Defaults to 512. */
+  readonly burstDatagrams?: number | undefined;
   /** Sets up request-based subscriptions, such as NFLOG groups, before the monitor starts reading. */
   readonly subscribe?: (fd: number) => void;
   /** Handles one datagram, whose buffer is then reused. If it throws NETLINK_MALFORMED, the datagram counts as lost. */
@@ -68,6 +69,7 @@ export interface NetlinkMonitor {
  * Callbacks run in kernel order on the thread that opened the monitor, never synchronously from `open` or `close`.
  */
 export function openMonitor(options: MonitorOptions): NetlinkMonitor {
+  const { burstDatagrams = BURST_DATAGRAMS } = options;
   const fd = openMonitorFd(options);
   const buffer = Buffer.allocUnsafeSlow(DATAGRAM_BYTES);
   let closing = false;
@@ -94,7 +96,7 @@ export function openMonitor(options: MonitorOptions): NetlinkMonitor {
     };
     let hasMore = handleRead(error === null ? 0 : errnoOf(error) || -1, length);
     // After an overflow, the kernel drops all notifications until the queue is empty, so drain it before the resync.
-    for (let i = 0; hasMore && i < (lost ? DRAIN_DATAGRAMS : BURST_DATAGRAMS); i++) {
+    for (let i = 0; hasMore && i < (lost ? DRAIN_DATAGRAMS : burstDatagrams); i++) {
       const result = receiveNonBlocking(fd, buffer);
       hasMore = handleRead(result < 0 ? -result : 0, result);
     }

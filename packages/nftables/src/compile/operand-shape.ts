@@ -19,6 +19,8 @@ export interface OperandShape {
   readonly datatype: number;
   /** For a constant, the bytes that replace the loaded value. */
   readonly constant?: Uint8Array;
+  /** The bits of the loaded value to keep, if not all. */
+  readonly mask?: Uint8Array;
   /** Encodes a literal in the operand's size and byte order. Throws NFT_INVALID for an invalid value. */
   readonly encode: (value: Literal) => Uint8Array;
   /** The IP version that the rule must match before it loads this operand. */
@@ -203,8 +205,10 @@ export function operandShape(operand: Exclude<Operand, { kind: "concat" }>): Ope
       return METAS[operand.key];
     case "ct":
       return CTS[operand.key];
-    case "raw":
-      return payload("transport", operand.offset, operand.bytes, DATATYPE.integer);
+    case "raw": {
+      const shape = payload("transport", operand.offset, operand.bytes, DATATYPE.integer);
+      return operand.mask === undefined ? shape : { ...shape, mask: shape.encode(operand.mask) };
+    }
     case "constant":
       return { ...METAS.mark, constant: METAS.mark.encode(operand.value) };
     case "fib":

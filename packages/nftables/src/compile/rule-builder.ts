@@ -30,6 +30,8 @@ export function loadOperand(builder: RuleBuilder, operand: Operand): void {
     const [register, xor] = [registerAt(word), shape.constant];
     builder.expressions.push(shape.load(register));
     if (xor !== undefined) builder.expressions.push(maskAndXor(register, new Uint8Array(4), xor));
+    if (shape.mask !== undefined)
+      builder.expressions.push(maskAndXor(register, shape.mask, new Uint8Array(shape.bytes)));
     word += align4(shape.bytes) / 4;
   }
 }

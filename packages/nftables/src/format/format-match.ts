@@ -17,8 +17,10 @@ export function formatOperand(operand: Operand): string {
       return operand.key === "iifname" || operand.key === "oifname" ? operand.key : `meta ${operand.key}`;
     case "ct":
       return `ct ${operand.key}`;
-    case "raw":
-      return `@th,${operand.offset * 8},${operand.bytes * 8}`;
+    case "raw": {
+      const bytes = `@th,${operand.offset * 8},${operand.bytes * 8}`;
+      return operand.mask === undefined ? bytes : `${bytes} & ${hex32(operand.mask)}`;
+    }
     case "constant":
       return `meta mark & 0x00000000 | ${hex32(operand.value)}`;
     case "fib":

@@ -4,6 +4,7 @@ import { decode } from "dns-packet";
 
 /** The record types that carry addresses, by number, each with its name in the DNS library. */
 const TYPES: Readonly<Record<number, string>> = { 1: "A", 28: "AAAA", 64: "UNKNOWN_64", 65: "UNKNOWN_65" };
+export const ADDRESS_TYPES: readonly number[] = Object.keys(TYPES).map(Number);
 /** The size of an address in each parameter of an SVCB or HTTPS record that has hints (RFC 9460, section 7.3). */
 const HINT_BYTES: Readonly<Record<number, number>> = { 4: 4, 6: 16 };
 
@@ -24,7 +25,7 @@ export interface Answer {
 export const HEADER_BYTES = 12;
 /** Bits of the header's flags (RFC 1035, section 4.1.1). */
 const FLAGS = { reply: 0x8000, opcode: 0x7800, truncated: 0x200, error: 0xf } as const;
-const CLASS_IN = 1;
+export const CLASS_IN = 1;
 const TYPE_CNAME = 5;
 /** The bits that mark a compression pointer in the length of a label (RFC 1035, section 4.1.4). */
 const POINTER = 0xc0;

@@ -2,13 +2,13 @@ import { Worker } from "node:worker_threads";
 import { messageOf } from "@bulrush/base";
 import type { QueueLosses } from "@bulrush/netlink";
 import type { InspectorConfig, Report } from "./inspector.ts";
-import { DNS_QUEUE } from "./queue-table.ts";
+import { BEST_EFFORT_QUEUE, DNS_QUEUE } from "./queue-table.ts";
 import type { ScopeUpdate } from "./scope.ts";
 
 export type ToDnsThread = ScopeUpdate | "processed" | "stop";
 export type FromDnsThread = Report | QueueLosses | "updated";
 
-/** Runs an `Inspector` on the DNS queue, in a worker thread. */
+/** Runs an `Inspector` on the DNS queues, in a worker thread. */
 export class DnsThread {
   /** Resolves when the thread has ended, with the reason if it failed. */
   readonly exited: Promise<string | undefined>;
@@ -24,7 +24,10 @@ export class DnsThread {
     // The worker script has the same extension as this file: .ts in a checkout, .js in a build.
     const entry = new URL(import.meta.url.endsWith(".ts") ? "./dns-worker.ts" : "./dns-worker.js", import.meta.url);
     const worker = (this.#worker = new Worker(entry, {
-      workerData: { config: { DNSAllowedInternalNetworks, DNSMinimumTTL, marks }, queueNumber: DNS_QUEUE },
+      workerData: {
+        config: { DNSAllowedInternalNetworks, DNSMinimumTTL, marks },
+        queueNumbers: { main: DNS_QUEUE, bestEffort: BEST_EFFORT_QUEUE },
+      },
       name: "dns",
       resourceLimits: { maxYoungGenerationSizeMb: 6 },
       // Native calls open and close the sockets, so Node's file descriptor tracking would be inaccurate.

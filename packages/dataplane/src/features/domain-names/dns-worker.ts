@@ -1,7 +1,7 @@
 /** Entry point of the DNS thread. It has no other work, so that no policy update or revocation delays a lookup. */
 import { parentPort, workerData } from "node:worker_threads";
 import { must, systemClock } from "@bulrush/base";
-import { openLoopbackSender, openPacketQueue } from "@bulrush/netlink";
+import { openLoopbackSender, openPacketQueue, type PacketQueue, type QueuedPacket } from "@bulrush/netlink";
 import type { FromDnsThread, ToDnsThread } from "./dns-thread.ts";
 import { DomainSet } from "./domain-set.ts";
 import { Inspector, type InspectorConfig } from "./inspector.ts";
@@ -10,7 +10,10 @@ import { Inspector, type InspectorConfig } from "./inspector.ts";
 const REPORT_DELAY_MS = 20;
 
 const port = must(parentPort, "the parent of the worker");
-const { config, queueNumber } = workerData as { config: InspectorConfig; queueNumber: number };
+const { config, queueNumbers } = workerData as {
+  config: InspectorConfig;
+  queueNumbers: { main: number; bestEffort: number };
+};
 const post = (message: FromDnsThread): void => port.postMessage(message);
 const clock = systemClock();
 const set = new DomainSet(openLoopbackSender, config.marks);
@@ -31,26 +34,34 @@ function scheduleReport(): void {
   });
 }
 
-const queue = openPacketQueue({
-  queue: queueNumber,
-  onPacket(packet) {
-    try {
-      inspector.onPacket(packet);
-    } catch (error) {
-      // An exception would end the queue's read loop, which must go on to close the socket.
-      fail(error);
-    }
-  },
-  onLoss: post,
-  onError: fail,
-});
+function onPacket(packet: QueuedPacket): void {
+  try {
+    inspector.onPacket(packet);
+  } catch (error) {
+    // An exception would end the queue's read loop, which must go on to close the socket.
+    fail(error);
+  }
+}
+
+const callbacks = { onPacket, onLoss: post, onError: fail };
+const queues: PacketQueue[] = [openPacketQueue({ ...callbacks, queue: queueNumbers.main })];
+try {
+  const onBypass = (packets: number): void => inspector.onBypass(packets);
+  queues.push(openPacketQueue({ ...callbacks, queue: queueNumbers.bestEffort, onBypass }));
+} catch (error) {
+  fail(error);
+}
+
+async function closeQueues(): Promise<void> {
+  await Promise.all(queues.map((queue) => queue.close()));
+}
 
 /** Ends the thread. A socket outlives its thread, and a queue that stays bound would hold every later DNS packet. */
 function fail(error: unknown): void {
   // Only reported elements are closed on time.
   post(inspector.takeReport());
   set.close();
-  void queue.close().then(() => {
+  void closeQueues().then(() => {
     process.off("uncaughtException", fail);
     throw error;
   });
@@ -66,7 +77,7 @@ port.on("message", (message: ToDnsThread) => {
     inspector.drain();
     post(inspector.takeReport());
     set.close();
-    void queue.close().then(() => port.close());
+    void closeQueues().then(() => port.close());
   } else {
     inspector.update(message);
     post("updated");

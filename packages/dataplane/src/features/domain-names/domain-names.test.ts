@@ -138,13 +138,13 @@ test("over a pod's packet limit, only the resolver's TCP segments are dropped", 
   const drop = dropChain("dns-overload");
   table.registerChain(drop.name, () => drop);
   const resolvers = { addresses: ["10.96.0.10"], endpoints: [] };
-  new QueueTable(table, 1).update({ kind: "queue", queue: 1, bypass: true, xt: false }, ["10.0.0.1"], resolvers);
+  new QueueTable(table, 1).update({ kind: "queue", queue: 1, bypass: true, xt: false }, ["10.0.0.1"], [], resolvers);
   table.renderPending();
   const overLimit = (chain: string): unknown =>
     table
       .state()
       .chains.get(chain)
-      ?.rules.slice(1)
+      ?.rules.slice(2)
       .map(({ statements }) => statements);
   assert.deepEqual(overLimit("queries-10.0.0.1"), []);
   assert.deepEqual(overLimit("replies-10.0.0.1"), [[equals(meta("l4proto"), "tcp"), ...dropAs("dns-overload")]]);

@@ -1,19 +1,18 @@
 import { familyOf } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
-import type { Statement } from "@bulrush/nftables";
 import type { DataplaneHostEndpoint, DomainTarget, ToDataplane } from "@bulrush/proto";
 import type { Resolution } from "../../api/resolution.ts";
 import { countQueueLosses } from "../../core/queue-losses.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { allAddressesOf } from "../../core/workload-endpoints.ts";
-import { probeQueue } from "../../kernel/nftables/probe.ts";
+import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
 import { DOMAIN_UPDATE_HOOK } from "../../kernel/nftables/tables.ts";
 import { DomainPatterns, type PatternList } from "../policy/managers/domain-patterns.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { DnsThread } from "./dns-thread.ts";
 import { addUpdateChains, DomainSet, elementOf, readDomainSets } from "./domain-set.ts";
 import type { Report } from "./inspector.ts";
-import { DNS_QUEUE, QueueTable, type Resolvers } from "./queue-table.ts";
+import { BEST_EFFORT_QUEUE, DNS_QUEUE, QueueTable, type Resolvers } from "./queue-table.ts";
 import { Resolutions } from "./resolutions.ts";
 import { Scope, type ScopedPod, type ScopeUpdate } from "./scope.ts";
 
@@ -61,7 +60,7 @@ export class DomainNames implements Reconciler {
   #hasAdopted = false;
   /** The number of set creations at the last refill, or `undefined` if a refill is due anyway. */
   #restoredCreations: number | undefined;
-  #statement: Statement | undefined;
+  #statement: QueueStatement | undefined;
   #thread: DnsThread | undefined;
   #threadFailure: string | undefined;
   #retryAtMs = -Infinity;
@@ -230,7 +229,8 @@ export class DomainNames implements Reconciler {
   /** Adds the queue table and the chains that update the sets, or removes them if `resolvers` is undefined. */
   #setTables(resolvers: Resolvers | undefined): void {
     const addresses = this.#pods.flatMap((pod) => pod.addresses);
-    const inputs = resolvers === undefined ? "" : JSON.stringify([addresses, resolvers, this.#statement]);
+    const listIds = this.#lists.map(({ id }) => id);
+    const inputs = resolvers === undefined ? "" : JSON.stringify([addresses, listIds, resolvers, this.#statement]);
     if (inputs === this.#tableInputs) return;
     for (const [family, table] of this.#policy.managers.tables)
       if (inputs === "") table.unregisterBaseChain(DOMAIN_UPDATE_HOOK);
@@ -238,8 +238,9 @@ export class DomainNames implements Reconciler {
     // Writes are lost until the chains are programmed, and the set may outlive them, as for a host endpoint's rule.
     if (this.#tableInputs === "") this.#restoredCreations = undefined;
     this.#tableInputs = inputs;
+    const patterns = this.#lists.flatMap((list) => list.patterns);
     if (resolvers === undefined) this.#table.clear();
-    else if (this.#statement !== undefined) this.#table.update(this.#statement, addresses, resolvers);
+    else if (this.#statement !== undefined) this.#table.update(this.#statement, addresses, patterns, resolvers);
   }
 
   #canQueue(): boolean {
@@ -282,7 +283,7 @@ export class DomainNames implements Reconciler {
     if (this.#thread === undefined)
       return [
         `the DNS queue cannot be read: ${this.#threadFailure}`,
-        `${MODULES}, and stop any other program that uses NFQUEUE ${DNS_QUEUE}`,
+        `${MODULES}, and stop any other program that uses NFQUEUE ${DNS_QUEUE} or ${BEST_EFFORT_QUEUE}`,
       ];
     const { addresses, endpoints } = this.trustedResolvers();
     if (endpoints.length === 0 && addresses.every((text) => this.#scope.targets.get(text)?.kind === "service"))

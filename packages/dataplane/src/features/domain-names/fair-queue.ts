@@ -24,6 +24,10 @@ export class FairQueue<T> {
     this.#maxBytes = maxBytes;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get isEmpty(): boolean {
     return this.#backlogs.size === 0;
   }

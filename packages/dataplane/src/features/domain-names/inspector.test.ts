@@ -112,14 +112,16 @@ test("unanswered queries for other names do not displace the query for an allowe
   assert.ok(rig.opened.has("192.0.2.1"));
 });
 
-test("an overdue query for an allowed name is dropped and counted, and an overdue reply is inspected", () => {
+test("an overdue query is dropped only from a long backlog, and an overdue reply is inspected", () => {
   const rig = new Rig();
   rig.query(ALLOWED);
+  rig.nowMs = 3000;
   rig.inspector.drain();
   const sent = [rig.query(ALLOWED, 2), rig.reply(ALLOWED, [record(ALLOWED, "192.0.2.1")])];
-  rig.nowMs = 1;
+  rig.nowMs += 1;
   sent.push(rig.query(ALLOWED, 3));
-  rig.nowMs = 2001;
+  for (let id = 4; id < 200; id++) rig.query(ALLOWED, id);
+  rig.nowMs += 2000;
   rig.inspector.drain();
   assert.deepEqual(
     sent.map(({ verdict }) => verdict),

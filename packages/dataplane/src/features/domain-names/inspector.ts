@@ -22,10 +22,11 @@ const PACKET_OVERHEAD_BYTES = 1024;
  */
 const TURN_MS = { least: 1, most: 200 } as const;
 /**
- * A UDP query that was held for longer is dropped. Its reply would wait as long again, and clients give up after 5 s,
- * so a longer backlog would make every lookup fail.
+ * A UDP query that was held for longer is dropped if the backlog is long. Its reply would wait as long again, and
+ * clients give up after 5 s, so every lookup would fail. A short backlog means that the thread was only paused.
  */
 const MAX_QUERY_WAIT_MS = 2000;
+const LONG_BACKLOG_BYTES = 100 * PACKET_OVERHEAD_BYTES;
 /** A copy of a reply that has waited for longer is discarded. */
 const MAX_COPY_WAIT_MS = 250;
 /** A reply with more CNAME records is held whatever their names are. */
@@ -57,6 +58,8 @@ export interface Observation {
 export interface Report {
   /** The number of packets that were dropped because too many waited, or for too long. */
   dropped: number;
+  /** The number of packets that the kernel accepted unread. */
+  bypassed: number;
   /** Each with the key of its pod, and the elements that were written for it. */
   readonly observations: (Observation & { readonly pod: string; readonly written: readonly Element[] })[];
   readonly replies: Partial<Record<ReplyResult, number>>;
@@ -110,7 +113,7 @@ export class Inspector {
   readonly #backlog = new FairQueue<HeldPacket>(BACKLOG_BYTES);
   readonly #copies = new FairQueue<ReplyCopy>(BACKLOG_BYTES);
   #byAddress = new Map<string, PodState>();
-  #report: Report = { observations: [], replies: {}, dropped: 0 };
+  #report: Report = { observations: [], replies: {}, dropped: 0, bypassed: 0 };
   #nextTurn: NodeJS.Immediate | undefined;
   /** When the first packet since the last turn was read, if another turn is due. */
   #readingSinceMs: number | undefined;
@@ -152,6 +155,12 @@ export class Inspector {
     if (this.#nextTurn !== undefined) this.#readingSinceMs ??= readAtMs;
   }
 
+  /** Counts packets that did not fit in the best-effort queue. */
+  onBypass(packets: number): void {
+    this.#report.bypassed += packets;
+    this.#onResult();
+  }
+
   /** Inspects the held packets and then the copies. Call it before the queue closes, which drops held packets. */
   drain(): void {
     while (!this.#backlog.isEmpty || !this.#copies.isEmpty) this.#takeTurn();
@@ -159,7 +168,7 @@ export class Inspector {
 
   takeReport(): Report {
     const report = this.#report;
-    this.#report = { observations: [], replies: {}, dropped: 0 };
+    this.#report = { observations: [], replies: {}, dropped: 0, bypassed: 0 };
     for (const state of this.#byAddress.values()) state.unreported = 0;
     return report;
   }
@@ -212,7 +221,8 @@ export class Inspector {
     this.#readingSinceMs = undefined;
     const turnMs = Math.min(Math.max(readMs, TURN_MS.least), TURN_MS.most);
     this.#serve(this.#backlog, startMs + turnMs, (held, nowMs) => this.#inspectHeld(held, nowMs));
-    this.#serve(this.#copies, startMs + TURN_MS.least, (copy, nowMs) => this.#inspectCopy(copy, nowMs));
+    // Copies get only the time that reading and the held packets have left.
+    this.#serve(this.#copies, startMs - readMs + TURN_MS.least, (copy, nowMs) => this.#inspectCopy(copy, nowMs));
     const late = this.#copies.discardWhile(({ readAtMs }) => startMs - readAtMs > MAX_COPY_WAIT_MS);
     this.#count("late", late);
     this.#scheduleTurn();
@@ -234,7 +244,8 @@ export class Inspector {
 
   #inspectHeld({ packet, readAtMs, segment }: HeldPacket, nowMs: number): void {
     const isUdpQuery = packet.isPrerouting && segment.tcp === undefined;
-    if (isUdpQuery && nowMs - readAtMs > MAX_QUERY_WAIT_MS) return this.#drop(packet);
+    const isOverdue = nowMs - readAtMs > MAX_QUERY_WAIT_MS && this.#backlog.bytes > LONG_BACKLOG_BYTES;
+    if (isUdpQuery && isOverdue) return this.#drop(packet);
     const state = this.#stateOf(segment, packet);
     if (packet.isPrerouting) state?.lookups.onQuery(segment, nowMs);
     else if (state !== undefined)

@@ -3,6 +3,7 @@ import type { ChainState, Operand, RuleState, Statement } from "@bulrush/nftable
 import type { ResolversUpdate } from "@bulrush/proto";
 import { constantSet } from "../../kernel/nftables/constant-set.ts";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
+import type { QueueStatement } from "../../kernel/nftables/probe.ts";
 import { rule } from "../policy/render/layer.ts";
 import { dropAs } from "../policy/render/named-drop.ts";
 import {
@@ -12,15 +13,27 @@ import {
   equals,
   goto,
   inDirection,
+  jump,
   match,
   meta,
   port,
   setMark,
   withoutFlow,
 } from "../policy/render/statements.ts";
+import { filterNames } from "./name-filter.ts";
 
 /** The NFQUEUE number. It is arbitrary, and far from the low numbers that other programs use by default. */
 export const DNS_QUEUE = 25_353;
+/** The queue for UDP lookups of names that no rule matches. It is short, and packets bypass it while it is full. */
+export const BEST_EFFORT_QUEUE = 25_355;
+/**
+ * The UDP packets that use {@link DNS_QUEUE} whatever their name: of one pod address in each direction, and of the node.
+ * Only inspection shows that a name is an alias of an allowed one, and a busy pod must not deny that to a quiet one.
+ */
+const RESERVED = {
+  pod: { kind: "limit", rate: 5, unit: "second", burst: 50, over: false },
+  node: { kind: "limit", rate: 100, unit: "second", burst: 400, over: false },
+} as const;
 /** Packets per second that one pod address can queue in each direction. Further packets are not inspected. */
 const POD_LIMIT: Statement = { kind: "limit", rate: 2000, unit: "second", burst: 200, over: false };
 /**
@@ -60,8 +73,26 @@ export class QueueTable {
     this.#setChains([]);
   }
 
-  update(queue: Statement, pods: readonly string[], resolvers: Resolvers): void {
-    const chains: ChainState[] = [];
+  /**
+   * @param queue The statement that sends a packet to {@link DNS_QUEUE}.
+   * @param pods The addresses of the selected pods.
+   * @param patterns The domain names in their rules.
+   */
+  update(queue: QueueStatement, pods: readonly string[], patterns: readonly string[], resolvers: Resolvers): void {
+    const selectQueue = [
+      rule(equals(meta("l4proto"), "tcp"), queue),
+      ...filterNames(this.#table, patterns, goto("must-inspect")),
+      rule({ ...queue, queue: BEST_EFFORT_QUEUE }),
+    ];
+    const chains: ChainState[] = [
+      { name: "reserved", rules: [rule(RESERVED.node, queue)] },
+      { name: "select-queue", rules: selectQueue },
+      { name: "must-inspect", rules: [rule(queue)] },
+    ];
+    const enqueue = [
+      rule(equals(meta("l4proto"), "udp"), RESERVED.pod, jump("reserved")),
+      rule(POD_LIMIT, goto("select-queue")),
+    ];
     const dispatch = (name: string, side: "src" | "dst", podRules: readonly RuleState[]): RuleState[] =>
       FAMILIES.map((family) => {
         const chainOf = (text: string): string => `${name}-${text.replaceAll(":", "_")}`;
@@ -72,11 +103,11 @@ export class QueueTable {
         this.#table.registerMap({ name: map, key: addressKey(family), elements });
         return rule({ kind: "vmap", key: address(side, family), map });
       });
-    const toPods = dispatch("replies", "dst", [rule(POD_LIMIT, queue), DROP_TCP]);
+    const toPods = dispatch("replies", "dst", [...enqueue, DROP_TCP]);
     for (const { hook, name, priority, resolver, state } of HOOKS) {
       const rules =
         name === "queries"
-          ? dispatch(name, "src", [rule(POD_LIMIT, queue)])
+          ? dispatch(name, "src", enqueue)
           : [...this.#markTrusted(resolvers, name === "replies"), ...toPods];
       chains.push({ name: `inspect-${name}`, rules });
       const isDns = (protocol: string): Statement[] => [equals(meta("l4proto"), protocol), equals(port(resolver), 53)];

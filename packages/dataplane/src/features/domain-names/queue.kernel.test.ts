@@ -3,11 +3,11 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { openPacketQueue } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
-import { kernelTests } from "@bulrush/testkit";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { probeQueue } from "../../kernel/nftables/probe.ts";
 import { testConfig } from "../../testing/config.ts";
 import { DnsThread } from "./dns-thread.ts";
-import { DNS_QUEUE } from "./queue-table.ts";
+import { BEST_EFFORT_QUEUE, DNS_QUEUE } from "./queue-table.ts";
 
 kernelTests(import.meta.filename, () => {
   test("no packet passes a full queue without being inspected", (t) => {
@@ -34,6 +34,44 @@ kernelTests(import.meta.filename, () => {
     const listing = execFileSync("nft", ["list table inet count"], { encoding: "utf8" });
     const packets = Array.from(listing.matchAll(/packets (\d+)/g), (match) => Number(match[1]));
     assert.deepEqual(packets, [5000, 0]);
+  });
+
+  test("packets bypass a full best-effort queue and are counted, and closing it while full loses none", async (t) => {
+    const nft = openNftConnection();
+    t.after(() => nft.close());
+    const statement = probeQueue(nft, BEST_EFFORT_QUEUE);
+    if (statement === undefined) return t.skip("this kernel cannot queue packets");
+    const table = { family: "inet", name: "best-effort" } as const;
+    execFileSync("nft", ["flush ruleset"]);
+    nft.run(
+      new Transaction()
+        .addTable(table)
+        .addChain(table, "input", { type: "filter", hook: "input", priority: 0, policy: "accept" })
+        .addRule(table, "input", { statements: [statement] }),
+    );
+    execFileSync("nft", ["table inet count { chain after { type filter hook input priority 1; counter drop; }; }"]);
+    execFileSync("ip", ["link", "set", "lo", "up"]);
+    const passed = (): number =>
+      Number(/packets (\d+)/.exec(String(execFileSync("nft", ["list table inet count"])))?.[1]);
+    const flood = (): unknown =>
+      execFileSync("bash", ["-c", "for i in {1..1000}; do echo > /dev/udp/127.0.0.1/53; done"]);
+    let bypassed = 0;
+    const queue = openPacketQueue({
+      queue: BEST_EFFORT_QUEUE,
+      onPacket: (packet) => packet.release("accept"),
+      onBypass: (packets) => (bypassed += packets),
+      onError: (error) => assert.fail(error),
+    });
+    t.after(() => queue.close());
+
+    flood();
+    const passedUnread = passed();
+    assert.ok(passedUnread > 500 && passedUnread < 1000, `${passedUnread} packets passed`);
+    await waitFor("the packets are counted", () => bypassed > 0);
+    assert.equal(bypassed, passedUnread);
+    flood();
+    await queue.close();
+    assert.equal(passed(), 2000);
   });
 
   test("a DNS thread that fails unbinds the queue, so that packets bypass it and a new thread can bind it", async () => {

@@ -70,13 +70,14 @@ export class Resolutions {
     if (size + this.#byKey.size > 0) this.#scheduleSave();
   }
 
-  onReport({ dropped, observations, replies }: Report): void {
+  onReport({ bypassed, dropped, observations, replies }: Report): void {
     const { clock, counters } = this.#host;
     const nowMs = clock.monotonicMs();
     const totals = { ...counters.dnsReplies };
     for (const [result, count] of Object.entries(replies) as [ReplyResult, number][])
       totals[result] = (totals[result] ?? 0) + count;
     counters.dnsReplies = totals;
+    counters.dnsBypassed += bypassed;
     if (dropped > 0) counters.drops["dns-overload"] = (counters.drops["dns-overload"] ?? 0) + dropped;
     for (const observation of observations) {
       const store = this.#byKey.get(observation.pod);

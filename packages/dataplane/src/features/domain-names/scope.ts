@@ -135,7 +135,7 @@ export class Scope {
 }
 
 /** Returns an exact pattern itself, and otherwise the labels after the wildcard, such as `.org` for `www.*.org`. */
-function endingOf(pattern: string): string {
+export function endingOf(pattern: string): string {
   const wildcard = pattern.indexOf("*");
   return wildcard < 0 ? pattern : fromNextDot(pattern, wildcard);
 }
