@@ -21,6 +21,7 @@ kernelTests(import.meta.filename, () => {
 
     let isBusy = false;
     let commits = 0;
+    // oxlint-disable-next-line typescript/unbound-method -- The wrapper passes its own `this`.
     const { receive } = NetlinkSocket.prototype;
     t.mock.method(NetlinkSocket.prototype, "receive", function (this: NetlinkSocket, op: string) {
       if (isBusy && /^(List (rules|set|chains)|Run transaction)/.test(op)) {

@@ -261,6 +261,7 @@ kernelTests(import.meta.filename, () => {
       const lasting = otherConnection.links().map(({ name }) => name);
       const churn = openRouteConnection();
       t.after(() => churn.close());
+      // oxlint-disable-next-line typescript/unbound-method -- The wrapper passes its own `this`.
       const { receive } = NetlinkSocket.prototype;
       t.mock.method(NetlinkSocket.prototype, "receive", function (this: NetlinkSocket, op: string) {
         if (op === "List links")

@@ -33,6 +33,7 @@ kernelTests(import.meta.filename, () => {
   });
 
   test("reads a table once, and no other table's chains, while a neighbor commits before every datagram", (t) => {
+    // oxlint-disable-next-line typescript/unbound-method -- The wrapper passes its own `this`.
     const { receive } = NetlinkSocket.prototype;
     t.mock.method(NetlinkSocket.prototype, "receive", function (this: NetlinkSocket, op: string) {
       if (op.startsWith("List")) commit();
