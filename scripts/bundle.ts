@@ -144,11 +144,13 @@ function writeManifest(directory: string, manifest: object): void {
   writeFileSync(join(directory, "package.json"), `${JSON.stringify(manifest)}\n`);
 }
 
-/** Returns a script that starts a program with the memory settings that a running process cannot change. */
+/** Returns a script that starts a program with the settings that a running process cannot change. */
 function launcherOf(name: string): string {
   const options = ["--max-semi-space-size=8", ...(NODE_OPTIONS[name] ?? [])].join(" ");
+  // The bundle's shared chunks run before packages/agent/src/thread-pool.ts, and start the pool with its default size.
+  const threadPool = name === "bulrush-agent" ? `export UV_THREADPOOL_SIZE="\${UV_THREADPOOL_SIZE:-9}"\n` : "";
   return `#!/bin/sh
-# By default, glibc keeps a heap per thread and stops returning large buffers to the operating system.
+${threadPool}# By default, glibc keeps a heap per thread and stops returning large buffers to the operating system.
 export MALLOC_ARENA_MAX="\${MALLOC_ARENA_MAX:-1}" MALLOC_MMAP_THRESHOLD_="\${MALLOC_MMAP_THRESHOLD_:-131072}"
 # Packages and krew install a symbolic link to this script, and bring their own Node.js.
 self=$(readlink -f "$0")
