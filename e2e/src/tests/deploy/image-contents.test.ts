@@ -64,6 +64,21 @@ test("every program reports the version that it was built with", async () => {
     assert.equal((await execa(join(bundle, "bin", program), ["--version"])).stdout, VERSION);
 });
 
+test("the agent has a pool thread for each of its five kernel monitors, and four for other work", async () => {
+  const script = join(tempDirectory(), "print-threads.cjs");
+  writeFileSync(
+    script,
+    `const fs = require("node:fs");
+    process.on("exit", () => {
+      fs.stat("/", () => {}); // Starts the pool, if nothing else has.
+      for (const path of fs.globSync("/proc/self/task/*/comm")) fs.writeSync(1, fs.readFileSync(path));
+    });`,
+  );
+  const env = { NODE_OPTIONS: `--require ${script}` };
+  const { stdout } = await execa(join(bundle, "bin/bulrush-agent"), ["--version"], { env });
+  assert.equal(stdout.match(/^libuv-worker$/gm)?.length, 9);
+});
+
 test("every bulrushctl command loads", async () => {
   const commandsOf = async (...parent: string[]): Promise<string[][]> =>
     [...(await ctl([...parent, "--help"])).matchAll(/^ {2}([a-z][a-z-]+) /gm)]
