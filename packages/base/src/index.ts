@@ -21,7 +21,7 @@ export { readAtMost } from "./read-at-most.ts";
 export { type Random, seededRandom } from "./seeded-random.ts";
 export { copyString } from "./copy-string.ts";
 export { hashSuffix, InternPool, internString } from "./intern.ts";
-export { memoize, weakCache } from "./weak-cache.ts";
+export { memoize, memoizeByIdentity, weakCache } from "./weak-cache.ts";
 export { Throttle } from "./throttle.ts";
 export { withTimeout } from "./with-timeout.ts";
 export type { Writable } from "./writable.ts";

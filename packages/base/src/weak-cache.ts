@@ -1,4 +1,5 @@
-/** Caches that only save time. A full garbage collection empties them, so they do not keep deleted objects alive. */
+/** Caches that only save time. They do not keep deleted objects alive. */
+import { getOrInsert } from "./maps.ts";
 
 /** Returns a function that returns the same value until that is garbage collected, and then creates another. */
 export function weakCache<T extends object>(create: () => T): () => T {
@@ -30,4 +31,10 @@ export function memoize<K, V extends object | string>(limit: number, compute: (k
     }
     return value;
   };
+}
+
+/** Caches the result of a pure function of an immutable object, for as long as that object lives. */
+export function memoizeByIdentity<K extends object, V extends object | string>(compute: (key: K) => V): (key: K) => V {
+  const cache = new WeakMap<K, V>();
+  return (key) => getOrInsert(cache, key, () => compute(key));
 }

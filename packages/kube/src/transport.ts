@@ -41,7 +41,8 @@ const TIMEOUT_MS = 60_000;
  * Idle time before TCP keepalive starts. libuv sends 10 probes, 1 s apart, so a dead peer is detected in about 25 s.
  */
 const TCP_KEEPALIVE_MS = 15_000;
-const POOL = { keepAlive: true, maxFreeSockets: 8 };
+/** The pool covers an agent's concurrent writes to its pods, so that a burst does not repeat TLS handshakes. */
+const POOL = { keepAlive: true, maxFreeSockets: 16 };
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 const MIN_CHUNK_BYTES = 1024;
 

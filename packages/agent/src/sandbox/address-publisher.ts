@@ -46,7 +46,9 @@ export class AddressPublisher {
   readonly #writing = new Set<string>();
   /** The pods whose last write failed. One that is waiting has a timer, and does not delay the others. */
   readonly #retries = new Map<string, { readonly backoff: Backoff; cancel?: CancelTimer | undefined }>();
-  #sandboxes: readonly Sandbox[] | undefined;
+  /** The pods whose endpoint or sandboxes changed since their annotation was last found to be right. */
+  readonly #unchecked = new Set<string>();
+  #sandboxes: ReadonlySet<Sandbox> | undefined;
   #isInSync = false;
   #isForbidden = false;
   #canPublish = true;
@@ -75,6 +77,7 @@ export class AddressPublisher {
   onReset(): void {
     // Until the endpoints are back, every running pod would look new.
     this.#isInSync = false;
+    for (const workload of this.#endpoints.keys()) this.#unchecked.add(workload);
     this.#endpoints.clear();
   }
 
@@ -84,7 +87,9 @@ export class AddressPublisher {
   }
 
   setSandboxes(sandboxes: readonly Sandbox[]): void {
-    this.#sandboxes = sandboxes;
+    const previous = this.#sandboxes ?? new Set<Sandbox>();
+    this.#sandboxes = new Set(sandboxes);
+    for (const { workload } of previous.symmetricDifference(this.#sandboxes)) this.#unchecked.add(workload);
     this.#reconcile();
   }
 
@@ -95,6 +100,7 @@ export class AddressPublisher {
 
   #setEndpoint(workload: string, endpoint: WorkloadEndpoint | undefined): void {
     setOrDelete(this.#endpoints, workload, endpoint);
+    this.#unchecked.add(workload);
     const last = this.#written.get(workload);
     const isRemoved = last?.addresses.length === 0 && !hasEarlyAddresses(endpoint ?? {});
     if (last?.isMissing || isRemoved) this.#written.delete(workload);
@@ -102,9 +108,10 @@ export class AddressPublisher {
 
   #reconcile(): void {
     if (!this.#isInSync || this.#sandboxes === undefined || this.#isStopped) return;
-    const sandboxes = Map.groupBy(this.#sandboxes, ({ workload }) => workload);
-    const known = [sandboxes, this.#endpoints, this.#written, this.#retries].flatMap((map) => [...map.keys()]);
-    for (const workload of new Set(known)) {
+    const unchecked = [...this.#sandboxes].filter(({ workload }) => this.#unchecked.has(workload));
+    const sandboxes = Map.groupBy(unchecked, ({ workload }) => workload);
+    // The newest sandboxes come first, because their packets are waiting.
+    for (const workload of new Set([...sandboxes.keys(), ...this.#unchecked])) {
       if (this.#writing.size >= MAX_CONCURRENT_WRITES) return;
       if (this.#writing.has(workload) || this.#retries.get(workload)?.cancel !== undefined) continue;
       const endpoint = this.#endpoints.get(workload);
@@ -112,6 +119,7 @@ export class AddressPublisher {
       const next = this.#nextWrite(sandbox, endpoint, this.#written.get(workload));
       if (next !== undefined) void this.#write(workload, next, sandbox);
       else {
+        this.#unchecked.delete(workload);
         this.#retries.delete(workload);
         if (endpoint === undefined && sandbox === undefined) this.#written.delete(workload);
       }

@@ -82,7 +82,11 @@ function start(
     clock,
     logger: recordingLogger(),
     bootTimeMs: () => BOOT_SECONDS * 1000,
-    kernel: () => ({ links, routes: () => ROUTES }),
+    kernel: () => ({
+      links,
+      link: (key) => links().find(({ index, name }) => index === key || name === key),
+      routes: () => ROUTES,
+    }),
     onResults: (live) => (results = live),
   });
   cache.start();
@@ -177,6 +181,29 @@ test("follows a file that is completed and then removed, without polling", async
   await reaches([WEB]);
   rmSync(join(directory, "a"));
   await reaches([]);
+});
+
+test("asks the kernel only about a new pod, and notices a vanished veth at the next tick", async (context) => {
+  let present = LINKS;
+  const links = context.mock.fn(() => present);
+  const { clock, directory, pods } = start(context, { a: cacheFile(BRIDGED) }, undefined, links);
+  const names = (): string[] => pods().map(({ name }) => name);
+  links.mock.resetCalls();
+  const result = { interfaces: [{ name: "veth2" }], ips: [{ address: "10.244.0.6/32" }] };
+  writeFileSync(join(directory, "b"), cacheFile(result, {}, "db", "u2"));
+  await waitFor(() => assert.deepEqual(names(), ["db", "web"]), { onRetry: () => clock.advance(0) });
+  assert.equal(links.mock.callCount(), 1);
+  present = LINKS.filter(({ name }) => name !== "veth1");
+  await clock.advance(10_000);
+  assert.deepEqual(names(), ["db"]);
+});
+
+test("finds a pod among many leftover files with one listing of the links", (context) => {
+  const links = context.mock.fn(() => LINKS);
+  const leftovers = Array.from({ length: 50 }, (_, i) => [`old-${i}`, cacheFile(withHostSide(`gone${i}`))] as const);
+  const { pods } = start(context, { a: cacheFile(BRIDGED), ...Object.fromEntries(leftovers) }, undefined, links);
+  assert.deepEqual(pods(), [WEB]);
+  assert.equal(links.mock.callCount(), 1);
 });
 
 test("finds a directory that the runtime creates later", async (context) => {

@@ -10,6 +10,8 @@ import { type CniResult, parseCniResult } from "./cni-result.ts";
 /** Interval between reads of the directory: for interfaces that vanish, and instead of inotify while that fails. */
 const INTERVAL_MS = { watched: 10_000, polled: 1000 } as const;
 const RETRY_MS = 50;
+/** For more results than this, one listing of the links is cheaper than a request for each. */
+const MAX_SINGLE_LOOKUPS = 20;
 /** A file has the CNI configuration and the pod's annotations, which Kubernetes limits to 256 KiB. */
 const MAX_FILE_BYTES = 4 * 1024 * 1024;
 /** RTPROT_KERNEL. The kernel adds such a route for the host's own address on a veth. */
@@ -32,7 +34,7 @@ export interface ResultCacheOptions {
   /** Returns the time of the host's boot, in milliseconds since the epoch. */
   readonly bootTimeMs: () => number;
   /** Returns a connection to the kernel. Called only while there are results. */
-  readonly kernel: () => Pick<RouteConnection, "links" | "routes">;
+  readonly kernel: () => Pick<RouteConnection, "link" | "links" | "routes">;
   /** Receives the live results after each read. No two have the same veth, address, or pod and UID. */
   readonly onResults: (results: readonly LiveResult[]) => void;
 }
@@ -46,6 +48,11 @@ export class ResultCache {
   readonly #options: ResultCacheOptions;
   /** The files that have been read completely, by name. The value is `undefined` for a file that identifies no pod. */
   readonly #files = new Map<string, StoredResult | undefined>();
+  /**
+   * The results that the last read found live. A change of another file does not ask the kernel about them again,
+   * because listing the links costs more with every pod. Each tick does.
+   */
+  #live = new Map<StoredResult, LiveResult>();
   #watcher: FSWatcher | undefined;
   #cancelTick: CancelTimer | undefined;
   #cancelRead: CancelTimer | undefined;
@@ -66,6 +73,7 @@ export class ResultCache {
     } catch {
       this.#watcher = undefined;
     }
+    this.#live.clear();
     this.#read();
     // Let the previous watcher deliver its pending events.
     setImmediate(() => previous?.close());
@@ -136,34 +144,59 @@ export class ResultCache {
   #liveResults(): LiveResult[] {
     const stored = [...this.#files.values()].flatMap((result) => result ?? []);
     if (stored.length === 0) return [];
-    const kernel = this.#options.kernel();
-    const links = new Map(kernel.links().map((link) => [link.name, link]));
-    let routed: ReturnType<typeof hostRoutes> | undefined;
-    const routedTo = ([address = ""]: readonly string[]): Link | undefined => {
-      const device = (routed ??= hostRoutes(kernel.routes())).get(address);
-      return links.values().find(({ index }) => index === device);
-    };
+    const host = viewHost(this.#options.kernel(), stored.filter((result) => !this.#live.has(result)).length);
+    const live = new Map<StoredResult, LiveResult>();
     const taken = new Set<string>();
-    return stored
-      .sort((a, b) => b.writtenAtMs - a.writtenAtMs)
-      .flatMap((result) => {
-        const named = result.hostInterfaces.map((name) => links.get(name));
-        // Some plugins name no interface. Their pods are found by route, unless a named interface is gone.
-        const link = named.find(isPodVeth) ?? (named.includes(undefined) ? undefined : routedTo(result.addresses));
-        if (!isPodVeth(link) || (link.master !== undefined && result.mac === "")) return [];
-        const others = [...new Set(named)].filter(isPodVeth).filter((other) => other !== link);
-        const names = others.map(({ name }) => name);
-        const claims = [link.name, ...names, `${result.namespace}/${result.name}/${result.uid}`, ...result.addresses];
-        if (claims.some((claim) => taken.has(claim))) return [];
-        for (const claim of claims) taken.add(claim);
-        if (others.length === 0) return { ...result, veth: link.name };
-        // The VPC CNI lists its second veth, but not the address on it.
-        const addresses = [...(routed ??= hostRoutes(kernel.routes()))].flatMap(([address, device]) =>
-          others.some(({ index }) => index === device) && !result.addresses.includes(address) ? address : [],
-        );
-        return { ...result, veth: link.name, otherVeths: { names, addresses } };
-      });
+    for (const result of stored.sort((a, b) => b.writtenAtMs - a.writtenAtMs)) {
+      const found = this.#live.get(result) ?? findVeths(result, host);
+      if (found === undefined) continue;
+      const { addresses, name, namespace, otherVeths, uid, veth } = found;
+      const claims = [veth, ...(otherVeths?.names ?? []), `${namespace}/${name}/${uid}`, ...addresses];
+      if (claims.some((claim) => taken.has(claim))) continue;
+      for (const claim of claims) taken.add(claim);
+      live.set(result, found);
+    }
+    this.#live = live;
+    return [...live.values()];
   }
+}
+
+/** The kernel's state during one read. */
+interface HostView {
+  link(indexOrName: number | string): Link | undefined;
+  /** See {@link hostRoutes}. */
+  hostRoutes(): ReadonlyMap<string, number | undefined>;
+}
+
+/** Returns a view that asks the kernel as little as it can to resolve a number of results. */
+function viewHost(kernel: ReturnType<ResultCacheOptions["kernel"]>, results: number): HostView {
+  const links = results > MAX_SINGLE_LOOKUPS ? kernel.links() : undefined;
+  let routes: ReturnType<typeof hostRoutes> | undefined;
+  return {
+    link: (key) => (links ? links.find(({ index, name }) => index === key || name === key) : kernel.link(key)),
+    hostRoutes: () => (routes ??= hostRoutes(kernel.routes())),
+  };
+}
+
+/** Adds a result's veths to it. Returns `undefined` if the pod has none. */
+function findVeths(result: StoredResult, host: HostView): LiveResult | undefined {
+  const named = [...new Set(result.hostInterfaces)].map((name) =>
+    isInterfaceName(name) ? host.link(name) : undefined,
+  );
+  let link = named.find(isPodVeth);
+  // Some plugins name no interface. Their pods are found by route, unless a named interface is gone.
+  if (link === undefined && !named.includes(undefined)) {
+    const device = host.hostRoutes().get(result.addresses[0] ?? "");
+    link = device === undefined ? undefined : host.link(device);
+  }
+  if (!isPodVeth(link) || (link.master !== undefined && result.mac === "")) return undefined;
+  const others = named.filter(isPodVeth).filter((other) => other !== link);
+  if (others.length === 0) return { ...result, veth: link.name };
+  // The VPC CNI lists its second veth, but not the address on it.
+  const addresses = [...host.hostRoutes()].flatMap(([address, device]) =>
+    others.some(({ index }) => index === device) && !result.addresses.includes(address) ? address : [],
+  );
+  return { ...result, veth: link.name, otherVeths: { names: others.map(({ name }) => name), addresses } };
 }
 
 /** Returns the device of each address that has a route of its own without a gateway. */
@@ -175,6 +208,11 @@ function hostRoutes(routes: readonly Route[]): Map<string, number | undefined> {
       return isSingle && via === undefined && protocol !== KERNEL_PROTOCOL ? [[address, device]] : [];
     }),
   );
+}
+
+/** The kernel answers a request for any other name with an error, which would fail the whole read. */
+function isInterfaceName(name: string): boolean {
+  return /^[!-~]{1,15}$/.test(name);
 }
 
 function isPodVeth(link: Link | undefined): link is Link {

@@ -1,8 +1,8 @@
 import { uptime } from "node:os";
-import { isDeepStrictEqual } from "node:util";
 import type { CancelTimer } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import { DatastoreError, openPodAddressWriter, type PodAddressWriter } from "@bulrush/datastore";
+import { sameValue } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { Sandbox } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/service";
@@ -54,16 +54,20 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
         (clock.nowMs() - writtenAtMs >= MIRROR_POD_WAIT_MS && agent?.syncProblem() === undefined));
     // In other datastores, the CNI plugin or an administrator writes the endpoint, and does not wait for the pod.
     const isUnpublishable = config.DatastoreType === "kubernetes" && !publisher.canPublish;
+    const previous = new Map(sandboxes?.map((sandbox) => [sandbox.interface, sandbox]));
     const next = results.map((result): Sandbox => {
       const { addresses, mac, name, namespace, otherVeths, uid, veth } = result;
       const network = { interface: veth, mac, addresses, ...(otherVeths && { otherVeths }) };
       const state = { isMirrorPodDue: isMirrorPodDue(result), ...(isUnpublishable && { isUnpublishable }) };
-      return { workload: `${namespace}/${name}`, uid, ...network, ...state };
+      const sandbox = { workload: `${namespace}/${name}`, uid, ...network, ...state };
+      // The receivers skip their work for an object that they have seen.
+      const old = previous.get(veth);
+      return old !== undefined && sameValue(old, sandbox) ? old : sandbox;
     });
     cancelWait?.();
     if (next.some((sandbox) => isStaticUid(sandbox.uid) && !sandbox.isMirrorPodDue))
       cancelWait = clock.after(MIRROR_POD_WAIT_MS / 4, update);
-    if (isDeepStrictEqual(next, sandboxes)) return;
+    if (sameValue(next, sandboxes)) return;
     sandboxes = next;
     publisher.setSandboxes(next);
     agent?.setSandboxes(next);

@@ -1,4 +1,4 @@
-import { must, setOrDelete } from "@bulrush/base";
+import { memoizeByIdentity, must, setOrDelete } from "@bulrush/base";
 import {
   CONTESTED_ADDRESSES_ANNOTATION,
   formatKey,
@@ -52,6 +52,8 @@ export class LocalSandboxes {
   /** The local endpoints as the datastore has them, by key path. */
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #forwarded = new Map<string, WorkloadEndpoint>();
+  /** A flush visits every sandbox, although few have changed. */
+  readonly #derive = memoizeByIdentity((sandbox: Sandbox) => derive(sandbox, this.#hostname));
   /** The endpoint that each sandbox had at the last flush, by UID. */
   #lastEndpoints = new Map<string, WorkloadEndpoint>();
   #sandboxes: readonly Sandbox[] = [];
@@ -95,7 +97,7 @@ export class LocalSandboxes {
     if (!this.#isDirty) return undefined;
     this.#isDirty = false;
     const sandboxes = this.#podSandboxes();
-    const takenNets = new Set(sandboxes.flatMap(({ addresses }) => hostNets(addresses)));
+    const takenNets = new Set(sandboxes.flatMap((sandbox) => this.#derive(sandbox).nets));
     const takenInterfaces = new Set(sandboxes.map((sandbox) => sandbox.interface));
     const desired = new Map<string, WorkloadEndpoint>();
     const holders = new Map<string, number>();
@@ -109,19 +111,17 @@ export class LocalSandboxes {
     const lastEndpoints = this.#lastEndpoints;
     this.#lastEndpoints = new Map();
     const matched = sandboxes.map((sandbox): MatchedSandbox => {
-      const path = this.#pathOf(sandbox);
+      const { confirm, nets, path } = this.#derive(sandbox);
       const known = this.#endpoints.get(path);
       const own = known !== undefined && isPodOf(sandbox, known.value) ? known : undefined;
       if (bound.has(path) || (own === undefined ? !sandbox.isMirrorPodDue : hasDisputedAddresses(own.value)))
         return { ...sandbox, endpoint: "none", isPublished: false };
       bound.add(path);
-      const nets = hostNets(sandbox.addresses);
       const value = own?.value ?? lastEndpoints.get(sandbox.uid);
       if (value !== undefined) this.#lastEndpoints.set(sandbox.uid, value);
       if (own === undefined && this.#scope?.namespaces.includes(namespaceOf(sandbox)) === false)
         return { ...sandbox, endpoint: "none", isPublished: false };
-      const allNets = hostNets(sandbox.addresses, sandbox.otherVeths?.addresses ?? []);
-      desired.set(path, withNets(value ?? syntheticEndpoint(sandbox), allNets));
+      desired.set(path, confirm(value ?? syntheticEndpoint(sandbox)));
       if (own === undefined && value !== undefined) return { ...sandbox, endpoint: "datastore", isPublished: false };
       // No other node can learn a synthetic endpoint. It is enough that none takes it for a previous pod.
       if (own === undefined)
@@ -147,9 +147,10 @@ export class LocalSandboxes {
     const declaredNets = new Set(this.#endpoints.values().flatMap(({ isPod, nets }) => (isPod ? [] : nets)));
     const withUid = new Set(this.#sandboxes.flatMap(({ uid, workload }) => (uid === "" ? [] : workload)));
     return this.#sandboxes.filter((sandbox) => {
-      const hasEndpoint = this.#endpoints.has(this.#pathOf(sandbox));
+      const { nets, path } = this.#derive(sandbox);
+      const hasEndpoint = this.#endpoints.has(path);
       if (sandbox.uid === "") return hasEndpoint && !withUid.has(sandbox.workload);
-      return hasEndpoint || !hostNets(sandbox.addresses).some((net) => declaredNets.has(net));
+      return hasEndpoint || !nets.some((net) => declaredNets.has(net));
     });
   }
 
@@ -161,11 +162,24 @@ export class LocalSandboxes {
       this.#forward({ key: must(parseKey(path), path), path, value, revision: "", type: "unknown" });
     }
   }
+}
 
-  #pathOf({ workload }: Sandbox): string {
-    const hostname = this.#hostname;
-    return formatKey({ type: "WorkloadEndpoint", hostname, orchestrator: "k8s", workload, endpoint: "eth0" });
-  }
+/** The values that depend only on a sandbox. */
+interface Derived {
+  /** The key path of the pod's endpoint. */
+  readonly path: string;
+  readonly nets: readonly string[];
+  /** Returns an endpoint with the addresses of all the sandbox's veths, as the same object for the same argument. */
+  readonly confirm: (value: WorkloadEndpoint) => WorkloadEndpoint;
+}
+
+function derive({ addresses, otherVeths, workload }: Sandbox, hostname: string): Derived {
+  const allNets = hostNets(addresses, otherVeths?.addresses ?? []);
+  return {
+    path: formatKey({ type: "WorkloadEndpoint", hostname, orchestrator: "k8s", workload, endpoint: "eth0" }),
+    nets: hostNets(addresses),
+    confirm: memoizeByIdentity((value: WorkloadEndpoint) => withNets(value, allNets)),
+  };
 }
 
 /**
