@@ -93,6 +93,7 @@ export function createReconcilers(
     [{ family: "inet", name: BOOT_TABLE }, dropChain("boot-guard")],
     ...families.flatMap(blocklistDrops),
   ]);
+  policy.onRendered.add(() => drops.countChanging());
   const onHoldDrop: FlowLog["onDrop"] = (name, packet) => flowLog?.onDrop(name, packet);
   const hold = new PacketHold(host, policy.managers, () => pods.discovery, onHoldDrop);
   const tunnels = new TunnelDiscovery(discovery.listLinks, (devices) =>
@@ -135,7 +136,7 @@ export function createReconcilers(
     { name: "address-purge", reconciler: { apply: (context) => released.purge(context) }, followsPeers: true },
     { name: "domain-names", reconciler: domainNames, followsPeers: true },
     { name: "flow-log-table", reconciler: { apply: () => flowLog?.updateTable(pods.discovery?.network) } },
-    { name: "drop-counts", reconciler: { apply: () => drops.count() } },
+    { name: "drop-counts", reconciler: { apply: () => drops.countOthers() } },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
     // rules are in place.

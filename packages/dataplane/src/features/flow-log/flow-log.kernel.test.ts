@@ -148,9 +148,12 @@ kernelTests(import.meta.filename, () => {
     // This deletes the chain that counted the last two packets.
     await dataplane.send(services());
     send(B, 40_000, 53);
-    await dataplane.send(OPEN);
     const counts = { "spoofed-source": 2, "tunnel-from-workload": 200, "service-loop": 2 };
-    assert.partialDeepStrictEqual(dataplane.status()?.counters.drops, counts);
+    await waitFor("the counters are polled", async () => {
+      // An apply reports the counters.
+      await dataplane.send(OPEN);
+      assert.partialDeepStrictEqual(dataplane.status()?.counters.drops, counts);
+    });
     const describe = (flow: ObservedFlow) => [flow.decision.builtIn, flow.workload, flow.source, flow.port];
     await waitFor(
       "the flows",

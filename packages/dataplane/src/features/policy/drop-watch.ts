@@ -5,6 +5,7 @@ import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
 import type { PodNotice } from "../../api/protection.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { repeat } from "../../core/repeat.ts";
+import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import type { RulesetManagers } from "./managers/ruleset-managers.ts";
 import type { DropChain } from "./render/named-drop.ts";
 
@@ -28,6 +29,13 @@ interface Series {
   readonly missing: number;
 }
 
+interface WatchedChain {
+  readonly table: TableRef;
+  readonly chain: DropChain;
+  /** The last value of the chain's counter. */
+  packets: number;
+}
+
 /**
  * Adds the kernel's counts of built-in drops to `counters.drops`, and reports the drops that persist and have a remedy.
  *
@@ -37,8 +45,8 @@ interface Series {
 export class DropWatch implements Reconciler {
   readonly #host: Host;
   readonly #ruleset: RulesetManagers;
-  /** Every chain that has been in use, with the last value of its counter. */
-  readonly #chains = new Map<string, { readonly table: TableRef; readonly chain: DropChain; packets: number }>();
+  /** Every chain that has been in use. */
+  readonly #chains = new Map<string, WatchedChain>();
   readonly #series = new Map<string, Series>();
   /** One notice for each name that persists. */
   #notices: PodNotice[] = [];
@@ -53,7 +61,7 @@ export class DropWatch implements Reconciler {
 
   start(): void {
     const poll = (): void => {
-      this.count();
+      this.#count();
       this.#assess();
     };
     repeat(this.#host.clock, this.#host.signal, () => POLL_MS, poll);
@@ -66,16 +74,27 @@ export class DropWatch implements Reconciler {
     for (const table of this.#ruleset.allTables)
       for (const chain of this.#ruleset.dropChains)
         if (table.isLiveChain(chain.name)) this.#watch(table, chain, packets);
-    if (!this.#hasApplied) this.count();
+    if (!this.#hasApplied) this.#count();
     this.#hasApplied = true;
     pushAll(context.notices, this.#notices);
   }
 
-  /** Reads the counters. Also call it before the rules are written, because a deleted chain loses its count. */
-  count(): void {
+  /** Reads the counters outside the ruleset. Call it early in an apply, because a deleted chain loses its count. */
+  countOthers(): void {
+    this.#count(({ table }) => !(table instanceof DesiredTable));
+  }
+
+  /** Reads the counters of the chains that the next write of the ruleset deletes, or creates again from 0. */
+  countChanging(): void {
+    this.#count(({ chain, table }) => {
+      return table instanceof DesiredTable && table.isLiveChain(chain.name) !== table.isAppliedChain(chain.name);
+    });
+  }
+
+  #count(isWanted: (watched: WatchedChain) => boolean = () => true): void {
     const { config, counters, kernel, log } = this.#host;
     try {
-      for (const watched of this.#chains.values()) {
+      for (const watched of this.#chains.values().filter(isWanted)) {
         const { chain, packets: before, table } = watched;
         watched.packets = Number(kernel.nft.rules(table.family, table.name, chain.name).at(-1)?.counter?.packets ?? 0);
         // A lower value means that the chain was recreated.

@@ -2,6 +2,7 @@ import { messageOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { Listeners } from "../../kernel/listeners.ts";
 import { DriftWatch } from "../../kernel/nftables/drift-watch.ts";
 import { type ProgrammerOptions, RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
 import { RulesetManagers } from "./managers/ruleset-managers.ts";
@@ -12,6 +13,8 @@ export class PolicyReconciler implements Reconciler {
   readonly managers: RulesetManagers;
   readonly programmer: RulesetProgrammer;
   readonly #host: Host;
+  /** Emits when the changes of the ruleset are rendered, but not yet written. */
+  readonly onRendered: Listeners<void> = new Listeners();
   readonly #watch: DriftWatch;
   #failedObjects: ReadonlySet<string> = new Set();
 
@@ -60,6 +63,7 @@ export class PolicyReconciler implements Reconciler {
     const { counters, repair } = context;
     do {
       this.managers.completeDeferredWork();
+      this.onRendered.notify();
       await this.programmer.apply();
     } while (this.managers.hasDeferredRemovals);
     context.requeueAt(this.programmer.nextRefreshStepAtMs);

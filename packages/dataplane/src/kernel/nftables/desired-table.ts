@@ -131,6 +131,11 @@ export class DesiredTable {
     return this.#isLive(chainKey(name));
   }
 
+  /** Returns true if the last successful write left the chain in the kernel. */
+  isAppliedChain(name: string): boolean {
+    return this.#appliedChains.has(name);
+  }
+
   get failures(): Iterable<ChainFailure> {
     return this.#failures.values();
   }
@@ -240,8 +245,8 @@ export class DesiredTable {
     this.#count(before, -1);
     this.#count(rendered, 1);
     this.#dirty.add(key);
-    for (const target of rendered.references) this.#retain(target);
-    for (const target of before?.references ?? []) this.#release(target);
+    for (const target of rendered.references) if (!before?.references.has(target)) this.#retain(target);
+    for (const target of before?.references ?? []) if (!rendered.references.has(target)) this.#release(target);
   }
 
   #defineConstantSets({ rules }: ChainState): void {
