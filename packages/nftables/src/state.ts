@@ -39,7 +39,7 @@ export interface RuleState {
 }
 
 /** The nft type of a set key field. `ifname` is at most 15 bytes, and `mark` is 32 bits. */
-export type KeyField = "ipv4_addr" | "ipv6_addr" | "inet_proto" | "inet_service" | "ifname" | "mark";
+export type KeyField = "ipv4_addr" | "ipv6_addr" | "ether_addr" | "inet_proto" | "inet_service" | "ifname" | "mark";
 
 /**
  * The desired state of a set. Elements must be in canonical text: "10.0.0.1" for an address (never "/32"),

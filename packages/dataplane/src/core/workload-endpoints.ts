@@ -1,5 +1,5 @@
-import { compareStrings, must, setOrDelete } from "@bulrush/base";
-import { type Family, formatAddress, isHostCidr, parseAddress, parseCidr } from "@bulrush/ip";
+import { compareStrings, memoizeByIdentity, must, setOrDelete } from "@bulrush/base";
+import { type Family, familyOf, formatAddress, isHostCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { DataplaneWorkloadEndpoint, Sandbox, ToDataplane, WorkloadEndpointID } from "@bulrush/proto";
 import { isValidInterfaceName } from "../kernel/interface-names.ts";
@@ -36,12 +36,17 @@ export interface LocalWorkload {
 /** A workload whose veth is a bridge port. */
 export type BridgedWorkload = LocalWorkload & { readonly attachment: Extract<Attachment, { kind: "bridged" }> };
 
-/** Returns the endpoint's canonical IP addresses, without prefix lengths. Default: both families. */
-export function addressesOf({ ipv4_nets, ipv6_nets }: DataplaneWorkloadEndpoint, family?: Family): string[] {
-  return [...ipv4_nets, ...ipv6_nets].flatMap((net) => {
+const canonicalAddresses = memoizeByIdentity(({ ipv4_nets, ipv6_nets }: DataplaneWorkloadEndpoint): readonly string[] =>
+  [...ipv4_nets, ...ipv6_nets].flatMap((net) => {
     const cidr = parseCidr(net);
-    return cidr !== undefined && isHostCidr(cidr) && cidr.family === (family ?? cidr.family) ? formatAddress(cidr) : [];
-  });
+    return cidr !== undefined && isHostCidr(cidr) ? formatAddress(cidr) : [];
+  }),
+);
+
+/** Returns the endpoint's canonical IP addresses, without prefix lengths. Default: both families. */
+export function addressesOf(endpoint: DataplaneWorkloadEndpoint, family?: Family): readonly string[] {
+  const addresses = canonicalAddresses(endpoint);
+  return family === undefined ? addresses : addresses.filter((address) => familyOf(address) === family);
 }
 
 /** Returns the canonical IP addresses on all of a workload's interfaces. */
@@ -54,11 +59,11 @@ function interfacesOf({ endpoint, otherVeths }: LocalWorkload): string[] {
 }
 
 /** Returns the IPv6 link-local address that the kernel derives from a bridged pod's MAC address (RFC 4291, appendix A). */
-export function linkLocalOf({ attachment }: BridgedWorkload): string {
+export const linkLocalOf: (pod: BridgedWorkload) => string = memoizeByIdentity(({ attachment }: BridgedWorkload) => {
   const [first = "", b, c, d, e, f] = attachment.mac.split(":");
   const text = `fe80::${(Number.parseInt(first, 16) ^ 2).toString(16)}${b}:${c}ff:fe${d}:${e}${f}`;
   return formatAddress(must(parseAddress(text), "a link-local address"));
-}
+});
 
 /** Returns the endpoint's CIDRs of one IP family to which this host may attract traffic. */
 export function routedNets(endpoint: DataplaneWorkloadEndpoint, family: Family): string[] {

@@ -63,12 +63,7 @@ const ipv4Address = fieldEncoder("IPv4 address", "ipv4_addr");
 const ipv6Address = fieldEncoder("IPv6 address", "ipv6_addr");
 const interfaceName = fieldEncoder("interface name", "ifname");
 const protocol = fieldEncoder("protocol", "inet_proto");
-
-function macAddress(value: Literal): Uint8Array {
-  const text = String(value);
-  if (!/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/.test(text)) throw invalid("MAC address", value);
-  return Uint8Array.from(text.split(":"), (byte) => Number.parseInt(byte, 16));
-}
+const macAddress = fieldEncoder("MAC address", "ether_addr");
 
 function payload(
   base: "link" | "network" | "transport",

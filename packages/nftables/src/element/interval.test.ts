@@ -112,7 +112,7 @@ test("encodeKey() rejects invalid field values and the wrong number of fields", 
 });
 
 test("keyFieldsOf() returns undefined for unsupported datatypes", () => {
-  assert.equal(keyFieldsOf(9), undefined);
+  assert.equal(keyFieldsOf(10), undefined);
   assert.equal(keyFieldsOf(0), undefined);
-  assert.equal(keyFieldsOf((7 << 6) | 9), undefined);
+  assert.equal(keyFieldsOf((7 << 6) | 10), undefined);
 });

@@ -28,6 +28,11 @@ function encodeAddress(family: 4 | 6): (text: string) => Uint8Array | undefined 
   };
 }
 
+function encodeMac(text: string): Uint8Array | undefined {
+  if (!/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/.test(text)) return undefined;
+  return Uint8Array.from(text.split(":"), (byte) => Number.parseInt(byte, 16));
+}
+
 function readBigEndian(bytes: Uint8Array): number {
   let value = 0;
   for (const byte of bytes) value = value * 256 + byte;
@@ -48,6 +53,13 @@ const SHAPES: Readonly<Record<KeyField, KeyFieldShape>> = {
     order: "big",
     encode: encodeAddress(6),
     decode: (bytes) => formatAddress(addressFromBytes(bytes)),
+  },
+  ether_addr: {
+    datatype: DATATYPE.ether_addr,
+    bytes: 6,
+    order: "big",
+    encode: encodeMac,
+    decode: (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(":"),
   },
   inet_proto: {
     datatype: DATATYPE.inet_proto,

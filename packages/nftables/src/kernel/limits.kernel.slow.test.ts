@@ -99,6 +99,7 @@ kernelTests(import.meta.filename, () => {
       `
       table ip t {
         set timed { type ipv4_addr; flags timeout; elements = { 10.0.0.1 timeout 1h } }
+        set types { type icmp_type; elements = { echo-request } }
         set macs { type ether_addr; elements = { 66:00:00:00:00:01 } }
         set ranges { type ipv4_addr . inet_service; flags interval; elements = { 10.0.0.0/8 . 80-90 } }
         set nets { type ipv4_addr; flags interval; elements = { 10.0.0.1-10.0.0.9, 192.0.2.0/24 } }
@@ -115,7 +116,8 @@ kernelTests(import.meta.filename, () => {
     );
     const nft = openNftConnection();
     const table = nft.readTable("ip", "t");
-    for (const name of ["macs", "ranges"]) assert.equal(table?.sets.get(name)?.key, undefined, name);
+    for (const name of ["types", "ranges"]) assert.equal(table?.sets.get(name)?.key, undefined, name);
+    assert.deepEqual(table?.sets.get("macs")?.elements, new Set(["66:00:00:00:00:01"]));
     assert.equal(table?.sets.get("timed")?.timeout, true);
     assert.deepEqual(table?.sets.get("nets")?.elements, new Set(["10.0.0.1-10.0.0.9", "192.0.2.0/24"]));
     assert.equal(table?.maps.get("marks")?.key, undefined);

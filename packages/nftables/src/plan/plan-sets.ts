@@ -80,6 +80,7 @@ function planMap(desired: VerdictMapState, current: VerdictMapState | MapReadbac
   const removed: string[] = [];
   for (const [key, verdict] of desired.elements) {
     const existing = current.elements.get(key);
+    if (existing === verdict) continue;
     if (existing !== undefined && verdictText(verdict) === verdictText(existing)) continue;
     // The kernel cannot update a verdict in place, so delete the existing element first.
     if (existing !== undefined) removed.push(key);

@@ -202,9 +202,10 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
     return own.length > 0 ? own.every(({ kind }) => kind === "veth" || kind === "tun") : OTHER_VETH.test(link.name);
   };
   const names = (subset: readonly Link[]): string[] => subset.map(({ name }) => name).sort();
+  const outsideRanges = endpointAddresses.filter((address) => !inPodCidr(address));
   return {
-    cidrs: withoutOverlaps([...ranges, ...endpointAddresses]),
-    allocation: endpointAddresses.every(inPodCidr) ? podCidrs : [],
+    cidrs: withoutOverlaps([...ranges, ...outsideRanges]),
+    allocation: outsideRanges.length === 0 ? podCidrs : [],
     interfaces: names([...podVeths, ...dedicatedBridges]),
     external: names(external),
     bridges: names(bridges),

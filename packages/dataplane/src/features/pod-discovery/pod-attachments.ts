@@ -1,6 +1,5 @@
-import { isDeepStrictEqual } from "node:util";
 import { getOrInsert, messageOf } from "@bulrush/base";
-import { hasUnconfirmedAddresses } from "@bulrush/model";
+import { hasUnconfirmedAddresses, sameValue } from "@bulrush/model";
 import type { Link, Route } from "@bulrush/netlink";
 import type { MatchedSandbox, ToDataplane } from "@bulrush/proto";
 import { DataplaneError } from "../../api/errors.ts";
@@ -251,7 +250,7 @@ export class PodAttachments implements Reconciler {
     const workload = otherVeths ? { id, endpoint: { ...endpoint, ...nets }, otherVeths } : { id, endpoint };
     const addresses = addressesOf(workload.endpoint);
     let pod = this.#pods.get(key);
-    if (pod?.workload.endpoint.name !== workload.endpoint.name || !isDeepStrictEqual(pod.addresses, addresses)) {
+    if (pod?.workload.endpoint.name !== workload.endpoint.name || !sameValue(pod.addresses, addresses)) {
       this.#dirty = true;
       pod = { workload, addresses, binding: { state: "missing" }, mayBeStale: false, seenOnVeth: false };
       this.#pods.set(key, pod);
@@ -303,7 +302,7 @@ export class PodAttachments implements Reconciler {
       const named = links.byName.get(pod.workload.endpoint.name);
       const sandbox = this.#sandboxOf.get(key);
       // A new sandbox with the same addresses changes the names of the veths, but not the endpoint.
-      if (!isDeepStrictEqual(sandbox?.otherVeths, pod.workload.otherVeths)) {
+      if (!sameValue(sandbox?.otherVeths, pod.workload.otherVeths)) {
         pod.workload = { ...pod.workload, otherVeths: sandbox?.otherVeths };
         this.#publish(pod);
       }
@@ -352,7 +351,7 @@ export class PodAttachments implements Reconciler {
       pod.seenOnVeth = true;
       this.#recordedPods.set(link.index, workload);
     }
-    if (!isDeepStrictEqual(binding, pod.binding)) this.#setBinding(pod, binding, links);
+    if (!sameValue(binding, pod.binding)) this.#setBinding(pod, binding, links);
   }
 
   /**
@@ -500,7 +499,7 @@ export class PodAttachments implements Reconciler {
       const device = pod.binding.state === "bound" ? links.byIndex.get(pod.binding.veth.index)?.master : undefined;
       const routes = device ? this.#routesOnBridge(device, kernel) : [];
       const subnets = subnetsBehind(pod.addresses, routes, cidrs);
-      if (isDeepStrictEqual(subnets, pod.subnets ?? [])) continue;
+      if (sameValue(subnets, pod.subnets ?? [])) continue;
       pod.subnets = subnets;
       this.#publish(pod);
     }
@@ -581,7 +580,7 @@ export class PodAttachments implements Reconciler {
     for (const name of bridges) {
       if (kernel.sysctls.read(BR_NETFILTER_SYSCTL) === undefined)
         this.#bridgeErrors.set(name, "the br_netfilter kernel module is not loaded");
-      if (isDeepStrictEqual(links.byName.get(name)?.bridge, POD_BRIDGE_OPTIONS)) continue;
+      if (sameValue(links.byName.get(name)?.bridge, POD_BRIDGE_OPTIONS)) continue;
       const [failure] = kernel.routes.apply([
         { kind: "change-link", link: name, change: { bridge: POD_BRIDGE_OPTIONS } },
       ]);

@@ -4,7 +4,14 @@ import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneProfile, ToDataplane } from "@bulrush/proto";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
-import { BRIDGE_TABLE, PORT_SETS, renderBridgeTable } from "../render/bridge-chains.ts";
+import {
+  BRIDGE_TABLE,
+  type PodBridges,
+  PORT_SETS,
+  renderPortChains,
+  renderPortIndex,
+  renderSharedChains,
+} from "../render/bridge-chains.ts";
 import type { Direction } from "../render/names.ts";
 import { addressKey, setElements } from "../render/statements.ts";
 import type { Topology } from "../render/topology.ts";
@@ -67,6 +74,12 @@ const NO_POD_NETWORK: PodNetwork = {
 
 type PodTopology = Pick<Topology, "discoveredPods" | "podBridges">;
 
+/** The registered chains of a pod's bridge port, and the directions that they treat as open. */
+interface Port {
+  readonly isOpen: Readonly<Record<Direction, boolean>>;
+  readonly chains: readonly ChainState[];
+}
+
 /** Maintains the sets that identify pod traffic, and the bridge table. */
 export class PodNetworkManager implements Manager {
   readonly bridgeTable: DesiredTable = new DesiredTable("bridge", BRIDGE_TABLE, { onDemand: true });
@@ -75,13 +88,18 @@ export class PodNetworkManager implements Manager {
   readonly #endpoints: WorkloadEndpoints;
   readonly #profiles = new Map<string, DataplaneProfile>();
   #network = NO_POD_NETWORK;
-  #bridgeChains: readonly ChainState[] = [];
+  /** An update of a pod replaces its object, and so its entry. */
+  readonly #ports = new Map<BridgedWorkload, Port>();
+  #sharedChains: readonly ChainState[] = [];
+  /** The input from which `#sharedChains` was rendered; `undefined` while the node needs no bridge table. */
+  #podBridges: PodBridges | undefined;
   #isBridgeTableStale = false;
 
   constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
     this.#tables = tables;
     this.#endpoints = endpoints;
     this.setFloodingPorts([]);
+    this.#updatePortIndex([]);
     // The dispatch chains can refer to this set on a node that has no pod network.
     for (const table of tables.values()) table.replaceSet(POD_SETS.foreign, "ifname", false, []);
     endpoints.onInterfaceChange.add(() => {
@@ -99,12 +117,13 @@ export class PodNetworkManager implements Manager {
   /** Returns true if no policy selects one direction of a pod's traffic, and its profiles allow every packet. */
   #isOpen({ endpoint }: BridgedWorkload, direction: Direction): boolean {
     const list = direction === "ingress" ? "inbound_rules" : "outbound_rules";
+    const policies = direction === "ingress" ? "ingress_policies" : "egress_policies";
+    if (endpoint.tiers.some((tier) => !tier[policies].every(isStaged))) return false;
     // A profile that is missing denies everything, and one without rules leaves the verdict to the next.
     const first = endpoint.profile_ids
       .map((id) => this.#profiles.get(id)?.[list])
       .find((rules) => rules?.length !== 0)?.[0];
-    const isSelected = endpoint.tiers.some((tier) => !tier[`${direction}_policies`].every(isStaged));
-    return !isSelected && first?.action === "allow" && decidesEveryPacket(first);
+    return first?.action === "allow" && decidesEveryPacket(first);
   }
 
   /** The disjoint CIDRs that the host routes through bridged pods. */
@@ -163,25 +182,64 @@ export class PodNetworkManager implements Manager {
   completeDeferredWork(): void {
     if (!this.#isBridgeTableStale) return;
     this.#isBridgeTableStale = false;
-    const table = this.bridgeTable;
     const pods = this.#endpoints.bridged();
-    this.#tables.get(6)?.replaceSet(POD_SETS.linkLocal, addressKey(6), false, pods.map(linkLocalOf));
-    for (const [family, ip] of this.#tables)
-      ip.replaceSet(POD_SETS.subnets, addressKey(family), true, setElements(this.subnets, family));
-    const bridges = { ...this.#network, allowsUnknownPods: this.#endpoints.allowsUnknownPods };
-    const { chains, maps, owners } = renderBridgeTable(pods, bridges, (pod, side) => this.#isOpen(pod, side));
-    if (isDeepStrictEqual(chains, this.#bridgeChains)) return;
-    const removed = new Map(this.#bridgeChains.map((chain) => [chain.name, chain]));
-    for (const chain of chains) {
-      removed.delete(chain.name);
-      const pod = owners.get(chain);
-      if (chain.base !== undefined) table.registerBaseChain(chain);
-      else table.registerChain(chain.name, () => chain, pod && dropOnFailure(describeWorkload(pod)));
+    this.#updateSharedChains(pods.length + this.#network.bridges.length > 0);
+    if (this.#updatePorts(pods)) this.#updatePortIndex(pods);
+  }
+
+  #updateSharedChains(isNeeded: boolean): void {
+    const { allocation, bridgeSubnets, gatewayMacs, gateways } = this.#network;
+    const { allowsUnknownPods } = this.#endpoints;
+    const podBridges = isNeeded ? { allocation, allowsUnknownPods, bridgeSubnets, gatewayMacs, gateways } : undefined;
+    if (isDeepStrictEqual(podBridges, this.#podBridges)) return;
+    this.#podBridges = podBridges;
+    const table = this.bridgeTable;
+    if (podBridges === undefined) {
+      for (const { base, name } of this.#sharedChains)
+        if (base === undefined) table.unregisterChain(name);
+        else table.unregisterBaseChain(name);
     }
-    for (const { base, name } of removed.values())
-      if (base === undefined) table.unregisterChain(name);
-      else table.unregisterBaseChain(name);
-    for (const map of maps) table.registerMap(map);
-    this.#bridgeChains = chains;
+    this.#sharedChains = podBridges === undefined ? [] : renderSharedChains(podBridges);
+    for (const chain of this.#sharedChains)
+      if (chain.base === undefined) table.registerChain(chain.name, () => chain);
+      else table.registerBaseChain(chain);
+  }
+
+  /** Renders the chains of only those ports that have changed. Returns whether any has. */
+  #updatePorts(pods: readonly BridgedWorkload[]): boolean {
+    const table = this.bridgeTable;
+    const current = new Set(pods);
+    // Two pods may claim one port for a moment. Its chains are then those of the last.
+    const changedNames = new Set<string>();
+    for (const [pod, { chains }] of this.#ports) {
+      if (current.has(pod)) continue;
+      for (const { name } of chains) table.unregisterChain(name);
+      this.#ports.delete(pod);
+      changedNames.add(pod.endpoint.name);
+    }
+    for (const pod of pods) {
+      const isOpen = { ingress: this.#isOpen(pod, "ingress"), egress: this.#isOpen(pod, "egress") };
+      const wasOpen = this.#ports.get(pod)?.isOpen;
+      const isSame = wasOpen?.ingress === isOpen.ingress && wasOpen.egress === isOpen.egress;
+      if (isSame && !changedNames.has(pod.endpoint.name)) continue;
+      const chains = renderPortChains(pod, isOpen);
+      const guard = dropOnFailure(describeWorkload(pod));
+      for (const chain of chains) table.registerChain(chain.name, () => chain, guard);
+      this.#ports.set(pod, { isOpen, chains });
+      changedNames.add(pod.endpoint.name);
+    }
+    return changedNames.size > 0;
+  }
+
+  #updatePortIndex(pods: readonly BridgedWorkload[]): void {
+    this.#tables.get(6)?.replaceSet(POD_SETS.linkLocal, addressKey(6), false, pods.map(linkLocalOf));
+    const { subnets } = this;
+    for (const [family, table] of this.#tables)
+      table.replaceSet(POD_SETS.subnets, addressKey(family), true, setElements(subnets, family));
+    const restricted = pods.filter((pod) => this.#ports.get(pod)?.isOpen.egress !== true);
+    const { chain, maps, sets } = renderPortIndex(pods, restricted);
+    this.bridgeTable.registerChain(chain.name, () => chain);
+    for (const { elements, key, set } of sets) this.bridgeTable.replaceSet(set, key, false, elements);
+    for (const map of maps) this.bridgeTable.registerMap(map);
   }
 }

@@ -17,8 +17,17 @@
  * so they must be dropped here.
  */
 import { pushAll } from "@bulrush/base";
-import type { BaseChain, ChainState, PayloadField, RuleState, Statement, VerdictMapState } from "@bulrush/nftables";
+import type {
+  BaseChain,
+  ChainState,
+  KeyField,
+  PayloadField,
+  RuleState,
+  Statement,
+  VerdictMapState,
+} from "@bulrush/nftables";
 import { addressesOf, type BridgedWorkload, linkLocalOf } from "../../../core/workload-endpoints.ts";
+import { gotoVerdict } from "./dispatch.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { type Direction, endpointChain } from "./names.ts";
@@ -59,6 +68,18 @@ export const PORT_SETS = {
   cidrs: { 4: "cali-pod-cidrs-v4", 6: "cali-pod-cidrs-v6" },
 } as const;
 
+/** The values that a rule matches: a list, or the name of a set. */
+type Values = readonly string[] | { readonly set: string };
+
+/** The sets that describe the known pods. With them, a pod that comes or goes changes no shared chain. */
+const KNOWN = {
+  ipv4: { set: "cali-pod-addresses-v4" },
+  ipv6: { set: "cali-pod-addresses-v6" },
+  macs: { set: "cali-pod-macs" },
+  /** The pods whose egress is not open. */
+  restrictedMacs: { set: "cali-restricted-macs" },
+} as const;
+
 const NEIGHBOR_ADVERTISEMENT = 136;
 /**
  * ICMPv6 types that cross a pod bridge regardless of policy: MLD (RFC 2710, 3810) and neighbor discovery (RFC 4861).
@@ -77,6 +98,7 @@ const FROM_PORT = layered(LAYER, "cali-from-port");
 const TO_PORT = layered(LAYER, "cali-to-port");
 const FROM_UNKNOWN = "cali-from-unknown-port";
 const TO_UNKNOWN = "cali-to-unknown-port";
+const ADVERTISED = "cali-advertised-address";
 const TO_OPEN = "cali-to-open-port";
 
 const IPV4 = equals(payload("ether type"), "ip");
@@ -107,18 +129,15 @@ const ROUTER_MESSAGE = commented(
   ...dropAs("router-message"),
 );
 
-/** The chains and maps of the nftables table in the `bridge` family. */
-export interface BridgeRuleset {
-  /** The bridge table's base chains and the chains of each pod's bridge port. */
-  readonly chains: readonly ChainState[];
-  /** Maps each bridge port's chains to the pod on that port. Other chains have no entry. */
-  readonly owners: ReadonlyMap<ChainState, BridgedWorkload>;
+/** The objects of the bridge table that have an element for each pod. */
+interface PortIndex {
+  readonly chain: ChainState;
+  readonly sets: readonly { readonly set: string; readonly key: KeyField; readonly elements: readonly string[] }[];
   readonly maps: readonly VerdictMapState[];
 }
 
-/** The bridges that carry pods, and the host's own addresses on them, which no port may spoof. */
-interface PodBridges {
-  readonly bridges: readonly string[];
+/** The pod bridges' address ranges, and the host's own addresses on them, which no port may spoof. */
+export interface PodBridges {
   readonly gateways: readonly string[];
   readonly gatewayMacs: readonly string[];
   readonly allocation: readonly string[];
@@ -126,77 +145,83 @@ interface PodBridges {
   readonly allowsUnknownPods: boolean;
 }
 
-/**
- * Renders the bridge-family nftables table, except for the sets in {@link PORT_SETS}.
- *
- * @param isOpen Returns true if no policy or profile restricts one direction of a pod's traffic.
- */
-export function renderBridgeTable(
-  pods: readonly BridgedWorkload[],
-  podBridges: PodBridges,
-  isOpen: (pod: BridgedWorkload, direction: Direction) => boolean,
-): BridgeRuleset {
-  const { bridges, gatewayMacs, gateways } = podBridges;
-  if (pods.length + bridges.length === 0) return { chains: [], owners: new Map(), maps: [] };
+/** Renders the objects that list the known pods. `restricted` lists those whose egress is not open. */
+export function renderPortIndex(pods: readonly BridgedWorkload[], restricted: readonly BridgedWorkload[]): PortIndex {
   const addresses = pods.flatMap((pod) => [...addressesOf(pod.endpoint), linkLocalOf(pod)]);
-  const macs = pods.map(({ attachment }) => attachment.mac);
+  const macOf = ({ attachment }: BridgedWorkload): string => attachment.mac;
   const portMap = (name: string, direction: Direction): VerdictMapState => ({
     name,
     key: "ifname",
-    elements: new Map(pods.map((pod) => [pod.endpoint.name, { kind: "goto", chain: portChainName(pod, direction) }])),
+    elements: new Map(pods.map((pod) => [pod.endpoint.name, gotoVerdict(portChainName(pod, direction))])),
   });
-  const fromPort = rule({ kind: "vmap", key: meta("iifname"), map: FROM_PORT });
-  const toPort = rule({ kind: "vmap", key: meta("oifname"), map: TO_PORT });
-  const owners = new Map<ChainState, BridgedWorkload>();
-  for (const pod of pods) {
-    for (const egress of portChains(pod, "egress", fromPodRules(pod, isOpen(pod, "egress")))) owners.set(egress, pod);
-    for (const ingress of portChains(pod, "ingress", toPodRules(pod, isOpen(pod, "ingress")))) owners.set(ingress, pod);
-  }
-  const toUnknown = goto(layered(LAYER, TO_UNKNOWN));
-  const fromUnknown = goto(layered(LAYER, FROM_UNKNOWN));
   return {
-    // The chain of a pod's bridge port always ends in a verdict, so the rules after the verdict map lookup apply only
-    // to ports without an endpoint.
-    chains: [
-      baseChain("prerouting", [
-        rule(inSet(meta("iifname"), PORT_SETS.foreign), ...ALLOW),
-        ...denyClaims(gateways),
-        fromPort,
-        ...whenOneOf([], "ether saddr", macs, dropAs("spoofed-mac")),
-        ...denyClaims(addresses),
-        rule(inSet(meta("iifname"), PORT_SETS.pods), fromUnknown),
-        // The destination shows that a new port is on a pod bridge. Its other IP packets meet the IP hooks.
-        ...whenOneOf(FROM_NEW_VETH, "ether daddr", [...new Set([...gatewayMacs, ...macs])], [fromUnknown]),
-        rule(
-          ...FROM_NEW_VETH,
-          match(payload("ether type"), "!=", { kind: "anonymous", elements: ["ip", "ip6", "arp"] }),
-          ...dropAs("non-ip-frame"),
-        ),
-      ]),
-      baseChain("postrouting", [
-        toPort,
-        rule(inSet(meta("oifname"), PORT_SETS.foreign), ...ALLOW),
-        rule(inSet(meta("oifname"), PORT_SETS.pods), toUnknown),
-        // The source shows that a new port is on a pod bridge.
-        ...whenOneOf(TO_NEW_VETH, "ether saddr", macs, [toUnknown]),
-        ...denyDestinations(addresses),
-      ]),
-      ...unknownPortChains(podBridges, addresses),
-      openPortChain(pods.filter((pod) => !isOpen(pod, "egress")).map(({ attachment }) => attachment.mac)),
-      ...owners.keys(),
+    chain: chain(LAYER, ADVERTISED, denyAdvertisements(addresses)),
+    sets: [
+      { ...KNOWN.ipv4, key: "ipv4_addr", elements: ipv4(addresses) },
+      { ...KNOWN.ipv6, key: "ipv6_addr", elements: ipv6(addresses) },
+      { ...KNOWN.macs, key: "ether_addr", elements: pods.map(macOf) },
+      { ...KNOWN.restrictedMacs, key: "ether_addr", elements: restricted.map(macOf) },
     ],
-    owners,
     maps: [portMap(FROM_PORT, "egress"), portMap(TO_PORT, "ingress")],
   };
 }
 
+/** Renders the chains of a pod's port. A direction is open if no policy or profile restricts it. */
+export function renderPortChains(pod: BridgedWorkload, isOpen: Readonly<Record<Direction, boolean>>): ChainState[] {
+  return [
+    ...portChains(pod, "egress", fromPodRules(pod, isOpen.egress)),
+    ...portChains(pod, "ingress", toPodRules(pod, isOpen.ingress)),
+  ];
+}
+
+/** Renders the chains that belong to no pod, including the base chains. */
+export function renderSharedChains(podBridges: PodBridges): ChainState[] {
+  const { gatewayMacs, gateways } = podBridges;
+  const fromPort = rule({ kind: "vmap", key: meta("iifname"), map: FROM_PORT });
+  const toPort = rule({ kind: "vmap", key: meta("oifname"), map: TO_PORT });
+  const toUnknown = goto(layered(LAYER, TO_UNKNOWN));
+  const fromUnknown = goto(layered(LAYER, FROM_UNKNOWN));
+  // The chain of a pod's bridge port always ends in a verdict, so the rules after the verdict map lookup apply only
+  // to ports without an endpoint.
+  return [
+    baseChain("prerouting", [
+      rule(inSet(meta("iifname"), PORT_SETS.foreign), ...ALLOW),
+      ...denyClaims(ipv4(gateways), ipv6(gateways)),
+      ...denyAdvertisements(gateways),
+      fromPort,
+      ...whenOneOf([], "ether saddr", KNOWN.macs, dropAs("spoofed-mac")),
+      ...denyClaims(KNOWN.ipv4, KNOWN.ipv6),
+      rule(...ADVERTISEMENT, jump(layered(LAYER, ADVERTISED))),
+      rule(inSet(meta("iifname"), PORT_SETS.pods), fromUnknown),
+      // The destination shows that a new port is on a pod bridge. Its other IP packets meet the IP hooks.
+      ...whenOneOf(FROM_NEW_VETH, "ether daddr", gatewayMacs, [fromUnknown]),
+      ...whenOneOf(FROM_NEW_VETH, "ether daddr", KNOWN.macs, [fromUnknown]),
+      rule(
+        ...FROM_NEW_VETH,
+        match(payload("ether type"), "!=", { kind: "anonymous", elements: ["ip", "ip6", "arp"] }),
+        ...dropAs("non-ip-frame"),
+      ),
+    ]),
+    baseChain("postrouting", [
+      toPort,
+      rule(inSet(meta("oifname"), PORT_SETS.foreign), ...ALLOW),
+      rule(inSet(meta("oifname"), PORT_SETS.pods), toUnknown),
+      // The source shows that a new port is on a pod bridge.
+      ...whenOneOf(TO_NEW_VETH, "ether saddr", KNOWN.macs, [toUnknown]),
+      ...denyDestinations(),
+    ]),
+    ...unknownPortChains(podBridges),
+    openPortChain(),
+  ];
+}
+
 /**
  * Renders the chain that admits multicast, broadcast and link-local traffic to a pod whose ingress is open. The hook
- * does not know the input port, so `restrictedMacs` names the senders whose egress is not open.
+ * does not know the input port, so it recognizes restricted senders by their MAC addresses.
  */
-function openPortChain(restrictedMacs: readonly string[]): ChainState {
+function openPortChain(): ChainState {
   return chain(LAYER, TO_OPEN, [
-    ...whenOneOf([], "ether saddr", restrictedMacs, [verdict(RETURN)]),
+    ...whenOneOf([], "ether saddr", KNOWN.restrictedMacs, [verdict(RETURN)]),
     ROUTER_MESSAGE,
     rule(IPV4, inNet(payload("ip daddr"), "224.0.0.0/4"), ...ALLOW),
     rule(IPV4, equals(payload("ether daddr"), "ff:ff:ff:ff:ff:ff"), ...ALLOW),
@@ -205,12 +230,12 @@ function openPortChain(restrictedMacs: readonly string[]): ChainState {
 }
 
 /** Renders the chains of the ports whose pod is not known. Claims of other pods' addresses are already dropped. */
-function unknownPortChains(podBridges: PodBridges, knownAddresses: readonly string[]): ChainState[] {
+function unknownPortChains(podBridges: PodBridges): ChainState[] {
   const { allocation, allowsUnknownPods, gatewayMacs } = podBridges;
   const discovery = [rule(ARP, ...ALLOW), rule(...NEIGHBOR_DISCOVERY, ...ALLOW)];
   const deny = commented("Unknown pod", ...dropAs("unknown-pod"));
   const otherSources = allowsUnknownPods ? checkUnknownSources(podBridges) : [deny];
-  const otherDestinations = allowsUnknownPods ? [...denyDestinations(knownAddresses), rule(...ALLOW)] : [deny];
+  const otherDestinations = allowsUnknownPods ? [...denyDestinations(), rule(...ALLOW)] : [deny];
   return [
     chain(LAYER, FROM_UNKNOWN, [
       ...whenOneOf([], "ether saddr", gatewayMacs, dropAs("spoofed-mac")),
@@ -246,11 +271,11 @@ function checkUnknownSources({ allocation, bridgeSubnets }: PodBridges): RuleSta
   return [...rules, commented("Not a pod address", ...dropAs("bridge-source"))];
 }
 
-/** Drops the copies of frames for the given addresses that a bridge floods to other ports. */
-function denyDestinations(addresses: readonly string[]): RuleState[] {
+/** Drops the copies of frames for known pods that a bridge floods to other ports. */
+function denyDestinations(): RuleState[] {
   return [
-    ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), dropAs("bridge-destination")),
-    ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), dropAs("bridge-destination")),
+    ...whenOneOf([IPV4], "ip daddr", KNOWN.ipv4, dropAs("bridge-destination")),
+    ...whenOneOf([IPV6], "ip6 daddr", KNOWN.ipv6, dropAs("bridge-destination")),
   ];
 }
 
@@ -344,23 +369,28 @@ function portChainName({ endpoint }: BridgedWorkload, direction: Direction): str
   return layered(LAYER, endpointChain("workload", direction, endpoint.name));
 }
 
-/** Drops frames that use one of the addresses as their source or announce it by ARP or NDP. */
-function denyClaims(addresses: readonly string[]): RuleState[] {
+/** Drops frames that use one of the addresses as their source or announce it by ARP. */
+function denyClaims(v4: Values, v6: Values): RuleState[] {
   return [
-    ...whenOneOf([IPV4], "ip saddr", ipv4(addresses), FALSE_CLAIM),
-    ...whenOneOf([ARP], "arp saddr ip", ipv4(addresses), FALSE_CLAIM),
-    ...whenOneOf([IPV6], "ip6 saddr", ipv6(addresses), FALSE_CLAIM),
-    ...whenOneOf(ADVERTISEMENT, "icmpv6 taddr", ipv6(addresses), FALSE_CLAIM),
+    ...whenOneOf([IPV4], "ip saddr", v4, FALSE_CLAIM),
+    ...whenOneOf([ARP], "arp saddr ip", v4, FALSE_CLAIM),
+    ...whenOneOf([IPV6], "ip6 saddr", v6, FALSE_CLAIM),
   ];
 }
 
-/** Renders a rule that matches any listed value, or no rule for an empty list: anonymous sets cannot be empty. */
+/** Drops neighbor advertisements for the addresses. With a named set here, nft 1.0 could not load its own listing. */
+function denyAdvertisements(addresses: readonly string[]): RuleState[] {
+  return whenOneOf(ADVERTISEMENT, "icmpv6 taddr", ipv6(addresses), FALSE_CLAIM);
+}
+
+/** Renders a rule that matches any of the values, or no rule for an empty list: anonymous sets cannot be empty. */
 function whenOneOf(
   protocol: readonly Statement[],
   field: PayloadField,
-  elements: readonly string[],
+  elements: Values,
   action: readonly Statement[],
 ): RuleState[] {
+  if ("set" in elements) return [rule(...protocol, inSet(payload(field), elements.set), ...action)];
   if (elements.length === 0) return [];
   return [rule(...protocol, match(payload(field), "==", { kind: "anonymous", elements }), ...action)];
 }

@@ -1,3 +1,4 @@
+import { memoize } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -19,10 +20,15 @@ export interface Dispatch {
 /** Endpoint chain names, without the layer prefix, by interface name. */
 export type ChainByInterface = ReadonlyMap<string, string>;
 
+/** Returns a shared verdict, so that the unchanged elements of a map that is rendered again compare by identity. */
+export const gotoVerdict: (chain: string) => Verdict = memoize(
+  4096,
+  (name: string): Verdict => ({ kind: "goto", chain: name }),
+);
+
 function dispatchMap(layer: Layer, name: string, chains: ChainByInterface): VerdictMapState {
   const elements = new Map<string, Verdict>();
-  for (const [interfaceName, target] of chains)
-    elements.set(interfaceName, { kind: "goto", chain: layered(layer, target) });
+  for (const [interfaceName, target] of chains) elements.set(interfaceName, gotoVerdict(layered(layer, target)));
   return { name: layered(layer, name), key: "ifname", elements };
 }
 
