@@ -6,7 +6,14 @@ import { podDeletionsBench, revocationBench } from "./conntrack.ts";
 import { datastoreBench } from "./datastore.ts";
 import { dnsBench } from "./dns.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
-import { flowsBench, managerBench, processesBench, scaleBench, webhookBench } from "./processes/bench.ts";
+import {
+  flowsBench,
+  managerBench,
+  pressureBench,
+  processesBench,
+  scaleBench,
+  webhookBench,
+} from "./processes/bench.ts";
 import { type Bench, FILTERS } from "./row.ts";
 
 const BENCHES: readonly Bench[] = [
@@ -15,6 +22,7 @@ const BENCHES: readonly Bench[] = [
   webhookBench,
   flowsBench,
   managerBench,
+  pressureBench,
   calcBench,
   datastoreBench,
   dataplaneBench,
@@ -27,12 +35,14 @@ const BENCHES: readonly Bench[] = [
   dnsBench,
 ];
 
-const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX] [--database NAME]
+const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX] [--database NAME] [--case NAME] [--quota CPU]
 
   --quick       Run the short form
   --size SIZE   Run only one cluster size. scale and manager: tenth or full. processes: small, large or thousand.
   --mix MIX     Run only one mix of namespaces and policies. scale: uniform or tenant.
   --database NAME  Run only one database. manager: sqlite or postgres.
+  --case NAME   Run only one case. pressure: restart, rollout or lookups.
+  --quota CPU   Run only one CPU quota. pressure: 50m to 500m, in steps of 25m.
 
 Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?,"valueLimit"?}.
   reference     Calico's result, measured in the same run
@@ -55,6 +65,8 @@ function readArgs() {
         size: { type: "string" },
         mix: { type: "string" },
         database: { type: "string" },
+        case: { type: "string" },
+        quota: { type: "string" },
         quick: { type: "boolean", default: false },
         help: { type: "boolean", short: "h", default: false },
       },

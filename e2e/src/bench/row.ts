@@ -1,10 +1,11 @@
 import type { BenchRow } from "@bulrush/testkit/bench";
 
-/** The options that limit a run to some of its clusters. */
-export const FILTERS = ["size", "mix", "database"] as const;
+/** The options that limit a run to some of its clusters or measurements. */
+export const FILTERS = ["size", "mix", "database", "case", "quota"] as const;
 export type Filter = (typeof FILTERS)[number];
 
 export const DATABASES = ["sqlite", "postgres"] as const;
+export const PRESSURE_CASES = ["restart", "rollout", "lookups"] as const;
 
 export interface BenchOptions extends Readonly<Partial<Record<Filter, string>>> {
   readonly quick: boolean;

@@ -6,7 +6,7 @@ import { REPOSITORY } from "./paths.ts";
 import { cached } from "./real-cluster/cache.ts";
 
 const GATE_SOURCE = join(REPOSITORY, "packages/agent/gate");
-const DEBIAN_PLUGINS = "/usr/lib/cni";
+export const DEBIAN_PLUGINS = "/usr/lib/cni";
 
 /** Returns the `skip` option for a test that calls {@link buildCniPlugins}. With CI=true it always returns false. */
 export function skipWithoutCniPlugins(): string | false {

@@ -1,13 +1,17 @@
+import { existsSync } from "node:fs";
 import { availableParallelism, cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { execa } from "execa";
 import { buildBundle } from "../../harness/bundle.ts";
+import { DEBIAN_PLUGINS } from "../../harness/cni-plugins.ts";
+import { skipWithoutCpuQuota } from "../../harness/cpu-quota.ts";
 import { PID_NAMESPACE } from "../../harness/lab/enter.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { preparePostgres } from "../../harness/postgres-server.ts";
+import { corednsBinary } from "../../harness/real-cluster/tools.ts";
 import { unshareCommand } from "../in-namespace.ts";
-import { type Bench, type BenchOptions, DATABASES } from "../row.ts";
+import { type Bench, type BenchOptions, DATABASES, PRESSURE_CASES } from "../row.ts";
 import type { MixName } from "./mixes.ts";
 import type { SizeName } from "./workload.ts";
 
@@ -36,7 +40,7 @@ function onTestbed(name: string, sizes: readonly SizeName[], mixes: readonly Mix
     summary,
     filters: { size: sizes, mix: mixes },
     async run(options, print) {
-      const { quick, progress, size: onlySize, mix: onlyMix, database } = options;
+      const { quick, progress, size: onlySize, mix: onlyMix } = options;
       const run = execa({ stderr: "inherit" });
       await run({ cwd: REPOSITORY })`npm run --silent setup:kube`;
       progress("Building the bundles");
@@ -47,8 +51,10 @@ function onTestbed(name: string, sizes: readonly SizeName[], mixes: readonly Mix
       const clusters = (onlySize === undefined ? defaultSizes : [onlySize]).flatMap((size) =>
         (onlyMix === undefined ? mixes : [onlyMix]).map((mix) => [size, bundle, mix]),
       );
+      const flags = quick ? ["--quick"] : [];
+      for (const filter of ["database", "case", "quota"] as const)
+        if (options[filter] !== undefined) flags.push(`--${filter}=${options[filter]}`);
       for (const cluster of clusters) {
-        const flags = [...(quick ? ["--quick"] : []), ...(database === undefined ? [] : [`--database=${database}`])];
         const node = [process.execPath, "--conditions=bulrush-source", main, ...cluster, ...flags];
         // A cluster that fails must not cost the results of the next ones.
         const child = run({ reject: false })`${unshareCommand()} ${PID_NAMESPACE} --mount-proc ${node}`;
@@ -100,5 +106,25 @@ export const managerBench: Bench = {
   async run(options, print) {
     if (options.database !== "sqlite") await preparePostgres();
     await managerRuns.run(options, print);
+  },
+};
+
+const pressureRuns = onTestbed(
+  "pressure",
+  ["hundred"],
+  ["uniform"],
+  "restart, pod starts and DNS lookups with the shipped agent under a CPU quota on a busy node; needs root",
+);
+
+export const pressureBench: Bench = {
+  ...pressureRuns,
+  filters: { case: PRESSURE_CASES, quota: Array.from({ length: 19 }, (_, step) => `${50 + 25 * step}m`) },
+  async run(options, print) {
+    const problem = skipWithoutCpuQuota();
+    if (problem !== false) throw new Error(problem);
+    if (!existsSync(DEBIAN_PLUGINS)) throw new Error("Cannot attach pods. Install containernetworking-plugins.");
+    // The benchmark's network namespace cannot download it.
+    await corednsBinary();
+    await pressureRuns.run(options, print);
   },
 };

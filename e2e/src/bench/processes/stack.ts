@@ -150,22 +150,25 @@ export class Stack {
     this.#env[role] = { ...this.#env[role], ...env };
   }
 
+  /** Starts a process that is not running, without waiting for it. */
+  launch(role: Role, env: Env = {}): Program {
+    const program = new Program(must(this.#programs[role], `a ${role}`), {
+      env: { NODE_ENV: "production", ...this.#env[role], ...env },
+      logFile: `/run/${this.name}-${role}.log`,
+      ...(role === "agent" && { namespace: this.host }),
+    });
+    this.#running.set(role, program);
+    return program;
+  }
+
   /** Starts or restarts a process and waits until it is ready. An agent starts without rules or saved state. */
   async start(role: Role, env: Env = {}): Promise<void> {
     await this.stop([role]);
-    const options = {
-      env: { NODE_ENV: "production", ...this.#env[role], ...env },
-      logFile: `/run/${this.name}-${role}.log`,
-    };
     if (role === "agent") {
       this.#nft("flush ruleset");
       rmSync(join("/run", this.name), { recursive: true, force: true });
     }
-    const program = new Program(must(this.#programs[role], `a ${role}`), {
-      ...options,
-      ...(role === "agent" && { namespace: this.host }),
-    });
-    this.#running.set(role, program);
+    const program = this.launch(role, env);
     const readiness = (): Promise<{ readonly status: number }> =>
       role === "agent"
         ? getInside(this.host, 9099, "/readiness")

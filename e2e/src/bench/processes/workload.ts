@@ -13,11 +13,13 @@ export interface ClusterSize {
   readonly localPods: number;
 }
 
-export type SizeName = "small" | "large" | "thousand" | "tenth" | "full";
+export type SizeName = "small" | "hundred" | "large" | "thousand" | "tenth" | "full";
 
 /** `full` is the largest cluster that Kubernetes supports: 5,000 nodes and 150,000 pods. */
 export const SIZES: Readonly<Record<SizeName, ClusterSize>> = {
   small: { namespaces: 2, nodes: 5, localPods: 30 },
+  // The `pressure` benchmark starts its own local pods.
+  hundred: { namespaces: 40, nodes: 100, localPods: 0 },
   large: { namespaces: 200, nodes: 250, localPods: 100 },
   thousand: { namespaces: 400, nodes: 1000, localPods: 100 },
   tenth: { namespaces: 200, nodes: 500, localPods: 100 },

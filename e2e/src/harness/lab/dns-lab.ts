@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import { createSocket, type Socket } from "node:dgram";
+import type { Socket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -18,6 +18,7 @@ import { WORK_DIR } from "./guarded-fixture.ts";
 import type { NetNamespace } from "./namespace.ts";
 import { FABRIC_ADDRESS } from "./network.ts";
 import { StandaloneAgentLab } from "./standalone-agent.ts";
+import { bindUdp } from "./udp-socket.ts";
 
 /** The addresses of the Service kube-system/kube-dns. */
 export const DNS_SERVICE = { 4: "10.96.0.10", 6: "fd00:96::10" } as const;
@@ -318,10 +319,9 @@ export class DnsLab {
 
   /** Returns a bound IPv4 UDP socket, which is closed with the lab. */
   udpSocket(namespace: NetNamespace, address = "0.0.0.0", port = 0): Socket {
-    // With a synchronous lookup, the socket is created inside the namespace.
-    const socket = createSocket({ type: "udp4", lookup: (host, _, done) => done(null, host, 4) });
+    const socket = bindUdp(namespace, address, port);
     this.#sockets.push(socket);
-    return namespace.run(() => socket.bind({ address, port, exclusive: true }));
+    return socket;
   }
 }
 

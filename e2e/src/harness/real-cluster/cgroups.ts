@@ -32,6 +32,11 @@ export function findHierarchies(mountinfo: string, membership: string): Hierarch
   });
 }
 
+/** Applies {@link findHierarchies} to this process. */
+export function ownHierarchies(): Hierarchy[] {
+  return findHierarchies(readFileSync("/proc/self/mountinfo", "utf8"), readFileSync("/proc/self/cgroup", "utf8"));
+}
+
 /** A cgroup that is managed as one unit, although cgroup v1 gives it a directory in each controller hierarchy. */
 export class Cgroup {
   readonly #hierarchies: readonly Hierarchy[];
@@ -42,10 +47,7 @@ export class Cgroup {
 
   /** Returns the cgroup below which this process creates clusters. */
   static parent(): Cgroup {
-    const found = findHierarchies(
-      readFileSync("/proc/self/mountinfo", "utf8"),
-      readFileSync("/proc/self/cgroup", "utf8"),
-    );
+    const found = ownHierarchies();
     if (found.length === 0) throw new Error(`Cannot start a cluster: no cgroups are mounted at ${MOUNT_POINT}`);
     return new Cgroup(found);
   }

@@ -1,0 +1,143 @@
+/**
+ * Measures an agent under CPU quotas on a busy node: `main.ts SIZE BUNDLE [--quick] [--case=NAME] [--quota=QUOTA]`. Must
+ * run as root in new network, mount and PID namespaces. Prints benchmark rows as JSON lines.
+ */
+import assert from "node:assert/strict";
+import { availableParallelism } from "node:os";
+import { parseArgs } from "node:util";
+import { must } from "@bulrush/base";
+import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
+import { machineCpuMs } from "../processes/stack.ts";
+import { paced, Testbed } from "../processes/testbed.ts";
+import { SIZES } from "../processes/workload.ts";
+import { PRESSURE_CASES } from "../row.ts";
+import { BusyNode, CLUSTER_NAME, PEER } from "./busy-node.ts";
+import { agentRequest, STARVED } from "./quotas.ts";
+import { type Contact, contact, lookUp } from "./traffic.ts";
+
+const SIZE = "hundred";
+const LOAD_SECONDS = 20;
+const NEW_PODS = 100;
+const LOOKUPS_PER_SECOND = 500;
+/** A pod that has no network after this time counts as broken. */
+const NETWORK_TIMEOUT_MS = 300_000;
+
+type CaseName = (typeof PRESSURE_CASES)[number];
+type Result = Omit<BenchRow, "bench" | "case">;
+
+const { values: options, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { quick: { type: "boolean" }, case: { type: "string" }, quota: { type: "string" } },
+});
+await using testbed = await Testbed.start(SIZE, must(positionals[1], "the bundle"));
+await using node = new BusyNode(testbed);
+const { agent } = node;
+let unthrottledRestartCpuMs: number | undefined;
+
+/** Returns the quotas to measure, in millicores. Any but {@link STARVED} has the targets of the chart's request. */
+function chooseQuotas(): number[] {
+  if (options.quota !== undefined) return [Number.parseInt(options.quota, 10)];
+  const request = agentRequest(SIZES[SIZE].nodes);
+  return options.quick ? [request] : [request, STARVED];
+}
+
+function networkDeadline(): AbortSignal {
+  return AbortSignal.any([agent.exited, AbortSignal.timeout(NETWORK_TIMEOUT_MS)]);
+}
+
+/** Starts a pod while no agent runs. Returns the time and the agent's CPU time until that pod has a network. */
+async function restart(millicores: number): Promise<{ readonly elapsedMs: number; readonly cpuMs: number }> {
+  await agent.stop();
+  const pod = await node.startPod();
+  agent.quota.set(millicores);
+  agent.start();
+  const { replyMs } = await contact(pod.network, PEER, networkDeadline(), 100);
+  const cpuMs = agent.cpuMs();
+  assert.ok(replyMs !== undefined, `The new pod has no network after ${NETWORK_TIMEOUT_MS / 1000} s`);
+  return { elapsedMs: replyMs, cpuMs };
+}
+
+async function measureRestart(millicores: number): Promise<Result[]> {
+  if (unthrottledRestartCpuMs === undefined) {
+    unthrottledRestartCpuMs = (await restart(Infinity)).cpuMs;
+    await node.reset();
+  }
+  const { elapsedMs, cpuMs } = await restart(millicores);
+  const isStarved = millicores === STARVED;
+  const comparison = { floor: unthrottledRestartCpuMs, ratio: digits(cpuMs / unthrottledRestartCpuMs) };
+  return [
+    {
+      metric: "time until a new pod has a network",
+      value: elapsedMs / 1000,
+      unit: "s",
+      ...(!isStarved && { limit: 25 }),
+    },
+    { metric: "agent CPU time", value: cpuMs, unit: "ms", ...comparison, ...(isStarved && { limit: 1.5 }) },
+  ];
+}
+
+async function measureRollout(millicores: number): Promise<Result[]> {
+  agent.quota.set(millicores);
+  const cpuBeforeMs = agent.cpuMs();
+  const startMs = performance.now();
+  let lastStartMs = startMs;
+  const runPod = async (): Promise<Contact> => {
+    const pod = await node.startPod();
+    lastStartMs = performance.now();
+    return contact(pod.network, PEER, networkDeadline());
+  };
+  const deleted = node.deletePods(LOAD_SECONDS);
+  const pending: Promise<Contact>[] = [];
+  for await (const _ of paced(NEW_PODS, NEW_PODS / LOAD_SECONDS)) pending.push(runPod());
+  const contacts = await Promise.all(pending);
+  await deleted;
+  const lost = contacts.filter(({ isFirstPacketLost }) => isFirstPacketLost).length;
+  const times = contacts.flatMap(({ replyMs }) => replyMs ?? []);
+  return [
+    { metric: `time to start ${NEW_PODS} pods`, value: lastStartMs - startMs, unit: "ms" },
+    { metric: "first packets lost", value: lost, unit: "", ...(millicores !== STARVED && { limit: 0 }) },
+    { metric: "pods that get no network", value: NEW_PODS - times.length, unit: "", limit: 0 },
+    { metric: "time to the first reply, p50", value: median(times), unit: "ms" },
+    { metric: "time to the first reply, maximum", value: quantile(times, 1), unit: "ms" },
+    { metric: "agent CPU time", value: agent.cpuMs() - cpuBeforeMs, unit: "ms" },
+  ];
+}
+
+async function measureLookups(millicores: number): Promise<Result[]> {
+  agent.quota.set(millicores);
+  const cpuBeforeMs = agent.cpuMs();
+  const pending: Promise<number | undefined>[] = [];
+  for await (const id of paced(LOOKUPS_PER_SECOND * LOAD_SECONDS, LOOKUPS_PER_SECOND))
+    pending.push(lookUp(node.dnsClient.network, PEER, CLUSTER_NAME, id));
+  const times = (await Promise.all(pending)).filter((ms) => ms !== undefined);
+  const timedOutPercent = (100 * (pending.length - times.length)) / pending.length;
+  return [
+    { metric: "timed out", value: timedOutPercent, unit: "%", limit: millicores === STARVED ? 1 : 0 },
+    { metric: "time to the answer, p50", value: median(times), unit: "ms" },
+    { metric: "time to the answer, p99", value: quantile(times, 0.99), unit: "ms" },
+    { metric: "agent CPU time", value: agent.cpuMs() - cpuBeforeMs, unit: "ms" },
+  ];
+}
+
+async function runCase(name: CaseName, millicores: number): Promise<void> {
+  const print = (result: Result): void => {
+    const parameters = { size: SIZE, name, quota: `${millicores}m` };
+    const row: BenchRow = { bench: "pressure", case: parameters, ...result, value: digits(result.value) };
+    process.stdout.write(`${JSON.stringify(row)}\n`);
+  };
+  const measure = { restart: measureRestart, rollout: measureRollout, lookups: measureLookups }[name];
+  const run = async (): Promise<void> => {
+    await node.reset();
+    const startMs = performance.now();
+    const busyBeforeMs = machineCpuMs();
+    for (const result of await measure(millicores)) print(result);
+    const busyShare = (machineCpuMs() - busyBeforeMs) / (performance.now() - startMs) / availableParallelism();
+    testbed.progress(`the machine was ${Math.round(100 * busyShare)}% busy`);
+  };
+  await testbed.phase(`${name} at ${millicores}m`, run, (metric) => print({ metric, value: 1, unit: "", limit: 0 }));
+  print({ metric: "agent exits", value: Number(agent.exited.aborted), unit: "", limit: 0 });
+}
+
+await node.start();
+const cases = PRESSURE_CASES.filter((name) => options.case === undefined || name === options.case);
+for (const millicores of chooseQuotas()) for (const name of cases) await runCase(name, millicores);
