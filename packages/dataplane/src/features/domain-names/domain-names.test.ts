@@ -144,7 +144,7 @@ test("over a pod's packet limit, only the resolver's TCP segments are dropped", 
     table
       .state()
       .chains.get(chain)
-      ?.rules.slice(2)
+      ?.rules.slice(4)
       .map(({ statements }) => statements);
   assert.deepEqual(overLimit("queries-10.0.0.1"), []);
   assert.deepEqual(overLimit("replies-10.0.0.1"), [[equals(meta("l4proto"), "tcp"), ...dropAs("dns-overload")]]);

@@ -7,9 +7,8 @@
  *
  * The filter only selects a queue. A false match makes a packet wait for the agent, and no match opens anything.
  */
-import type { Operand, RuleState, Statement } from "@bulrush/nftables";
+import type { Operand, Statement } from "@bulrush/nftables";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
-import { rule } from "../policy/render/layer.ts";
 import { match } from "../policy/render/statements.ts";
 import { ADDRESS_TYPES, CLASS_IN } from "./dns-message.ts";
 import { endingOf } from "./scope.ts";
@@ -23,19 +22,19 @@ const IGNORE_CASE = 0xdfdfdfdf;
 /** The question follows the UDP and DNS headers. Older kernels cannot load a word from an offset above 255. */
 const OFFSETS = { first: 20, last: 251 } as const;
 
-/** Updates the table's signatures. Returns rules that apply `action` to the UDP packets that may ask for a pattern. */
-export function filterNames(table: DesiredTable, patterns: readonly string[], action: Statement): RuleState[] {
+/** Updates the table's signatures. Returns the alternative matches for a UDP packet that may ask for a pattern. */
+export function matchNames(table: DesiredTable, patterns: readonly string[]): Statement[][] {
   const signatures = patterns.flatMap(signaturesOf);
-  // A pattern such as `api.*` can end in anything.
-  if (signatures.some(({ length }) => length < SIGNATURE_BYTES)) return [rule(action)];
+  // A pattern such as `api.*` can end in anything, so every packet matches.
+  if (signatures.some(({ length }) => length < SIGNATURE_BYTES)) return [[]];
   table.set(SET, ["mark", "mark"], false).replace(new Set(signatures.map(formatElement)));
   table.markSetDirty(SET);
-  const rules: RuleState[] = [];
+  const alternatives: Statement[][] = [];
   for (let offset: number = OFFSETS.first; offset <= OFFSETS.last; offset++) {
     const parts = WORDS.map((word): Operand => ({ kind: "raw", offset: offset + word, bytes: 4, mask: IGNORE_CASE }));
-    rules.push(rule(match({ kind: "concat", parts }, "==", { kind: "set", name: SET }), action));
+    alternatives.push([match({ kind: "concat", parts }, "==", { kind: "set", name: SET })]);
   }
-  return rules;
+  return alternatives;
 }
 
 /** Returns buffers that start with the pattern's signatures, or shorter ones if it has none. */

@@ -7,6 +7,7 @@ import type { QueueStatement } from "../../kernel/nftables/probe.ts";
 import { rule } from "../policy/render/layer.ts";
 import { dropAs } from "../policy/render/named-drop.ts";
 import {
+  ACCEPT,
   address,
   addressKey,
   clearMark,
@@ -17,25 +18,34 @@ import {
   match,
   meta,
   port,
+  RETURN,
   setMark,
+  verdict,
   withoutFlow,
 } from "../policy/render/statements.ts";
-import { filterNames } from "./name-filter.ts";
+import { matchNames } from "./name-filter.ts";
 
 /** The NFQUEUE number. It is arbitrary, and far from the low numbers that other programs use by default. */
 export const DNS_QUEUE = 25_353;
 /** The queue for UDP lookups of names that no rule matches. It is short, and packets bypass it while it is full. */
 export const BEST_EFFORT_QUEUE = 25_355;
 /**
- * The UDP packets that use {@link DNS_QUEUE} whatever their name: of one pod address in each direction, and of the node.
- * Only inspection shows that a name is an alias of an allowed one, and a busy pod must not deny that to a quiet one.
+ * Up to these rates, UDP packets use {@link DNS_QUEUE} whatever name they ask for. `pod` applies to each address and
+ * direction. Only inspection shows that a name is an alias of an allowed one, so a quiet pod's lookups must not bypass
+ * the agent when a busy pod fills {@link BEST_EFFORT_QUEUE}.
  */
 const RESERVED = {
   pod: { kind: "limit", rate: 5, unit: "second", burst: 50, over: false },
   node: { kind: "limit", rate: 100, unit: "second", burst: 400, over: false },
 } as const;
-/** Packets per second that one pod address can queue in each direction. Further packets are not inspected. */
+/** Packets per second that one pod address can queue in each direction. */
 const POD_LIMIT: Statement = { kind: "limit", rate: 2000, unit: "second", burst: 200, over: false };
+/**
+ * The UDP packets for allowed names that it can queue beyond {@link POD_LIMIT}, which a burst of other lookups may have
+ * used up. Further packets are not inspected.
+ */
+const ALLOWED_NAMES_LIMIT: Statement = { kind: "limit", rate: 200, unit: "second", burst: 100, over: false };
+const IS_UDP = equals(meta("l4proto"), "udp");
 /**
  * Drops a resolver's TCP segments over the limit. If a SYN-ACK passed unseen, the bytes of its connection could
  * continue the stream of an earlier one at an offset that the pod chooses, and record data would be parsed as a reply.
@@ -79,19 +89,24 @@ export class QueueTable {
    * @param patterns The domain names in their rules.
    */
   update(queue: QueueStatement, pods: readonly string[], patterns: readonly string[], resolvers: Resolvers): void {
+    const nameMatches = matchNames(this.#table, patterns);
+    const ifAllowedName = (action: Statement): RuleState[] => nameMatches.map((matches) => rule(...matches, action));
     const selectQueue = [
       rule(equals(meta("l4proto"), "tcp"), queue),
-      ...filterNames(this.#table, patterns, goto("must-inspect")),
+      ...ifAllowedName(goto("must-inspect")),
       rule({ ...queue, queue: BEST_EFFORT_QUEUE }),
     ];
     const chains: ChainState[] = [
       { name: "reserved", rules: [rule(RESERVED.node, queue)] },
       { name: "select-queue", rules: selectQueue },
       { name: "must-inspect", rules: [rule(queue)] },
+      { name: "accept-other-names", rules: [...ifAllowedName(verdict(RETURN)), rule(verdict(ACCEPT))] },
     ];
     const enqueue = [
-      rule(equals(meta("l4proto"), "udp"), RESERVED.pod, jump("reserved")),
+      rule(IS_UDP, RESERVED.pod, jump("reserved")),
       rule(POD_LIMIT, goto("select-queue")),
+      rule(IS_UDP, jump("accept-other-names")),
+      rule(IS_UDP, ALLOWED_NAMES_LIMIT, goto("must-inspect")),
     ];
     const dispatch = (name: string, side: "src" | "dst", podRules: readonly RuleState[]): RuleState[] =>
       FAMILIES.map((family) => {

@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { createSocket } from "node:dgram";
 import { test } from "node:test";
-import { openPacketQueue } from "@bulrush/netlink";
-import { openNftConnection, Transaction } from "@bulrush/nftables";
+import { openPacketQueue, type QueuedPacket } from "@bulrush/netlink";
+import { openNftConnection, planTable, Transaction } from "@bulrush/nftables";
 import { kernelTests, waitFor } from "@bulrush/testkit";
+import { encode } from "dns-packet";
+import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { probeQueue } from "../../kernel/nftables/probe.ts";
 import { testConfig } from "../../testing/config.ts";
+import { dropChain } from "../policy/render/named-drop.ts";
 import { DnsThread } from "./dns-thread.ts";
-import { BEST_EFFORT_QUEUE, DNS_QUEUE } from "./queue-table.ts";
+import { BEST_EFFORT_QUEUE, DNS_QUEUE, QueueTable } from "./queue-table.ts";
 
 kernelTests(import.meta.filename, () => {
   test("no packet passes a full queue without being inspected", (t) => {
@@ -72,6 +76,38 @@ kernelTests(import.meta.filename, () => {
     flood();
     await queue.close();
     assert.equal(passed(), 2000);
+  });
+
+  test("a pod that exceeds its packet limit with other names still has its allowed names inspected", async (t) => {
+    const nft = openNftConnection();
+    t.after(() => nft.close());
+    const statement = probeQueue(nft, DNS_QUEUE);
+    if (statement === undefined) return t.skip("this kernel cannot queue packets");
+    execFileSync("nft", ["flush ruleset"]);
+    execFileSync("ip", ["link", "set", "lo", "up"]);
+    const table = new DesiredTable("inet", "dns");
+    const drop = dropChain("dns-overload");
+    table.registerChain(drop.name, () => drop);
+    new QueueTable(table, 1).update(statement, ["127.0.0.1"], ["*.example.com"], { addresses: [], endpoints: [] });
+    table.renderPending();
+    nft.run(planTable(table.state(), undefined));
+    let inspected = 0;
+    const onPacket = (packet: QueuedPacket): void => {
+      if (Buffer.from(packet.bytes).includes("example")) inspected++;
+      packet.release("drop");
+    };
+    const queue = openPacketQueue({ queue: DNS_QUEUE, onPacket, onError: (error) => assert.fail(error) });
+    t.after(() => queue.close());
+    const socket = createSocket("udp4");
+    t.after(() => socket.close());
+    const lookUp = (name: string, count: number): Promise<unknown>[] => {
+      const query = encode({ questions: [{ type: "A", name }] });
+      return Array.from({ length: count }, () => new Promise((sent) => socket.send(query, 53, "127.0.0.1", sent)));
+    };
+
+    await Promise.all([...lookUp("db.shop.svc.cluster.local", 2000), ...lookUp("api.example.com", 100)]);
+    await queue.close(onPacket);
+    assert.equal(inspected, 100);
   });
 
   test("a DNS thread that fails unbinds the queue, so that packets bypass it and a new thread can bind it", async () => {
