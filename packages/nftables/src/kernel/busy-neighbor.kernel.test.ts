@@ -15,7 +15,7 @@ const RULES = 1000;
 const JUMP: RuleState = { statements: [{ kind: "verdict", verdict: { kind: "jump", chain: "empty-target" } }] };
 
 kernelTests(import.meta.filename, () => {
-  const nft = openNftConnection({ likelyChains: ["absent", "empty-hook"] });
+  const nft = openNftConnection({ likelyChains: ["absent", "empty-hook", "last-hook"] });
   const other = openNftConnection();
   let commits = 0;
   const commit = (): void => other.run(new Transaction().addChain(NEIGHBOR, `KUBE-SEP-${commits++}`));
@@ -47,6 +47,27 @@ kernelTests(import.meta.filename, () => {
     assert.equal(table.chains.get("hook")?.rules.length, RULES);
     assert.deepEqual(table.chains.get("empty-hook")?.base, HOOK);
     assert.equal(nft.rules("ip", "ours").length, RULES);
+  });
+
+  test("lists no other table's chains for a table that is too large for one dump", (t) => {
+    const table = { family: "ip", name: "large" } as const;
+    t.after(() => nft.run(new Transaction().deleteTable(table)));
+    const names = Array.from({ length: 22 }, (_, i) => `policy-${i}`);
+    for (const name of names) {
+      const transaction = new Transaction().addTable(table).addChain(table, name);
+      for (let i = 0; i < RULES; i++) transaction.addRule(table, name, { statements: [] });
+      nft.run(transaction);
+    }
+    // Only this chain, which the first dump does not reach, leads to the last policies.
+    const hook = new Transaction().addChain(table, "last-hook", HOOK);
+    for (const chain of names)
+      hook.addRule(table, "last-hook", { statements: [{ kind: "verdict", verdict: { kind: "jump", chain } }] });
+    nft.run(hook);
+
+    const send = t.mock.method(NetlinkSocket.prototype, "send");
+    assert.equal(nft.readTable("ip", "large")?.chains.size, names.length + 1);
+    assert.equal(nft.rules("ip", "large").length, names.length * (RULES + 1));
+    assert.equal(send.mock.calls.filter((call) => call.arguments[0] === "List chains").length, 0);
   });
 
   test("finds an empty chain that nothing names", () => {

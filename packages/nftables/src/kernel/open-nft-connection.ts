@@ -56,6 +56,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
   const socket = NetlinkSocket.open(NETLINK_NETFILTER, {
     sendBufferBytes: options.sendBufferBytes ?? SEND_BUFFER_BYTES,
   });
+  const { likelyChains = [] } = options;
   let batch = new MessageWriter(64 * 1024);
   const observer = new CommitObserver(getGeneration);
 
@@ -101,7 +102,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
       let changed: ReadonlySet<string> | undefined;
       try {
         changed = observer.changesDuring(() => {
-          readback = readTableOnce(socket, table, known, options.likelyChains ?? []);
+          readback = readTableOnce(socket, table, known, likelyChains);
         });
       } catch (error) {
         // The table or one of its sets was deleted during the read.
@@ -127,7 +128,8 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     readTable: (family, name, known) => read("table", { family, name }, (table) => readTable(table, known)),
     readChain: (family, name, chain) => read("rules", { family, name }, (table) => readOneChain(socket, table, chain)),
     chainNames: (family, name) => listChainNames(socket, { family, name }),
-    rules: (family, name, chain) => read("rules", { family, name }, (table) => listCountedRules(socket, table, chain)),
+    rules: (family, name, chain) =>
+      read("rules", { family, name }, (table) => listCountedRules(socket, table, likelyChains, chain)),
     setElements: (family, name, set) => listSetElements(socket, { family, name }, set),
     timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
     tables: () => listTables(socket),

@@ -24,7 +24,7 @@ interface ChainHeader {
 }
 
 /** What is known about the chains of a table before they are read. */
-interface ChainHints {
+export interface ChainHints {
   /** An upper bound on their number. */
   readonly count: number;
   /** The chains that verdict maps lead to. */
@@ -33,14 +33,21 @@ interface ChainHints {
   readonly likelyChains: readonly string[];
 }
 
+/** The rules of as many whole chains as one dump covers. */
+interface FirstRules {
+  readonly byChain: ReadonlyMap<string, DecodedRule[]>;
+  /** True if the table has no other rules. */
+  readonly isComplete: boolean;
+}
+
 /** Reads every chain of a table. Lists the chains of other tables only if `hints` and the rules do not lead to all. */
 export function readChains<Rule>(
   socket: NetlinkSocket,
   table: TableRef,
   hints: ChainHints,
   convert: (rule: DecodedRule) => Rule,
+  { byChain, isComplete }: FirstRules = listFirstRules(socket, table),
 ): Map<string, ChainHeader & { readonly rules: Rule[] }> {
-  const { byChain, isComplete } = listFirstRules(socket, table);
   const chains = new Map<string, ChainHeader & { readonly rules: Rule[] }>();
   const candidates = new Set([...byChain.keys(), ...hints.mapTargets]);
   const targets = new Set(hints.mapTargets);
@@ -60,26 +67,26 @@ export function readChains<Rule>(
 
   for (const name of candidates) visit(name);
   for (const name of hints.likelyChains) if (chains.size < hints.count) visit(name);
+  // In a large table, those chains can have rules that lead to further ones.
+  for (const name of candidates) visit(name);
   if (chains.size < hints.count) for (const name of listChainNames(socket, table)) visit(name);
   return chains;
 }
 
-/** Lists the rules of a table, chain by chain. */
+/** Lists the rules of a table, chain by chain. Calls `readHints` only if one dump does not cover them. */
 export function listAllRules<Rule>(
   socket: NetlinkSocket,
   table: TableRef,
+  readHints: () => ChainHints,
   convert: (rule: DecodedRule) => Rule,
 ): Rule[] {
-  const { byChain, isComplete } = listFirstRules(socket, table);
-  const names = new Set([...byChain.keys(), ...(isComplete ? [] : listChainNames(socket, table))]);
-  return [...names].flatMap((name) => (byChain.get(name) ?? listRules(socket, table, name)).map(convert));
+  const first = listFirstRules(socket, table);
+  if (first.isComplete) return [...first.byChain.values()].flat().map(convert);
+  const chains = readChains(socket, table, readHints(), convert, first);
+  return [...chains.values()].flatMap(({ rules }) => rules);
 }
 
-/** Lists the rules of as many whole chains as one dump covers. */
-function listFirstRules(
-  socket: NetlinkSocket,
-  table: TableRef,
-): { byChain: Map<string, DecodedRule[]>; isComplete: boolean } {
+function listFirstRules(socket: NetlinkSocket, table: TableRef): FirstRules {
   const rules = listRules(socket, table, "", MAX_RULES_PER_DUMP);
   const isComplete = rules.length < MAX_RULES_PER_DUMP;
   const partialChain = isComplete ? undefined : rules.at(-1)?.chain;

@@ -22,7 +22,7 @@ import type { KeyField } from "../state.ts";
 import { DATATYPE } from "../wire/datatype.ts";
 import { FAMILY_NAME, FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 import { dump } from "./dump.ts";
-import { getChain, listAllRules, listRules, readChains, targetOf } from "./read-chains.ts";
+import { type ChainHints, getChain, listAllRules, listRules, readChains, targetOf } from "./read-chains.ts";
 
 /** The set flags that Bulrush writes, plus NFT_SET_CONCAT, which nft adds. Sets with other flags are unsupported. */
 const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | SET_FLAG.timeout | SET_FLAG.dynamic | 0x80;
@@ -49,13 +49,11 @@ export function readTableOnce(
     else addresses.set(set.name, texts);
   }
 
-  const named = sets.filter((set) => (set.flags & SET_FLAG.anonymous) === 0);
+  const named = sets.filter(isNamed);
   const toSet = (set: DecodedSet): SetReadback => setReadback(set, elements.get(set.name), addresses.get(set.name));
-  const isMap = (set: DecodedSet): boolean => (set.flags & SET_FLAG.map) !== 0;
   const maps = new Map(named.filter(isMap).map((set) => [set.name, mapReadback(set, elements)]));
 
-  const verdicts = [...maps.values()].flatMap((map) => [...map.elements.values()]);
-  const mapTargets = verdicts.flatMap((verdict) => ("chain" in verdict ? verdict.chain : []));
+  const mapTargets = [...maps.values()].flatMap(targetsOfMap);
   const hints = { count: header.objects - named.length, mapTargets, likelyChains };
   const anonymous = anonymousKeys(sets, elements);
   const keys = new Map<string, string>();
@@ -102,10 +100,36 @@ export function listTables(socket: NetlinkSocket): TableRef[] {
 }
 
 /** Lists the rules of a table with their counters. The list is empty if the table does not exist. */
-export function listCountedRules(socket: NetlinkSocket, table: TableRef, only?: string): CountedRule[] {
-  return only === undefined
-    ? listAllRules(socket, table, countedRule)
-    : listRules(socket, table, only).map(countedRule);
+export function listCountedRules(
+  socket: NetlinkSocket,
+  table: TableRef,
+  likelyChains: readonly string[],
+  only?: string,
+): CountedRule[] {
+  if (only !== undefined) return listRules(socket, table, only).map(countedRule);
+  return listAllRules(socket, table, () => readChainHints(socket, table, likelyChains), countedRule);
+}
+
+function readChainHints(socket: NetlinkSocket, table: TableRef, likelyChains: readonly string[]): ChainHints {
+  const family = FAMILY_NUMBER[table.family];
+  const objects = getTable(socket, family, table.name)?.objects ?? 0;
+  const named = listSets(socket, table).filter(isNamed);
+  const maps = named.filter(isMap);
+  const elements = new Map(maps.map((map) => [map.name, listElements(socket, family, map)]));
+  const mapTargets = maps.flatMap((map) => targetsOfMap(mapReadback(map, elements)));
+  return { count: objects - named.length, mapTargets, likelyChains };
+}
+
+function isNamed({ flags }: DecodedSet): boolean {
+  return (flags & SET_FLAG.anonymous) === 0;
+}
+
+function isMap({ flags }: DecodedSet): boolean {
+  return (flags & SET_FLAG.map) !== 0;
+}
+
+function targetsOfMap({ elements }: MapReadback): string[] {
+  return [...elements.values()].flatMap((verdict) => ("chain" in verdict ? verdict.chain : []));
 }
 
 /** Reads one chain, or returns `undefined` if it does not exist. Rule keys name anonymous sets without expanding them. */
