@@ -5,7 +5,7 @@ import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { ARP_TABLE } from "../features/policy/render/arp-chains.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import { stageTableDeletion } from "../kernel/nftables/stage-transaction.ts";
-import { planDeletion, standbyName } from "../kernel/nftables/table-swap.ts";
+import { isLive, planDeletion, standbyName } from "../kernel/nftables/table-swap.ts";
 import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
 
 /**
@@ -15,11 +15,10 @@ import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
  */
 export function hasPolicyRules(): boolean {
   using kernel = closing(openHostKernel());
-  const names = [TABLE_NAME, standbyName(TABLE_NAME)];
-  return (
-    kernel.nft.tables().some(({ family, name }) => family === "ip" && names.includes(name)) ||
-    hasFelixIptablesRules(kernel)
-  );
+  if (kernel.nft.tables().some(({ family, name }) => family === "ip" && name === TABLE_NAME)) return true;
+  // A completed rebuild leaves an empty standby table.
+  const standby = kernel.nft.readTable("ip", standbyName(TABLE_NAME), () => new Set());
+  return (standby !== undefined && isLive(standby)) || hasFelixIptablesRules(kernel);
 }
 
 /** Lists the dataplane's tables that a Felix neither uses nor removes. Throws a NetlinkError if the listing fails. */

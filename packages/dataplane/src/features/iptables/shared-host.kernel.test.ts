@@ -259,6 +259,11 @@ kernelTests(import.meta.filename, () => {
       assert.equal(hasPolicyRules(), true);
     });
 
+  test("the empty standby table that a rebuild leaves does not count as policy rules at startup", () => {
+    sh("nft 'table ip calico-standby { chain filter-FORWARD { type filter hook forward priority 0; }; }'");
+    assert.equal(hasPolicyRules(), false);
+  });
+
   test("with HandOverOnStop, policy outlives the deletion of table calico, and a restart moves the rules back", async (t) => {
     await (await start(t, { HandOverOnStop: "true" })).stop();
     // A starting Felix does this in iptables mode.
