@@ -53,7 +53,7 @@ const POLICY_ONLY = {
   FELIX_REMOVEEXTERNALROUTES: "false",
   FELIX_IPFORWARDING: "Disabled",
 };
-/** Exists only while a rule with domain names selects a local pod. */
+/** Created when a rule with domain names first selects a local pod. */
 const DNS_TABLE = "calico-dns";
 
 function print(parameters: BenchRow["case"], result: Result): void {

@@ -30,8 +30,10 @@ export interface AgentHealthOptions {
  * Reports the health of the calculation graph and the dataplane every 10 seconds and on each change.
  *
  * The dataplane is probed with an empty send. At most one probe is outstanding, and the periodic report waits for it,
- * so a hung dataplane causes a health timeout. A dataplane that is merely short of CPU stays live for as long as its thread
- * keeps running, until the same work would have exceeded the timeout on a whole core, as an endless loop does.
+ * so a hung dataplane causes a health timeout.
+ *
+ * While a probe is overdue, the dataplane stays live if its thread keeps using CPU time, because it may only be short of
+ * CPU. That extension ends once the thread has used as much CPU time as the timeout, so an endless loop is detected too.
  */
 export class AgentHealth {
   readonly #options: AgentHealthOptions;
