@@ -9,8 +9,8 @@ const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--
 
 Runs one scenario with real processes, network namespaces and packets. The last line of output is the result as JSON.
 
-  --only X     Run only this stage of distributions, page of guides, setup of neighbors, database of record, part of
-               hostile-tenant or fault of robustness, such as k3s, monitor, podman, sqlite, requests or
+  --only X     Run only this stage of distributions or no-harm, page of guides, setup of neighbors, database of record,
+               part of hostile-tenant or fault of robustness, such as k3s, monitor, podman, sqlite, requests or
                lagging-replica+restore. Repeat it for more
   --quick      Run the short form, as \`npm run test:e2e\` does
   --minutes N  Duration of a long-running scenario (soak: 10)

@@ -12,7 +12,8 @@ import { NAMESPACES } from "./adopt/shop.ts";
 import { installAndAttack } from "./hostile-node/scenario.ts";
 import { bulrushctl, GLOBAL_POLICY } from "./mistakes/clients.ts";
 import { makeMistakes } from "./mistakes/scenario.ts";
-import { QUICK, runWith, runWithout } from "./no-harm/scenario.ts";
+import { QUICK_OUTAGES } from "./no-harm/outages.ts";
+import { QUICK, QUICK_MODES, runOutages, runWith, runWithout } from "./no-harm/scenario.ts";
 import { Testbed } from "./no-harm/testbed.ts";
 import { enforceAndUninstall } from "./real-cluster.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
@@ -52,9 +53,11 @@ async function besideAnotherPlugin(cluster: Cluster, options: ScenarioOptions): 
   // no-harm predicts the address of each new pod, so no other pods may come and go.
   await cluster.kubectl("delete", "namespaces", ...NAMESPACES);
 
-  const noHarm = await part("no-harm", async () =>
-    Object.fromEntries((await runWith(testbed, QUICK, baseline)).map(({ name, value }) => [name, value])),
-  );
+  const noHarm = await part("no-harm", async () => {
+    const targets = await runWith(testbed, QUICK, baseline, QUICK_MODES);
+    await runOutages(testbed, QUICK_OUTAGES);
+    return Object.fromEntries(targets.map(({ name, value }) => [name, value]));
+  });
   return { ...adopt, ...noHarm };
 }
 

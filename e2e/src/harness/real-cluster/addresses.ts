@@ -11,6 +11,11 @@ export function hostAddresses(host: number): DualStack {
   return [`192.168.77.${host}`, `fd00:77::${host}`];
 }
 
+/** Returns the ranges from which the CNI plugin of the host with this number takes addresses, if it has no pod CIDRs. */
+export function pluginRanges(host: number): DualStack {
+  return [`10.244.${host}.0/24`, `fd00:244:0:${host}::/64`];
+}
+
 /** The control plane is not a node, so it also acts as a client and a server outside the cluster. */
 export const CONTROL_PLANE: DualStack = hostAddresses(1);
 

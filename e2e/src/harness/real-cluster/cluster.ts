@@ -45,12 +45,15 @@ export class Cluster {
   });
   readonly #environment: Record<string, string>;
   readonly #imageStore: string;
+  readonly #hasPodCidrs: boolean;
   readonly #otherHosts: Sandbox[] = [];
   #nodesAdded = 0;
   /** Each node's third-party pod network. Empty until `installCni()` has run. */
   readonly #cni = new Map<ClusterNode, { readonly network: PodNetwork; readonly member: Member }>();
 
-  constructor(toolDirectories: readonly string[], imageStore: string) {
+  /** @param hasPodCidrs False leaves `spec.podCIDRs` empty, as on EKS and AKS, where the CNI plugin has its own ranges. */
+  constructor(toolDirectories: readonly string[], imageStore: string, hasPodCidrs = true) {
+    this.#hasPodCidrs = hasPodCidrs;
     this.#imageStore = imageStore;
     this.#environment = {
       PATH: [...toolDirectories, process.env["PATH"], SHELLS].join(delimiter),
@@ -68,7 +71,7 @@ export class Cluster {
     this.#cgroup.create().delegate();
     this.#cgroup.setCpuWeight(10);
     await this.controlPlane.start(this.#cgroup.child("control-plane"));
-    await startControlPlane(this.controlPlane);
+    await startControlPlane(this.controlPlane, this.#hasPodCidrs);
     await this.apply(...DNS_OBJECTS);
   }
 
@@ -162,13 +165,14 @@ export class Cluster {
     await this.wait(`jsonpath={.status.readyReplicas}=${replicas}`, "--namespace=kube-system", "deployment/coredns");
   }
 
-  /** Waits until the node has registered, and returns its IPv4 and IPv6 pod CIDR. */
-  podCidrs({ name }: ClusterNode): Promise<string[]> {
+  /** Waits until the node has registered, and returns the IPv4 and the IPv6 range of its pods. */
+  podCidrs({ name, pluginRanges }: ClusterNode): Promise<string[]> {
     return waitFor(
       `${name} to register`,
       async () => {
         const { spec } = await this.get<{ spec: { podCIDRs?: string[] } }>("node", name);
-        return spec.podCIDRs ?? assert.fail("no pod CIDRs");
+        assert.equal(spec.podCIDRs !== undefined, this.#hasPodCidrs, `spec.podCIDRs is ${spec.podCIDRs?.join()}`);
+        return spec.podCIDRs ?? [...pluginRanges];
       },
       CLUSTER_WAIT,
     );

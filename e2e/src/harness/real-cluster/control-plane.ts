@@ -31,7 +31,7 @@ networking: {serviceSubnet: "${SERVICE_CIDRS.join()}"}
 }
 
 /** Starts etcd, the API server, the controller manager and the scheduler, and creates the bridge `br0` for nodes. */
-export async function startControlPlane(sandbox: Sandbox): Promise<void> {
+export async function startControlPlane(sandbox: Sandbox, hasPodCidrs: boolean): Promise<void> {
   await sandbox.shell(`
     ip link add br0 address 02:00:00:00:77:01 type bridge mcast_snooping 0
     ${configureDeviceScript("br0", CONTROL_PLANE)}
@@ -66,7 +66,7 @@ export async function startControlPlane(sandbox: Sandbox): Promise<void> {
     "--root-ca-file=pki/ca.crt",
     "--service-account-private-key-file=pki/sa.key",
     "--flex-volume-plugin-dir=volume-plugins",
-    "--allocate-node-cidrs",
+    ...(hasPodCidrs ? ["--allocate-node-cidrs"] : []),
     `--cluster-cidr=${POD_CIDRS.join()}`,
   ]);
   await sandbox.shell(

@@ -9,6 +9,7 @@ import {
   type DualStack,
   hostAddresses,
   POD_CIDRS,
+  pluginRanges,
 } from "./addresses.ts";
 import type { Cgroup } from "./cgroups.ts";
 import { issueKubeconfig } from "./control-plane.ts";
@@ -75,6 +76,8 @@ const KUBELET_CONFIG = {
 export class ClusterNode {
   readonly name: string;
   readonly addresses: DualStack;
+  /** The ranges of the node's pods in a cluster without pod CIDRs. */
+  readonly pluginRanges: DualStack;
   readonly sandbox: Sandbox;
   readonly layout: HostLayout;
   /** The kubelet runs the manifests in this directory as static pods. */
@@ -89,6 +92,7 @@ export class ClusterNode {
     this.layout = layout;
     this.name = basename(sandbox.directory);
     this.addresses = hostAddresses(host);
+    this.pluginRanges = pluginRanges(host);
     this.sandbox = sandbox;
     this.staticPodPath = join(sandbox.directory, "manifests");
     this.#host = host;

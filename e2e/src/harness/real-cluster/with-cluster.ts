@@ -43,13 +43,13 @@ export function keepRunning(cluster: Cluster): Promise<never> {
 /**
  * Installs tools, builds images, runs `action` on a new cluster with no nodes, and removes the cluster. On failure it
  * reports diagnostics first, and with BULRUSH_KEEP_CLUSTER=1 it keeps the cluster running. With `preload: false`,
- * Bulrush's images are neither built nor loaded on the nodes.
+ * Bulrush's images are neither built nor loaded on the nodes. With `hasPodCidrs: false`, Nodes get no pod CIDRs.
  */
 export async function withCluster<T>(
   action: (cluster: Cluster) => Promise<T>,
-  { preload = true }: { readonly preload?: boolean } = {},
+  { preload = true, hasPodCidrs = true }: { readonly preload?: boolean; readonly hasPodCidrs?: boolean } = {},
 ): Promise<T> {
-  const cluster = new Cluster(await installClusterTools(), await buildImageStore(preload));
+  const cluster = new Cluster(await installClusterTools(), await buildImageStore(preload), hasPodCidrs);
   try {
     await cluster.start();
     return await action(cluster);

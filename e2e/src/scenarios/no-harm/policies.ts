@@ -1,14 +1,19 @@
 import { DNS_LABELS } from "../../harness/real-cluster/coredns.ts";
 import { GUARDED_PORT, PUBLIC_PORT } from "./pods.ts";
 
-export const MODES = ["no-policy", "default-deny", "deny-then-allow"] as const;
+export const MODES = ["no-policy", "policy-elsewhere", "default-deny", "deny-then-allow"] as const;
 export type Mode = (typeof MODES)[number];
+
+/** Returns whether no policy selects the server or the clients, so that every packet must arrive. */
+export function isOpen(mode: Mode): boolean {
+  return mode === "no-policy" || mode === "policy-elsewhere";
+}
 
 const app = (name: string): object => ({ matchLabels: { app: name } });
 const tcpAndUdp = (port: number): object[] => ["TCP", "UDP"].map((protocol) => ({ protocol, port }));
 
-function networkPolicy(name: string, spec: object): object {
-  return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name }, spec };
+function networkPolicy(name: string, spec: object, namespace = "default"): object {
+  return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name, namespace }, spec };
 }
 
 const DNS_PEER = {
@@ -19,6 +24,8 @@ const DNS_PEER = {
 /** The policies of each mode. Denied clients may always send, so only the server's node can stop their packets. */
 export const POLICIES: Readonly<Record<Mode, readonly object[]>> = {
   "no-policy": [],
+  // Any enforced policy makes new pods wait, including those that it does not select.
+  "policy-elsewhere": [networkPolicy("default-deny", { podSelector: {} }, "kube-public")],
   "default-deny": [
     networkPolicy("clients", {
       podSelector: {},

@@ -1,7 +1,7 @@
 /** Turns observations into failures, which never depend on a duration, and into timings, which never fail a run. */
 import { median } from "@bulrush/testkit/bench";
 import type { Result } from "./pods.ts";
-import type { Mode } from "./policies.ts";
+import { isOpen, type Mode } from "./policies.ts";
 import type { Observation, Stage } from "./testbed.ts";
 
 type Run = readonly Observation[];
@@ -20,7 +20,7 @@ export function failuresOf(run: Run, mode: Mode): string[] {
     }
     // An isolated server's node drops an allowed datagram if it has not heard of the client yet. That is a matter of
     // timing, so it is only counted.
-    if (mode === "no-policy")
+    if (isOpen(mode))
       failures.push(...client.packets.filter((packet) => !delivered.includes(packet)).map((lost) => `lost ${lost}`));
     else if (client.kind === "denied") failures.push(...delivered.map((packet) => `DELIVERED denied ${packet}`));
     return failures.length === 0 ? [] : [`${mode}, ${stage}, ${client.name}: ${failures.join("; ")}`];
@@ -104,7 +104,8 @@ export interface Target {
 /** Compares the runs with the targets for a quiet machine. */
 export function targetsOf(baseline: Run, runs: Runs): Target[] {
   const all = [...runs.values()].flat();
-  const isolated = [...runs].flatMap(([mode, run]) => (mode === "no-policy" ? [] : run));
+  const isolated = [...runs].flatMap(([mode, run]) => (isOpen(mode) ? [] : run));
+  const open = [...runs].flatMap(([mode, run]) => (isOpen(mode) ? run : []));
   const added = (measure: (run: Run) => number[]): number =>
     Math.round(median(measure(all)) - median(measure(baseline)));
   const atMost = (name: string, value: number, limit: number): Target => ({
@@ -133,8 +134,8 @@ export function targetsOf(baseline: Run, runs: Runs): Target[] {
       50,
     ),
     atMost("longestLookupMs", Math.floor(Math.max(...durations(all, LOOKUP))), 999),
-    percent("datagramsDeliveredPercent", packetShare(runs.get("no-policy") ?? [], false, "datagram"), 100),
-    percent("withoutRetransmissionPercent", cleanConnections(isolated, CONNECT), 99),
+    percent("datagramsDeliveredPercent", packetShare(open, false, "datagram"), 100),
+    percent("withoutRetransmissionPercent", cleanConnections(isolated.length > 0 ? isolated : open, CONNECT), 99),
     atMost("agentCpuPerPodMs", Math.round(median(singly(all).map(({ agentCpuMs }) => agentCpuMs))), 150),
   ];
 }

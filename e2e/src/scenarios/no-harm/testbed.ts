@@ -7,6 +7,7 @@ import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import type { ClusterNode } from "../../harness/real-cluster/node.ts";
+import type { Outage } from "./outages.ts";
 import {
   buildImage,
   CLIENT_NODE,
@@ -21,7 +22,7 @@ import {
   SERVER_NODE,
   witnessCommand,
 } from "./pods.ts";
-import { type Mode, POLICIES } from "./policies.ts";
+import { isOpen, type Mode, POLICIES } from "./policies.ts";
 
 /** How many pods each stage starts. */
 export interface Size {
@@ -30,7 +31,7 @@ export interface Size {
   readonly burst: number;
 }
 
-export type Stage = keyof Size | "special";
+export type Stage = keyof Size | "special" | "outage";
 
 /** The timings and results of one client. */
 export interface Observation {
@@ -46,6 +47,7 @@ export interface Observation {
 }
 
 const SPECIAL_KINDS: readonly Kind[] = ["post-start", "sidecar", "static", "unmirrored", "one-datagram"];
+const OUTAGE_KINDS: readonly Kind[] = ["allowed", "post-start"];
 /** Time after which clients count as stuck, from the last one that finished. It exceeds their own timeouts. */
 const STUCK_MS = 60_000;
 /** Polling files on the node's disk costs little, and is much faster than the kubelet's status updates. */
@@ -137,7 +139,26 @@ export class Testbed {
     );
     await released();
     await this.#removeClients();
+    return this.#withDeliveries(observations);
+  }
 
+  /** Removes the policies, and runs clients from start to finish during an outage. */
+  async runDuring(outage: Outage): Promise<Observation[]> {
+    await this.#setMode("no-policy");
+    const clients = this.#describe(OUTAGE_KINDS);
+    const createdMs = Date.now();
+    const endOutage = await outage(this.#cluster, async () => {
+      await this.#create(clients);
+      return clients.map(({ name }) => `pod/${name}`);
+    });
+    await this.#awaitClients("outage", clients);
+    const observations = this.#withDeliveries(this.#observe("outage", clients, createdMs, Number.NaN));
+    await endOutage();
+    await this.#removeClients();
+    return observations;
+  }
+
+  #withDeliveries(observations: readonly Omit<Observation, "delivered">[]): Observation[] {
     const logged = new Set(readLog(this.#cluster.node(SERVER_NODE), "server").map(({ text }) => text));
     return observations.map((entry) => ({
       ...entry,
@@ -150,10 +171,24 @@ export class Testbed {
     if (previous.length > 0) await this.#cluster.controlPlane.run(["kubectl", "delete", "-f", "-"], list(previous));
     this.#mode = mode;
     await this.#expectWitness(GUARDED_PORT, "");
-    if (mode === "no-policy") return;
-    await this.#cluster.apply(...POLICIES[mode]);
+    const next = POLICIES[mode];
+    if (next.length > 0) await this.#cluster.apply(...next);
+    await this.#expectFailClosed(mode !== "no-policy");
+    if (isOpen(mode)) return;
     await this.#expectWitness(GUARDED_PORT, "timeout");
     await this.#expectWitness(PUBLIC_PORT, "");
+  }
+
+  /** Waits until the clients' node denies unknown pods, or does not. The witness is known, so it cannot show that. */
+  async #expectFailClosed(expected: boolean): Promise<void> {
+    await waitFor(
+      `${CLIENT_NODE} to ${expected ? "deny" : "allow"} unknown pods`,
+      async () => {
+        const rules = await this.#node.sandbox.shell("nft --terse list ruleset");
+        return rules.includes("Unknown interface") === expected;
+      },
+      CLUSTER_WAIT,
+    );
   }
 
   async #expectWitness(port: number, error: string): Promise<void> {
@@ -169,10 +204,21 @@ export class Testbed {
 
   /** Starts clients together, and returns when they have finished or are stuck. */
   async #start(stage: Stage, kinds: readonly Kind[]): Promise<Omit<Observation, "delivered">[]> {
-    const node = this.#node;
-    const clients = kinds.map((kind) => describeClient(kind, this.#nextId++, this.#server));
-    const startCpuMs = await agentCpuMsOf(node);
+    const clients = this.#describe(kinds);
+    const startCpuMs = await agentCpuMsOf(this.#node);
     const createdMs = Date.now();
+    await this.#create(clients);
+    await this.#awaitClients(stage, clients);
+    const agentCpuMs = ((await agentCpuMsOf(this.#node)) - startCpuMs) / clients.length;
+    return this.#observe(stage, clients, createdMs, agentCpuMs);
+  }
+
+  #describe(kinds: readonly Kind[]): Client[] {
+    return kinds.map((kind) => describeClient(kind, this.#nextId++, this.#server));
+  }
+
+  async #create(clients: readonly Client[]): Promise<void> {
+    const node = this.#node;
     for (const { name, manifest } of clients.filter(isStatic)) {
       // The kubelet must not see a half-written manifest.
       node.sandbox.write(name, manifest);
@@ -182,15 +228,26 @@ export class Testbed {
       ["kubectl", "create", "--validate=false", "-f", "-"],
       list(clients.filter((client) => !isStatic(client)).map(({ manifest }) => manifest)),
     );
+  }
+
+  async #awaitClients(stage: Stage, clients: readonly Client[]): Promise<void> {
+    const node = this.#node;
     for (const { name } of clients) {
       const deadline = performance.now() + STUCK_MS;
       while (!readLog(node, name).some(({ text }) => text === "finished") && performance.now() < deadline)
         await sleep(stage === "burst" ? 250 : FILE_WAIT.intervalMs);
       if (performance.now() >= deadline) break;
     }
-    const agentCpuMs = ((await agentCpuMsOf(node)) - startCpuMs) / clients.length;
+  }
+
+  #observe(
+    stage: Stage,
+    clients: readonly Client[],
+    createdMs: number,
+    agentCpuMs: number,
+  ): Omit<Observation, "delivered">[] {
     return clients.map((client) => {
-      const log = readLog(node, client.name);
+      const log = readLog(this.#node, client.name);
       const startMs = (log.find(({ text }) => text === "started")?.timeMs ?? Number.NaN) - createdMs;
       const results = log.filter(({ text }) => text.startsWith("{")).map(({ text }) => JSON.parse(text) as Result);
       return { client, stage, startMs, agentCpuMs, results };
