@@ -258,7 +258,7 @@ groups:
         annotations:
           summary: The agent on {{ $labels.instance }} cannot save its state.
           description: >-
-            After a reboot, the node's pods have no network until the agent reaches Typha. Check the free space in StateDir.
+            After a reboot, the node's pods may have no network until the agent reaches Typha. Check the free space in StateDir.
           runbook_url: docs/reference/runbooks.md#agentstatenotsaved
       - alert: AgentDriftDetected
         expr: increase(bulrush_dataplane_drift_total[30m]) > 0

@@ -52,14 +52,14 @@ export function nodeReport(
 }
 
 /**
- * @problem StateNotSaved An agent cannot write `StateDir`, so after a reboot its pods have no network until it reaches
+ * @problem StateNotSaved An agent cannot write `StateDir`, so after a reboot its pods may have no network until it reaches
  * Typha. Remedy: Free some space, or make the directory writable and check the agent's SELinux type.
  */
 function stateNotSaved(reason: string): NodeProblem {
   return {
     kind: "StateNotSaved",
     subject: "StateDir",
-    message: `The agent cannot save its state, so after a reboot pods have no network until it reaches Typha: ${reason}`,
+    message: `The agent cannot save its state, so after a reboot pods may have no network until it reaches Typha: ${reason}`,
     remedy: "Make StateDir writable and free some space. On SELinux hosts, check agent.podSecurityContext",
   };
 }

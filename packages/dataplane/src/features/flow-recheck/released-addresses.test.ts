@@ -205,6 +205,16 @@ describe("released addresses", () => {
       host.send(dataplane, { msg: "UnknownPodsUpdate", areAllowed });
     let index = 10;
 
+    it("keeps the connections of an unknown pod that reuses the address while the cluster has no policy", async () => {
+      await allowUnknownPods(true);
+      host.flows.tracked = [CONNECTION, LOOKUP];
+      const sandbox = { workload: "default/next", uid: "next", interface: "veth9", mac: "", addresses: [NEW] };
+      const state = { isMirrorPodDue: false, endpoint: "none", isPublished: false } as const;
+      await host.send(dataplane, { msg: "SandboxesUpdate", sandboxes: [{ ...sandbox, ...state }] }, released([NEW]));
+      await host.advance(1000);
+      assert.deepEqual(host.flows.tracked, [CONNECTION]);
+    });
+
     /** Starts a pod with the address. Returns true if conntrack was searched before the pod's rules were written. */
     async function startPod(name: string, profiles = ["open"]): Promise<boolean> {
       const { flows, nft } = host;

@@ -70,6 +70,8 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   readonly #used: UsedAddresses;
   readonly #attempts = { purge: 0, sweep: 0 };
   #blocked: ReadonlySet<string> = new Set();
+  /** The addresses of the sandboxes that have no endpoint. */
+  #unknownPodAddresses: readonly string[] = [];
   #queued = new Map<string, Spared>();
   #overflow = 0;
   #sweep: Sweep | undefined;
@@ -89,6 +91,10 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
 
   onUpdate(message: ToDataplane): void {
     this.#podRanges.onUpdate(message);
+    if (message.msg === "SandboxesUpdate") {
+      const unknown = message.sandboxes.filter(({ endpoint }) => endpoint === "none");
+      this.#unknownPodAddresses = unknown.flatMap(({ addresses }) => addresses);
+    }
     if (message.msg !== "AddressesReleased") return;
     if (message.isIncomplete) this.#used.invalidate();
     // A kubelet can report any outside address for a pod, so its release must not end the connections to the real owner.
@@ -166,6 +172,8 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
     // A pod that comes and goes unseen leaves flows only while unknown pods have a network.
     if (this.#host.endpoints.allowsUnknownPods) this.#used.invalidate();
     else this.#used.startScan();
+    // Such a pod may also have opened connections from an address that another pod has just released.
+    if (this.#host.endpoints.allowsUnknownPods) this.#spare(this.#unknownPodAddresses, "connections");
     if (this.#overflow > 0)
       context.log("warn", "Too many released addresses; some keep their flows", { addresses: this.#overflow });
     this.#overflow = 0;
