@@ -34,8 +34,16 @@ export function cniPod(name: string, host: number, profileId: "open" | "isolated
 }
 
 /** Starts a dataplane and waits until the messages are in the kernel. */
-export async function startCniDataplane(...messages: readonly ToDataplane[]): Promise<KernelDataplane> {
-  const dataplane = startKernelDataplane(SETTINGS);
+export function startCniDataplane(...messages: readonly ToDataplane[]): Promise<KernelDataplane> {
+  return startCniDataplaneWith({}, messages);
+}
+
+/** Like {@link startCniDataplane}, with additional agent settings. */
+export async function startCniDataplaneWith(
+  settings: Readonly<Record<string, string>>,
+  messages: readonly ToDataplane[],
+): Promise<KernelDataplane> {
+  const dataplane = startKernelDataplane({ ...SETTINGS, ...settings });
   await dataplane.send(...BASE, ...messages, IN_SYNC);
   return dataplane;
 }

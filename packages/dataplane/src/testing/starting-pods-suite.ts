@@ -5,7 +5,7 @@ import type { HostMetadataUpdate, MatchedSandbox, ToDataplane } from "@bulrush/p
 import { waitFor } from "@bulrush/testkit";
 import { HOLD_QUEUE } from "../features/pod-discovery/hold-table.ts";
 import { CniLab, podAddresses, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
-import { assertPaths, cniPod, startCniDataplane } from "./cni-suite.ts";
+import { assertPaths, cniPod, startCniDataplane, startCniDataplaneWith } from "./cni-suite.ts";
 import type { KernelDataplane } from "./kernel-dataplane.ts";
 import type { DatagramSocket } from "./kernel-lab.ts";
 import { workloadRemove } from "./messages.ts";
@@ -245,6 +245,19 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
       const echo = await lab.openConnection("sandboxed", OUTSIDE, 80);
       dataplane = await startCniDataplane(OTHER_NODE, ...endpoints, sandboxUpdate());
       assert.equal(await echo("alive"), "alive");
+    });
+
+    void test("has its first datagram to the outside delivered if Kubernetes never gets its address", async () => {
+      await dataplane.stop();
+      // Another unpublished pod would have had the ranges of the other nodes programmed already.
+      for (const [name, sandbox] of sandboxes) sandboxes.set(name, { ...sandbox, isPublished: true });
+      const state = [OTHER_NODE, ...endpoints, sandboxUpdate()];
+      dataplane = await startCniDataplaneWith({ DatastoreType: "kubernetes" }, state);
+      const { identify, socket } = await startPod("stranded", 14);
+      socket.send(OUTSIDE, 53, "first");
+      await untilHeld(1);
+      await identify("open", false);
+      await waitFor("the datagram arrives", async () => (await server.receive()) === "first");
     });
   });
 }

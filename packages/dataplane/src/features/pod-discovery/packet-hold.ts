@@ -67,6 +67,8 @@ export class PacketHold implements Reconciler {
   #discovery: Discovery | undefined;
   /** Monotonic time at which the table must be rendered again, even if no pod has changed. */
   #renderAtMs = Infinity;
+  /** Monotonic time as of which the table was last rendered. */
+  #renderedAtMs = -Infinity;
   #statement: QueueStatement | undefined;
   #queue: PacketQueue | undefined;
   #failure: { readonly cause: string; readonly retryAtMs: number } | undefined;
@@ -107,6 +109,7 @@ export class PacketHold implements Reconciler {
     if (discovery !== undefined && (discovery !== this.#discovery || context.nowMs >= this.#renderAtMs)) {
       this.#admit(discovery, context.nowMs);
       this.#render(discovery, context);
+      this.#renderedAtMs = context.nowMs;
     }
     if (this.#renderAtMs < Infinity) context.requeueAt(this.#renderAtMs);
   }
@@ -293,7 +296,10 @@ export class PacketHold implements Reconciler {
       }
       // The packet passed its bridge port before the port's addresses were known, and policy goes by its source.
       const isSpoofed = pod.isBridged && !pod.addresses.includes(source);
-      return isSpoofed ? { atMs: -Infinity, drop: "spoofed-source" } : { atMs: pod.holdUntilMs };
+      if (isSpoofed) return { atMs: -Infinity, drop: "spoofed-source" };
+      // Until the apply that ends an unpublished pod's hold, the second queue takes the outside for another node.
+      const awaitsApply = !pod.isPublished && pod.holdUntilMs > this.#renderedAtMs;
+      return { atMs: awaitsApply ? Infinity : pod.holdUntilMs };
     }
     const pod = this.#admissions
       .values()
