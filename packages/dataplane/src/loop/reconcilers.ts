@@ -25,7 +25,7 @@ import { DropWatch } from "../features/policy/drop-watch.ts";
 import { MarkCheck } from "../features/policy/mark-check.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
 import { dropChain } from "../features/policy/render/named-drop.ts";
-import { STARTUP_TABLE, TableRemoval } from "../features/policy/startup-block.ts";
+import { STARTUP_TABLE, TemporaryRulesRemoval } from "../features/policy/startup-block.ts";
 import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
@@ -149,7 +149,7 @@ export function createReconcilers(
       reconciler: { apply: (context) => domainNames.restore(context) },
       followsPeers: true,
     },
-    { name: "startup-block", reconciler: new TableRemoval(STARTUP_TABLE) },
+    { name: "startup-block", reconciler: new TemporaryRulesRemoval(STARTUP_TABLE) },
     { name: "boot-guard", reconciler: bootGuard },
 
     // Forwarding sysctls, routes and devices let traffic in, so they are programmed after the policy rules. Established

@@ -11,7 +11,7 @@ import { failsafeChains } from "./render/failsafe-chains.ts";
 import { rule } from "./render/layer.ts";
 import { dropAs, dropChain } from "./render/named-drop.ts";
 import { ACCEPT, equals, established, meta, verdict } from "./render/statements.ts";
-import { TableRemoval } from "./startup-block.ts";
+import { TemporaryRulesRemoval } from "./startup-block.ts";
 
 export const BOOT_TABLE: string = `${TABLE_NAME}-boot`;
 const DROP_CHAIN = dropChain("boot-guard");
@@ -40,7 +40,7 @@ export function bootGuardFile(stateDirectory: string): string {
 export class BootGuard implements Reconciler {
   readonly #host: Host;
   readonly #endpoints: HostEndpointsManager;
-  readonly #removal = new TableRemoval(BOOT_TABLE);
+  readonly #removal = new TemporaryRulesRemoval(BOOT_TABLE);
   /** The file's content, or undefined if there is no file. */
   #saved: string | undefined;
   /** The match that the file describes. */

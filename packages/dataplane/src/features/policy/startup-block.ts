@@ -66,7 +66,7 @@ export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs
 }
 
 /** Removes the rules of a table of the inet family that stood in for policy, once. Must run after policy is programmed. */
-export class TableRemoval implements Reconciler {
+export class TemporaryRulesRemoval implements Reconciler {
   readonly #name: string;
   #isDone = false;
 

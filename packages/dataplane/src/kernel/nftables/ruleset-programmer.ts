@@ -27,7 +27,7 @@ import {
   planActivation,
   planDeactivation,
   planDeletion,
-  planWithoutHooks,
+  planWithoutBaseChains,
   recreatesIntervalSet,
   standbyName,
   standbyOf,
@@ -406,7 +406,7 @@ export class RulesetProgrammer {
   /** Fills the tables `to`, which must be missing or empty, and lets them replace the tables `from` atomically. */
   #switch(to: readonly TableState[], from: readonly TableRef[], disposal: Disposal): void {
     const deactivation = disposal === "delete" ? planDeletion(from) : planDeactivation(this.#readExisting(from));
-    this.#runOrSplit(planWithoutHooks(to));
+    this.#runOrSplit(planWithoutBaseChains(to));
     this.#runOne(planActivation(to).append(deactivation));
     if (disposal === "empty") this.#dispose(from, disposal);
   }

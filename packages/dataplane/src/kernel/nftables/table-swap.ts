@@ -28,7 +28,7 @@ export function isLive(table: Pick<TableReadback, "dormant" | "chains">): boolea
  * Plans the creation of tables without their base chains. The tables must be missing or empty. The transaction is
  * safe to split.
  */
-export function planWithoutHooks(states: readonly TableState[]): Transaction {
+export function planWithoutBaseChains(states: readonly TableState[]): Transaction {
   const transaction = new Transaction();
   for (const state of states) {
     const empty = { ...state, chains: new Map(), sets: new Map(), maps: new Map() };
@@ -38,7 +38,7 @@ export function planWithoutHooks(states: readonly TableState[]): Transaction {
   return transaction;
 }
 
-/** Plans the addition of the base chains and their rules to the tables that {@link planWithoutHooks} created. */
+/** Plans the addition of the base chains and their rules to the tables that {@link planWithoutBaseChains} created. */
 export function planActivation(states: readonly TableState[]): Transaction {
   const transaction = new Transaction();
   for (const state of states) planTable(state, withoutHooks(state), transaction);
