@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
+import { CpuQuota, skipWithoutCpuQuota } from "../../harness/cpu-quota.ts";
+import { startBusyNeighbor } from "../../harness/lab/busy-neighbor.ts";
 import { nftGeneration } from "../../harness/lab/guarded-fixture.ts";
 import type { Fault } from "./fault.ts";
 import { waitForNoDrift } from "./kernel-faults.ts";
@@ -52,6 +55,36 @@ async function rebootAlone(run: Run, nodes: readonly string[], action: () => Pro
   for (const replica of replicas) run.startReplica(replica);
 }
 
+/** Makes a node's agent follow changes, and then catch up after a restart. `onStart` runs when its successor starts. */
+async function changeAndRestart(run: Run, node: string, onStart?: () => void): Promise<void> {
+  await run.change();
+  await run.converge();
+  await run.stopAgent(node, "SIGTERM");
+  await run.change();
+  run.startAgent(node);
+  onStart?.();
+  await run.converge();
+  await waitForNoDrift(run, node);
+}
+
+async function throttleAgent(run: Run, node: string): Promise<void> {
+  const millicores = 50;
+  run.note(`limit the agent of ${node} to ${millicores}m`);
+  using quota = new CpuQuota();
+  quota.set(millicores);
+  const throttle = (): void => quota.add(run.topology.cluster.agent(node));
+  throttle();
+  await changeAndRestart(run, node, throttle);
+}
+
+async function runBesideBusyNeighbor(run: Run, node: string): Promise<void> {
+  run.note(`another program keeps committing to nftables on ${node}`);
+  const { namespace } = must(run.topology.cluster.network.host(node), node);
+  // At this rate, even an agent with a whole core cannot list all chains between two commits.
+  using _ = startBusyNeighbor(namespace, 100);
+  await changeAndRestart(run, node);
+}
+
 /** The faults of the agents and of their saved state. */
 export const AGENT_FAULTS: readonly Fault[] = [
   idleRestart("agent-killed", true),
@@ -79,6 +112,8 @@ export const AGENT_FAULTS: readonly Fault[] = [
       await waitForNoDrift(run, node);
     },
   },
+  { ...onNode("throttled-agent", throttleAgent), skip: skipWithoutCpuQuota },
+  onNode("busy-neighbor", runBesideBusyNeighbor),
   onNode("full-disk", async (run, node) => {
     const file = (name: string): string => join(run.topology.stateDir(node), name);
     const fill = (): void => assert.throws(() => writeFileSync(file("filler"), Buffer.alloc(2 ** 25 + 1)), /ENOSPC/);

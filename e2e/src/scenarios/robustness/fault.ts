@@ -18,6 +18,8 @@ export interface Fault {
    * lists again when the old connection ends, which can be 30 s after the round that caused it.
    */
   readonly runsFirst?: true;
+  /** Returns the reason why this machine cannot inject the fault, or false if it can. */
+  skip?(): string | false;
   /**
    * Injects the fault and ends it. The round then waits for the recovery.
    *

@@ -31,7 +31,7 @@ export class Run {
   readonly topology: Topology;
   readonly choices: Choices;
   readonly history: History = { writes: [], packets: [], checkpoints: [], exceptions: [], notes: [] };
-  readonly figures = { admissions: 0, refusals: 0, worstAdmissionMs: 0 };
+  readonly figures = { skippedRounds: 0, admissions: 0, refusals: 0, worstAdmissionMs: 0 };
   states: States = {};
   /** The replica that the round's faults impair. */
   victim: Replica;

@@ -63,6 +63,12 @@ async function runRounds(run: Run, rounds: readonly Round[], { seed, progress }:
     for (const [first, second] of rounds) {
       const startMs = performance.now();
       name = second === undefined ? first.name : `${first.name}+${second.name}`;
+      const skipped = first.skip?.() || second?.skip?.();
+      if (skipped) {
+        progress(`${datastore}: ${name} skipped. ${skipped}`);
+        run.figures.skippedRounds++;
+        continue;
+      }
       run.note(`FAULT ${name}; the victim is ${run.victim.name}`);
       const change = (): Promise<void> => run.change();
       await first.inject(run, second === undefined ? change : () => second.inject(run, change));
@@ -93,7 +99,15 @@ export const robustness: Scenario = {
   needsKube: true,
   prepare: prepareLabBundle,
   async run(options) {
-    const figures = { rounds: 0, writes: 0, packets: 0, admissions: 0, refusals: 0, worstAdmissionMs: 0 };
+    const figures = {
+      rounds: 0,
+      skippedRounds: 0,
+      writes: 0,
+      packets: 0,
+      admissions: 0,
+      refusals: 0,
+      worstAdmissionMs: 0,
+    };
     // The plan has a generator of its own, because the number of random writes depends on timing.
     const planner = new Choices(seededRandom(options.seed));
     for (const name of ["etcd", "kubernetes"] as const) {
@@ -103,7 +117,8 @@ export const robustness: Scenario = {
       const topology = await Topology.create(join(WORK_DIR, name), DATASTORES[name], nodes);
       const run = new Run(topology, new Choices(seededRandom(planner.below(2 ** 31))));
       await runRounds(run, rounds, options);
-      figures.rounds += rounds.length;
+      figures.rounds += rounds.length - run.figures.skippedRounds;
+      figures.skippedRounds += run.figures.skippedRounds;
       figures.writes += run.history.writes.length;
       figures.packets += run.history.packets.length;
       figures.admissions += run.figures.admissions;
