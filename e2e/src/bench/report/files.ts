@@ -37,6 +37,14 @@ function tablesBy(rows: readonly BenchRow[], titleOf: (row: BenchRow) => string,
   return [...Map.groupBy(rows, titleOf)].map(([title, group]) => pivotTable(title, group, columnOf)).join("\n\n");
 }
 
+/** Returns one table for each CPU quota. */
+function pressureTables(results: Results): string {
+  const rows = rowsOf(results).map((row) => ({ ...row, metric: `${row.case["name"]}: ${row.metric}` }));
+  const byQuota = Map.groupBy(rows, (row) => row.case["quota"]);
+  const tables = [...byQuota].map(([quota, group]) => pairTable([`At ${quota}`, "No quota"], group));
+  return [...tables, describeRun(results)].join("\n\n");
+}
+
 /** Returns the generated blocks of docs/performance.md, which together show every row of the results. */
 export function performanceBlocks(read: (bench: string) => Results): Readonly<Record<string, string>> {
   const [processes, scale, flows, manager] = [read("processes"), read("scale"), read("flows"), read("manager")];
@@ -61,6 +69,7 @@ export function performanceBlocks(read: (bench: string) => Results): Readonly<Re
         metric: `${row.metric} (${clusterOf(row, "pods")}${row.case["mix"] === "tenant" ? ", tenant" : ""})`,
       })),
     ),
+    pressure: pressureTables(read("pressure")),
     flows: `${pairTable(["Recording", "Not recording"], rowsOf(flows))}\n\n${describeRun(flows)}`,
     manager: `${tablesBy(rowsOf(manager), managerTitle, "database")}\n\n${describeRun(manager)}`,
   };

@@ -6,7 +6,7 @@ import { type SizeName, SIZES } from "../processes/workload.ts";
 
 export const RESULTS_DIRECTORY = "docs/performance";
 
-/** The runs of the `processes`, `scale`, `flows` or `manager` benchmark. */
+/** The runs of the `processes`, `scale`, `flows`, `manager` or `pressure` benchmark. */
 export interface Results {
   /** The row that describes the runs. It lists all their dates and commits. */
   readonly machine: BenchRow;
