@@ -8,7 +8,7 @@ import type { Stack } from "../processes/stack.ts";
 /** The chart's liveness probe. */
 const LIVENESS = { periodMs: 30_000, timeoutMs: 10_000, failureThreshold: 3 } as const;
 /** An agent that uses at most this much CPU time in a second has no backlog. */
-const IDLE_CPU_MS = 30;
+const IDLE_CPU_MS = 100;
 
 /** A stack's agent under a CPU quota. As in a pod, it is killed if it fails its liveness probe. */
 export class ThrottledAgent implements AsyncDisposable {
