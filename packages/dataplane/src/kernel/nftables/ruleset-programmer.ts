@@ -45,8 +45,11 @@ const DELETE_FROM_ATTEMPT = 9;
  */
 const SKIP_FROM_ATTEMPT = 3;
 const INITIAL_BACKOFF_MS = 1;
-/** The largest transaction that runs with notifications on. The kernel allocates a page for each change. */
-const MAX_OBSERVED_CHANGES = 1000;
+/**
+ * The largest transaction that runs with notifications on. The kernel allocates a page for each change. The limit covers
+ * the dozens of pods that a slow agent applies at once, because a read-back would put that agent further behind.
+ */
+const MAX_OBSERVED_CHANGES = 5000;
 /** The errors that the kernel returns for an unsupported family, chain type or statement. */
 const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "EAFNOSUPPORT", "ENOENT"] as const;
 /** The fallback socket buffer size: net.core.wmem_default on most kernels. */
