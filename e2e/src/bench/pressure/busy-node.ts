@@ -206,7 +206,7 @@ export class BusyNode implements AsyncDisposable {
     const { network } = this.dnsClient;
     const before = await contact(network, OUTSIDE, AbortSignal.timeout(500));
     assert.equal(before.replyMs, undefined, `${OUTSIDE} is open before a lookup`);
-    await lookUp(network, PEER, ALLOWED_NAME, 0);
+    await lookUp(network, { server: PEER, name: ALLOWED_NAME, count: 1, perSecond: 1 });
     const after = await contact(network, OUTSIDE, AbortSignal.timeout(10_000));
     assert.notEqual(after.replyMs, undefined, `A lookup of ${ALLOWED_NAME} did not open ${OUTSIDE}`);
   }

@@ -106,11 +106,10 @@ async function measureRollout(millicores: number): Promise<Result[]> {
 async function measureLookups(millicores: number): Promise<Result[]> {
   agent.quota.set(millicores);
   const cpuBeforeMs = agent.cpuMs();
-  const pending: Promise<number | undefined>[] = [];
-  for await (const id of paced(LOOKUPS_PER_SECOND * LOAD_SECONDS, LOOKUPS_PER_SECOND))
-    pending.push(lookUp(node.dnsClient.network, PEER, CLUSTER_NAME, id));
-  const times = (await Promise.all(pending)).filter((ms) => ms !== undefined);
-  const timedOutPercent = (100 * (pending.length - times.length)) / pending.length;
+  const count = LOOKUPS_PER_SECOND * LOAD_SECONDS;
+  const lookups = { server: PEER, name: CLUSTER_NAME, count, perSecond: LOOKUPS_PER_SECOND };
+  const times = await lookUp(node.dnsClient.network, lookups);
+  const timedOutPercent = (100 * (count - times.length)) / count;
   return [
     { metric: "timed out", value: timedOutPercent, unit: "%", limit: millicores === STARVED ? 1 : 0 },
     { metric: "time to the answer, p50", value: median(times), unit: "ms" },

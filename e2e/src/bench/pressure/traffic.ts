@@ -2,13 +2,17 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "@bulrush/base";
+import { parseAddress } from "@bulrush/ip";
 import { dnsQuery } from "../../harness/lab/dns-lab.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
+import { closeSocket, openSocket, type PollEntry, POLLIN, pollSockets, sendTo } from "../../harness/lab/posix.ts";
 import { bindUdp } from "../../harness/lab/udp-socket.ts";
 
 export const ECHO_PORT = 7;
 /** The default timeout of glibc's and musl's resolvers. */
 const LOOKUP_TIMEOUT_MS = 5000;
+const POLL_MS = 4;
 
 /** Echoes datagrams in this process's network namespace until the process ends. */
 export async function serveEcho(address: string, port: number): Promise<void> {
@@ -44,22 +48,45 @@ export async function contact(
   return { replyMs, isFirstPacketLost: !replyTimes.has(0) };
 }
 
-/** Sends one query from a new port, as a resolver does. Returns its duration in milliseconds, or undefined on timeout. */
-export async function lookUp(
-  from: NetNamespace,
-  server: string,
-  name: string,
-  id: number,
-): Promise<number | undefined> {
-  await using socket = bindUdp(from);
+interface Lookups {
+  readonly server: string;
+  readonly name: string;
+  readonly count: number;
+  readonly perSecond: number;
+}
+
+/**
+ * Sends each query from a new port, as a resolver does. Returns the durations, in milliseconds, of the lookups that did
+ * not time out. Node's sockets would take so much CPU time that this process would delay the answers itself.
+ */
+export async function lookUp(from: NetNamespace, { count, name, perSecond, server }: Lookups): Promise<number[]> {
+  const address = must(parseAddress(server), server);
+  const pending = new Set<PollEntry & { readonly sentAtMs: number }>();
+  const durations: number[] = [];
   const startMs = performance.now();
-  const signal = AbortSignal.timeout(LOOKUP_TIMEOUT_MS);
-  socket.send(dnsQuery(name, id), 53, server);
-  try {
-    await once(socket, "message", { signal });
-    return performance.now() - startMs;
-  } catch (error) {
-    if (signal.aborted) return undefined;
-    throw error;
+  let sent = 0;
+  const sendDue = (): void => {
+    const due = Math.min(count, ((performance.now() - startMs) * perSecond) / 1000);
+    for (; sent < due; sent++) {
+      const fd = openSocket(4, "datagram");
+      pending.add({ fd, events: POLLIN, sentAtMs: performance.now() });
+      sendTo(fd, dnsQuery(name, sent), address, 53);
+    }
+  };
+  while (sent < count || pending.size > 0) {
+    from.run(sendDue);
+    await sleep(POLL_MS);
+    const lookups = [...pending];
+    const events = pollSockets(lookups, 0);
+    const nowMs = performance.now();
+    for (const [i, lookup] of lookups.entries()) {
+      const elapsedMs = nowMs - lookup.sentAtMs;
+      const isInTime = elapsedMs <= LOOKUP_TIMEOUT_MS;
+      if (isInTime && events[i] !== POLLIN) continue;
+      if (isInTime) durations.push(elapsedMs);
+      pending.delete(lookup);
+      closeSocket(lookup.fd);
+    }
   }
+  return durations;
 }
