@@ -12,8 +12,16 @@ import { clusterRanges } from "./cluster-ranges.ts";
 import { clearHoldTable, HOLD_QUEUE, type HoldScope, renderHoldTable } from "./hold-table.ts";
 import type { AttachedPod, Discovery } from "./pod-attachments.ts";
 
-/** How long a packet waits for its pod's rules or address. It is less than the 5 s after which glibc asks again. */
-export const MAX_HOLD_MS = 3000;
+/**
+ * How long a packet waits for its pod's rules or address before it is dropped. During a rollout, an agent that has only
+ * its CPU request is several seconds behind, and a late packet is better than a lost one.
+ */
+export const MAX_HOLD_MS = 10_000;
+/**
+ * How long all packets of an unpublished pod wait, before those that are not for other nodes pass. It is less than the
+ * 5 s after which glibc asks again.
+ */
+const FIRST_HOLD_MS = 3000;
 /**
  * How long a new pod's packets still wait once the datastore has its address, so that the other nodes can apply the same
  * update. It is the time for which Typha batches a busy node's pod changes by default, plus that agent's interval between
@@ -141,7 +149,7 @@ export class PacketHold implements Reconciler {
       const sinceMs = old?.sinceMs ?? nowMs;
       if (this.#host.endpoints.allowsUnknownPods) return { ...pod, sinceMs, holdUntilMs: nowMs };
       if (pod.isPublished && old?.isPublished !== true) return { ...pod, sinceMs, holdUntilMs: nowMs + SETTLE_MS };
-      const firstHoldMs = this.#host.config.kubernetesDatastore ? MAX_HOLD_MS : 0;
+      const firstHoldMs = this.#host.config.kubernetesDatastore ? FIRST_HOLD_MS : 0;
       return { ...pod, sinceMs, holdUntilMs: old?.holdUntilMs ?? nowMs + firstHoldMs };
     };
     this.#admissions = new Map(discovery.pods.map((pod) => [pod.index, admit(pod)]));

@@ -5,7 +5,8 @@ import { DatastoreError } from "../../api/errors.ts";
 import { throwAsDatastoreError, toDatastoreError } from "./errors.ts";
 import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
 
-const TIMEOUT_MS = 5_000;
+/** A starved agent needs many seconds for a burst of TLS handshakes, which a retry would only repeat. */
+const TIMEOUT_MS = 30_000;
 const HEADERS = {
   "content-type": "application/merge-patch+json",
   // Omits the spec and the status from the response.
