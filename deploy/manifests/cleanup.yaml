@@ -105,7 +105,7 @@ data:
                 limits:
                   memory: 2Gi
                 requests:
-                  cpu: 100m
+                  cpu: 250m
                   memory: 224Mi
               env:
                 - name: DATASTORE_TYPE
@@ -162,7 +162,7 @@ data:
                 limits:
                   memory: 2Gi
                 requests:
-                  cpu: 100m
+                  cpu: 250m
                   memory: 224Mi
           volumes:
             - name: state
