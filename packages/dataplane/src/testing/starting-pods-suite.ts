@@ -135,7 +135,10 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
         "the notice",
         () => dataplane.status()?.notices?.some(({ kind }) => kind === "BlockedPod") === true,
       );
-      assert.ok((dataplane.status()?.counters.drops["unknown-pod"] ?? 0) > 0);
+      await waitFor(
+        "the next status counts the drop",
+        () => (dataplane.status()?.counters.drops["unknown-pod"] ?? 0) > 0,
+      );
       const drop = { port: 53, decision: { builtIn: "unknown-pod" } };
       await waitFor("the flow", () => assert.partialDeepStrictEqual(dataplane.flows, [drop]));
     });
