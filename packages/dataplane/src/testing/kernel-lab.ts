@@ -71,8 +71,8 @@ socket.on("error", () => {}).bind(burst);
 /** An open UDP socket in a pod or on the external host. */
 export interface DatagramSocket {
   readonly send: (address: string, port: number, payload: string) => void;
-  /** Resolves with the next payload, or with "" after a 3 s timeout. */
-  readonly receive: () => Promise<string>;
+  /** Resolves with the next payload, or with "" after `timeoutMs` (default: 3 s). Payloads between calls are lost. */
+  readonly receive: (timeoutMs?: number) => Promise<string>;
 }
 
 /**
@@ -210,7 +210,7 @@ export class KernelLab {
     const peer = this.#spawn(name, process.execPath, ["-e", DATAGRAMS, address, String(port)]);
     const stdout = await waitForStart(peer, `UDP socket on ${address}:${port}`);
     return {
-      receive: () => nextOutput(stdout),
+      receive: (timeoutMs) => nextOutput(stdout, timeoutMs),
       send: (to, toPort, payload) => peer.stdin?.write(`${to} ${toPort} ${payload}\n`),
     };
   }
@@ -257,8 +257,8 @@ function waitForStart(child: ChildProcess, description: string): Promise<Readabl
   });
 }
 
-async function nextOutput(stdout: Readable): Promise<string> {
-  return (await eventWithin(stdout, "data", ECHO_TIMEOUT_MS))?.join("") ?? "";
+async function nextOutput(stdout: Readable, timeoutMs = ECHO_TIMEOUT_MS): Promise<string> {
+  return (await eventWithin(stdout, "data", timeoutMs))?.join("") ?? "";
 }
 
 /** Returns the arguments of the next `event`, or undefined if none occurs within `ms`. Rejects on a stream error. */

@@ -259,8 +259,9 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
       const { identify, socket } = await startPod("stranded", 14);
       socket.send(OUTSIDE, 53, "first");
       await untilHeld(1);
+      const received = server.receive(30_000);
       await identify("open", false);
-      await waitFor("the datagram arrives", async () => (await server.receive()) === "first");
+      assert.equal(await received, "first");
     });
   });
 }
