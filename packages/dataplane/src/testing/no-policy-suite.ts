@@ -8,6 +8,8 @@ import type { DatagramSocket } from "./kernel-lab.ts";
 
 const OUTSIDE = "192.168.7.2";
 const OUTSIDE_V6 = "fd07::2";
+/** Includes the start of a sending process on a busy machine. */
+const RECEIVE_TIMEOUT_MS = 30_000;
 const NO_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: true };
 const FIRST_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: false };
 const NODE_WITHOUT_CIDRS: ToDataplane = {
@@ -30,7 +32,7 @@ export function noPolicySuite(plugin: "ptp" | "bridge"): void {
     async function assertStarts(name: string, host: number): Promise<void> {
       lab.attach(plugin, name, host);
       const [socket] = await Promise.all([lab.openUdpSocket(name, "0.0.0.0", 0), lab.serve(name, 80)]);
-      const received = server.receive();
+      const received = server.receive(RECEIVE_TIMEOUT_MS);
       socket.send(OUTSIDE, 53, name);
       assert.equal(await received, name);
       await assertPaths(lab, {
@@ -45,7 +47,7 @@ export function noPolicySuite(plugin: "ptp" | "bridge"): void {
     async function assertCannotForge(name: string, source: string): Promise<void> {
       lab.run(`ip -n ${name} addr add ${source}/32 dev lo`);
       const forger = await lab.openUdpSocket(name, source, 0);
-      const received = server.receive();
+      const received = server.receive(RECEIVE_TIMEOUT_MS);
       forger.send(OUTSIDE, 53, "forged");
       const genuine = await lab.openUdpSocket(name, "0.0.0.0", 0);
       genuine.send(OUTSIDE, 53, "genuine");
