@@ -80,7 +80,7 @@ export async function runOutages(testbed: Testbed, names: readonly string[]): Pr
   assertNone(failures, "during outages");
 }
 
-/** What runs on one cluster. */
+/** The network and the stages of one cluster. */
 interface Plan {
   readonly network: Network;
   readonly hasPodCidrs: boolean;

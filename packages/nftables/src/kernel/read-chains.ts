@@ -23,7 +23,7 @@ interface ChainHeader {
   readonly base?: BaseChain;
 }
 
-/** What is known about the chains of a table before they are read. */
+/** Prior knowledge of the chains of a table, from before they are read. */
 export interface ChainHints {
   /** An upper bound on their number. */
   readonly count: number;

@@ -48,7 +48,7 @@ export class UsedAddresses {
     return ((this.#filter[index] ?? 0) & mask) !== 0 && !this.#deleted.has(address);
   }
 
-  /** Records that addresses may have had owners that nobody added, so that another scan is needed. */
+  /** Records that addresses may have had owners that this set lacks, so that another scan is needed. */
   invalidate(): void {
     this.#parts?.return(undefined);
     this.#parts = undefined;

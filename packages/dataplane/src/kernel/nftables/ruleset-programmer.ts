@@ -55,7 +55,7 @@ const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "EAFNOSUPPORT", "ENOENT"] as const;
 /** The fallback socket buffer size: net.core.wmem_default on most kernels. */
 const SMALLEST_BUFFER_BYTES = 212_992;
 
-/** What happens to a table that another replaces. Deleting needs no read-back, but drops all queued packets. */
+/** The treatment of a table that another replaces. Deleting needs no read-back, but drops all queued packets. */
 type Disposal = "empty" | "delete";
 
 export interface ProgrammerOptions {
