@@ -167,7 +167,10 @@ async function bundle(builds: typeof BUILDS, target: string): Promise<string[]> 
       build({
         ...OPTIONS,
         entryPoints,
-        plugins: "bulrushctl" in entryPoints ? OPTIONS.plugins : [...OPTIONS.plugins, SHARED_KUBECONFIG],
+        plugins:
+          "bulrushctl" in entryPoints || "bulrush-typha" in entryPoints
+            ? OPTIONS.plugins
+            : [...OPTIONS.plugins, SHARED_KUBECONFIG],
         outdir: join(target, "lib"),
         format: "esm",
         // Splitting keeps dynamic imports lazy, so a program parses only the commands and datastore driver that it

@@ -16,4 +16,4 @@ export {
   type WatchEnd,
 } from "./list-watch.ts";
 export type { KubeSettings } from "./settings.ts";
-export { type KubeRequest, KubeTransport } from "./transport.ts";
+export { type KubeFetch, type KubeRequest, KubeTransport } from "./transport.ts";

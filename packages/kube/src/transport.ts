@@ -25,6 +25,9 @@ export interface KubeRequest {
   readonly skipRateLimit?: boolean;
 }
 
+/** Sends a request to the Kubernetes API server and returns the decoded response. See {@link KubeTransport.fetch}. */
+export type KubeFetch = (request: KubeRequest) => Promise<unknown>;
+
 /** A streaming API response. The caller must iterate over `body` or abort the request. */
 interface KubeResponse {
   readonly status: number;
