@@ -1,4 +1,4 @@
-import { pushAll } from "@bulrush/base";
+import { getOrInsert, pushAll } from "@bulrush/base";
 import type { StreamPart } from "@bulrush/calc";
 import type { KV } from "@bulrush/proto";
 
@@ -18,24 +18,38 @@ const sharedBatches = new WeakMap<StreamPart, readonly Batch[]>();
 /** Cuts a stream into batches. A shared list or a large KV gives the same batch objects on every call. */
 export function toBatches(parts: readonly StreamPart[]): Batch[] {
   const batches: Batch[] = [];
-  let open: KV[] = [];
-  let room = 0;
+  let openBatch: KV[] = [];
+  let roomBytes = 0;
   for (const part of parts) {
-    if ("path" in part && bytesOf(part) <= LARGE_KV_BYTES) {
-      if (room < bytesOf(part)) {
-        batches.push((open = []));
-        room = BATCH_BYTES;
-      }
-      open.push(part);
-      room -= bytesOf(part);
+    const isSmallKV = isKV(part) && bytesOf(part) <= LARGE_KV_BYTES;
+    if (!isSmallKV) {
+      pushAll(batches, sharedBatchesOf(part));
+      // The next KV starts a new batch, which keeps the stream in order.
+      roomBytes = 0;
       continue;
     }
-    const shared = sharedBatches.get(part) ?? ("path" in part ? [[part]] : toBatches(part));
-    sharedBatches.set(part, shared);
-    pushAll(batches, shared);
-    room = 0;
+    if (roomBytes < bytesOf(part)) {
+      openBatch = [];
+      batches.push(openBatch);
+      roomBytes = BATCH_BYTES;
+    }
+    openBatch.push(part);
+    roomBytes -= bytesOf(part);
   }
   return batches;
+}
+
+function sharedBatchesOf(part: StreamPart): readonly Batch[] {
+  return getOrInsert(sharedBatches, part, () => (isKV(part) ? [[part]] : toBatches(part)));
+}
+
+function isKV(part: StreamPart): part is KV {
+  return "path" in part;
+}
+
+/** Returns the total number of KVs in some batches. */
+export function countKVs(batches: readonly Batch[]): number {
+  return batches.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Estimates the encoded size of a batch. */

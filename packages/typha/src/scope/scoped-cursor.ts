@@ -2,6 +2,7 @@ import { pushAll } from "@bulrush/base";
 import type { KindPosition, ScopeRequest } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { type Cursor, MAX_WRITE_BYTES } from "../server/stream-cursor.ts";
+import type { LazyFrames } from "./scope-frames.ts";
 
 /** Number of unacknowledged changes that are tracked separately. Later ones are merged into the last. */
 const TRACKED_CHANGES = 1024;
@@ -16,13 +17,6 @@ export interface Span {
   readonly atMs: number;
 }
 
-/** Frames that are encoded when the first node reads them. */
-export interface LazyFrames {
-  /** The estimated size in bytes. */
-  readonly length: number;
-  encode(): readonly Buffer[];
-}
-
 /**
  * The unsent frames of one scoped stream. A breadcrumb that has nothing for the node queues no frame, and counts as
  * sent and applied as soon as everything before it is.
@@ -31,15 +25,17 @@ export class ScopedCursor implements Cursor {
   backlogBytes = 0;
   /** Set by whoever queues urgent frames, and reset by `read`. */
   isUrgent = false;
-  /** The node's last ack, if that has `isClean` and is past the snapshot, whose replay may release addresses. Else -1. */
+  /** The sequence number up to which the node has deleted the flows of released addresses, or -1 if that is unknown. */
   cleanSequence = -1;
   readonly setScope: (request: ScopeRequest) => void;
   readonly addressPosition: () => KindPosition | undefined;
   readonly close: () => void;
   readonly #cache: SnapshotCache;
   readonly #snapshotSequence: number;
+  /** The unsent frames of the snapshot. They precede `#queue`, and do not count as backlog. */
   #opening: Buffer[] = [];
   readonly #queue: { readonly frame: Buffer | LazyFrames; readonly span: Span }[] = [];
+  /** The changes that had frames for the node and that it has not acknowledged, oldest first. */
   readonly #unacked: Span[] = [];
 
   constructor(
@@ -76,34 +72,50 @@ export class ScopedCursor implements Cursor {
     this.#opening = [...frames];
   }
 
+  /** Queues the frames of one change. */
   push(frames: readonly (Buffer | LazyFrames)[], span: Span): void {
     for (const frame of frames) {
       this.#queue.push({ frame, span });
       this.backlogBytes += frame.length + QUEUE_ENTRY_BYTES;
     }
-    const last = this.#unacked.length < TRACKED_CHANGES ? undefined : this.#unacked.pop();
+    const isFull = this.#unacked.length >= TRACKED_CHANGES;
+    const last = isFull ? this.#unacked.pop() : undefined;
     this.#unacked.push(last === undefined ? span : { ...last, sequence: span.sequence });
   }
 
   read(): Buffer[] {
-    const frames: Buffer[] = [];
     this.isUrgent = false;
-    for (let bytes = 0; ; ) {
-      const frame = this.#opening[0] ?? this.#queue[0]?.frame;
-      if (frame === undefined || (bytes > 0 && bytes + frame.length > MAX_WRITE_BYTES)) return frames;
+    const frames: Buffer[] = [];
+    let bytes = 0;
+    for (let frame = this.#peek(); frame !== undefined; frame = this.#peek()) {
+      const isWriteFull = bytes > 0 && bytes + frame.length > MAX_WRITE_BYTES;
+      if (isWriteFull) break;
       if ("encode" in frame) pushAll(frames, frame.encode());
       else frames.push(frame);
       bytes += frame.length;
-      if (this.#opening.shift() !== undefined) continue;
-      this.#queue.shift();
-      this.backlogBytes -= frame.length + QUEUE_ENTRY_BYTES;
+      if (this.inSnapshot) {
+        this.#opening.shift();
+      } else {
+        this.#queue.shift();
+        this.backlogBytes -= frame.length + QUEUE_ENTRY_BYTES;
+      }
     }
+    return frames;
+  }
+
+  #peek(): Buffer | LazyFrames | undefined {
+    return this.#opening[0] ?? this.#queue[0]?.frame;
   }
 
   onAck(acked: number, isClean = false): number | undefined {
-    this.cleanSequence = isClean && acked > this.#snapshotSequence ? acked : -1;
-    const covered = this.#unacked.splice(0, this.#unacked.findLastIndex(({ sequence }) => sequence <= acked) + 1);
-    return covered.findLast(({ fromSequence, sequence }) => sequence > fromSequence)?.sequence;
+    // The missed releases follow the snapshot under the same sequence number, so its ack says nothing about them.
+    const isPastSnapshot = acked > this.#snapshotSequence;
+    this.cleanSequence = isClean && isPastSnapshot ? acked : -1;
+
+    const coveredCount = this.#unacked.findLastIndex(({ sequence }) => sequence <= acked) + 1;
+    const covered = this.#unacked.splice(0, coveredCount);
+    const lastWithBreadcrumbs = covered.findLast(({ fromSequence, sequence }) => sequence > fromSequence);
+    return lastWithBreadcrumbs?.sequence;
   }
 
   unappliedSinceMs(acked: number): number | undefined {

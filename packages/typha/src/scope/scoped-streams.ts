@@ -1,14 +1,22 @@
 import { type CancelTimer, type Clock, getOrInsert, pushAll, Throttle } from "@bulrush/base";
-import { AddressLog, ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
+import { ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
 import { formatKey, sameValue } from "@bulrush/model";
-import { type AddressChange, type KindPosition, type KV, MAX_ADDRESS_CHANGES, type ScopeRequest } from "@bulrush/proto";
+import type { KindPosition, KV, ScopeRequest } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
-import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cache/frames.ts";
+import { encodeSharedFrame } from "../cache/frames.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Opening } from "../server/opening.ts";
 import { churnedNodes } from "../server/pod-churn.ts";
-import { type Batch, estimateFrameBytes, toBatches } from "./batches.ts";
-import { type LazyFrames, ScopedCursor, type Span } from "./scoped-cursor.ts";
+import { AddressFeed, type AddressPlan } from "./address-feed.ts";
+import { countKVs, toBatches } from "./batches.ts";
+import {
+  broadcastFrames,
+  DeltaEncoder,
+  type DeltaHeader,
+  hasSnapshotFrames,
+  snapshotFramesOf,
+} from "./scope-frames.ts";
+import { ScopedCursor, type Span } from "./scoped-cursor.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 /** Address changes and cluster counts wake every node, so after a burst they are sent once per interval. */
@@ -20,10 +28,6 @@ const PRUNED_KEYS_PER_TICK = 2000;
 /** A node's changes to its request are costly, so after a burst one is applied per interval. */
 const REQUEST_BURST = 5;
 const REQUEST_INTERVAL_MS = 2000;
-/** A change with more KVs for a node is encoded as the node reads it, so that it does not delay the other nodes. */
-const MAX_EAGER_KVS = 256;
-/** Pod churn changes at most this many of a node's KVs at a time. A larger delta is worth compressing. */
-const MAX_CHURN_KVS = 4;
 const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
 
 interface Client {
@@ -33,12 +37,20 @@ interface Client {
   readonly requests: Throttle;
 }
 
+/** The frames that end a change, whatever a recipient's scope: address changes and the cluster counts. */
+interface Broadcast extends Pick<AddressPlan, "isFor" | "isUrgent"> {
+  readonly frames: readonly Buffer[];
+}
+
 /**
- * Follows the breadcrumb chain of the `felix` cache, and queues for each connected node the frames of its scope.
+ * Follows the breadcrumb chain of the `felix` cache on behalf of all scoped clients, and queues for each the frames of
+ * its scope. If each followed the chain itself, as other clients do, every delta would be filtered once per node.
+ * See docs/design/scopes.md.
  *
  * ```
- *  breadcrumbs --> ScopeIndex --KVs per node--> one frame per distinct batch --+--> ScopedCursor, per connection
- *                      +--> AddressLog, counts --> one frame for all nodes ----+
+ *  breadcrumbs --> ScopeIndex --KVs per node--> DeltaEncoder -----------+--> ScopedCursor, per connection
+ *                      +--workloads--> AddressFeed --> broadcast -------+
+ *                      +--cluster counts-------------------^
  * ```
  * Invariant: between calls, `#crumb` is the cache's head and `#parts` is empty.
  */
@@ -52,25 +64,27 @@ export class ScopedStreams {
   /** Opens and closes the streams, so that a burst of connections does not delay the updates of connected nodes. */
   readonly #work: WorkQueue;
   readonly #maxMessageKVs: number;
-  readonly #addresses = new AddressLog();
+  readonly #addresses: AddressFeed;
   readonly #index = new ScopeIndex({
     isKubernetes: () => this.isKubernetes,
-    onWorkload: (old, next) => this.#addresses.onWorkload(old, next, this.#wasInSync ? this.#clock.nowMs() : undefined),
+    onWorkload: (old, next) => this.#addresses.onWorkload(old, next),
   });
   readonly #clients = new Set<Client>();
-  /** Replaced after each use, because a cleared map would keep its lists alive until a major collection. */
+  /**
+   * What the index has emitted for each client during the current call. The map is replaced after each use, because a
+   * cleared map would keep its lists alive until a major collection.
+   */
   #parts = new Map<Client, StreamPart[]>();
   /** The requests that have not been applied. */
   readonly #requests = new Map<Client, ScopeRequest>();
   readonly #broadcasts: Throttle;
+  /** The last breadcrumb that the index has received. */
   #crumb: Breadcrumb;
-  #wasInSync = false;
-  /** Only an ack beyond this sequence number shows that a node has received the last broadcast of a release. */
-  #releasedAfter = 0;
   /** The cluster counts as last broadcast. */
   #counts: KV | undefined;
-  /** The next tick. After `stop`, its time is -Infinity, so that no other is scheduled. */
-  #tick: { readonly atMs: number; readonly cancel?: CancelTimer } = { atMs: Infinity };
+  /** The next tick and its monotonic time. */
+  #tick: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
+  #isStopped = false;
 
   /**
    * @param cache Must be empty, and must have no other listener that reads the cursors.
@@ -81,6 +95,7 @@ export class ScopedStreams {
     this.#clock = clock;
     this.#work = new WorkQueue(clock, pause);
     this.#maxMessageKVs = maxMessageKVs;
+    this.#addresses = new AddressFeed(clock);
     this.#crumb = cache.head;
     this.#broadcasts = new Throttle(clock.monotonicMs(), BROADCAST_BURST, BROADCAST_INTERVAL_MS, BROADCAST_BURST);
     cache.onPublish(() => this.#flush());
@@ -88,7 +103,7 @@ export class ScopedStreams {
 
   /** Records that the cache has every change of a pod up to a datastore revision. */
   onPodRevision(revision: number): void {
-    if (this.#wasInSync) this.#addresses.advance(revision);
+    this.#addresses.onPodRevision(revision);
   }
 
   /**
@@ -108,8 +123,8 @@ export class ScopedStreams {
   }
 
   stop(): void {
-    this.#tick.cancel?.();
-    this.#tick = { atMs: -Infinity };
+    this.#isStopped = true;
+    this.#tick?.cancel();
   }
 
   async #open(node: string, request: ScopeRequest, addressesAfter?: KindPosition): Promise<Opening> {
@@ -117,14 +132,16 @@ export class ScopedStreams {
     const { cursor } = client;
     const { sequence, status, seenAtMs } = this.#crumb;
     client.subscription.request(request);
-    const batches = toBatches([...(this.#parts.get(client) ?? []), ...(this.#counts ? [this.#counts] : [])]);
+    const parts = this.#parts.get(client) ?? [];
+    if (this.#counts !== undefined) parts.push(this.#counts);
+    const batches = toBatches(parts);
     this.#parts = new Map();
-    const missed = addressesAfter === undefined ? [] : this.#addresses.since(addressesAfter);
+    const missed = this.#addresses.missedSince(addressesAfter);
     const frames: Buffer[] = [];
     let encodedKVs = 0;
     try {
       for (const batch of batches) {
-        const newKVs = snapshotFrames.has(batch) ? 0 : batch.length;
+        const newKVs = hasSnapshotFrames(batch) ? 0 : batch.length;
         pushAll(frames, snapshotFramesOf(batch));
         encodedKVs += newKVs;
         if (newKVs > 0) await this.#work.pauseIfDue();
@@ -135,7 +152,8 @@ export class ScopedStreams {
     }
     const count = countKVs(batches);
     const { snapshots } = this.#cache.counters;
-    snapshots[encodedKVs > count / 2 ? "generated" : "reused"]++;
+    if (encodedKVs > count / 2) snapshots.generated++;
+    else snapshots.reused++;
     snapshots.bytes = frames.reduce((sum, { length }) => sum + length, 0);
     pushAll(frames, [
       encodeSharedFrame({ type: "snapshot-end", sequence, count }),
@@ -176,48 +194,68 @@ export class ScopedStreams {
 
   /** Applies the new breadcrumbs and requests, and queues the resulting frames. */
   #flush(): void {
-    const previous = this.#crumb;
+    const fromSequence = this.#crumb.sequence;
+    const crumbs = this.#followChain();
+    this.#applyRequests();
+    const header = { fromSequence, sequence: this.#crumb.sequence, seenAtMs: this.#crumb.seenAtMs };
+    const broadcast = this.#takeBroadcast(header);
+    this.#fanOut(header, crumbs, broadcast);
+    this.#scheduleTick();
+  }
+
+  /** Passes the breadcrumbs up to the head to the index, which fills `#parts`. Returns those breadcrumbs. */
+  #followChain(): Breadcrumb[] {
     const crumbs: Breadcrumb[] = [];
-    for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next) crumbs.push(crumb);
-    for (const { deltas } of crumbs) this.#index.apply(deltas.filter(({ isSameValue }) => !isSameValue));
-    const { sequence, seenAtMs } = (this.#crumb = this.#cache.head);
-    if (this.#cache.wasInSync && !this.#wasInSync) this.#addresses.finishInitialSync();
-    this.#wasInSync = this.#cache.wasInSync;
+    while (this.#crumb.next !== undefined) {
+      this.#crumb = this.#crumb.next;
+      crumbs.push(this.#crumb);
+      this.#index.apply(this.#crumb.deltas.filter(({ isSameValue }) => !isSameValue));
+    }
+    if (this.#cache.wasInSync) this.#addresses.onInSync();
+    return crumbs;
+  }
+
+  /** Passes the changed scope requests to the index, which fills `#parts`. A throttled request waits for a tick. */
+  #applyRequests(): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [client, request] of this.#requests) {
-      if (client.requests.take(nowMs) > 0) continue;
+      const waitMs = client.requests.take(nowMs);
+      if (waitMs > 0) continue;
       this.#requests.delete(client);
       client.subscription.request(request);
       client.cursor.isUrgent = true;
     }
+  }
 
-    const header = { fromSequence: previous.sequence, sequence, seenAtMs };
-    const isDue = this.#hasPendingBroadcast && this.#broadcasts.take(nowMs) === 0;
-    const { hasHandover } = this.#addresses;
-    const isForAll = isDue || hasHandover;
-    const reused = this.#addresses.takeReused();
-    const changes = isForAll ? this.#addresses.take(this.#clock.nowMs()) : reused;
-    if (changes.some(({ releasedBy }) => releasedBy !== undefined)) this.#releasedAfter = previous.sequence;
-    const broadcast =
-      isForAll || changes.length > 0 ? broadcastFrames(header, isDue ? this.#takeCounts() : [], changes) : [];
+  /** Returns the broadcast that ends this change, if one is due or an address change cannot wait. */
+  #takeBroadcast(header: DeltaHeader): Broadcast | undefined {
+    const isDue = this.#hasPendingBroadcast && this.#broadcasts.take(this.#clock.monotonicMs()) === 0;
+    const plan = this.#addresses.plan(header.fromSequence, isDue);
+    if (plan === undefined) return undefined;
+    const counts = isDue ? this.#takeCounts() : [];
+    return { ...plan, frames: broadcastFrames(header, counts, plan.changes) };
+  }
+
+  /** Queues each client's own parts and then the broadcast, and empties `#parts`. */
+  #fanOut(header: DeltaHeader, crumbs: readonly Breadcrumb[], broadcast: Broadcast | undefined): void {
     const span: Span = { ...header, atMs: this.#clock.nowMs() };
-    const framesOf = deltaEncoder(header, this.#maxMessageKVs);
-    const churn = this.#clients.size === 0 ? [] : crumbs.map(churnedNodes);
-    for (const client of broadcast.length > 0 ? this.#clients : this.#parts.keys()) {
-      const tail = isForAll || client.cursor.cleanSequence <= this.#releasedAfter ? broadcast : [];
-      const parts = this.#parts.get(client);
-      if (parts === undefined && tail.length === 0) continue;
-      const batches = toBatches(parts ?? []);
-      const isBulk = countKVs(batches) > MAX_EAGER_KVS;
-      const lazy = batches.map((batch, i) => framesOf(batch, tail.length === 0 && i === batches.length - 1, isBulk));
-      const frames = isBulk ? lazy : lazy.flatMap((each) => each.encode());
-      // An address with a new owner is urgent, because the node may still have flows of the previous one.
-      const isReused = hasHandover || (tail.length > 0 && reused.length > 0);
-      client.cursor.isUrgent ||= isReused || churn.some((nodes) => nodes?.has(client.node) ?? true);
-      client.cursor.push([...frames, ...tail], span);
+    const encoder = new DeltaEncoder(header, this.#maxMessageKVs);
+    const candidates = broadcast === undefined ? this.#parts.keys() : this.#clients;
+    for (const client of candidates) {
+      const { cursor, node } = client;
+      const parts = this.#parts.get(client) ?? [];
+      const getsBroadcast = broadcast !== undefined && broadcast.isFor(cursor);
+      if (parts.length === 0 && !getsBroadcast) continue;
+
+      const frames = encoder.encode(toBatches(parts), !getsBroadcast);
+      if (getsBroadcast) {
+        pushAll(frames, broadcast.frames);
+        cursor.isUrgent ||= broadcast.isUrgent;
+      }
+      cursor.isUrgent ||= crumbs.some((crumb) => isUrgentFor(node, crumb));
+      cursor.push(frames, span);
     }
     this.#parts = new Map();
-    this.#scheduleTick();
   }
 
   get counts(): ScopeIndex["stats"] {
@@ -225,7 +263,8 @@ export class ScopedStreams {
   }
 
   get #hasPendingBroadcast(): boolean {
-    return this.#wasInSync && (this.#addresses.hasPending || !sameValue(this.#counts?.value, this.#index.stats));
+    if (!this.#cache.wasInSync) return false;
+    return this.#addresses.hasPending || !sameValue(this.#counts?.value, this.#index.stats);
   }
 
   /** Returns the cluster counts if they have changed. */
@@ -238,91 +277,27 @@ export class ScopedStreams {
 
   /** Schedules a tick for the earliest pending work, if there is any. */
   #scheduleTick(): void {
-    const { topics } = this.#index;
+    if (this.#isStopped) return;
     const nowMs = this.#clock.monotonicMs();
-    const dueMs = this.#hasPendingBroadcast || this.#requests.size > 0 ? nowMs : topics.pruneAtMs;
+    const hasThrottledWork = this.#hasPendingBroadcast || this.#requests.size > 0;
+    const dueMs = hasThrottledWork ? nowMs : this.#index.topics.pruneAtMs;
     const atMs = Math.max(dueMs, nowMs + TICK_MS);
-    if (atMs >= this.#tick.atMs) return;
-    this.#tick.cancel?.();
-    const cancel = this.#clock.after(atMs - nowMs, () => {
-      this.#tick = { atMs: Infinity };
-      topics.prune(this.#clock.monotonicMs(), PRUNED_KEYS_PER_TICK);
-      this.#flush();
-      this.onQueued();
-    });
-    this.#tick = { atMs, cancel };
+    const scheduledMs = this.#tick?.atMs ?? Infinity;
+    if (atMs >= scheduledMs) return;
+    this.#tick?.cancel();
+    this.#tick = { atMs, cancel: this.#clock.after(atMs - nowMs, () => this.#onTick()) };
+  }
+
+  #onTick(): void {
+    this.#tick = undefined;
+    this.#index.topics.prune(this.#clock.monotonicMs(), PRUNED_KEYS_PER_TICK);
+    this.#flush();
+    this.onQueued();
   }
 }
 
-interface DeltaHeader {
-  readonly fromSequence: number;
-  readonly sequence: number;
-  readonly seenAtMs: number;
-}
-
-const snapshotFrames = new WeakMap<Batch, readonly Buffer[]>();
-
-/** Encodes a batch without deletions once. The frames have no sequence number, so they suit any stream at any time. */
-function snapshotFramesOf(batch: Batch): readonly Buffer[] {
-  return getOrInsert(snapshotFrames, batch, () => encodeSnapshotFrames(batch, encodeSharedFrame));
-}
-
-function countKVs(batches: readonly Batch[]): number {
-  return batches.reduce((sum, { length }) => sum + length, 0);
-}
-
-/** Only the last frame of a change advances the client's position, so that it cannot acknowledge a part. */
-function deltaFrame(
-  header: DeltaHeader,
-  isLast: boolean,
-  kvs: readonly KV[],
-  addresses: readonly AddressChange[],
-  isBulk = false,
-): Buffer {
-  const sequence = isLast ? header.sequence : header.fromSequence;
-  return encodeSharedFrame(
-    { type: "delta", ...header, sequence, kvs, ...(addresses.length > 0 && { addresses }) },
-    isBulk,
-  );
-}
-
-/** Returns a function that encodes the batches of a change, and gives the same buffers for batches of the same KVs. */
-function deltaEncoder(
-  header: DeltaHeader,
-  maxKVs: number,
-): (batch: Batch, isLast: boolean, isBulk: boolean) => LazyFrames {
-  const ids = new Map<KV, number>();
-  const idOf = (kv: KV): number => ids.get(kv) ?? ids.set(kv, ids.size).size - 1;
-  const [inner, last] = [new Map<Batch | string, LazyFrames>(), new Map<Batch | string, LazyFrames>()];
-  return (batch, isLast, isBulk) => {
-    const known = isLast ? last : inner;
-    const key = known.has(batch) ? batch : batch.map(idOf).join();
-    const frames =
-      known.get(key) ??
-      (isBulk && !isLast && batch.every(({ value }) => value !== undefined)
-        ? { length: estimateFrameBytes(batch), encode: () => snapshotFramesOf(batch) }
-        : lazyDeltas(header, batch, isLast, maxKVs));
-    known.set(key, frames).set(batch, frames);
-    return frames;
-  };
-}
-
-function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean, maxKVs: number): LazyFrames {
-  const isBulk = batch.length > MAX_CHURN_KVS;
-  let encoded: readonly Buffer[] | undefined;
-  const encodePart = (kvs: Batch, isEnd: boolean): Buffer => deltaFrame(header, isEnd, kvs, [], isBulk);
-  const encode = (): Buffer[] => {
-    const frames: Buffer[] = [];
-    for (let i = 0; i < batch.length; i += maxKVs)
-      pushAll(frames, encodeInFrames(batch.slice(i, i + maxKVs), encodePart, isLast && i + maxKVs >= batch.length));
-    return frames;
-  };
-  return { length: estimateFrameBytes(batch), encode: () => (encoded ??= encode()) };
-}
-
-/** Encodes the end of a change, in at least one frame. */
-function broadcastFrames(header: DeltaHeader, kvs: readonly KV[], addresses: readonly AddressChange[]): Buffer[] {
-  if (addresses.length <= MAX_ADDRESS_CHANGES) return [deltaFrame(header, true, kvs, addresses)];
-  const first = deltaFrame(header, false, [], addresses.slice(0, MAX_ADDRESS_CHANGES));
-  return [first, ...broadcastFrames(header, kvs, addresses.slice(MAX_ADDRESS_CHANGES))];
+/** Returns false if a breadcrumb has only the pod churn of other nodes, which may wait for the node's pacing. */
+function isUrgentFor(node: string, crumb: Breadcrumb): boolean {
+  const nodes = churnedNodes(crumb);
+  return nodes === undefined || nodes.has(node);
 }
