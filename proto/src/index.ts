@@ -77,6 +77,7 @@ export {
   MAX_SCOPE_NAMESPACES,
   MIN_PROTOCOL_VERSION,
   type Ping,
+  POD_REVISION_HEADER,
   PROTOCOL_VERSION,
   type Reject,
   type RejectCode,

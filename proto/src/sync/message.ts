@@ -25,6 +25,11 @@ import { ascii, list, milliseconds, openEnum, text, truncated, uint } from "./sc
 export const SYNC_PATH = "/v1/sync";
 /** The Sec-WebSocket-Protocol value (RFC 6455, section 4.1) that both sides must send. */
 export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
+/**
+ * A header of the upgrade response: the datastore revision of the last write to a pod that the server has. It lets a
+ * client compare servers without asking for a snapshot.
+ */
+export const POD_REVISION_HEADER = "bulrush-pod-revision";
 /** The default sync port, the same as in Calico's Typha. */
 export const SYNC_PORT = 5473;
 /** Increment when a message or a value changes shape. See "Versions" in proto/README.md. */

@@ -81,7 +81,7 @@ export const TYPHA_TABLE = {
   ServerHandshakeTimeoutSecs: {
     type: seconds(),
     default: 10,
-    doc: "Total timeout for the TLS handshake, WebSocket upgrade and hello.",
+    doc: "Total timeout for the TLS handshake, WebSocket upgrade and hello. Time in which Typha is too busy to read from the client does not count.",
   },
   ServerWriteTimeoutSecs: {
     type: seconds(),

@@ -532,6 +532,15 @@ test("pings a node whose snapshot is queued, so that its read timeout does not e
   assert.deepEqual(b.peers, ["10.0.3.1/32"]);
 });
 
+test("keeps pinging a node beyond the write timeout while other clients get snapshots", async () => {
+  const typha = start([], { writeTimeoutMs: 45_000 }, 100, () => new Promise(() => {}));
+  const queued = await typha.connect("a");
+  await typha.advance(40_000);
+  await typha.connect("tool", {});
+  await typha.advance(100_000);
+  assert.deepEqual([queued.pings, queued.messages.length], [8, 0]);
+});
+
 test("stops pinging a node whose snapshot never comes, so that it moves to another replica", async () => {
   const typha = start(CLUSTER.map(set), { writeTimeoutMs: 45_000 }, 100, () => new Promise(() => {}));
   await typha.connect("a");

@@ -110,16 +110,11 @@ export class ScopedStreams {
    * Starts a node's stream with a snapshot of its scope. The cache must have been in sync. The caller must close the
    * cursor.
    *
-   * @param isAbandoned Returns true if the client has left while it waited. The result is then undefined.
+   * @param signal Aborts when the client leaves. The work then stops, and the promise rejects with the reason.
    * @param addressesAfter The position after which address changes are repeated.
    */
-  open(
-    node: string,
-    request: ScopeRequest,
-    isAbandoned: () => boolean,
-    addressesAfter?: KindPosition,
-  ): Promise<Opening | undefined> {
-    return this.#work.run(() => (isAbandoned() ? undefined : this.#open(node, request, addressesAfter)));
+  open(node: string, request: ScopeRequest, signal: AbortSignal, addressesAfter?: KindPosition): Promise<Opening> {
+    return this.#work.run(() => this.#open(node, request, signal, addressesAfter), signal);
   }
 
   stop(): void {
@@ -127,7 +122,12 @@ export class ScopedStreams {
     this.#tick?.cancel();
   }
 
-  async #open(node: string, request: ScopeRequest, addressesAfter?: KindPosition): Promise<Opening> {
+  async #open(
+    node: string,
+    request: ScopeRequest,
+    signal: AbortSignal,
+    addressesAfter?: KindPosition,
+  ): Promise<Opening> {
     const client = this.#connect(node);
     const { cursor } = client;
     const { sequence, status, seenAtMs } = this.#crumb;
@@ -145,6 +145,7 @@ export class ScopedStreams {
         pushAll(frames, snapshotFramesOf(batch));
         encodedKVs += newKVs;
         if (newKVs > 0) await this.#work.pauseIfDue();
+        signal.throwIfAborted();
       }
     } catch (error) {
       cursor.close();

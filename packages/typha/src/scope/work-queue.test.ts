@@ -30,3 +30,17 @@ test("WorkQueue starts a task only after the previous one has ended, even with a
   await assert.rejects(first, /failed/);
   assert.equal(await second, true);
 });
+
+test("WorkQueue drops an aborted task at once, even while the queue is stuck", async (t) => {
+  const busy = Promise.withResolvers<void>();
+  const queue = new WorkQueue({ monotonicMs: () => 0 }, () => busy.promise);
+  const abort = new AbortController();
+  const task = t.mock.fn();
+  const abandoned = queue.run(task, abort.signal);
+  const wanted = queue.run(() => "done");
+  abort.abort(new Error("left"));
+  await assert.rejects(abandoned, /left/);
+  busy.resolve();
+  assert.equal(await wanted, "done");
+  assert.equal(task.mock.callCount(), 0);
+});

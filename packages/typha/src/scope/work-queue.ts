@@ -10,8 +10,9 @@ const SLICE_MS = { min: 20, max: 100 } as const;
 export class WorkQueue {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #pause: () => Promise<void>;
-  /** Settles when the last queued task has ended. */
-  #last: Promise<unknown> = Promise.resolve();
+  /** The tasks that have not started, in order. They never reject. */
+  readonly #waiting = new Set<() => Promise<void>>();
+  #isRunning = false;
   #sliceEndMs = -Infinity;
 
   /** @param pause Resolves once more urgent work has run. */
@@ -20,12 +21,39 @@ export class WorkQueue {
     this.#pause = pause;
   }
 
-  /** Queues a task, and settles as it does. */
-  run<T>(task: () => T | Promise<T>): Promise<T> {
-    const turn = this.#last.then(() => this.pauseIfDue());
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#last = promise;
-    return turn.then(task).finally(resolve);
+  /**
+   * Queues a task, and settles as it does. If `signal` aborts first, the task leaves the queue at once, and the promise
+   * rejects with the signal's reason. The queue therefore holds no more snapshots than there are admitted clients.
+   */
+  async run<T>(task: () => T | Promise<T>, signal?: AbortSignal): Promise<T> {
+    signal?.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const start = async (): Promise<void> => {
+      signal?.removeEventListener("abort", cancel);
+      try {
+        resolve(await task());
+      } catch (error) {
+        reject(error);
+      }
+    };
+    const cancel = (): void => {
+      this.#waiting.delete(start);
+      reject(signal?.reason);
+    };
+    signal?.addEventListener("abort", cancel);
+    this.#waiting.add(start);
+    if (!this.#isRunning) void this.#runAll();
+    return await promise;
+  }
+
+  async #runAll(): Promise<void> {
+    this.#isRunning = true;
+    for (const start of this.#waiting) {
+      await this.pauseIfDue();
+      const isStillWanted = this.#waiting.delete(start);
+      if (isStillWanted) await start();
+    }
+    this.#isRunning = false;
   }
 
   /** Pauses if the slice is over. A long task must call it between its steps. */

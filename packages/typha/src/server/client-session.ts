@@ -16,6 +16,7 @@ import {
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ClientPosition, type StreamSource } from "./client-position.ts";
 import { ClientStream, type StreamContext } from "./client-stream.ts";
+import { type HandshakeTimer, startHandshakeTimer } from "./handshake-timer.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import type { Opening } from "./opening.ts";
 import type { Violation, Transport } from "./transport.ts";
@@ -48,13 +49,15 @@ export interface SessionContext extends StreamContext {
    * connection slot for it and returns undefined.
    */
   admit(session: ClientSession, hello: Hello): { readonly code: RejectCode; readonly reason: string } | undefined;
-  /** Prepares the stream that an admitted client has asked for. May give up once `isAbandoned` returns true. */
+  /** Prepares the stream that an admitted client has asked for. May reject once `signal` aborts. */
   open(
     hello: Hello,
     cache: SnapshotCache,
-    isAbandoned: () => boolean,
+    signal: AbortSignal,
     addressesAfter: ClientPosition["addressesAfter"],
-  ): Promise<Opening | undefined>;
+  ): Promise<Opening>;
+  /** Returns the monotonic time at which `open` last finished for any client of a syncer type. */
+  lastOpenedAtMs(type: SyncerType): number;
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   sourceOf(type: SyncerType): StreamSource;
   /** Called when the server sheds a healthy client. `cause` is a stable identifier, and `reason` a sentence. */
@@ -65,10 +68,10 @@ export interface SessionContext extends StreamContext {
 
 /** The state of a session. Deadlines are monotonic. */
 type State =
-  | { readonly type: "hello"; readonly deadlineMs: number }
+  | { readonly type: "hello" }
   | { readonly type: "waiting" }
   /** The snapshot is queued or being encoded. `silentSinceMs` is when that began, or the time of the last ping. */
-  | { readonly type: "opening"; readonly sinceMs: number; silentSinceMs: number }
+  | { readonly type: "opening"; readonly syncer: SyncerType; readonly sinceMs: number; silentSinceMs: number }
   /**
    * The client is receiving updates. Once it has been asked to move to another server, `leaveByMs` is its deadline to
    * disconnect.
@@ -114,17 +117,22 @@ export class ClientSession {
   readonly connectedAtMs: number;
   readonly #context: SessionContext;
   readonly #throttle: Throttle;
-  #state: State;
+  readonly #helloTimer: HandshakeTimer;
+  /** Aborts when the connection starts to close. */
+  readonly #closing = new AbortController();
+  #state: State = { type: "hello" };
   #hello: Hello | undefined;
   #stream: ClientStream | undefined;
   #report: Report = {};
 
-  constructor(context: SessionContext, transport: Transport, id: string, handshakeDeadlineMs: number) {
+  constructor(context: SessionContext, transport: Transport, id: string, helloTimeoutMs: number) {
     this.#context = context;
     this.transport = transport;
     this.id = id;
     this.connectedAtMs = context.clock.nowMs();
-    this.#state = { type: "hello", deadlineMs: handshakeDeadlineMs };
+    this.#helloTimer = startHandshakeTimer(context.clock, helloTimeoutMs, () =>
+      this.reject("handshake-timeout", "Timed out waiting for the hello message"),
+    );
     this.#throttle = new Throttle(context.clock.monotonicMs(), INBOUND_BURST, INBOUND_INTERVAL_MS, INBOUND_BURST);
   }
 
@@ -216,14 +224,12 @@ export class ClientSession {
   sweep(nowMs: number): void {
     const state = this.#state;
     switch (state.type) {
-      case "hello":
-        if (nowMs >= state.deadlineMs) this.reject("handshake-timeout", "Timed out waiting for the hello message");
-        return;
       case "opening": {
         // In a reconnect storm, the queue of snapshots can be longer than the client's read timeout. The pings end
-        // eventually, so that a replica whose pipeline is stuck loses the client to another one.
+        // if the queue stops moving, so that a replica whose pipeline is stuck loses the client to another one.
         const { pingIntervalMs, writeTimeoutMs } = this.#context.settings;
-        if (nowMs - state.silentSinceMs < pingIntervalMs || nowMs - state.sinceMs > writeTimeoutMs) return;
+        const movedAtMs = Math.max(state.sinceMs, this.#context.lastOpenedAtMs(state.syncer));
+        if (nowMs - state.silentSinceMs < pingIntervalMs || nowMs - movedAtMs > writeTimeoutMs) return;
         state.silentSinceMs = nowMs;
         this.transport.ping?.();
         return;
@@ -283,6 +289,7 @@ export class ClientSession {
       this.reject("bad-hello", `Expected a hello as the first message, but received ${message.type}`);
       return;
     }
+    this.#helloTimer.cancel();
     this.#hello = message;
     const cache = this.#context.caches.get(message.syncer);
     // A client with a newer protocol version is offered the server's version in the welcome. The client disconnects if
@@ -331,13 +338,14 @@ export class ClientSession {
 
   async #open(hello: Hello, cache: SnapshotCache, { addressesAfter }: ClientPosition): Promise<void> {
     const sinceMs = this.#context.clock.monotonicMs();
-    this.#state = { type: "opening", sinceMs, silentSinceMs: sinceMs };
+    this.#state = { type: "opening", syncer: hello.syncer, sinceMs, silentSinceMs: sinceMs };
     try {
-      const opening = await this.#context.open(hello, cache, () => this.state !== "opening", addressesAfter);
-      if (opening === undefined || this.state !== "opening") return opening?.cursor.close?.();
+      const opening = await this.#context.open(hello, cache, this.#closing.signal, addressesAfter);
+      if (this.state !== "opening") return opening.cursor.close?.();
       this.#state = { type: "streaming" };
       this.#stream?.begin(opening, this.id, Math.min(hello.version, PROTOCOL_VERSION));
     } catch (error) {
+      if (error === this.#closing.signal.reason) return;
       this.#context.logger.error("Failed to encode snapshot", { error, syncer: hello.syncer });
       this.goodbye("internal", "The server failed to encode a snapshot");
     }
@@ -396,7 +404,7 @@ export class ClientSession {
   #onClose(): void {
     if (this.state === "closed") return;
     const wasStreaming = this.#stream !== undefined;
-    this.#stream?.stop();
+    this.#stopWork();
     this.#state = { type: "closed" };
     if (wasStreaming) this.#context.logger.info("Client disconnected", this.describe());
     this.#context.onClosed(this);
@@ -411,6 +419,12 @@ export class ClientSession {
   #toClosing(finish?: () => void): void {
     const deadlineMs = this.#context.clock.monotonicMs() + CLOSE_TIMEOUT_MS;
     this.#state = { type: "closing", deadlineMs, ...(finish && { finish }) };
+    this.#stopWork();
+  }
+
+  #stopWork(): void {
+    this.#helloTimer.cancel();
+    this.#closing.abort();
     this.#stream?.stop();
   }
 

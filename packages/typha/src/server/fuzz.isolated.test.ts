@@ -117,7 +117,7 @@ test("a mutated handshake or stream affects only its own connection and uses bou
   const startBytes = process.memoryUsage().heapUsed;
   const outcomes = { failed: 0, upgraded: 0 };
   const metrics = { ...createServerMetrics(createMetrics()), rejected: () => outcomes.failed++ };
-  const options = { tls: undefined, handshakeTimeoutMs: 1000, clock, logger: silentLogger, log: server.log, metrics };
+  const options = { tls: undefined, clock, logger: silentLogger, log: server.log, metrics };
   const endpoint = new SyncEndpoint(options, (transport) => {
     outcomes.upgraded++;
     server.accept(transport);

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
-import { copyFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
+import { duplexPair } from "node:stream";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { connect as tlsConnect, type TLSSocket } from "node:tls";
@@ -400,4 +401,52 @@ test("SyncListener accepts the queued connections while its caller yields, but n
   };
   assert.equal(await acceptedDuringYield(20), 20);
   assert.equal(await acceptedDuringYield(150), 128);
+});
+
+test("SyncListener does not answer the ClientHello of a client that has already left", async () => {
+  const { port } = await serve(CN_RULE);
+  const [clientSide, wire] = duplexPair();
+  const client = tlsConnect({ socket: clientSide, ...clientTls("client-cn") });
+  const [clientHello] = await once(wire, "data");
+  client.destroy();
+  const waiting = connect(port, "127.0.0.1");
+  waiting.write(clientHello);
+  await once(waiting, "data");
+  waiting.destroy();
+  assert.equal(await readAll(connect(port, "127.0.0.1").end(clientHello)), "");
+});
+
+for (const [role, expired] of [
+  ["server", { "server.key": "client-expired.key", "server.crt": "client-expired.crt" }],
+  ["CA", { "ca.crt": "client-expired.crt" }],
+] as [string, Record<string, string>][])
+  test(`SyncListener reports a problem until its expired ${role} certificate is renewed`, async () => {
+    const directory = tempDirectory();
+    const file = (name: string): string => join(directory, name);
+    const names = ["server.key", "server.crt", "ca.crt"];
+    for (const name of names) copyFileSync(certificateFile(expired[name] ?? name), file(name));
+    const clock = new ManualClock(Date.now());
+    const { listener } = await serve(CN_RULE, {}, clock, file);
+    assert.match(listener.problem() ?? "", new RegExp(`^The ${role} certificate expired at`));
+    for (const name of names) copyFileSync(certificateFile(name), file(name));
+    appendFileSync(file("ca.crt"), `\n${readFileSync(certificateFile("client-expired.crt"))}`);
+    await clock.advance(10_000);
+    assert.equal(listener.problem(), undefined, "a bundle may keep an expired CA");
+  });
+
+test("SyncListener reports no problem while the server is full", async () => {
+  const { port, listener } = await serve(undefined, { maxConnections: 1 });
+  await dial(port, undefined, testHello("a")).next("welcome");
+  assert.equal((await dial(port, undefined, testHello("b")).next("reject")).code, "too-many-connections");
+  assert.equal(listener.problem(), undefined);
+});
+
+test("SyncListener states its revision of pods only to an authenticated client", async () => {
+  const { port } = await serve(CN_RULE);
+  const revisionFor = async (certificate: string): Promise<unknown> => {
+    const [response] = await once(dial(port, clientTls(certificate)).socket, "upgrade");
+    return response.headers["bulrush-pod-revision"];
+  };
+  assert.equal(await revisionFor("client-cn"), "41");
+  assert.equal(await revisionFor("client-bad"), undefined);
 });

@@ -2,9 +2,10 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
 import { HandshakeLimiter } from "./handshake-limiter.ts";
+import { type HandshakeTimer, startHandshakeTimer } from "./handshake-timer.ts";
 import { peerName } from "./peer-name.ts";
 import { SyncEndpoint, type SyncEndpointOptions } from "./sync-endpoint.ts";
-import type { TlsMaterial } from "./tls-material.ts";
+import { expiryProblem, type TlsMaterial } from "./tls-material.ts";
 import type { Transport } from "./transport.ts";
 
 interface ListenerOptions extends SyncEndpointOptions {
@@ -12,9 +13,11 @@ interface ListenerOptions extends SyncEndpointOptions {
   readonly host: string;
   /** Port to listen on, or 0 for any free port. */
   readonly port: number;
+  /** Time allowed for TLS, the upgrade and the hello together. */
+  readonly handshakeTimeoutMs: number;
   readonly random: () => number;
-  /** Receives an authenticated client. Its hello must arrive before `deadlineMs` (monotonic). */
-  readonly onAccepted: (transport: Transport, deadlineMs: number) => void;
+  /** Receives an authenticated client. Its hello must arrive within `timeoutMs`. */
+  readonly onAccepted: (transport: Transport, timeoutMs: number) => void;
   /** Called when a client's certificate or token is rejected, so that the server can send the reason to the client. */
   readonly onRefused: (transport: Transport, reason: string) => void;
 }
@@ -25,7 +28,8 @@ type State =
   | { readonly name: "backoff"; readonly problem: string; readonly cancelRetry: CancelTimer };
 
 interface Handshake {
-  readonly deadlineMs: number;
+  /** Absent while the handshake is queued. */
+  timer?: HandshakeTimer;
   /** Cancels the handshake timeout and releases the concurrency slot. Idempotent. */
   readonly finish: () => void;
 }
@@ -70,7 +74,8 @@ export class SyncListener {
 
   /** Returns why clients cannot connect, or undefined if they can. */
   problem(): string | undefined {
-    return this.#state.problem;
+    const material = this.tlsMaterial();
+    return this.#state.problem ?? (material && expiryProblem(material, this.#options.clock.nowMs()));
   }
 
   /** Returns the certificates in use, or undefined without TLS. */
@@ -156,8 +161,15 @@ export class SyncListener {
     metrics.accepted.inc();
     // Socket errors can be ignored, because a close event follows every error.
     socket.on("error", () => {});
+    const timeOut = (): void => {
+      metrics.rejected("handshake-timeout");
+      log.warn("Handshake timed out", { peer, code: "handshake-timeout", timeoutMs });
+      socket.destroy();
+    };
     const start = (): void => {
-      if (!socket.destroyed) endpoint.accept(socket);
+      if (socket.destroyed) return;
+      handshake.timer = startHandshakeTimer(clock, timeoutMs, timeOut);
+      endpoint.accept(socket);
     };
     const evict = (): void => {
       metrics.rejected("overload");
@@ -169,15 +181,9 @@ export class SyncListener {
       socket.destroy();
     };
     const release = this.#limiter.enqueue(socket.remoteAddress, () => setImmediate(start), evict);
-    const cancelTimeout = clock.after(timeoutMs, () => {
-      metrics.rejected("handshake-timeout");
-      log.warn("Handshake timed out", { peer, code: "handshake-timeout", timeoutMs });
-      socket.destroy();
-    });
     const handshake: Handshake = {
-      deadlineMs: clock.monotonicMs() + timeoutMs,
       finish: () => {
-        cancelTimeout();
+        handshake.timer?.cancel();
         release();
         if (this.#handshakes.get(peer) === handshake) this.#handshakes.delete(peer);
       },
@@ -193,8 +199,8 @@ export class SyncListener {
   #onUpgraded(transport: Transport, refusal: string | undefined): void {
     const handshake = this.#handshakes.get(transport.peer);
     handshake?.finish();
-    if (handshake === undefined) transport.destroy();
-    else if (refusal === undefined) this.#options.onAccepted(transport, handshake.deadlineMs);
+    if (handshake?.timer === undefined) transport.destroy();
+    else if (refusal === undefined) this.#options.onAccepted(transport, handshake.timer.remainingMs());
     else this.#options.onRefused(transport, refusal);
   }
 }

@@ -41,7 +41,6 @@ export type SyncServerSettings = Readonly<typeof DEFAULT_SERVER_SETTINGS>;
  */
 export function sweepIntervalMs(settings: SyncServerSettings): number {
   const shortest = Math.min(
-    settings.handshakeTimeoutMs,
     settings.writeTimeoutMs,
     settings.pingIntervalMs,
     settings.pongTimeoutMs,

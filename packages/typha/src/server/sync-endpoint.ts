@@ -1,6 +1,7 @@
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
@@ -19,8 +20,6 @@ import { createWebsocketUpgrader } from "./websocket-transport.ts";
 export interface SyncEndpointOptions {
   /** Mutual TLS settings, or undefined for plain HTTP. */
   readonly tls: SyncTlsSettings | undefined;
-  /** Time allowed for TLS, the upgrade and the hello together. */
-  readonly handshakeTimeoutMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Rate-limited log for events that unauthenticated peers can cause. */
@@ -31,6 +30,8 @@ export interface SyncEndpointOptions {
    * rejects. This option is undefined if node authentication is disabled.
    */
   readonly identifyNode?: ((authorization: string | undefined) => Promise<NodeIdentity>) | undefined;
+  /** Returns the value of `POD_REVISION_HEADER`, or undefined if replicas do not share revisions. */
+  readonly podRevision?: () => number | undefined;
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
   /** Handles the routes for other replicas. The handlers must report local state only, so that requests cannot loop. */
@@ -56,6 +57,8 @@ interface Peer {
 }
 
 const MAX_HEAD_BYTES = 8 * 1024;
+/** The first byte of a TLS ClientHello (RFC 8446, section 5.1). */
+const TLS_HANDSHAKE_RECORD = 22;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
@@ -90,7 +93,9 @@ export class SyncEndpoint {
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
       const finish = ({ refusal, ...identity }: NodeIdentity): void => {
-        const result = upgrade(request, socket, head, { peer: peer.name, ...identity, certificate: peer.certificate });
+        const client = { peer: peer.name, ...identity, certificate: peer.certificate };
+        const podRevision = refusal === undefined ? options.podRevision?.() : undefined;
+        const result = upgrade(request, socket, head, client, podRevision);
         if ("problem" in result) peer.requestProblem = result.problem;
         else {
           this.#peers.delete(request.socket);
@@ -115,17 +120,32 @@ export class SyncEndpoint {
         socket.destroy();
         return;
       }
-      socket.pause().unshift(head);
-      this.#server.emit("connection", socket);
+      void this.#startTls(socket, head);
     });
     socket.resume();
   }
 
+  /** Starts the costly part of the handshake, unless the client has given up while it was in the listen queue. */
+  async #startTls(socket: Socket, head: Buffer): Promise<void> {
+    socket.pause();
+    if (head[0] === TLS_HANDSHAKE_RECORD) {
+      // The end of the stream is read in the next poll phase, which lies between these two iterations.
+      await yieldToEventLoop();
+      await yieldToEventLoop();
+      if (!socket.readable) {
+        socket.destroy();
+        return;
+      }
+    }
+    socket.unshift(head);
+    this.#server.emit("connection", socket);
+  }
+
   #createHttpsServer(settings: SyncTlsSettings): [Server, TlsReloader] {
-    const { handshakeTimeoutMs, clock, logger, metrics } = this.#options;
+    const { clock, logger, metrics } = this.#options;
     const material = readTlsMaterial(settings);
     const server = createHttpsServer({
-      ...tlsServerOptions(material, handshakeTimeoutMs),
+      ...tlsServerOptions(material),
       maxHeaderSize: MAX_HEAD_BYTES,
     });
     const certificates = new TlsReloader({
@@ -134,7 +154,7 @@ export class SyncEndpoint {
       clock,
       logger,
       onResult: (result) => metrics.certificates(result),
-      onReloaded: (renewed) => server.setSecureContext(tlsServerOptions(renewed, handshakeTimeoutMs)),
+      onReloaded: (renewed) => server.setSecureContext(tlsServerOptions(renewed)),
     });
     server.prependListener("tlsClientError", (error, socket) => this.#onTlsError(error, socket));
     server.prependListener("secureConnection", (socket) => {

@@ -104,7 +104,7 @@ const STALE_HANDOVER_MS = 60_000;
  *  listener -> upgrade -> Transport --accept()--> ClientSession -hello-> ClientStream <-pump- fanOut <-onPublish- cache
  *                                                      |                                        |
  *                                             ClientRegistry (names, types)        onFanOut -> flush window
- *  one timer: sweep() over all sessions: handshake, write, ping, pong, lag, closing
+ *  one timer: sweep() over all sessions: write, ping, pong, lag, closing
  * ```
  * A single periodic sweep replaces per-client timers, so idle clients use no CPU between sweeps.
  *
@@ -128,6 +128,7 @@ export class SyncServer {
   readonly #pings = new Map<SyncerType, { readonly atMs: number; readonly frame: Buffer }>();
   readonly #propagation = new Map<SyncerType, PropagationWindow>();
   readonly #scopeThrottles = new Map<string, Throttle>();
+  readonly #lastOpenedAtMs = new Map<SyncerType, number>();
   #nextId = 1;
   /** Set once the drain has started. Resolves when the last session has closed. */
   #drain: PromiseWithResolvers<void> | undefined = undefined;
@@ -148,13 +149,19 @@ export class SyncServer {
       log: this.log,
       caches: new Map(options.streams.map(({ cache }) => [cache.syncer, cache])),
       admit: (session, hello) => this.#admit(session, hello),
-      open: async (hello, cache, isAbandoned, addressesAfter) => {
+      open: async (hello, cache, signal, addressesAfter) => {
         const { hostname, scope, syncer } = hello;
         const { scopes, source } = this.#streams.get(syncer) ?? {};
         await source?.flush();
-        if (scopes === undefined || scope === undefined) return openFullStream(cache);
-        return scopes.open(hostname.split("/", 1)[0] ?? "", scope, isAbandoned, addressesAfter);
+        signal.throwIfAborted();
+        const opening =
+          scopes === undefined || scope === undefined
+            ? await openFullStream(cache)
+            : await scopes.open(hostname.split("/", 1)[0] ?? "", scope, signal, addressesAfter);
+        this.#lastOpenedAtMs.set(syncer, clock.monotonicMs());
+        return opening;
       },
+      lastOpenedAtMs: (type) => this.#lastOpenedAtMs.get(type) ?? -Infinity,
       retryHints: (code) => this.#retryHints(code),
       pingFrame: (type) => this.#pingFrame(type),
       sourceOf: (type) => this.#streams.get(type)?.source ?? NO_SOURCE,
@@ -203,15 +210,20 @@ export class SyncServer {
     return this.#registry.isDuplicate(session);
   }
 
-  /**
-   * Starts a session for an authenticated connection. The hello must arrive before `handshakeDeadlineMs` (monotonic),
-   * which defaults to one handshake timeout from now.
-   */
-  accept(transport: Transport, handshakeDeadlineMs?: number): ClientSession {
-    const { clock, settings } = this.#options;
+  /** Returns the revision of the last write to a pod, or undefined if other replicas have other revisions. */
+  podRevision(): number | undefined {
+    const source = this.#context.sourceOf("felix");
+    const pods = source.kinds().find(({ kind }) => kind === "WorkloadEndpoint");
+    if (pods === undefined || !source.hasSharedRevisions()) return undefined;
+    // A bookmark also advances `revision`, and each replica gets its bookmarks at other times.
+    const { digest, revision } = pods.progress.position;
+    return (digest?.modified ?? revision)[0];
+  }
+
+  /** Starts a session for an authenticated connection. The hello must arrive within `helloTimeoutMs`. */
+  accept(transport: Transport, helloTimeoutMs: number = this.#options.settings.handshakeTimeoutMs): ClientSession {
     const id = `${this.#idPrefix}-${this.#nextId++}`;
-    const deadline = handshakeDeadlineMs ?? clock.monotonicMs() + settings.handshakeTimeoutMs;
-    const session = new ClientSession(this.#context, transport, id, deadline);
+    const session = new ClientSession(this.#context, transport, id, helloTimeoutMs);
     this.#sessions.add(session);
     const evicted = this.#unadmitted.add(ownerOf(transport), session);
     if (evicted !== undefined) {

@@ -4,6 +4,7 @@ import type { TlsOptions } from "node:tls";
 import { messageOf } from "@bulrush/base";
 import { identityOf, type IdentityRule } from "@bulrush/proto";
 import { TyphaError } from "../errors.ts";
+import { type CertificateExpiry, expiryOf } from "./client-identity.ts";
 
 /** Mutual TLS configuration: the paths of the PEM files and the required client identity. */
 export interface SyncTlsSettings {
@@ -25,6 +26,8 @@ export interface TlsFiles {
 export interface TlsMaterial extends TlsFiles {
   /** Expiry of the server certificate in Unix milliseconds. */
   readonly expiresAtMs: number;
+  /** Expiry of the CA certificate that lasts longest, in Unix milliseconds. */
+  readonly caExpiresAtMs: number;
   /**
    * Identity required of other replicas: this certificate's common name or first URI SAN. Undefined if it has neither.
    */
@@ -76,7 +79,30 @@ export function checkTlsFiles(settings: SyncTlsSettings, files: TlsFiles, nowMs?
     throw fileError(certFile, `The certificate in ${certFile} expired at ${certificate.validTo}`);
   if (nowMs !== undefined && nowMs < Date.parse(certificate.validFrom))
     throw fileError(certFile, `The certificate in ${certFile} is not valid before ${certificate.validFrom}`);
-  return { key, cert, ca, expiresAtMs, replicaRule: replicaRuleOf(certificate) };
+  const caExpiresAtMs = bundleExpiry(ca)?.expiresAtMs ?? Infinity;
+  return { key, cert, ca, expiresAtMs, caExpiresAtMs, replicaRule: replicaRuleOf(certificate) };
+}
+
+/** Returns which certificate has expired at Unix time `nowMs`, so that no client can connect, or undefined if none has. */
+export function expiryProblem({ expiresAtMs, caExpiresAtMs }: TlsMaterial, nowMs: number): string | undefined {
+  const firstMs = Math.min(expiresAtMs, caExpiresAtMs);
+  if (nowMs < firstMs) return undefined;
+  const role = firstMs === expiresAtMs ? "server" : "CA";
+  return `The ${role} certificate expired at ${new Date(firstMs).toISOString()}; renew it`;
+}
+
+/** Returns the certificate of a CA bundle that expires last, because a bundle keeps the old CA during a rotation. */
+export function bundleExpiry(bundle: Buffer): CertificateExpiry | undefined {
+  const pems = bundle.toString().match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  const expiries = pems.flatMap((pem) => {
+    try {
+      return expiryOf(new X509Certificate(pem));
+    } catch {
+      // Only the first certificate of a bundle is validated when it is loaded.
+      return [];
+    }
+  });
+  return expiries.sort((a, b) => a.expiresAtMs - b.expiresAtMs).at(-1);
 }
 
 function fileError(file: string, message: string, cause?: unknown): TyphaError {
@@ -97,7 +123,7 @@ function replicaRuleOf(certificate: X509Certificate): IdentityRule | undefined {
  * AES-128 is preferred for speed. Session tickets are disabled because they need an extra write and key management, and
  * a resumed session would skip certificate verification.
  */
-export function tlsServerOptions(material: TlsMaterial, handshakeTimeoutMs: number): TlsOptions {
+export function tlsServerOptions(material: TlsMaterial): TlsOptions {
   return {
     key: material.key,
     cert: material.cert,
@@ -116,8 +142,8 @@ export function tlsServerOptions(material: TlsMaterial, handshakeTimeoutMs: numb
     ].join(":"),
     honorCipherOrder: true,
     secureOptions: constants.SSL_OP_NO_TICKET,
-    // Add a margin so that the listener's timeout, which also covers the WebSocket upgrade, fires first.
-    handshakeTimeout: handshakeTimeoutMs + 1000,
+    // The listener has its own timeout. This one cannot be disabled, so it gets the longest delay that Node.js allows.
+    handshakeTimeout: 2 ** 31 - 1,
   };
 }
 

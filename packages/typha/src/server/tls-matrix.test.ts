@@ -64,7 +64,7 @@ async function checkAllRules(ca: Buffer, cert: Buffer): Promise<readonly (string
   const [serverKey, serverCert] = ["server.key", "server.crt"].map((name) => readFileSync(certificateFile(name)));
   const files = { key: serverKey ?? assert.fail(), cert: serverCert ?? assert.fail(), ca };
   const settings = { keyFile: "key", certFile: "cert", caFile: "ca", clientRule: {} };
-  const server = createServer(tlsServerOptions(checkTlsFiles(settings, files), 600_000));
+  const server = createServer(tlsServerOptions(checkTlsFiles(settings, files)));
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;

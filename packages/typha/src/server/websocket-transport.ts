@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type RawData, type ServerOptions, WebSocket, WebSocketServer } from "ws";
-import { CLIENT_MESSAGE_LIMITS, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
+import { CLIENT_MESSAGE_LIMITS, POD_REVISION_HEADER, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 import type { Violation, Transport, TransportHandlers } from "./transport.ts";
 
 /** Time allowed for the peer to reply to a close frame. */
@@ -39,6 +39,7 @@ export function createWebsocketUpgrader(): (
   socket: Duplex,
   head: Buffer,
   client: Client,
+  podRevision?: number,
 ) => UpgradeResult {
   const options: ServerOptions<typeof SyncSocket> & Readonly<Record<string, unknown>> = {
     noServer: true,
@@ -58,12 +59,17 @@ export function createWebsocketUpgrader(): (
     WebSocket: SyncSocket,
   };
   const server = new WebSocketServer(options);
-  return (request, socket, head, client) => {
+  return (request, socket, head, client, podRevision) => {
+    const addHeader = (headers: string[]): void => {
+      if (podRevision !== undefined) headers.push(`${POD_REVISION_HEADER}: ${podRevision}`);
+    };
+    server.on("headers", addHeader);
     let result: UpgradeResult | undefined;
     // `ws` calls the handleUpgrade callback synchronously, because the verifyClient hook is synchronous.
     server.handleUpgrade(request, socket, head, (websocket) => {
       result = { transport: websocketTransport(websocket, socket, client) };
     });
+    server.off("headers", addHeader);
     return result ?? checkUpgrade(request) ?? { problem: "Invalid WebSocket handshake" };
   };
 }

@@ -67,7 +67,8 @@ export async function serve(
     logger,
     log: server.log,
     metrics,
-    onAccepted: (transport, deadlineMs) => server.accept(transport, deadlineMs),
+    podRevision: () => 41,
+    onAccepted: (transport, timeoutMs) => server.accept(transport, timeoutMs),
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
   });
   listener.start();
