@@ -273,6 +273,11 @@ export class Agent {
     this.#driver.setSandboxes(sandboxes);
   }
 
+  /** States that a new pod is waiting for the stream. See `SyncClient.expectPod`. Returns undefined without Typha. */
+  expectPod(revision?: number): (() => void) | undefined {
+    return this.#source.expectPod?.(revision);
+  }
+
   /** Evaluates a flow against this host's policy. Returns undefined until the dataplane has started. */
   explain(flow: FlowText, resolutions?: readonly Resolution[]): HostExplanation | undefined {
     return this.dataplane?.explain(flow, this.#driver.lookups, [...this.#pendingPods.values()], resolutions);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { Socket } from "node:net";
 import { createServer, type AddressInfo } from "node:net";
 import { test } from "node:test";
@@ -311,7 +312,7 @@ test("restarts the read timeout when the server pings before the welcome", async
   assert.equal(client.state().lastError?.code, "SYNC_CLIENT_TIMEOUT");
 });
 
-test("applies the dial timeout when a host accepts TCP but never responds", async (t) => {
+test("waits three minutes for a host that accepts TCP but does not respond", async (t) => {
   const silentServer = createServer(() => undefined);
   await new Promise<void>((resolve) => silentServer.listen(0, "127.0.0.1", resolve));
   const { client, clock } = startClient([{ host: "127.0.0.1", port: (silentServer.address() as AddressInfo).port }]);
@@ -319,11 +320,13 @@ test("applies the dial timeout when a host accepts TCP but never responds", asyn
     await client.stop();
     silentServer.close();
   });
-  await waitFor("the client dials", () => client.state().phase === "connecting");
-  await clock.advance(9999);
+  const [socket] = await once(silentServer, "connection");
+  await once(socket, "data");
+  await clock.advance(179_999);
+  assert.equal(client.state().counts.failures, 0);
   assert.equal(client.state().phase, "connecting");
   await clock.advance(1);
-  assert.match(client.state().lastError?.message ?? "", /did not respond for 10000 ms/);
+  assert.match(client.state().lastError?.message ?? "", /did not respond for 180000 ms/);
 });
 
 test("waits for retryAfterMs before reconnecting after a reject", async (t) => {

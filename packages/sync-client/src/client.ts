@@ -3,8 +3,9 @@ import type { Logger } from "@bulrush/service";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
 import { Delivery } from "./delivery.ts";
-import { type DialFailure, type DialOutcome, DialRace, type DialAttempt } from "./dial-race.ts";
+import { type DialOutcome, DialRace, type DialAttempt } from "./dial-race.ts";
 import { SyncClientError } from "./errors.ts";
+import { ExpectedPods } from "./expected-pods.ts";
 import { Link } from "./link.ts";
 import type { RestoredState, SyncClient, SyncClientOptions, SyncClientState } from "./options.ts";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
@@ -25,6 +26,8 @@ import {
 
 /** The delay between searches for another server while the current one is stale. */
 const STALE_RETRY = { initialMs: 30_000, maxMs: 5 * 60_000 };
+/** The delay after a failed attempt to move, while another attempt keeps the race open. */
+const MOVE_RETRY_MS = 4000;
 /** The minimum interval between warnings about unrecognized keys. */
 const BAD_KEY_WARNING_MS = 5 * 60_000;
 /** An install starts clients and servers together, so a server may not listen yet during this time. */
@@ -45,6 +48,8 @@ const SERVER_START_MS = 30_000;
  *     +------- lost ------+------------- lost ---------+  (the race continues)
  * ```
  *
+ * An overdue pod (`ExpectedPods`) also starts a race, which only a server that has the pod can win.
+ *
  * The buffer and stream position outlive connections, so a disconnect is invisible to the callbacks. During a
  * handshake with a new server, the old link is suspended so that the state described in the hello stays accurate.
  */
@@ -61,6 +66,8 @@ type Upstream =
   /** The client is switching servers. It keeps the old connection (`link`) until another server accepts the client. */
   | { readonly type: "leaving"; readonly link: Link };
 
+type LeaveReason = "goodbye" | "stale" | "overdue-pod";
+
 class Client implements SyncClient {
   readonly #options: SyncClientOptions;
   readonly #log: Logger | undefined;
@@ -76,6 +83,7 @@ class Client implements SyncClient {
   readonly #delivery: Delivery;
   readonly #reports: ReportSender;
   readonly #state: StateTracker;
+  readonly #expectedPods: ExpectedPods;
   readonly #clientId: string;
   readonly #abort = new AbortController();
   readonly #maxPending: number;
@@ -85,6 +93,8 @@ class Client implements SyncClient {
    * current connection is lost.
    */
   #race: DialRace | undefined;
+  /** Why the client last set out to leave a server. */
+  #leaveReason: LeaveReason | undefined;
   /** The monotonic time from which a ping of the stale server starts a search for another. */
   #leaveStaleAtMs: number | undefined;
   readonly #patientUntilMs: number;
@@ -116,6 +126,13 @@ class Client implements SyncClient {
     this.#maxPending = options.maxPendingUpdates ?? 5000;
     this.#state = new StateTracker(options, this.#stream);
     this.#reports = new ReportSender(this.#stream.acks, clock);
+    this.#expectedPods = new ExpectedPods({
+      clock,
+      position: () => this.#stream.position.get("WorkloadEndpoint")?.revision[0] ?? 0,
+      // A client that has paused the socket is late by its own fault.
+      canSearch: () => this.#race === undefined && this.#link?.connection.isPaused === false,
+      search: () => this.#leave("overdue-pod"),
+    });
     this.#delivery = new Delivery({
       buffer: this.#stream.buffer,
       callbacks: options.callbacks,
@@ -142,6 +159,7 @@ class Client implements SyncClient {
   async stop(): Promise<void> {
     this.#abort.abort(new SyncClientError("SYNC_CLIENT_CLOSED", "The sync client was stopped"));
     this.#race?.stop();
+    this.#expectedPods.stop();
     this.#link?.connection.close();
     this.#reports.disconnect();
     this.#enter({ type: "none", delayMs: 0 });
@@ -164,6 +182,10 @@ class Client implements SyncClient {
   setScope(scope: ScopeRequest): void {
     this.#stream.scope = scope;
     this.#link?.session.sendScope();
+  }
+
+  expectPod(revision?: number): () => void {
+    return this.#expectedPods.add(revision);
   }
 
   report(report: Report): void {
@@ -216,9 +238,7 @@ class Client implements SyncClient {
       return this.#reconnect.delayWithoutServers();
     }
     this.#state.set({ phase: "connecting", server: pick.address, serverName: undefined });
-    const failures = await this.#runRace(pick.address);
-    let delayMs = 0;
-    for (const { address, error } of failures) delayMs = this.#reconnect.delayAfter(address, error, false);
+    const delayMs = await this.#runRace(pick.address);
     return this.#link === undefined ? delayMs : 0;
   }
 
@@ -228,36 +248,48 @@ class Client implements SyncClient {
     const previous = this.#link;
     if (this.#abort.signal.aborted || previous === undefined) return;
     const pick = this.#reconnect.next([previous.address]);
-    const failures = pick.type === "server" ? await this.#runRace(pick.address) : [];
-    for (const { address, error } of failures) this.#reconnect.applyHints(address, error);
-    if (this.#link === previous) previous.connection.unsuspend();
+    if (pick.type === "server") await this.#runRace(pick.address);
   }
 
-  /** Races connection attempts. Returns their failures, or an empty list if a server accepted the client. */
-  async #runRace(first: ServerAddress): Promise<readonly DialFailure[]> {
+  /** Races connection attempts. Returns the delay in ms that the last failure calls for. */
+  async #runRace(first: ServerAddress): Promise<number> {
+    let delayMs = 0;
     const { clock } = this.#options;
     const inUse = (racing: readonly ServerAddress[]): readonly ServerAddress[] =>
       this.#link === undefined ? racing : [...racing, this.#link.address];
     this.#race = new DialRace(first, {
       clock,
       next: (racing) => {
+        if (this.#isSeekingPod && this.#expectedPods.overdueRevision === undefined) return undefined;
+        // An attempt can last minutes, in which other servers may start.
+        this.#servers.refreshInBackground();
         const pick = this.#reconnect.next(inUse(racing));
         return pick.type === "server" ? pick.address : undefined;
       },
       dial: (address, outcome) => this.#dialOne(address, outcome),
+      onFailure: (address, error) => {
+        delayMs = this.#onDialFailure(address, error);
+        return delayMs;
+      },
     });
-    const failures = await this.#race.result;
+    await this.#race.ended;
     this.#race = undefined;
-    if (this.#abort.signal.aborted) return [];
-    for (const { address, error } of failures) {
-      this.#state.recordFailure(error);
-      const isEarly = hasCode(error.cause, "ECONNREFUSED") && this.#options.clock.monotonicMs() < this.#patientUntilMs;
-      this.#log?.[isEarly ? "info" : "warn"]("Failed to connect to sync server", {
-        server: formatServerAddress(address),
-        error,
-      });
-    }
-    return failures;
+    return delayMs;
+  }
+
+  /** Returns the delay in ms before the next attempt. */
+  #onDialFailure(address: ServerAddress, error: Error): number {
+    this.#state.recordFailure(error);
+    const isEarly = hasCode(error.cause, "ECONNREFUSED") && this.#options.clock.monotonicMs() < this.#patientUntilMs;
+    const isExpected = isEarly || (this.#isSeekingPod && hasCode(error, "SYNC_CLIENT_STALE"));
+    this.#log?.[isExpected ? "info" : "warn"]("Failed to connect to sync server", {
+      server: formatServerAddress(address),
+      error,
+    });
+    if (this.#link === undefined) return this.#reconnect.delayAfter(address, error, false);
+    this.#reconnect.applyHints(address, error);
+    if (this.#race?.hasPendingHello === false) this.#link.connection.unsuspend();
+    return MOVE_RETRY_MS;
   }
 
   #dialOne(address: ServerAddress, outcome: DialOutcome): DialAttempt {
@@ -291,7 +323,8 @@ class Client implements SyncClient {
       dialTimeoutMs: 10_000,
       readTimeoutMs: positiveOr(this.#options.readTimeoutMs, 30_000),
       writeTimeoutMs: positiveOr(this.#options.writeTimeoutMs, 10_000),
-      onHello: () => {
+      onHello: (podRevision) => {
+        if (this.#isSeekingPod) this.#checkPodRevision(podRevision);
         if (this.#link === undefined) this.#state.set({ phase: "handshake", server: address });
         else this.#link.connection.suspend();
       },
@@ -318,6 +351,20 @@ class Client implements SyncClient {
     return link;
   }
 
+  /** Whether an overdue pod is the only reason for the current race. */
+  get #isSeekingPod(): boolean {
+    return this.#leaveReason === "overdue-pod" && this.#link !== undefined;
+  }
+
+  /** Rejects a server that lacks the overdue pod too, before that costs it a snapshot or suspends the current link. */
+  #checkPodRevision(podRevision: number): void {
+    const { overdueRevision = Infinity } = this.#expectedPods;
+    if (podRevision >= overdueRevision) return;
+    throw new SyncClientError("SYNC_CLIENT_STALE", "Server has no pod that this client is waiting for", {
+      data: { podRevision },
+    });
+  }
+
   /** A stale server is better than none, but is no reason to leave another. */
   #checkFreshness({ serverName, staleSinceMs }: Welcome): void {
     if (staleSinceMs === undefined || this.#link === undefined) return;
@@ -338,6 +385,7 @@ class Client implements SyncClient {
       this.#log?.info("Moved to another sync server", {
         from: formatServerAddress(previous.address),
         to: formatServerAddress(link.address),
+        reason: this.#leaveReason,
       });
   }
 
@@ -350,9 +398,9 @@ class Client implements SyncClient {
     const { clock, random, staleLeaveMs = 60_000 } = this.#options;
     // The random delay keeps a server's clients from all leaving at once.
     this.#leaveStaleAtMs ??= clock.monotonicMs() + staleLeaveMs * random();
-    if (clock.monotonicMs() < this.#leaveStaleAtMs || this.#race !== undefined) return;
+    if (clock.monotonicMs() < this.#leaveStaleAtMs) return;
     this.#leaveStaleAtMs = clock.monotonicMs() + this.#staleBackoff.nextMs();
-    this.#leave();
+    this.#leave("stale");
   }
 
   #onGoodbye(link: Link): void {
@@ -361,11 +409,12 @@ class Client implements SyncClient {
     this.#log?.info("Sync server is closing the stream", { server: formatServerAddress(link.address), error: goodbye });
     if (link.isStable()) this.#reconnect.recordSuccess(link.address);
     this.#reconnect.applyHints(link.address, goodbye);
-    this.#leave();
+    this.#leave("goodbye");
   }
 
   /** Signals the main loop to switch to another server. */
-  #leave(): void {
+  #leave(reason: LeaveReason): void {
+    this.#leaveReason = reason;
     if (this.#link !== undefined) this.#enter({ type: "leaving", link: this.#link });
   }
 

@@ -5,6 +5,7 @@ import {
   type ClientMessage,
   decodeServerMessage,
   encodeMessage,
+  POD_REVISION_HEADER,
   ProtoError,
   SERVER_MESSAGE_LIMITS,
   type ServerMessage,
@@ -22,11 +23,13 @@ export interface ConnectionOptions {
   readonly address: ServerAddress;
   readonly tls: TLSMaterial | undefined;
   readonly clock: Clock;
+  /** The timeout for the TCP connection. */
   readonly dialTimeoutMs: number;
   /** The maximum time between received messages. `expectPings` can extend it. */
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
-  onOpen(): void;
+  /** Receives the value of `POD_REVISION_HEADER`, or 0 without one. Throwing a SyncClientError fails the connection. */
+  onOpen(podRevision: number): void;
   /** Handles a message. Throwing a SyncClientError or ProtoError fails the connection. */
   onMessage(message: ServerMessage): void;
   /** Called once when the connection fails. No callback follows it. */
@@ -36,6 +39,11 @@ export interface ConnectionOptions {
 /** WebSocket close codes (RFC 6455 section 7.4.1). */
 const CLOSE_PROTOCOL_ERROR = 1002;
 const CLOSE_GOING_AWAY = 1001;
+/**
+ * The timeout for TLS and the upgrade. In a reconnect storm, a connection waits silently in the server's listen queue,
+ * and a new one would start at the back. `DialRace` tries other servers meanwhile.
+ */
+const UPGRADE_TIMEOUT_MS = 180_000;
 /** Minimum read timeout, in ping intervals. It keeps a single late ping from causing a disconnect. */
 const PINGS_MISSED = 3;
 /**
@@ -75,13 +83,13 @@ export class Connection {
     this.#serverAddress = formatServerAddress(options.address);
     this.#lastDataMs = options.clock.monotonicMs();
     this.#readTimeoutMs = options.readTimeoutMs;
-    this.#cancelDial = options.clock.after(options.dialTimeoutMs, () => this.#timeOut("dial", options.dialTimeoutMs));
+    this.#armDial(options.dialTimeoutMs);
     try {
       this.#socket = new WebSocket(
         `${tls === undefined ? "ws" : "wss"}://${this.#serverAddress}${SYNC_PATH}`,
         [SYNC_SUBPROTOCOL],
         {
-          ...(tls === undefined ? {} : { createConnection: () => this.#connectTLS(tls) }),
+          createConnection: () => this.#connect(),
           headers: tls?.token === undefined ? {} : { authorization: `Bearer ${tls.token}` },
           perMessageDeflate: false,
           maxPayload: SERVER_MESSAGE_LIMITS.maxFrameBytes,
@@ -107,9 +115,29 @@ export class Connection {
     });
   }
 
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
   /** Whether a message is still waiting for the socket. */
   get isWriting(): boolean {
     return this.#cancelWrites.size > 0;
+  }
+
+  #connect(): Socket {
+    const { address, tls, dialTimeoutMs } = this.#options;
+    const socket = tls === undefined ? connectTCP(address.port, address.host) : this.#connectTLS(tls);
+    return socket.once("connect", () => {
+      if (this.#isLost) return;
+      this.#armDial(UPGRADE_TIMEOUT_MS);
+      // The kernel of a busy server still answers keepalive probes, so they detect only a host that is gone.
+      socket.setKeepAlive(true, dialTimeoutMs);
+    });
+  }
+
+  #armDial(timeoutMs: number): void {
+    this.#cancelDial?.();
+    this.#cancelDial = this.#options.clock.after(timeoutMs, () => this.#timeOut("dial", timeoutMs));
   }
 
   /**
@@ -185,13 +213,19 @@ export class Connection {
   }
 
   #listen(socket: WebSocket): void {
+    let podRevision = 0;
     socket.on("open", () => {
       if (this.#isLost) return;
       this.#cancelDial?.();
       this.#cancelDial = undefined;
       this.#lastDataMs = this.#options.clock.monotonicMs();
       this.#armRead();
-      this.#options.onOpen();
+      try {
+        this.#options.onOpen(podRevision);
+      } catch (error) {
+        if (!(error instanceof SyncClientError)) throw error;
+        this.#fail(error);
+      }
     });
     socket.on("message", (data, isBinary) => {
       if (this.#isLost) return;
@@ -200,6 +234,9 @@ export class Connection {
     });
     // Any bytes are progress: a part of a large message, or the ping of a busy server that has queued our snapshot.
     socket.on("upgrade", (response) => {
+      podRevision = Number(response.headers[POD_REVISION_HEADER]) || 0;
+      // From here on, the read timeout decides when the server is gone.
+      response.socket.setKeepAlive(false);
       // A listener starts the flow of data, so it must not precede that of the ws library.
       socket.prependOnceListener("open", () => {
         response.socket.on("data", () => {

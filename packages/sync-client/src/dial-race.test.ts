@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
-import { DialRace, type DialFailure } from "./dial-race.ts";
+import { DialRace } from "./dial-race.ts";
 import type { ServerAddress } from "./server-address.ts";
 
 interface FakeAttempt {
@@ -10,6 +10,11 @@ interface FakeAttempt {
   isClosed: boolean;
   won(): void;
   failed(error: Error): void;
+}
+
+interface DialFailure {
+  readonly address: ServerAddress;
+  readonly error: Error;
 }
 
 interface Fixture {
@@ -26,8 +31,13 @@ function startRace(...hosts: readonly string[]): Fixture {
   const remaining = hosts.map((host): ServerAddress => ({ host, port: 1 }));
   const first = remaining.shift() as ServerAddress;
   let result: readonly DialFailure[] | undefined;
+  const failures: DialFailure[] = [];
   const dialRace = new DialRace(first, {
     clock,
+    onFailure: (address, error) => {
+      failures.push({ address, error });
+      return 0;
+    },
     next: (racing) => {
       assert.ok(racing.length > 0);
       return remaining.shift();
@@ -38,7 +48,7 @@ function startRace(...hosts: readonly string[]): Fixture {
       return { address, connectedForMs: () => attempt.connectedForMs, close: () => void (attempt.isClosed = true) };
     },
   });
-  void dialRace.result.then((value) => (result = value));
+  void dialRace.ended.then(() => (result = failures));
   return { clock, race: dialRace, attempts, result: () => result };
 }
 
@@ -105,4 +115,13 @@ test("stop() closes all attempts and ignores later outcomes", async () => {
     [true, true, false],
   );
   assert.equal(clock.pending, 0);
+});
+
+test("DialRace dials a fourth server when three have hung for 30 s, and keeps their attempts", async () => {
+  const { clock, attempts } = startRace("a", "b", "c", "d");
+  await clock.advance(30_000);
+  assert.deepEqual(
+    attempts.map(({ isClosed }) => isClosed),
+    [false, false, false, false],
+  );
 });

@@ -3,6 +3,8 @@ import type { ServerAddress } from "./server-address.ts";
 
 /** The maximum number of servers to dial concurrently. */
 const MAX_CONCURRENT_DIALS = 3;
+/** An attempt of this age no longer counts toward the maximum, so that hung servers cannot hide a healthy one. */
+const STALLED_AFTER_MS = 30_000;
 /** How long to wait for a connected server's welcome message before dialing another server in parallel. */
 const WELCOME_WAIT_MS = 5000;
 /** The delay between parallel connection attempts while no server responds. */
@@ -28,11 +30,8 @@ export interface DialRaceOptions {
   readonly next: (racing: readonly ServerAddress[]) => ServerAddress | undefined;
   /** Starts a connection attempt, which must asynchronously call exactly one of `won` and `failed`. */
   readonly dial: (address: ServerAddress, outcome: DialOutcome) => DialAttempt;
-}
-
-export interface DialFailure {
-  readonly address: ServerAddress;
-  readonly error: Error;
+  /** Receives each failure. Returns the minimum delay in ms before the race starts another attempt. */
+  readonly onFailure: (address: ServerAddress, error: Error) => number;
 }
 
 /**
@@ -48,56 +47,61 @@ export interface DialFailure {
  * Invariant: `#attempts` contains the attempts in progress, and the timer runs only while it is not empty.
  */
 export class DialRace {
-  /** Resolves with the failures in chronological order, or with none if an attempt won. */
-  readonly result: Promise<readonly DialFailure[]>;
+  /** Resolves when an attempt has won, all have failed, or the race was stopped. */
+  readonly ended: Promise<void>;
   readonly #options: DialRaceOptions;
-  readonly #attempts = new Set<DialAttempt>();
-  readonly #failures: DialFailure[] = [];
-  readonly #outcome = Promise.withResolvers<readonly DialFailure[]>();
+  /** The monotonic start time of each attempt. */
+  readonly #attempts = new Map<DialAttempt, number>();
+  readonly #outcome = Promise.withResolvers<void>();
+  #notBeforeMs = -Infinity;
   #cancelNext: CancelTimer | undefined;
 
   constructor(first: ServerAddress, options: DialRaceOptions) {
     this.#options = options;
-    this.result = this.#outcome.promise;
+    this.ended = this.#outcome.promise;
     this.#start(first);
   }
 
-  /** Cancels all connection attempts, and resolves the result with the errors collected so far. */
+  /** Whether an attempt has sent its hello, and is waiting for the response. */
+  get hasPendingHello(): boolean {
+    return this.#attempts.keys().some((attempt) => attempt.connectedForMs() !== undefined);
+  }
+
+  /** Cancels all connection attempts. */
   stop(): void {
-    this.#finish(this.#failures);
+    this.#cancelNext?.();
+    for (const attempt of this.#attempts.keys()) attempt.close();
+    this.#attempts.clear();
+    this.#outcome.resolve();
   }
 
   #start(address: ServerAddress): void {
+    const { clock, onFailure } = this.#options;
     const attempt = this.#options.dial(address, {
       won: () => {
         this.#attempts.delete(attempt);
-        this.#finish([]);
+        this.stop();
       },
       failed: (error) => {
         this.#attempts.delete(attempt);
-        this.#failures.push({ address, error });
-        if (this.#attempts.size === 0) this.#finish(this.#failures);
+        this.#notBeforeMs = clock.monotonicMs() + onFailure(address, error);
+        if (this.#attempts.size === 0) this.stop();
       },
     });
-    this.#attempts.add(attempt);
+    this.#attempts.set(attempt, clock.monotonicMs());
     this.#cancelNext?.();
-    this.#cancelNext = this.#options.clock.after(DIAL_STAGGER_MS, () => this.#startNext());
+    this.#cancelNext = clock.after(DIAL_STAGGER_MS, () => this.#startNext());
   }
 
   #startNext(): void {
     const { next, clock } = this.#options;
-    const attempts = [...this.#attempts];
+    const attempts = [...this.#attempts.keys()];
+    const nowMs = clock.monotonicMs();
+    const recent = [...this.#attempts.values()].filter((startMs) => nowMs - startMs < STALLED_AFTER_MS);
     const isAwaitingWelcome = attempts.some((attempt) => (attempt.connectedForMs() ?? Infinity) < WELCOME_WAIT_MS);
-    const shouldWait = isAwaitingWelcome || attempts.length >= MAX_CONCURRENT_DIALS;
+    const shouldWait = isAwaitingWelcome || recent.length >= MAX_CONCURRENT_DIALS || nowMs < this.#notBeforeMs;
     const address = shouldWait ? undefined : next(attempts.map((attempt) => attempt.address));
     if (address === undefined) this.#cancelNext = clock.after(DIAL_STAGGER_MS, () => this.#startNext());
     else this.#start(address);
-  }
-
-  #finish(result: readonly DialFailure[]): void {
-    this.#cancelNext?.();
-    for (const attempt of this.#attempts) attempt.close();
-    this.#attempts.clear();
-    this.#outcome.resolve(result);
   }
 }

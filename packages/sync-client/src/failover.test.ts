@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import type { ServerMessage } from "@bulrush/proto";
@@ -196,3 +197,63 @@ test("ends the backoff early when the server list changes", async (t) => {
   await clock.advance(1);
   await sync(fixture, server);
 });
+
+/** Starts a server that accepts TCP and never responds. `dialed` resolves when it has a request. */
+async function startHungServer(t: TestContext): Promise<{ address: ServerAddress; dialed: Promise<unknown> }> {
+  const server = createServer().listen(0, "127.0.0.1");
+  t.after(() => void server.close());
+  await once(server, "listening");
+  const dialed = once(server, "connection").then(([socket]) => once(socket, "data"));
+  return { address: { host: "127.0.0.1", port: (server.address() as AddressInfo).port }, dialed };
+}
+
+test("finds a server that starts while the only known one hangs", async (t) => {
+  const hung = await startHungServer(t);
+  const server = await ScriptedServer.start();
+  let servers = [hung.address];
+  const fixture = startClient([], { servers: () => Promise.resolve(servers) });
+  t.after(async () => {
+    await fixture.client.stop();
+    await server.close();
+  });
+  await hung.dialed;
+  servers = [server.address];
+  await fixture.clock.advance(6000);
+  await sync(fixture, server);
+});
+
+test("continues the old stream after a reject while another attempt hangs", async (t) => {
+  const { clock, recorder, other, peer } = await startFixture(t);
+  const hung = await startHungServer(t);
+  const peers = [formatServerAddress(hung.address)];
+  peer.send({ type: "goodbye", code: "rebalancing", reason: "200 streams", retryAfterMs: 60_000, peers });
+  await hung.dialed;
+  await clock.advance(1000);
+  const next = await other.accept();
+  await next.next("hello");
+  peer.send(deltaOf(10, 11, kv("c")));
+  next.send({ type: "reject", code: "too-many-connections", reason: "400", retryAfterMs: 60_000, peers: [] });
+  await waitFor("the old server's delta is delivered", () => recorder.calls.includes("+c"));
+});
+
+for (const [condition, podRevision] of [
+  ["lacks it too", 40],
+  ["states no revision", undefined],
+] as const)
+  test(`stays while a pod is overdue and the other server ${condition}, and moves once that has the pod`, async (t) => {
+    const { client, clock, other, peer } = await startFixture(t);
+    other.podRevision = podRevision;
+    client.expectPod(41);
+    await clock.advance(3000);
+    const probe = await other.accept();
+    probe.websocket.on("message", () => assert.fail("The client asked for a snapshot"));
+    await probe.closed;
+    assert.equal(client.state().phase, "streaming");
+    other.podRevision = 41;
+    await clock.advance(1000);
+    const next = await other.accept();
+    await next.next("hello");
+    next.send(welcome({ epoch: "e2" }));
+    await peer.closed;
+    assert.equal(client.state().counts.moves, 1);
+  });

@@ -10,8 +10,9 @@ const STABLE_AFTER_MS = 10_000;
 export interface LinkOptions extends Omit<ConnectionOptions, "onOpen" | "onMessage">, Omit<SessionOptions, "send"> {
   /**
    * Called just before the hello message is sent. The client's state must then stay unchanged until the server replies.
+   * Throw a SyncClientError to reject the server.
    */
-  onHello(): void;
+  onHello(podRevision: number): void;
   /** Called after each message has been processed. */
   onReceived(message: ServerMessage): void;
 }
@@ -48,9 +49,9 @@ export class Link {
     });
     this.connection = new Connection({
       ...options,
-      onOpen: () => {
+      onOpen: (podRevision) => {
         this.#openSinceMs = clock.monotonicMs();
-        options.onHello();
+        options.onHello(podRevision);
         this.session.start();
       },
       onMessage: (message) => {

@@ -136,6 +136,14 @@ export interface SyncClient {
   state(): SyncClientState;
   /** Replaces the scope request: at once on a scoped stream, and otherwise from the next connection on. */
   setScope(scope: ScopeRequest): void;
+  /**
+   * States that the consumer is waiting for a write to a pod. If the stream has not reached the write after 3 s, the
+   * client moves to a server that has, and stays if there is none.
+   *
+   * @param revision The datastore revision of the write. By default, any revision after the stream's position.
+   * @returns A function to call when the wait is over.
+   */
+  expectPod(revision?: number): () => void;
   /** Acknowledges that all updates up to `sequence` are applied. Outdated acks are ignored. See `Ack.isClean`. */
   ack(sequence: number, isClean?: boolean): void;
   /**

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/testkit";
+import { ManualClock, testRandom } from "@bulrush/testkit";
 import { SyncClientError } from "./errors.ts";
 import { formatServerAddress, parseServerAddress, type ServerAddress } from "./server-address.ts";
 import { ReconnectPolicy } from "./reconnect-policy.ts";
@@ -52,7 +52,8 @@ test("ReconnectPolicy resets the backoff after a stable stream", () => {
 
 for (const [reject, delays] of [
   ["not-in-sync", [375, 375, 375]],
-  ["too-many-connections", [375, 750, 1500]],
+  ["too-many-connections", [375, 375, 375]],
+  ["identity", [375, 750, 1500]],
 ] as const)
   test(`ReconnectPolicy waits ${delays.join(", ")} ms after repeated ${reject} rejects`, () => {
     const policy = createPolicy([A]);
@@ -80,4 +81,20 @@ test("ReconnectPolicy takes no retry hints from errors other than a reject or go
   policy.applyHints(A, new Error("refused"));
   assert.equal(describeNext(policy), "a:1");
   assert.equal(policy.delayWithoutServers(), 375);
+});
+
+test("ReconnectPolicy dials a stopped server at least every 20 s while the others are full", async () => {
+  const clock = new ManualClock();
+  const backoff = { backoffInitialMs: 500, backoffMaxMs: 30_000 };
+  const policy = new ReconnectPolicy({ clock, random: testRandom, ...backoff, knownServers: () => [A, B, C] });
+  const data = { reject: "too-many-connections", retryAfterMs: 10_000 };
+  const full = new SyncClientError("SYNC_CLIENT_REJECTED", "full", { data });
+  let dialedAtMs = clock.monotonicMs();
+  for (let i = 0; i < 200; i++) {
+    const pick = policy.next();
+    assert.ok(pick.type === "server");
+    assert.ok(clock.monotonicMs() - dialedAtMs <= 20_000);
+    if (pick.address === C) dialedAtMs = clock.monotonicMs();
+    await clock.advance(policy.delayAfter(pick.address, pick.address === C ? LOST : full, false));
+  }
 });

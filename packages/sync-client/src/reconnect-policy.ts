@@ -11,6 +11,8 @@ const TRIES_PER_SERVER = 2;
 const MIN_SERVERS = 3;
 /** Caps the retry delay that a server can request. */
 const MAX_RETRY_AFTER_MS = 10 * 60_000;
+/** Rejects by a server that may admit the client at any moment. Its retry delay paces the client, not the backoff. */
+const TRANSIENT_REJECTS: ReadonlySet<unknown> = new Set(["not-in-sync", "too-many-connections"]);
 
 export interface ReconnectPolicyOptions extends Pick<SyncClientOptions, "clock" | "random" | "nodeName"> {
   /** The initial and maximum backoff after all known servers have failed. */
@@ -68,8 +70,7 @@ export class ReconnectPolicy {
       this.#consecutiveFailures = 0;
       this.recordSuccess(address);
     } else this.#consecutiveFailures++;
-    // The server has already made the client wait, and may be ready at any moment.
-    if (error instanceof SyncClientError && error.data["reject"] === "not-in-sync") this.#backoff.reset();
+    if (error instanceof SyncClientError && TRANSIENT_REJECTS.has(error.data["reject"])) this.#backoff.reset();
     this.applyHints(address, error);
     const triesInRound = TRIES_PER_SERVER * Math.max(MIN_SERVERS, knownServers().length);
     if (this.#picker.hasUntried(knownServers(), clock.monotonicMs()) && this.#consecutiveFailures < triesInRound)

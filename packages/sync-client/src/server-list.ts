@@ -6,6 +6,8 @@ import { type ServerSource, toServerSource } from "./server-source.ts";
 
 /** The maximum random delay before a waiting client reacts to a server list change, which spreads out reconnects. */
 const WAKE_JITTER_MS = 1000;
+/** A refresh may be a DNS query. */
+const BACKGROUND_REFRESH_MS = 5000;
 
 export interface ServerListOptions extends Pick<SyncClientOptions, "servers" | "clock" | "random"> {
   readonly signal: AbortSignal;
@@ -17,6 +19,8 @@ export class ServerList {
   readonly #options: ServerListOptions;
   readonly #source: ServerSource;
   #known: readonly ServerAddress[] = [];
+  /** The monotonic time at which the list becomes due for a background refresh. Infinite during a refresh. */
+  #refreshAtMs = 0;
   #onChange: (() => void) | undefined;
 
   constructor(options: ServerListOptions) {
@@ -35,12 +39,19 @@ export class ServerList {
 
   /** Reloads the server list. On failure, reports the error and keeps the previous list. */
   async refresh(): Promise<void> {
+    this.#refreshAtMs = Infinity;
     try {
       this.#known = await this.#source.list();
     } catch (cause) {
       const message = `Cannot list servers: ${messageOf(cause)}`;
       this.#options.onError(new SyncClientError("SYNC_CLIENT_DISCOVERY", message, { cause }));
     }
+    this.#refreshAtMs = this.#options.clock.monotonicMs() + BACKGROUND_REFRESH_MS;
+  }
+
+  /** Starts a refresh, unless one is in progress or has ended in the last 5 s. */
+  refreshInBackground(): void {
+    if (this.#options.clock.monotonicMs() >= this.#refreshAtMs) void this.refresh();
   }
 
   /** Sleeps for `delayMs`. Returns early on abort, or within a second after the server list changes. */

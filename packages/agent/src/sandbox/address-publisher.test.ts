@@ -27,19 +27,25 @@ class Rig {
   isPermitted: boolean | undefined = false;
   /** The values of `canPublish` that the publisher has announced. */
   readonly abilities: boolean[] = [];
+  /** The revisions that the publisher is waiting for. */
+  readonly expected = new Set<number | undefined>();
   readonly #writes: string[] = [];
   readonly #publisher: AddressPublisher = new AddressPublisher({
     hostname: "oak",
     clock: this.clock,
     random: () => 0,
     logger: this.logger,
+    expectPod: (revision) => {
+      this.expected.add(revision);
+      return () => void this.expected.delete(revision);
+    },
     onMissing: ({ uid }) => this.missing.push(uid),
     onAbilityChange: () => this.abilities.push(this.#publisher.canPublish),
     isPermitted: () =>
       this.isPermitted === undefined ? Promise.reject(new Error("timeout")) : Promise.resolve(this.isPermitted),
     write: ({ name, uid }, addresses) => {
       this.#writes.push(`${name} ${uid} ${addresses.join()}`);
-      return this.failure ? Promise.reject(new DatastoreError("no", { code: this.failure })) : Promise.resolve();
+      return this.failure ? Promise.reject(new DatastoreError("no", { code: this.failure })) : Promise.resolve("41");
     },
   });
 
@@ -181,4 +187,33 @@ test("writes the address of a pod whose predecessor was deleted while the source
   await rig.stream("status", "u0");
   rig.restartSource();
   assert.deepEqual(await rig.sandboxes(SANDBOX), [SET]);
+});
+
+for (const [event, end] of [
+  ["the stream has the address", (rig: Rig) => rig.stream("annotation")],
+  ["the sandbox is gone", (rig: Rig) => rig.sandboxes()],
+] as const)
+  test(`expects the revision of its write until ${event}`, async () => {
+    const rig = new Rig();
+    await rig.sandboxes(SANDBOX);
+    await rig.stream("nowhere");
+    assert.deepEqual([...rig.expected], [41]);
+    await end(rig);
+    assert.deepEqual([...rig.expected], []);
+  });
+
+test("expects nothing from the stream while the API server fails the write", async () => {
+  const rig = new Rig();
+  rig.failure = "DATASTORE_FAILED";
+  await rig.sandboxes(SANDBOX);
+  assert.deepEqual([...rig.expected], []);
+});
+
+test("expects only the endpoint of a pod whose address it may not publish", async () => {
+  const rig = new Rig();
+  rig.failure = "DATASTORE_UNAUTHORIZED";
+  await rig.sandboxes(SANDBOX);
+  assert.deepEqual([...rig.expected], [undefined]);
+  await rig.stream("nowhere");
+  assert.deepEqual([...rig.expected], []);
 });

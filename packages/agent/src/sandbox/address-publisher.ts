@@ -2,8 +2,9 @@ import { Backoff, type CancelTimer, hasCode, messageOf, setOrDelete } from "@bul
 import { hostNets, isPodOf, workloadNets } from "@bulrush/calc";
 import type { PodAddressWriter } from "@bulrush/datastore";
 import { hasEarlyAddresses, type Update, type WorkloadEndpoint } from "@bulrush/model";
-import type { Sandbox } from "@bulrush/proto";
+import { parseRevision, type Sandbox } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/service";
+import type { SyncClient } from "@bulrush/sync-client";
 import { isStaticUid } from "./cni-result.ts";
 
 const RETRY = { initialMs: 200, maxMs: 10_000 } as const;
@@ -15,6 +16,8 @@ export interface AddressPublisherOptions extends Runtime {
   readonly hostname: string;
   readonly write: PodAddressWriter["write"];
   readonly isPermitted: PodAddressWriter["isPermitted"];
+  /** Called when a new pod is waiting only for the stream. */
+  readonly expectPod: SyncClient["expectPod"];
   /** Called when {@link AddressPublisher.canPublish} has changed. */
   readonly onAbilityChange: () => void;
   /** Called when the API server says that it has no pod for a sandbox. */
@@ -48,6 +51,8 @@ export class AddressPublisher {
   readonly #retries = new Map<string, { readonly backoff: Backoff; cancel?: CancelTimer | undefined }>();
   /** The pods whose endpoint or sandboxes changed since their annotation was last found to be right. */
   readonly #unchecked = new Set<string>();
+  /** For each pod that is waiting for the stream, the function that ends the wait. */
+  readonly #expected = new Map<string, () => void>();
   #sandboxes: ReadonlySet<Sandbox> | undefined;
   #isInSync = false;
   #isForbidden = false;
@@ -106,8 +111,29 @@ export class AddressPublisher {
     if (last?.isMissing || isRemoved) this.#written.delete(workload);
   }
 
+  /** Whether a pod has a sandbox, and the stream has not delivered what the pod needs to get a network. */
+  #isWaiting(workload: string): boolean {
+    const endpoint = this.#endpoints.get(workload);
+    const sandboxes = [...(this.#sandboxes ?? [])].filter((each) => each.workload === workload && each.uid !== "");
+    const isServed = (sandbox: Sandbox): boolean =>
+      endpoint !== undefined && isPodOf(sandbox, endpoint) && (!this.#canPublish || hasAddressesOf(sandbox, endpoint));
+    return sandboxes.length > 0 && !sandboxes.some(isServed);
+  }
+
+  #expect(workload: string, revision?: number): void {
+    this.#endWait(workload);
+    if (this.#isWaiting(workload)) this.#expected.set(workload, this.#options.expectPod(revision));
+  }
+
+  #endWait(workload: string): void {
+    this.#expected.get(workload)?.();
+    this.#expected.delete(workload);
+  }
+
   #reconcile(): void {
     if (!this.#isInSync || this.#sandboxes === undefined || this.#isStopped) return;
+    for (const workload of this.#unchecked.intersection(this.#expected))
+      if (!this.#isWaiting(workload)) this.#endWait(workload);
     const unchecked = [...this.#sandboxes].filter(({ workload }) => this.#unchecked.has(workload));
     const sandboxes = Map.groupBy(unchecked, ({ workload }) => workload);
     // The newest sandboxes come first, because their packets are waiting.
@@ -129,10 +155,7 @@ export class AddressPublisher {
   /** Returns the value to write to a pod, or `undefined` if its annotation is right or a write has made it so. */
   #nextWrite(sandbox?: Sandbox, endpoint?: WorkloadEndpoint, last?: Annotation): Annotation | undefined {
     const isEarly = endpoint !== undefined && hasEarlyAddresses(endpoint);
-    const streamed = workloadNets(endpoint);
-    const nets = hostNets(sandbox?.addresses ?? []);
-    const matches = streamed.length > 0 && streamed.every((net) => nets.includes(net));
-    const isNeeded = sandbox !== undefined && (isEarly || !matches);
+    const isNeeded = sandbox !== undefined && (isEarly || !hasAddressesOf(sandbox, endpoint));
     if (!isNeeded) {
       const mayExist = last === undefined ? isEarly : last.addresses.length > 0;
       return mayExist ? { uid: last?.uid ?? sandbox?.uid ?? "", addresses: [] } : undefined;
@@ -149,10 +172,11 @@ export class AddressPublisher {
     const { addresses, uid } = annotation;
     this.#writing.add(workload);
     try {
-      await write({ namespace, name, uid, isStatic: isStaticUid(uid) }, addresses);
+      const version = await write({ namespace, name, uid, isStatic: isStaticUid(uid) }, addresses);
       this.#written.set(workload, annotation);
       this.#isForbidden = false;
       this.#setCanPublish(true);
+      this.#expect(workload, parseRevision(version)[0]);
     } catch (error) {
       if (this.#isStopped) return;
       if (hasCode(error, "DATASTORE_NOT_FOUND")) {
@@ -164,8 +188,10 @@ export class AddressPublisher {
             reason: messageOf(error),
           });
         this.#isForbidden = true;
+        const isFirstRefusal = !this.#retries.has(workload);
         this.#retry(workload, FORBIDDEN_RETRY_MS);
         if (this.#canPublish && (await this.#affectsEveryPod(error))) this.#setCanPublish(false);
+        if (isFirstRefusal && !this.#canPublish) this.#expect(workload);
       } else {
         if (this.#retries.size === 0) logger.warn("Failed to publish a pod's addresses; retrying", { workload, error });
         this.#retry(workload);
@@ -202,4 +228,11 @@ export class AddressPublisher {
     });
     this.#retries.set(workload, retry);
   }
+}
+
+/** Returns whether an endpoint has addresses, and all of them are the sandbox's. */
+function hasAddressesOf(sandbox: Sandbox, endpoint: WorkloadEndpoint | undefined): boolean {
+  const streamed = workloadNets(endpoint);
+  const nets = hostNets(sandbox.addresses);
+  return streamed.length > 0 && streamed.every((net) => nets.includes(net));
 }

@@ -25,7 +25,7 @@ interface TrackerContext extends Pick<ProcessOptions, "env">, Runtime {
 
 export interface SandboxTracker extends AgentListener {
   /** Gives the agent the current sandboxes before it returns, so that its first ruleset covers them. */
-  start(agent: Pick<Agent, "setSandboxes" | "syncProblem">): void;
+  start(agent: Pick<Agent, "expectPod" | "setSandboxes" | "syncProblem">): void;
   stop(): Promise<void>;
 }
 
@@ -97,6 +97,7 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
     logger,
     write: async (pod, addresses) => (await sharedWriter()).write(pod, addresses),
     isPermitted: async () => (await sharedWriter()).isPermitted(),
+    expectPod: (revision) => agent?.expectPod(revision) ?? (() => {}),
     onAbilityChange: () => update(),
     onMissing: ({ uid }) => update(uid),
   });

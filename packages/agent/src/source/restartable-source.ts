@@ -41,6 +41,7 @@ export function restartableSource(
       source.setStaticNamespaces?.(namespaces);
     },
     reportNode: (report) => source.reportNode?.(report),
+    expectPod: (revision) => source.expectPod?.(revision),
     position: () => source.position?.() ?? [],
     report: () => source.report(),
     async restart(whileStopped) {

@@ -64,6 +64,7 @@ export function typhaSource(options: SourceOptions): SourceFactory {
         client.setScope({ allPeers, namespaces: namespaces.slice(0, MAX_SCOPE_NAMESPACES) });
       },
       reportNode: (nodeReport) => client.report({ nodeReport }),
+      expectPod: (revision) => client.expectPod(revision),
       position: () => client.position(),
       report() {
         const state = client.state();

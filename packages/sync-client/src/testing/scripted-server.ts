@@ -6,6 +6,7 @@ import {
   type ClientMessage,
   decodeClientMessage,
   frameMessage,
+  POD_REVISION_HEADER,
   type ServerMessage,
   SYNC_PATH,
   SYNC_SUBPROTOCOL,
@@ -28,10 +29,15 @@ export class ScriptedServer {
   readonly #connections = new AsyncQueue<Peer>();
   readonly #sockets = new Set<Socket>();
   accepted = 0;
+  /** The revision to state in upgrade responses. */
+  podRevision: number | undefined;
 
   private constructor(server: HttpServer) {
     this.#server = server;
     const websockets = new WebSocketServer({ server, path: SYNC_PATH, perMessageDeflate: false });
+    websockets.on("headers", (headers) => {
+      if (this.podRevision !== undefined) headers.push(`${POD_REVISION_HEADER}: ${this.podRevision}`);
+    });
     websockets.on("connection", (websocket, request) => {
       assert.equal(websocket.protocol, SYNC_SUBPROTOCOL);
       this.accepted++;

@@ -21,6 +21,7 @@ export interface PodAddressWriter {
    *
    * @param pod `uid` is the UID that the container runtime knows. A pod with another UID is not written, unless `uid`
    * is "".
+   * @returns The pod's resource version after the write.
    * @throws DatastoreError DATASTORE_UNAUTHORIZED if RBAC or an admission policy forbids the write, or
    * DATASTORE_NOT_FOUND if there is no such pod with that UID. A static pod's mirror pod may still appear later. Any
    * other code is worth a retry. Rejects with the signal's reason if `signal` aborts.
@@ -29,7 +30,7 @@ export interface PodAddressWriter {
     pod: { namespace: string; name: string; uid: string; isStatic: boolean },
     addresses: readonly string[],
     signal?: AbortSignal,
-  ): Promise<void>;
+  ): Promise<string>;
   /**
    * Asks the API server whether this account may patch the status of pods, whatever admission says about one of them.
    *
@@ -57,7 +58,7 @@ export async function openPodAddressWriter(
         ...(uid !== "" && isStatic && { [MIRROR_ANNOTATION]: uid }),
       };
       try {
-        await transport.fetch({
+        const pod = await transport.fetch({
           op: `Publish the addresses of pod ${namespace}/${name}`,
           method: "PATCH",
           path: `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}/status`,
@@ -68,6 +69,8 @@ export async function openPodAddressWriter(
           // A starting pod's traffic waits for this request.
           skipRateLimit: true,
         });
+        const metadata = isObject(pod) ? pod["metadata"] : undefined;
+        return isObject(metadata) ? String(metadata["resourceVersion"]) : "";
       } catch (error) {
         throw toWriteError(error);
       }
