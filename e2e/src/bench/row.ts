@@ -5,7 +5,7 @@ export const FILTERS = ["size", "mix", "database", "case", "quota"] as const;
 export type Filter = (typeof FILTERS)[number];
 
 export const DATABASES = ["sqlite", "postgres"] as const;
-export const PRESSURE_CASES = ["restart", "rollout", "lookups"] as const;
+export const PRESSURE_CASES = ["restart", "rollout", "lookups", "storm"] as const;
 
 export interface BenchOptions extends Readonly<Partial<Record<Filter, string>>> {
   readonly quick: boolean;

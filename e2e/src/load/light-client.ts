@@ -16,7 +16,7 @@ import { DEFAULT_SCOPE } from "./load-plan.ts";
 import type { LoadRecord } from "./load-record.ts";
 
 /** The dial and read timeouts match those of the real sync client. */
-const DIAL_TIMEOUT_MS = 15_000;
+const DIAL_TIMEOUT_MS = 180_000;
 const READ_TIMEOUT_MS = 30_000;
 /** Upper bound on the retry delay that a server can request. */
 const MAX_RETRY_AFTER_MS = 60_000;

@@ -1,5 +1,5 @@
 /**
- * Measures an agent under CPU quotas on a busy node: `main.ts SIZE BUNDLE [--quick] [--case=NAME] [--quota=QUOTA]`. Must
+ * Measures an agent and Typha under CPU quotas: `main.ts SIZE BUNDLE [--quick] [--case=NAME] [--quota=QUOTA]`. Must
  * run as root in new network, mount and PID namespaces. Prints benchmark rows as JSON lines.
  */
 import assert from "node:assert/strict";
@@ -7,12 +7,14 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { must } from "@bulrush/base";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
+import { useChartSettings } from "../processes/chart-settings.ts";
 import { machineCpuMs } from "../processes/stack.ts";
 import { paced, Testbed } from "../processes/testbed.ts";
 import { SIZES } from "../processes/workload.ts";
 import { PRESSURE_CASES } from "../row.ts";
 import { BusyNode, CLUSTER_NAME, PEER } from "./busy-node.ts";
-import { agentRequest, STARVED } from "./quotas.ts";
+import { cpuRequest, STARVED } from "./quotas.ts";
+import { runStorm, STORM_CLIENTS } from "./storm.ts";
 import { type Contact, contact, lookUp } from "./traffic.ts";
 
 const SIZE = "hundred";
@@ -33,11 +35,12 @@ await using testbed = await Testbed.start(SIZE, must(positionals[1], "the bundle
 await using node = new BusyNode(testbed);
 const { agent } = node;
 let unthrottledRestartCpuMs: number | undefined;
+let unthrottledStormCpuMs: number | undefined;
 
 /** Returns the quotas to measure, in millicores. Any but {@link STARVED} has the targets of the chart's request. */
-function chooseQuotas(): number[] {
+function chooseQuotas(program: "agent" | "typha"): number[] {
   if (options.quota !== undefined) return [Number.parseInt(options.quota, 10)];
-  const request = agentRequest(SIZES[SIZE].nodes);
+  const request = cpuRequest(program, SIZES[SIZE].nodes);
   return options.quick ? [request] : [request, STARVED];
 }
 
@@ -118,15 +121,37 @@ async function measureLookups(millicores: number): Promise<Result[]> {
   ];
 }
 
+async function measureStorm(millicores: number): Promise<Result[]> {
+  unthrottledStormCpuMs ??= (await runStorm(testbed, Infinity)).cpuMs;
+  const { elapsedMs, unserved, connections, cpuMs, failedProbes } = await runStorm(testbed, millicores);
+  const isStarved = millicores === STARVED;
+  const comparison = { floor: unthrottledStormCpuMs, ratio: digits(cpuMs / unthrottledStormCpuMs) };
+  return [
+    {
+      metric: `time to serve ${STORM_CLIENTS} clients`,
+      value: elapsedMs / 1000,
+      unit: "s",
+      ...(!isStarved && { limit: 30 }),
+    },
+    { metric: "clients not served", value: unserved, unit: "", limit: 0 },
+    { metric: "connections", value: connections, unit: "", ...(!isStarved && { limit: 330 }) },
+    { metric: "Typha CPU time", value: cpuMs, unit: "ms", ...comparison, ...(isStarved && { limit: 1.5 }) },
+    { metric: "failed readiness probes", value: failedProbes, unit: "", limit: 0 },
+  ];
+}
+
 async function runCase(name: CaseName, millicores: number): Promise<void> {
   const print = (result: Result): void => {
     const parameters = { size: SIZE, name, quota: `${millicores}m` };
     const row: BenchRow = { bench: "pressure", case: parameters, ...result, value: digits(result.value) };
     process.stdout.write(`${JSON.stringify(row)}\n`);
   };
-  const measure = { restart: measureRestart, rollout: measureRollout, lookups: measureLookups }[name];
+  const measure = { restart: measureRestart, rollout: measureRollout, lookups: measureLookups, storm: measureStorm }[
+    name
+  ];
+  const hasAgent = name !== "storm";
   const run = async (): Promise<void> => {
-    await node.reset();
+    if (hasAgent) await node.reset();
     const startMs = performance.now();
     const busyBeforeMs = machineCpuMs();
     for (const result of await measure(millicores)) print(result);
@@ -134,9 +159,15 @@ async function runCase(name: CaseName, millicores: number): Promise<void> {
     testbed.progress(`the machine was ${Math.round(100 * busyShare)}% busy`);
   };
   await testbed.phase(`${name} at ${millicores}m`, run, (metric) => print({ metric, value: 1, unit: "", limit: 0 }));
-  print({ metric: "agent exits", value: Number(agent.exited.aborted), unit: "", limit: 0 });
+  if (hasAgent) print({ metric: "agent exits", value: Number(agent.exited.aborted), unit: "", limit: 0 });
 }
 
-await node.start();
 const cases = PRESSURE_CASES.filter((name) => options.case === undefined || name === options.case);
-for (const millicores of chooseQuotas()) for (const name of cases) await runCase(name, millicores);
+// The storm comes first, because the busy node needs a running Typha and loads the machine.
+if (cases.includes("storm")) {
+  await useChartSettings(testbed);
+  for (const millicores of chooseQuotas("typha")) await runCase("storm", millicores);
+}
+const agentCases = cases.filter((name) => name !== "storm");
+if (agentCases.length > 0) await node.start();
+for (const millicores of chooseQuotas("agent")) for (const name of agentCases) await runCase(name, millicores);

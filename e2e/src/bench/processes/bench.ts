@@ -113,7 +113,7 @@ const pressureRuns = onTestbed(
   "pressure",
   ["hundred"],
   ["uniform"],
-  "restart, pod starts and DNS lookups with the shipped agent under a CPU quota on a busy node; needs root",
+  "restart, pod starts and DNS lookups with the shipped agent under a CPU quota on a busy node, and a reconnect storm with Typha under one; needs root",
 );
 
 export const pressureBench: Bench = {
