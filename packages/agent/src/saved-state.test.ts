@@ -327,10 +327,11 @@ test("reports a directory that refuses writes, and resumes saving when it accept
 test("waits without exiting while a rebuilt datastore has no ready flag", async () => {
   const rig = await startOn(newDirectory(), true);
   await rig.sync([readyFlag(), pod("a")]);
-  await rig.source.onUpdates([deletionOf(readyFlag())]);
-  await rig.clock.advance(100);
   rig.dataplane.sent.length = 0;
-  await rig.source.onUpdates([deletionOf(pod("a")), pod("b")]);
+  await rig.source.onUpdates([deletionOf(pod("a")), deletionOf(readyFlag())]);
+  await rig.clock.advance(100);
+  await rig.source.onUpdates([pod("b")]);
+  assert.equal(rig.dataplane.sent.length, 0);
   assert.match(graphRow(rig), /NOT READY +the datastore is not initialized/);
   await rig.source.onUpdates([readyFlag()]);
   await waitFor(() => isCalculated(rig));

@@ -208,8 +208,22 @@ test("CalcDriver does not forward ConfigUpdate or DatastoreNotReady to the datap
     { msg: "DatastoreNotReady" },
   );
   await toInSync(setup);
-  assert.deepEqual(setup.log.slice(-5), ["flush", "config", "encapsulation", "not ready", "send Encapsulation InSync"]);
+  assert.deepEqual(setup.log.slice(-4), ["flush", "config", "encapsulation", "send Encapsulation InSync"]);
 });
+
+for (const value of [false, undefined])
+  test(`CalcDriver programs and acknowledges nothing from a batch whose ready flag is ${value}, or after it`, async () => {
+    const setup = rig();
+    await toInSync(setup, [kv("a")]);
+    setup.log.length = 0;
+    const key = { type: "ReadyFlag" } as const;
+    const flag: Update = { key, path: formatKey(key), value, revision: "", type: "updated" };
+    await setup.driver.onUpdates([deletionOf("a"), flag, kv("b")]);
+    await setup.driver.onUpdates([kv("c")]);
+    setup.driver.onSequence(7);
+    await setup.clock.advance(100);
+    assert.deepEqual(setup.log, ["not ready"]);
+  });
 
 test("CalcDriver forwards later statuses to the graph and sends nothing after stop()", async () => {
   const setup = rig();

@@ -62,7 +62,7 @@ export interface CalcDriverEvents {
   /** Called when the settings in the datastore change. */
   onConfig(message: ConfigUpdate): void;
   onEncapsulation(message: Encapsulation): void;
-  /** Called when the datastore's ready flag is cleared. */
+  /** Called when the datastore's ready flag is cleared. The graph gets no further updates until `rebuild` or `reset`. */
   onDatastoreNotReady(): void;
 }
 
@@ -109,6 +109,8 @@ interface Running {
   isDirty: boolean;
   /** True if the latest sequence number from Typha has been passed to the dataplane. */
   isMarked: boolean;
+  /** True once the datastore has stopped being ready. The graph then keeps the last state that was. */
+  isFrozen: boolean;
 }
 
 /**
@@ -263,16 +265,13 @@ export class CalcDriver implements SourceCallbacks {
         }
         state.buffer.add(updates);
         state.isSaved = false;
-        // Report deletions to observers even while the calculation graph is being rebuilt. The new graph starts from
-        // the remaining keys, so observers would otherwise never see the deletions.
-        if (this.running)
-          this.#options.events.onProcessed?.(
-            updates.filter(({ value }) => value === undefined),
-            0,
-          );
+        if (this.running) this.#reportDeletions(updates);
         if (state.isComplete) await this.#begin();
         return;
       }
+      const readyFlag = updates.findLast(({ key }) => key.type === "ReadyFlag");
+      if (state.isFrozen || (readyFlag !== undefined && readyFlag.value !== true))
+        return this.#withhold(state, updates);
       const accepted = this.#feed(state.graph, state.setup, updates);
       this.#counts = accepted.findLast(({ key }) => key.type === "ClusterCounts") ?? this.#counts;
       this.#options.store?.append(accepted.filter((update) => update !== this.#counts || update.type !== "updated"));
@@ -329,6 +328,21 @@ export class CalcDriver implements SourceCallbacks {
     this.#rollbacks.clear();
   }
 
+  /** Saves the updates of a datastore that is not ready for the next graph. They may lack any policy. */
+  #withhold(state: Running, updates: readonly Update[]): void {
+    this.#options.store?.append(updates.map(state.setup.filter));
+    this.#reportDeletions(updates);
+    if (state.isFrozen) return;
+    state.isFrozen = true;
+    this.#options.events.onDatastoreNotReady();
+  }
+
+  /** The next graph starts from the remaining keys, so observers would otherwise never see these deletions. */
+  #reportDeletions(updates: readonly Update[]): void {
+    const deletions = updates.filter(({ value }) => value === undefined);
+    this.#options.events.onProcessed?.(deletions, 0);
+  }
+
   #enforced(): Running | undefined {
     const state = this.#state;
     if (state.phase === "stopped") return undefined;
@@ -383,7 +397,7 @@ export class CalcDriver implements SourceCallbacks {
     void base?.done();
     const throttle = new Throttle(clock.monotonicMs(), FLUSH_BURST, FLUSH_INTERVAL_MS);
     this.#graph = graph;
-    this.#state = { phase: "running", graph, setup, throttle, isDirty: true, isMarked: false };
+    this.#state = { phase: "running", graph, setup, throttle, isDirty: true, isMarked: false, isFrozen: false };
     events.onRunning?.();
     this.#maybeFlush();
   }
@@ -415,8 +429,10 @@ export class CalcDriver implements SourceCallbacks {
 
   #flush(state: Running): void {
     state.isDirty = false;
-    if (this.#addressChanges.size > 0) state.graph.onAddressChanges([...this.#addressChanges.values()]);
-    this.#addressChanges.clear();
+    if (this.#addressChanges.size > 0 && !state.isFrozen) {
+      state.graph.onAddressChanges([...this.#addressChanges.values()]);
+      this.#addressChanges.clear();
+    }
     state.graph.flush(this.#cancelRestore === undefined ? RESTORED_SETS_PER_STEP : 0);
     if (state.graph.isRestoring)
       this.#cancelRestore ??= this.#options.clock.after(RESTORE_INTERVAL_MS, () => {
@@ -443,7 +459,7 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   #sendMark(state: Running): void {
-    if (state.isMarked || this.#sequence === undefined) return;
+    if (state.isMarked || state.isFrozen || this.#sequence === undefined) return;
     state.isMarked = true;
     state.setup.dataplane.mark(this.#sequence);
   }
@@ -452,7 +468,7 @@ export class CalcDriver implements SourceCallbacks {
     const { events } = this.#options;
     switch (message.msg) {
       case "DatastoreNotReady":
-        events.onDatastoreNotReady();
+        // `begin` and `onUpdates` keep such a state from the graph.
         return;
       case "ConfigUpdate":
         // ConfigUpdate has only the datastore's settings. The agent merges in the local settings before the dataplane
