@@ -1,3 +1,4 @@
+import type { CalicoGroupVersion } from "@bulrush/datastore";
 import type { KubeTransport } from "@bulrush/kube";
 import type { Runtime } from "@bulrush/service";
 
@@ -8,4 +9,6 @@ export interface Context extends Runtime {
   readonly signal: AbortSignal;
   /** Opens the transport on first use. Rejects if no API server is configured. */
   readonly kube: () => Promise<KubeTransport>;
+  /** The value of CALICO_API_GROUP. */
+  readonly apiGroup?: CalicoGroupVersion | undefined;
 }

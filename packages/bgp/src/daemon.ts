@@ -57,7 +57,15 @@ export function runDaemon(env: Env): Promise<number> {
   const shutdown = createShutdown({ logger, clock, timeoutMs: 5000 });
   let transport: KubeTransport | undefined;
   const kube = async () => (transport ??= await openTransport(kubeSettings, clock));
-  const context: Context = { node, clock, random: Math.random, logger, signal: shutdown.signal, kube };
+  const context: Context = {
+    node,
+    clock,
+    random: Math.random,
+    logger,
+    signal: shutdown.signal,
+    kube,
+    apiGroup: kubeSettings.apiGroup,
+  };
 
   const { servers } = typhaDiscovery({ ...context, config }, () => kubeSettings)();
   const tls = typhaTls(config);

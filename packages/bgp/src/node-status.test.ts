@@ -18,7 +18,7 @@ for (const [count, truncated] of [
     const routes = Array.from({ length: count }, (_, id) => ({ destination: `fd65:${id}::/64`, protocol: "pods6" }));
     const sessions = routes.map((_, id) => ({ address: `192.0.2.${id}`, state: "Established" }));
     const bird = { routes: async (family: number, limit: number) => routes.slice(0, family === 6 ? limit : 0) };
-    const context = { node: "a", clock: systemClock({ keepAlive: false }), kube };
+    const context = { node: "a", clock: systemClock({ keepAlive: false }), kube, apiGroup: "projectcalico.org/v3" };
     const request = resource("CalicoNodeStatus", "a", { node: "a", classes: ["BGP", "Routes"] });
     const writer = new NodeStatusWriter(context as unknown as Context, bird as unknown as Bird);
     await writer.update([request], { sessions, protocols: new Map() } as unknown as RouterState);

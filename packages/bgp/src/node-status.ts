@@ -1,6 +1,8 @@
 import { hasCode, messageOf } from "@bulrush/base";
+import { detectApiGroup } from "@bulrush/datastore/api-group";
+import type { CalicoGroupVersion } from "@bulrush/datastore";
 import { collectionPath } from "@bulrush/kube";
-import { CALICO_CRD_V1, CALICO_V3, type Update } from "@bulrush/model";
+import { CALICO_CRD_V1, type Update } from "@bulrush/model";
 import type { Bird } from "./bird/bird.ts";
 import { type BirdRoute, isEstablished } from "./bird/replies.ts";
 import type { Context } from "./context.ts";
@@ -11,12 +13,6 @@ const MAX_ENTRIES = 250;
 const RETRY_MS = 10_000;
 /** BIRD's session states that Calico's schema lacks. */
 const CALICO_STATES: Readonly<Record<string, string>> = { Passive: "Active", Down: "Idle" };
-/** Where a status can be. Calico's own CRD in the legacy group has no status subresource. */
-const TARGETS = [
-  [CALICO_CRD_V1, "/status"],
-  [CALICO_V3, "/status"],
-  [CALICO_CRD_V1, ""],
-] as const;
 
 interface Request {
   readonly metadata: { readonly name: string; readonly uid?: string };
@@ -34,6 +30,7 @@ interface Progress {
 export class NodeStatusWriter {
   readonly #context: Context;
   readonly #bird: Bird;
+  #group: CalicoGroupVersion | undefined;
   #progress = new Map<string, Progress>();
 
   constructor(context: Context, bird: Bird) {
@@ -92,18 +89,18 @@ export class NodeStatusWriter {
   }
 
   async #write(name: string, status: object): Promise<void> {
-    const { kube, signal } = this.#context;
+    const { kube, apiGroup, signal } = this.#context;
     const transport = await kube();
     const body = JSON.stringify([{ op: "add", path: "/status", value: status }]);
     const request = { op: "Patch", method: "PATCH", headers: { "content-type": "application/json-patch+json" }, body };
-    for (const [index, [apiVersion, subresource]] of TARGETS.entries()) {
-      const path = `${collectionPath({ apiVersion, plural: "caliconodestatuses" })}/${name}${subresource}`;
-      try {
-        await transport.fetch({ ...request, path, signal, timeoutMs: RETRY_MS });
-        return;
-      } catch (error) {
-        if (!hasCode(error, "KUBE_NOT_FOUND") || index === TARGETS.length - 1) throw error;
-      }
+    this.#group = apiGroup ?? (await detectApiGroup(transport, { previous: this.#group, signal })).group;
+    const path = `${collectionPath({ apiVersion: this.#group ?? CALICO_CRD_V1, plural: "caliconodestatuses" })}/${name}`;
+    try {
+      await transport.fetch({ ...request, path: `${path}/status`, signal, timeoutMs: RETRY_MS });
+    } catch (error) {
+      if (!hasCode(error, "KUBE_NOT_FOUND")) throw error;
+      // Calico's own CRD in the legacy group has no status subresource.
+      await transport.fetch({ ...request, path, signal, timeoutMs: RETRY_MS });
     }
   }
 }

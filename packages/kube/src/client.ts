@@ -14,8 +14,10 @@ interface ObjectRequest extends Pick<KubeRequest, "method" | "query" | "headers"
 /** Discovers, reads and writes resources of any kind as plain JSON. Methods fail with the errors of KubeTransport. */
 export class KubeClient {
   readonly transport: KubeTransport;
+  readonly #defaults: Pick<KubeRequest, "skipRateLimit">;
 
-  constructor(transport: KubeTransport) {
+  constructor(transport: KubeTransport, defaults: Pick<KubeRequest, "skipRateLimit"> = {}) {
+    this.#defaults = defaults;
     this.transport = transport;
   }
 
@@ -76,11 +78,11 @@ export class KubeClient {
     if (/^\.{0,2}$/.test(object.name)) return Promise.reject(new KubeError("KUBE_INVALID", op, "invalid object name"));
     const name = request.method === "POST" ? undefined : encodeURIComponent(object.name);
     const path = [collectionPath(object), name, subresource].filter(Boolean).join("/");
-    return this.transport.fetch({ ...request, op, path, body: JSON.stringify(body) });
+    return this.transport.fetch({ ...this.#defaults, ...request, op, path, body: JSON.stringify(body) });
   }
 
   async #discover(request: KubeRequest, field: string): Promise<string[]> {
-    const body = await this.transport.fetch(request);
+    const body = await this.transport.fetch({ ...this.#defaults, ...request });
     const list = isObject(body) ? body[field] : undefined;
     if (!Array.isArray(list) || !list.every(isObject))
       throw new KubeError("KUBE_MALFORMED", request.op, `invalid response: expected a list of ${field}`);

@@ -78,7 +78,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   /** Loads the webhook on demand, so that a Typha without it does not pay for its code. */
   async function startWebhook(): Promise<HttpServerHandle> {
     const { serveRefusals } = await import("./webhook/webhook-server.ts");
-    return serveRefusals({ ...deps, config, pipeline: parts.felix });
+    return serveRefusals({ ...deps, config, datastore, pipeline: parts.felix });
   }
 
   function serveAdmin(): HttpServerHandle | undefined {

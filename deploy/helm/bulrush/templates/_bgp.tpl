@@ -35,5 +35,6 @@
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [caliconodestatuses, caliconodestatuses/status]
   verbs: [patch]
+{{ include "bulrush.apiGroup.rules" . }}
 {{- end }}
 {{- end }}

@@ -106,6 +106,14 @@ envFrom:
 {{ if include "bulrush.bgp" . }}bgp{{ else if .Values.networking.enabled }}vxlan{{ end }}
 {{- end }}
 
+{{/* Lets a program tell which of Calico's API groups is in use, if the cluster has both. */}}
+{{- define "bulrush.apiGroup.rules" -}}
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [clusterinformations]
+  resourceNames: [default]
+  verbs: [get]
+{{- end }}
+
 {{/* Settings on which every reader of the datastore must agree. */}}
 {{- define "bulrush.datastoreEnv" -}}
 - name: DATASTORE_TYPE

@@ -71,7 +71,9 @@ describe("initialize hook", { skip: skipWithoutKube() }, () => {
       await assert.rejects(initialize(kube, `--set=crds.apiGroup=${CALICO_CRD_V1}`), refusal);
       await assertInitializedIn(kube, CALICO_V3);
       await kube.admin.installCrds(join(DEPLOY, "crds", "crd.projectcalico.org"));
-      await assert.rejects(initialize(kube), refusal);
+      await assert.rejects(initialize(kube, `--set=crds.apiGroup=${CALICO_CRD_V1}`), refusal);
+      await initialize(kube);
+      assert.deepEqual(await kube.admin.list(CALICO_CRD_V1, "ClusterInformation"), []);
       await initialize(kube, `--set=crds.apiGroup=${CALICO_V3}`);
     });
   });

@@ -1,8 +1,8 @@
-import type { CalicoGroupVersion } from "@bulrush/datastore";
-import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import type { CalicoGroupVersion, KubernetesDatastoreConfig } from "@bulrush/datastore";
+import { detectApiGroup, otherGroup, SET_GROUP_REMEDY, storesPolicies } from "@bulrush/datastore/api-group";
+import { CALICO_V3 } from "@bulrush/model";
 import { customResourceDefinitions, withoutAddressRules } from "@bulrush/model/crd";
 import {
-  ApisApi,
   CustomObjectsApi,
   PatchStrategy,
   setHeaderOptions,
@@ -12,7 +12,7 @@ import {
 import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { inputError } from "../errors.ts";
-import { kubernetesSettings, request } from "../cluster/connection.ts";
+import { kubernetesSettings, openKube, request } from "../cluster/connection.ts";
 import { connect, FIELD_MANAGER, requestIfFound, waitFor } from "./kubernetes.ts";
 
 // Write CRDs through the Kubernetes client's untyped API. Its typed API drops `enum`, `default` and `x-kubernetes-*`
@@ -22,7 +22,7 @@ const DISCOVERY_TIMEOUT_MS = 120_000;
 
 /**
  * Creates the missing CRDs, upgrades those that only Bulrush has written, and waits until the API server serves them.
- * Calico's kinds go into the API group that the cluster already has, or `projectcalico.org/v3` on a new cluster.
+ * Calico's kinds go into the API group that the cluster already uses, or `projectcalico.org/v3` on a new cluster.
  *
  * @throws CtlError if a request fails or, before any write, if the policies are in a group that Typha would not read.
  */
@@ -30,17 +30,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
   const settings = kubernetesSettings(io);
   const kube = await connect(settings);
   const api = kube.makeApiClient(CustomObjectsApi);
-  const { groups } = await request("list API groups", kube.makeApiClient(ApisApi).getAPIVersions());
-  // Like Typha, prefer crd.projectcalico.org: Calico's API server exposes the same data as projectcalico.org/v3.
-  const hasOlderGroup = groups.some(({ name }) => name === parseApiVersion(CALICO_CRD_V1).group);
-  const used = settings.apiGroup ?? (hasOlderGroup ? CALICO_CRD_V1 : CALICO_V3);
-  const unused = used === CALICO_V3 ? CALICO_CRD_V1 : CALICO_V3;
-  if ((await storesPolicies(api, unused)) && (settings.apiGroup === undefined || !(await storesPolicies(api, used)))) {
-    throw inputError(
-      `Calico policies are stored in ${unused}, but Bulrush would read ${used} and not enforce them. ` +
-        "Set the chart value crds.apiGroup (CALICO_API_GROUP) to the group that holds the policies to enforce.",
-    );
-  }
+  const unused = otherGroup(await groupToInstall(settings, api));
 
   const { minor } = await request("get the Kubernetes version", kube.makeApiClient(VersionApi).getCode());
   const applied: { readonly apiVersion: string; readonly plural: string }[] = [];
@@ -87,17 +77,24 @@ function isManagedByBulrush({ metadata }: V1CustomResourceDefinition): boolean {
   return writers.length > 0 && writers.every(({ manager }) => manager === FIELD_MANAGER);
 }
 
-/**
- * Returns whether an API group's CRDs contain policies. False for Calico's aggregated API server, which has no CRDs.
- */
-async function storesPolicies(api: CustomObjectsApi, apiVersion: CalicoGroupVersion): Promise<boolean> {
-  const { group, version } = parseApiVersion(apiVersion);
-  for (const plural of ["globalnetworkpolicies", "networkpolicies"]) {
-    if ((await readCrd(api, `${plural}.${group}`)) === undefined) continue;
-    const list = api.listClusterCustomObject({ group, version, plural, limit: 1 });
-    if ((await request<{ items: unknown[] }>(`list ${plural}.${group}`, list)).items.length > 0) return true;
-  }
-  return false;
+/** Returns the group in use. Throws if a setting or an ambiguity would leave every stored policy unenforced. */
+async function groupToInstall(settings: KubernetesDatastoreConfig, api: CustomObjectsApi): Promise<CalicoGroupVersion> {
+  const transport = await openKube(settings);
+  const signal = AbortSignal.timeout(DISCOVERY_TIMEOUT_MS);
+  const hasPolicies = (group: CalicoGroupVersion): Promise<boolean> =>
+    request(`list the policies in ${group}`, storesPolicies(transport, group, signal));
+  const { group: used = CALICO_V3, both } = await detectApiGroup(transport, { configured: settings.apiGroup, signal });
+  const unused = otherGroup(used);
+  const isInUse = both?.[used].state === "ready" && both[unused].state !== "ready";
+  const isKept = settings.apiGroup === undefined && both?.[used].inUseSinceMs !== undefined;
+  if (isInUse || isKept || both?.[unused].state === "unreadable") return used;
+  // Calico's API server has no CRDs, and stores nothing itself.
+  const hasCrd = (await readCrd(api, `globalnetworkpolicies.${parseApiVersion(unused).group}`)) !== undefined;
+  if (hasCrd && (await hasPolicies(unused)) && !(await hasPolicies(used)))
+    throw inputError(
+      `Calico policies are stored in ${unused}, but Bulrush would read ${used} and not enforce them. ${SET_GROUP_REMEDY}.`,
+    );
+  return used;
 }
 
 function readCrd(api: CustomObjectsApi, name: string): Promise<V1CustomResourceDefinition | undefined> {

@@ -132,6 +132,8 @@ export interface DatastoreDriver {
   probe(kind: DatastoreKind, signal: AbortSignal): Promise<string | void>;
   /** Returns the current problems with the stored data, oldest first. */
   problems(): readonly Problem[];
+  /** On Kubernetes, returns whether the objects of one of Calico's API groups are stored but will never be read. */
+  ignoresApiGroup?(apiVersion: string, signal: AbortSignal): Promise<boolean>;
   /** Closes the driver. End all lists and watches first, and do not use the driver afterward. */
   close(): Promise<void>;
 }

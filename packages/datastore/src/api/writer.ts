@@ -93,6 +93,10 @@ export interface DatastoreWriter {
   legacySettings?(component: "felix" | "bgp", signal: AbortSignal): Promise<ReadonlyMap<string, string>>;
   /** Closes the writer's connections. Do not use the writer afterward. */
   close(): Promise<void>;
+  /** On Kubernetes, returns the API version in which Calico's resources are stored. */
+  apiGroup?(signal: AbortSignal): Promise<string>;
+  /** On Kubernetes, records the API group in use, so that it is kept if the other one is initialized too. */
+  recordApiGroup?(signal: AbortSignal): Promise<void>;
 }
 
 /** The order of {@link DatastoreWriter.list}. */

@@ -15,6 +15,7 @@ export interface InitializeOptions extends ClusterAttributes {
 
 /** The delay before retrying a write that conflicted. */
 const CONFLICT_RETRY_MS = 1000;
+const REFUSALS: ReadonlySet<string> = new Set(["DATASTORE_UNAUTHORIZED", "DATASTORE_INVALID"]);
 
 /**
  * Ensures that the ClusterInformation `default` (see {@link nextClusterInformation}) and the three built-in tiers
@@ -32,6 +33,20 @@ export async function ensureInitialized(writer: DatastoreWriter, options: Initia
     await ensureTier(writer, tier, options.signal).catch(record);
   }
   if (errors.length > 0) throw errors[0];
+  await recordApiGroup(writer, options);
+}
+
+async function recordApiGroup(writer: DatastoreWriter, { clock, signal }: InitializeOptions): Promise<void> {
+  for (;;) {
+    try {
+      return await writer.recordApiGroup?.(signal);
+    } catch (error) {
+      // Calico's admission rules may reserve its ClusterInformation for its own components.
+      if (REFUSALS.has(datastoreCodeOf(error))) return;
+      if (datastoreCodeOf(error) !== "DATASTORE_CONFLICT") throw error;
+      await sleep(clock, CONFLICT_RETRY_MS, signal);
+    }
+  }
 }
 
 async function ensureClusterInformation(writer: DatastoreWriter, options: InitializeOptions): Promise<void> {

@@ -38,9 +38,14 @@ export class DatastoreConnection {
     return this.#problem;
   }
 
-  /** Current problems with the files of a directory datastore. */
+  /** Current problems that the driver has found, such as unreadable files or objects in the unused API group. */
   get manifestProblems(): readonly Problem[] {
     return this.#manifestProblems;
+  }
+
+  /** Returns whether the objects of one of Calico's API groups are known never to be read. Never rejects. */
+  async ignoresApiGroup(apiVersion: string, signal: AbortSignal): Promise<boolean> {
+    return (await this.#driver?.ignoresApiGroup?.(apiVersion, signal).catch(() => false)) ?? false;
   }
 
   /** Opens the datastore and keeps it initialized until `signal` aborts. Never rejects. */

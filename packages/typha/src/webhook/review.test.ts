@@ -171,3 +171,21 @@ test("leaves lint warnings to the manager", () => {
   const onlyLogs = object("NetworkPolicy", "a/p", { ingress: [{ action: "Log" }] });
   assert.deepEqual(admit(onlyLogs), { uid: "1", allowed: true, warnings: [] });
 });
+
+test("a new or changed policy needs its API group to be in use, but a cleanup or a migration does not", () => {
+  const requiredGroup = (written: Resource | null, oldObject: Resource | null = null): string | undefined => {
+    const request = parseReview(Buffer.from(JSON.stringify({ request: { uid: "1", object: written, oldObject } })));
+    return review(request ?? assert.fail(), { nowMs: NOW_MS, budget: BUDGET }).requiredGroup;
+  };
+  const policy = object("GlobalNetworkPolicy", "g", {}, { finalizers: ["a/b"] });
+  const changed = { ...policy, spec: { selector: "has(a)" } };
+  const terminating = { deletionTimestamp: "2030-01-01T00:00:00Z" };
+  const migrated = { annotations: { "migration.projectcalico.org/migrated-by": "1" } };
+  assert.equal(requiredGroup(policy), "projectcalico.org/v3");
+  assert.equal(requiredGroup(changed, policy), "projectcalico.org/v3");
+  assert.equal(requiredGroup(null, policy), undefined);
+  assert.equal(requiredGroup(withMetadata(policy, { finalizers: [] }), policy), undefined);
+  assert.equal(requiredGroup(withMetadata(changed, terminating), withMetadata(policy, terminating)), undefined);
+  assert.equal(requiredGroup(withMetadata(policy, migrated)), undefined);
+  assert.equal(requiredGroup(object("Tier", "t", { order: 1 })), undefined);
+});

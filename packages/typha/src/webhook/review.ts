@@ -1,7 +1,9 @@
 /** Finds the reasons to refuse a write. See docs/reference/admission.md#validating-webhook. */
 import { tryParseJson } from "@bulrush/base";
 import { type Budget, checkRollback, type Demand, demandOf, LAST_APPLIED, type Problem } from "@bulrush/convert";
-import { type Issue, type JsonObject, sameValue, validateResource } from "@bulrush/model";
+import type { CalicoGroupVersion } from "@bulrush/datastore";
+import { ENFORCED_KINDS, MIGRATED_BY } from "@bulrush/datastore/api-group";
+import { CALICO_CRD_V1, CALICO_V3, type Issue, type JsonObject, sameValue, validateResource } from "@bulrush/model";
 import {
   type AdmissionRequest,
   asWarning,
@@ -26,6 +28,8 @@ export interface Findings {
   readonly warnings: readonly string[];
   /** A valid object's demand on its namespace's budget. */
   readonly demand: Demand | undefined;
+  /** The Calico API group that must be in use for the write to have its intended effect. */
+  readonly requiredGroup: CalicoGroupVersion | undefined;
 }
 
 const MAX_ERROR_LENGTH = 1000;
@@ -34,7 +38,19 @@ const MAX_ERROR_LENGTH = 1000;
 export function review(request: AdmissionRequest, input: ReviewInput): Findings {
   const { problems, demand } = findProblems(request, input);
   const errors = formatFindings(problems.filter(isError), MAX_ERROR_LENGTH);
-  return { uid: request.uid, errors, warnings: formatFindings(problems.filter((each) => !isError(each))), demand };
+  const warnings = formatFindings(problems.filter((each) => !isError(each)));
+  return { uid: request.uid, errors, warnings, demand, requiredGroup: requiredGroupOf(request) };
+}
+
+/** Deletions, edits of metadata such as finalizers, and the copies of Calico's migration are welcome in either group. */
+function requiredGroupOf({ object, oldObject }: AdmissionRequest): CalicoGroupVersion | undefined {
+  if (!object) return undefined;
+  const { apiVersion, kind, metadata } = object;
+  if (apiVersion !== CALICO_CRD_V1 && apiVersion !== CALICO_V3) return undefined;
+  const isPolicy = String(kind).startsWith("Staged") || ENFORCED_KINDS.some((enforced) => enforced === kind);
+  const isCleanup = oldObject && (metadata.deletionTimestamp || sameValue(contentOf(object), contentOf(oldObject)));
+  const isMigrated = !oldObject && apiVersion === CALICO_V3 && metadata.annotations?.[MIGRATED_BY] !== undefined;
+  return isPolicy && !isCleanup && !isMigrated ? apiVersion : undefined;
 }
 
 function findProblems(

@@ -1,8 +1,10 @@
 import { messageOf } from "@bulrush/base";
 import { type Budget, BudgetLedger } from "@bulrush/convert";
+import { notEnforcedMessage } from "@bulrush/datastore/api-group";
 import { type Decision, httpError, type Review, serveWebhook, statusOf } from "@bulrush/server";
 import type { DaemonRuntime, HttpServerHandle } from "@bulrush/service";
 import type { TyphaConfig } from "../config/typha-table.ts";
+import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { Findings, ReviewInput } from "./review.ts";
 
@@ -10,14 +12,16 @@ export interface RefusalOptions extends Pick<DaemonRuntime, "clock" | "logger" |
   readonly config: TyphaConfig;
   /** The pipeline of the Felix stream. */
   readonly pipeline: Pick<Pipeline, "ledger">;
+  readonly datastore?: Pick<DatastoreConnection, "ignoresApiGroup">;
   readonly budget?: Budget | undefined;
 }
 
 /** Fits the validation of the largest valid object, and the parsing of any body. */
 const WORKER_HEAP_MIB = 256;
 
-/** Serves the webhook that refuses invalid and over-budget objects. Only the budget is checked on the main thread. */
-export function serveRefusals({ config, pipeline, budget, clock, logger, metrics }: RefusalOptions): HttpServerHandle {
+/** Serves the webhook that refuses invalid, over-budget and unenforceable objects. Validation runs in a worker thread. */
+export function serveRefusals(options: RefusalOptions): HttpServerHandle {
+  const { config, pipeline, datastore, budget, clock, logger, metrics } = options;
   const results = metrics.counterFamily({
     name: "bulrush_typha_admission_reviews",
     help: "Requests to the validating webhook, by result",
@@ -25,9 +29,17 @@ export function serveRefusals({ config, pipeline, budget, clock, logger, metrics
   });
   const count = (result: "allowed" | "denied" | "unauthorized" | "overload"): void => results.with({ result }).inc();
 
+  async function checkGroup(findings: Findings, { isAuthenticated, signal }: Review): Promise<Findings> {
+    const { requiredGroup, errors } = findings;
+    if (requiredGroup === undefined || errors.length > 0 || !isAuthenticated) return findings;
+    if (!(await datastore?.ignoresApiGroup(requiredGroup, signal))) return findings;
+    return { ...findings, errors: [notEnforcedMessage(requiredGroup)], demand: undefined };
+  }
+
   async function decide(review: Review): Promise<Decision> {
     try {
-      const findings = await review.run<Findings>({ nowMs: clock.nowMs(), budget } satisfies ReviewInput);
+      const validated = await review.run<Findings>({ nowMs: clock.nowMs(), budget } satisfies ReviewInput);
+      const findings = await checkGroup(validated, review);
       const decision = decisionOf(findings, (review.isAuthenticated && pipeline.ledger) || new BudgetLedger(budget));
       count(decision.allowed ? "allowed" : "denied");
       return decision;

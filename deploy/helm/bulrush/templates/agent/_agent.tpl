@@ -198,6 +198,7 @@ resources:
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [ipamblocks, ipamhandles, blockaffinities]
   verbs: [get, list, create, update, delete]
+{{ include "bulrush.apiGroup.rules" . }}
 {{- end }}
 {{- end }}
 

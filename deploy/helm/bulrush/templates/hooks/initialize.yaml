@@ -33,11 +33,11 @@ would add a second API group next to the one that holds Calico's policies.
     {{- end }}
     {{- end }}
   verbs: [get, create, patch]
+{{- end }}
 # Detects which API group holds the policies.
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [networkpolicies, globalnetworkpolicies]
   verbs: [list]
-{{- end }}
 {{- end }}
 {{- $generate := include "bulrush.secrets.args" . | fromYamlArray }}
 {{- if has "--generate=certificates" $generate }}

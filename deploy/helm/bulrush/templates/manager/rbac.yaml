@@ -9,6 +9,7 @@
 {{- end }}
 {{- define "bulrush.manager.clusterRules" -}}
 {{ include "bulrush.reviewer.rules" . }}
+{{ include "bulrush.apiGroup.rules" . }}
 {{- if include "bulrush.policyStatus.enabled" . }}
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [networkpolicies, globalnetworkpolicies]

@@ -1,9 +1,7 @@
 import { abortable, type Clock, hasCode } from "@bulrush/base";
 import { type Collection, collectionPath, operationName } from "@bulrush/kube";
 import type { KubeClient } from "@bulrush/kube/client";
-import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { toDatastoreError } from "./errors.ts";
-import type { CalicoGroupVersion } from "./kubernetes-config.ts";
 
 const CACHE_TTL_MS = 5000;
 
@@ -11,32 +9,12 @@ const CACHE_TTL_MS = 5000;
 export class Discovery {
   readonly #client: KubeClient;
   readonly #clock: Clock;
-  readonly #configuredGroup: CalicoGroupVersion | undefined;
   readonly #closed = new AbortController();
   readonly #cache = new Map<string, { readonly value: Promise<unknown>; readonly expiresAtMs: number }>();
-  #detectedGroup: CalicoGroupVersion | undefined;
 
-  constructor(client: KubeClient, clock: Clock, configuredGroup: CalicoGroupVersion | undefined) {
+  constructor(client: KubeClient, clock: Clock) {
     this.#client = client;
     this.#clock = clock;
-    this.#configuredGroup = configuredGroup;
-  }
-
-  /**
-   * Returns `projectcalico.org/v3` if that is the only Calico group served, and `crd.projectcalico.org/v1` otherwise.
-   */
-  async calicoGroup(signal: AbortSignal): Promise<CalicoGroupVersion> {
-    const known = this.#configuredGroup ?? this.#detectedGroup;
-    if (known !== undefined) return known;
-    const groups = await this.#cached("groups", [], signal, (closed) => this.#client.apiGroups(closed));
-    if (groups?.includes("crd.projectcalico.org")) this.#detectedGroup = CALICO_CRD_V1;
-    else if (groups?.includes("projectcalico.org")) this.#detectedGroup = CALICO_V3;
-    return this.#detectedGroup ?? CALICO_CRD_V1;
-  }
-
-  /** Makes the next {@link calicoGroup} call detect the API group of Calico's CRDs again. */
-  resetGroup(): void {
-    this.#detectedGroup = undefined;
   }
 
   /** Returns whether the API server serves the resource type, or undefined if discovery is forbidden. */

@@ -6,9 +6,11 @@ import { KubeClient } from "@bulrush/kube/client";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchRequest, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
 import type { DatastoreContext } from "../../../api/context.ts";
+import { GroupFollower } from "../api-group/group-follower.ts";
+import { unusedGroup } from "../api-group/unused-group.ts";
 import { Discovery } from "../discovery.ts";
 import { throwAsDatastoreError, toDatastoreError } from "../errors.ts";
-import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
+import type { CalicoGroupVersion, KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import { ALLOW_PROFILE } from "../../common/allow-profile.ts";
 import { KubernetesWatch, type SourceWatch } from "./kubernetes-watch.ts";
 import { ListReader } from "./list-reader.ts";
@@ -40,6 +42,7 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #conversion: ConversionOptions;
   readonly #watchIdleMs: number;
   readonly #discovery: Discovery;
+  readonly #groups: GroupFollower;
   readonly #reader: ListReader;
   readonly #listSemaphore = new Semaphore(1);
   /** Idle kinds are probed at the same time. Taking turns lets them reuse connections instead of opening one each. */
@@ -56,9 +59,16 @@ export class KubernetesDriver implements DatastoreDriver {
     this.#random = context.random ?? Math.random;
     this.#conversion = config;
     this.#watchIdleMs = config.watchIdleTimeoutMs ?? DEFAULT_WATCH_IDLE_MS;
-    this.#discovery = new Discovery(new KubeClient(transport), context.clock, config.apiGroup);
+    this.#discovery = new Discovery(new KubeClient(transport), context.clock);
+    const onProblems = (): void => context.onProblems?.(this.problems());
+    this.#groups = new GroupFollower({
+      ...context,
+      transport,
+      configured: config.apiGroup,
+      onProblems: context.onProblems && onProblems,
+    });
     this.#reader = new ListReader(transport, this.#discovery);
-    this.#skipped = new SkippedObjects(() => context.onProblems?.(this.problems()));
+    this.#skipped = new SkippedObjects(onProblems);
   }
 
   /** Loads credentials without contacting the server. Throws DATASTORE_BAD_CONFIG if the configuration is invalid. */
@@ -71,8 +81,11 @@ export class KubernetesDriver implements DatastoreDriver {
     const { kind, name, signal } = request;
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
+    let group: CalicoGroupVersion | undefined;
     try {
-      const selections = await this.#selectionsOf(kind, name, signal);
+      group = await this.#groupOf(kind, signal);
+      if (group !== undefined) this.#groups.onListStarted(request, group);
+      const selections = await this.#selectionsOf(request, group);
       using _permit = name === undefined ? await this.#listSemaphore.acquire(signal) : undefined;
       yield* this.#pages(request, selections);
       pacer.succeeded();
@@ -84,9 +97,11 @@ export class KubernetesDriver implements DatastoreDriver {
       if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND" || !isCalicoKind(kind)) throw error;
       yield { items: [], revision: "", missing: messageOf(error) };
     }
+    if (group !== undefined) this.#groups.onListed(request, group);
   }
 
-  async watch({ kind, revision, signal, name }: WatchRequest): Promise<WatchStream> {
+  async watch(request: WatchRequest): Promise<WatchStream> {
+    const { kind, revision, signal, name } = request;
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
     const watches: SourceWatch[] = [];
@@ -96,7 +111,9 @@ export class KubernetesDriver implements DatastoreDriver {
     const timeoutSeconds = Math.max(1, Math.floor((this.#watchIdleMs / 1000) * (0.8 + 0.1 * this.#random())));
     const dueMs = this.#clock.monotonicMs() + timeoutSeconds * 1000;
     try {
-      const selections = await this.#selectionsOf(kind, name, signal);
+      const group = await this.#groupOf(kind, signal);
+      if (group !== undefined) this.#groups.checkWatch(request, group);
+      const selections = await this.#selectionsOf(request, group);
       const parts = revision.split("/");
       for (const [i, selection] of selections.entries()) {
         const part = parts[i] ?? "";
@@ -120,7 +137,7 @@ export class KubernetesDriver implements DatastoreDriver {
       pods = this.#pods?.revision === revision ? this.#pods : new PodDigests();
       this.#pods = undefined;
     }
-    return new KubernetesWatch({
+    const stream = new KubernetesWatch({
       pods,
       onClosed: () => (this.#pods = pods ?? this.#pods),
       watches,
@@ -130,11 +147,14 @@ export class KubernetesDriver implements DatastoreDriver {
       name,
       isDue: () => this.#clock.monotonicMs() >= dueMs,
     });
+    this.#groups.onWatching(request, stream);
+    return stream;
   }
 
   async probe(kind: DatastoreKind, signal: AbortSignal): Promise<string> {
     const revisions: string[] = [];
-    for (const { source } of await this.#selectionsOf(kind, undefined, signal)) {
+    const group = await this.#groupOf(kind, signal);
+    for (const { source } of await this.#selectionsOf({ kind, signal }, group)) {
       const request = {
         op: operationName("Probe", source),
         path: collectionPath(source),
@@ -152,17 +172,27 @@ export class KubernetesDriver implements DatastoreDriver {
   }
 
   problems(): readonly Problem[] {
-    return this.#skipped.list();
+    return [...this.#skipped.list(), ...this.#groups.problems];
+  }
+
+  async ignoresApiGroup(apiVersion: string, signal: AbortSignal): Promise<boolean> {
+    if (apiVersion === this.#groups.group) return false;
+    return unusedGroup(await this.#groups.refresh(signal)) === apiVersion;
   }
 
   close(): Promise<void> {
     this.#discovery.close();
+    this.#groups.close();
     this.#transport.close();
     return Promise.resolve();
   }
 
-  async #selectionsOf(kind: DatastoreKind, name: string | undefined, signal: AbortSignal): Promise<Selection[]> {
-    const group = isCalicoKind(kind) ? await this.#discovery.calicoGroup(signal) : CALICO_CRD_V1;
+  /** Returns undefined for a kind that is not stored in a Calico CRD. */
+  async #groupOf(kind: DatastoreKind, signal: AbortSignal): Promise<CalicoGroupVersion | undefined> {
+    return isCalicoKind(kind) ? this.#groups.groupOf(kind, signal) : undefined;
+  }
+
+  #selectionsOf({ kind, name, signal }: ListRequest, group: CalicoGroupVersion = CALICO_CRD_V1): Promise<Selection[]> {
     return Promise.all(
       sourcesOf(kind, group).map(async (source) => {
         const { apiVersions, plural } = source;

@@ -44,7 +44,6 @@ export class ListReader {
         throw new DatastoreError(message, { code: "DATASTORE_FAILED", cause });
       }
       this.#notServed.add(path);
-      if (selection.source.isCalico) this.#discovery.resetGroup();
       throw notServed(collection);
     }
   }

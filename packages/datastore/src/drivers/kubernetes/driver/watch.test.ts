@@ -62,7 +62,8 @@ test("a watch on a dead connection fails at the idle timeout and can be resumed"
 });
 
 test("pooled connections are not reused after a watch idle timeout", async (t) => {
-  const { server, driver, clock } = await driverFixture(t);
+  // With a configured group, no check of the groups shares the pool.
+  const { server, driver, clock } = await driverFixture(t, { apiGroup: "crd.projectcalico.org/v1" });
   const used: unknown[] = [];
   server.faults.push((_, { socket }) => {
     used.push(socket);

@@ -28,10 +28,11 @@ import { hasOriginalName, METADATA_ANNOTATION } from "../../../api/original-name
 import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../../api/writer.ts";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
+import { detectApiGroup, recordApiGroup } from "../api-group/detect-group.ts";
 import { Discovery } from "../discovery.ts";
 import { notServed, throwAsDatastoreError, toDatastoreError } from "../errors.ts";
 import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
-import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
+import type { CalicoGroupVersion, KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import { appliedKeysOf, changedFields, FIELD_MANAGER, findConflicts, type Managed, takeOver } from "./field-owners.ts";
 import { restoreObject } from "./restore-object.ts";
 import { isCalicoNode, notSupported, type WriteTarget, writeTargetOf } from "./write-target.ts";
@@ -46,6 +47,9 @@ interface FoundObject {
   readonly name: string;
 }
 
+/** How long a writer may keep using an API group after a migration. */
+const API_GROUP_TTL_MS = 5000;
+
 /**
  * Reads and writes individual objects on a Kubernetes API server. Calico kinds are written as CRDs in the served API
  * group, a Calico Node as annotations on the Kubernetes Node, and native kinds unchanged. A status subresource needs a
@@ -56,10 +60,15 @@ export class KubernetesWriter implements DatastoreWriter {
   readonly #client: KubeClient;
   readonly #discovery: Discovery;
   readonly #usePodCIDR: boolean;
+  readonly #clock: Clock;
+  readonly #configuredGroup: CalicoGroupVersion | undefined;
+  #detected: { readonly group: CalicoGroupVersion; readonly expiresAtMs: number } | undefined;
 
   private constructor(client: KubeClient, config: KubernetesDatastoreConfig, clock: Clock) {
     this.#client = client;
-    this.#discovery = new Discovery(client, clock, config.apiGroup);
+    this.#discovery = new Discovery(client, clock);
+    this.#clock = clock;
+    this.#configuredGroup = config.apiGroup;
     this.#usePodCIDR = config.usePodCIDR ?? false;
   }
 
@@ -256,6 +265,21 @@ export class KubernetesWriter implements DatastoreWriter {
     return settings;
   }
 
+  async apiGroup(signal: AbortSignal): Promise<CalicoGroupVersion> {
+    if (this.#configuredGroup !== undefined) return this.#configuredGroup;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#detected !== undefined && nowMs < this.#detected.expiresAtMs) return this.#detected.group;
+    const { group } = await detectApiGroup(this.#client.transport, { previous: this.#detected?.group, signal });
+    // While neither group is installed, a request fails alike in either.
+    if (group === undefined) return CALICO_CRD_V1;
+    this.#detected = { group, expiresAtMs: nowMs + API_GROUP_TTL_MS };
+    return group;
+  }
+
+  recordApiGroup(signal: AbortSignal): Promise<void> {
+    return recordApiGroup(this.#client, this.#clock.nowMs(), signal).catch(throwAsDatastoreError);
+  }
+
   close(): Promise<void> {
     this.#discovery.close();
     this.#client.transport.close();
@@ -272,7 +296,7 @@ export class KubernetesWriter implements DatastoreWriter {
 
   async #targetOf(type: ResourceType, signal: AbortSignal): Promise<WriteTarget> {
     const isCalico = type.apiVersion === CALICO_V3;
-    const target = writeTargetOf(type, isCalico ? await this.#discovery.calicoGroup(signal) : CALICO_CRD_V1);
+    const target = writeTargetOf(type, isCalico ? await this.apiGroup(signal) : CALICO_CRD_V1);
     const versions = lookupKind(type.apiVersion, type.kind)?.apiVersions;
     const served = versions && (await this.#discovery.servedVersion(versions, target.plural, signal));
     return { ...target, apiVersion: served ?? target.apiVersion };
@@ -299,7 +323,6 @@ export class KubernetesWriter implements DatastoreWriter {
       if (!hasCode(error, "KUBE_NOT_FOUND")) throw toDatastoreError(error);
       const isServed = await this.#discovery.serves(target, signal);
       if (isServed !== false) return undefined;
-      this.#discovery.resetGroup();
       throw notServed(target);
     }
   }
