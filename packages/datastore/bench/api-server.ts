@@ -1,8 +1,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import { Readable } from "node:stream";
 import { serverCertificate } from "../src/drivers/kubernetes/testing/server-certificate.ts";
-import { collectionsOf, pageText } from "./cluster.ts";
+import { collectionsOf, listText, pageText } from "./cluster.ts";
 
 /**
  * Usage: node api-server.ts PODS POLICIES
@@ -25,9 +26,11 @@ function serve(request: IncomingMessage, response: ServerResponse): void {
   else if (query.has("watch")) response.flushHeaders();
   else {
     const collection = collections.get(path) ?? { path, apiVersion: "v1", kind: "Thing", count: 0, make: () => ({}) };
-    const text = pageText(collection, Number(query.get("continue") ?? 0), Number(query.get("limit") ?? Infinity));
-    sentBytes.set(path, (sentBytes.get(path) ?? 0) + Buffer.byteLength(text));
-    response.end(text);
+    const start = Number(query.get("continue") ?? 0);
+    const parts = query.has("limit") ? [pageText(collection, start, Number(query.get("limit")))] : listText(collection);
+    Readable.from(parts)
+      .on("data", (text: string) => sentBytes.set(path, (sentBytes.get(path) ?? 0) + Buffer.byteLength(text)))
+      .pipe(response);
   }
 }
 

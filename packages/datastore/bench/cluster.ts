@@ -58,3 +58,12 @@ export function pageText(collection: Collection, start: number, limit: number): 
   const items = itemsText(collection, start, limit);
   return `{"kind":"${kind}List","apiVersion":"${apiVersion}","metadata":${metadata},"items":[${items}]}\n`;
 }
+
+/** Yields the JSON body of a list response without a limit, which can exceed the longest string. */
+export function* listText(collection: Collection): Generator<string> {
+  const step = 100;
+  yield `{"metadata":{"resourceVersion":"${LIST_REVISION}"},"items":[`;
+  for (let start = 0; start < collection.count; start += step)
+    yield (start > 0 ? "," : "") + itemsText(collection, start, step);
+  yield "]}";
+}

@@ -4,6 +4,7 @@ import { fieldsOf, isObject } from "@bulrush/model";
 import { type Codec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { EncodedPod } from "./encoding/encoded-pod.ts";
 import { decodeResponse, KubeError, statusError } from "./errors.ts";
+import { readAhead } from "./read-ahead.ts";
 import type { KubeRequest, KubeTransport } from "./transport.ts";
 
 /** The objects of one resource type, or a subset of them. */
@@ -49,6 +50,11 @@ export type Watch = AsyncGenerator<readonly KubeEvent[], WatchEnd>;
 interface ListOptions {
   /** Maximum number of objects per request. Defaults to 10,000. */
   readonly pageSize?: number;
+  /**
+   * Reads a collection of more than one page from the API server's cache, in a single response. The list fails if that
+   * response outlasts the server's request timeout, so the caller must be able to retry without this option.
+   */
+  readonly preferCache?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -64,7 +70,7 @@ interface WatchOptions {
   readonly signal: AbortSignal;
 }
 
-/** Maximum size of a watch event, well above the API server's 3 MiB request limit. */
+/** Maximum size of a watch event or a listed object, well above the API server's 3 MiB request limit. */
 const MAX_EVENT_BYTES = 32 * 1024 * 1024;
 /** Maximum size of a list response with several objects. */
 const MAX_PAGE_BYTES = 8 * 1024 * 1024;
@@ -76,6 +82,8 @@ const TARGET_SHARE = 5 / 8;
 const FIRST_LIMIT = 500;
 /** The number of objects that a caller gets between two turns of the event loop. */
 const PAGE_OBJECTS = 100;
+/** The encoded size at which a page of a streamed list ends early. */
+const STREAMED_PAGE_BYTES = 1024 * 1024;
 
 /** Returns `/apis/GROUP/VERSION[/namespaces/NAMESPACE]/PLURAL`. */
 export function collectionPath({ apiVersion, plural, namespace }: Collection): string {
@@ -105,6 +113,11 @@ export async function* listPages(
   let next: Promise<ListResponse> | undefined;
   next = fetchList(transport, collection, "", Math.min(FIRST_LIMIT, pageSize), signal);
   try {
+    const first = await next;
+    if (options.preferCache && first.token !== "") {
+      const cached = await openCachedList(transport, collection, first.revision, signal);
+      if (cached !== undefined) return yield* cached;
+    }
     while (next !== undefined) {
       const { items, decode, token, revision, nextLimit }: ListResponse = await next;
       next = token ? fetchList(transport, collection, token, Math.min(nextLimit, pageSize), signal) : undefined;
@@ -118,6 +131,66 @@ export async function* listPages(
     }
   } finally {
     if (next !== undefined) abandoned.abort();
+  }
+}
+
+/**
+ * Requests a whole collection from the API server's cache. Before Kubernetes 1.34, etcd serves every page after the
+ * first, so the request has no limit. `revision` must come from a consistent read, which makes this list one too
+ * (https://kubernetes.io/docs/reference/using-api/api-concepts/#semantics-for-get-and-list).
+ *
+ * @returns Undefined if the server refuses. Its cache may be starting or, in Kubernetes 1.30, may not have learned that
+ * a quiet type has reached the revision.
+ */
+async function openCachedList(
+  transport: KubeTransport,
+  collection: Collection,
+  revision: string,
+  signal: AbortSignal,
+): Promise<AsyncGenerator<ObjectPage> | undefined> {
+  const query = { resourceVersion: revision, resourceVersionMatch: "NotOlderThan" };
+  const request = collectionRequest("List", collection, query);
+  const headers = { ...request.headers, "accept-encoding": "gzip" };
+  try {
+    const { body, isCompressed, codec } = await transport.open({ ...request, headers, signal, skipRateLimit: true });
+    return readStreamedList(request.op, readAhead(body, isCompressed), codec, signal);
+  } catch {
+    signal.throwIfAborted();
+    return undefined;
+  }
+}
+
+async function* readStreamedList(
+  op: string,
+  chunks: AsyncIterable<Buffer>,
+  codec: Codec,
+  signal: AbortSignal,
+): AsyncGenerator<ObjectPage> {
+  // The caller can then tell a response that broke off from a server that is down.
+  yield { objects: [], revision: "" };
+  const items = codec.splitList(chunks, MAX_EVENT_BYTES);
+  let objects: unknown[] = [];
+  let bytes = 0;
+  try {
+    let item = await items.next();
+    for (; !item.done; item = await items.next()) {
+      objects.push(codec.decodeSplitItem(item.value));
+      bytes += item.value.length;
+      if (objects.length < PAGE_OBJECTS && bytes < STREAMED_PAGE_BYTES) continue;
+      yield { objects, revision: "" };
+      objects = [];
+      bytes = 0;
+      await setImmediate();
+      signal.throwIfAborted();
+    }
+    const metadata = fieldsOf(item.value);
+    const revision = textOf(metadata["resourceVersion"]);
+    if (revision === "" || metadata["continue"]) throw new Error("the list is incomplete");
+    yield { objects, revision };
+  } catch (cause) {
+    signal.throwIfAborted();
+    if (cause instanceof KubeError) throw cause;
+    throw new KubeError("KUBE_MALFORMED", op, `invalid response: ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -33,7 +33,7 @@ interface KubeResponse {
   readonly status: number;
   readonly retryAfter: string | undefined;
   readonly codec: Codec;
-  /** True if `body` is compressed with gzip, which only {@link KubeTransport.fetchBounded} requests. */
+  /** True if `body` is compressed with gzip, which the request must have accepted. */
   readonly isCompressed: boolean;
   /** The response body. It is read on demand, so a slow consumer applies backpressure without causing a timeout. */
   readonly body: AsyncIterable<Buffer>;

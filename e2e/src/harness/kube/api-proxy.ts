@@ -103,6 +103,11 @@ export class ApiProxy {
     if (type === "watch" && this.#isThrottling) return void response.writeHead(429).end();
     if (type === "list" && url.pathname.endsWith("/pods")) this.podLists++;
     this.#capPageSize(url.searchParams);
+    if (this.#beforeContinuation !== undefined && url.searchParams.get("resourceVersionMatch") === "NotOlderThan") {
+      // Typha continues a list only if the API server's cache cannot serve it.
+      response.writeHead(504).end("Too large resource version");
+      return;
+    }
     if (type === "continuation") {
       const hook = this.#beforeContinuation;
       this.#beforeContinuation = undefined;

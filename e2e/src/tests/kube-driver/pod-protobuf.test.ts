@@ -83,6 +83,10 @@ test("Pods read as protobuf match the API server's JSON", { skip: skipWithoutKub
   async function list(collection: Collection): Promise<unknown[]> {
     const objects: unknown[] = [];
     for await (const page of listPages(transport, collection, { signal, pageSize: 2 })) objects.push(...page.objects);
+    const cached: unknown[] = [];
+    for await (const page of listPages(transport, collection, { signal, pageSize: 1, preferCache: true }))
+      cached.push(...page.objects);
+    assert.deepEqual(cached, objects);
     return objects;
   }
 

@@ -1,6 +1,7 @@
 import protobuf from "protobufjs";
 import type { Codec } from "./codec.ts";
 import { EncodedPod, type Layout, OWN_FIELDS } from "./encoded-pod.ts";
+import { FieldReader } from "./field-reader.ts";
 
 /**
  * The fields of a Pod that network policy needs; the decoder skips the others. Numbers are from `generated.proto` in
@@ -95,10 +96,35 @@ function decode(bytes: Buffer): unknown {
   return typeMeta.kind === "PodList" ? { items: [], ...object } : object;
 }
 
+/** The numbers of `Unknown.raw`, `PodList.metadata` and `PodList.items`. */
+const FIELDS = { raw: 2, metadata: 1, items: 2 } as const;
+
+async function* splitList(chunks: AsyncIterable<Buffer>, maxBytes: number): AsyncGenerator<Buffer, unknown> {
+  const reader = new FieldReader(chunks, maxBytes);
+  const magic = await reader.read(MAGIC.length);
+  if (magic.toString("latin1") !== MAGIC) throw new Error("missing protobuf envelope");
+  const typeHeader = await reader.readHeader();
+  const typeMeta: { kind?: string } = decodeMessage("TypeMeta", await reader.read(typeHeader.length));
+  const list = await reader.readHeader();
+  if (typeMeta.kind !== "PodList" || list.field !== FIELDS.raw) throw new Error("the response is not a list");
+  const end = reader.position + list.length;
+  let metadata: unknown;
+  while (reader.position < end) {
+    const { field, length } = await reader.readHeader();
+    const bytes = await reader.read(length);
+    if (field === FIELDS.items) yield bytes;
+    else if (field === FIELDS.metadata) metadata = decodeMessage("ListMeta", bytes);
+  }
+  await reader.skipRest();
+  return metadata;
+}
+
 /** Decodes Pods, PodLists and Statuses (https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding). */
 export const protobufCodec: Codec = {
   decode,
   decodeItem: splitPod,
+  splitList,
+  decodeSplitItem: splitPod,
   frameLength(bytes) {
     if (bytes.length < LENGTH_PREFIX_BYTES) return 0;
     const length = LENGTH_PREFIX_BYTES + bytes.readUInt32BE();

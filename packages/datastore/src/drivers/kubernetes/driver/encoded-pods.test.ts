@@ -126,8 +126,9 @@ async function serve(t: TestContext, listed: readonly Pod[], modified: readonly 
   const fixture = await driverFixture(t, { qps: 1e6, burst: 1e6 });
   fixture.server.faults.push(({ path, query }, response) => {
     if (path !== "/api/v1/pods") return undefined;
-    const start = Number(query.get("continue") ?? query.get("resourceVersion"));
-    const end = start + (query.has("watch") ? 20 : 100);
+    const start = Number(query.get(query.has("watch") ? "resourceVersion" : "continue"));
+    const limit = query.has("limit") ? 100 : Infinity;
+    const end = start + (query.has("watch") ? 20 : limit);
     const pods = [...listed, ...(query.has("watch") ? modified : [])].slice(start, end);
     const encoded = pods.map((pod, i) => encode(pod, start + i + 1));
     const frames = encoded.map((pod) => {

@@ -9,6 +9,9 @@ import { collectionOf, type Selection } from "./source.ts";
  * Lists a collection in pages. A list that fails after its first page fails as a whole, because the objects already
  * returned may be stale.
  *
+ * A large collection comes from the API server's cache in one response. The server cuts off a response that a slow
+ * reader has not taken within its request timeout, so a list that failed is repeated with one request per page.
+ *
  * Streaming lists (WatchList) are not used, because the API server does not compress them.
  */
 export class ListReader {
@@ -16,6 +19,8 @@ export class ListReader {
   readonly #discovery: Discovery;
   /** The API paths whose last list found that the type is not served. Only discovery is polled for them. */
   readonly #notServed = new Set<string>();
+  /** The API paths whose list has broken off, and not succeeded since. */
+  readonly #interrupted = new Set<string>();
 
   constructor(transport: KubeTransport, discovery: Discovery) {
     this.#transport = transport;
@@ -29,14 +34,17 @@ export class ListReader {
     const collection = collectionOf(selection);
     const path = collectionPath(collection);
     if (this.#notServed.has(path) && (await this.#isServed(selection, signal)) === false) throw notServed(collection);
+    const preferCache = !this.#interrupted.has(path);
     let hasPages = false;
     try {
-      for await (const page of listPages(this.#transport, collection, { signal })) {
+      for await (const page of listPages(this.#transport, collection, { signal, preferCache })) {
         hasPages = true;
         yield page;
       }
       this.#notServed.delete(path);
+      this.#interrupted.delete(path);
     } catch (cause) {
+      if (hasPages) this.#interrupted.add(path);
       if (!hasCode(cause, "KUBE_NOT_FOUND")) throw toDatastoreError(cause);
       // Confirm a 404 through API discovery, because treating a kind as absent deletes all of its objects downstream.
       if (hasPages || (await this.#isServed(selection, signal))) {

@@ -26,6 +26,47 @@ test("list() never uses resourceVersion 0, at which the server ignores the limit
   assert.deepEqual(requestsFor(server.requests, TIERS), ["list limit=500", "list limit=500"]);
 });
 
+/** Answers as a cache does that has not reached the requested revision. */
+const laggingCache: Fault = ({ query }, response) => {
+  if (!query.has("resourceVersionMatch")) return undefined;
+  status(response, 504, "Timeout", "Timeout: Too large resource version");
+  return true;
+};
+
+const cachedList = (revision: number): string => `list resourceVersion=${revision} resourceVersionMatch=NotOlderThan`;
+
+test("list() reads a large collection from the cache, no older than a consistent read", async (t) => {
+  const { server, driver } = await driverFixture(t);
+  for (let i = 0; i < 501; i++) server.put(tier(`t-${i}`));
+  const before = server.objects.revision;
+  server.faults.push(({ query }) => {
+    if (query.has("resourceVersionMatch")) server.put(tier("new"));
+    return undefined;
+  });
+  const { items, revision } = await listAll(driver, "Tier");
+  assert.deepEqual([items.length, revision], [502, String(before + 1)]);
+  assert.deepEqual(requestsFor(server.requests, TIERS), ["list limit=500", cachedList(before)]);
+});
+
+for (const sent of [0, 300]) {
+  test(`list() uses pages once after the server has cut off a response at ${sent} objects`, async (t) => {
+    const { server, driver, clock } = await driverFixture(t);
+    for (let i = 0; i < 501; i++) server.put(tier(`t-${i}`));
+    const cutOff: Fault = ({ query }, response) => {
+      if (!query.has("resourceVersionMatch")) return undefined;
+      response.write(`{"items":[${`${JSON.stringify(tier("a"))},`.repeat(sent)}`, () => response.destroy());
+      return true;
+    };
+    server.faults.push(faultOn(TIERS, cutOff, 2));
+    assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_CONNECTION_REFUSED");
+    await clock.advance(10_000);
+    for (let i = 0; i < 2; i++) assert.equal((await listAll(driver, "Tier")).items.length, 501);
+    const cached = ["list limit=500", cachedList(server.objects.revision)];
+    const paged = ["list limit=500", "list limit=1000 continue"];
+    assert.deepEqual(requestsFor(server.requests, TIERS), [...cached, ...paged, ...cached]);
+  });
+}
+
 for (const [code, reason] of [
   [500, "InternalError"],
   [404, "NotFound"],
@@ -38,21 +79,26 @@ for (const [code, reason] of [
       status(response, code, reason, "injected");
       return true;
     };
-    server.faults.push(faultOn(TIERS, failContinuation, 2));
+    server.faults.push(laggingCache, faultOn(TIERS, failContinuation, 2));
     assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_FAILED");
     await clock.advance(1000);
     assert.equal((await listAll(driver, "Tier")).items.length, 501);
     const attempt = ["list limit=500", "list limit=1000 continue"];
-    assert.deepEqual(requestsFor(server.requests, TIERS), [...attempt, ...attempt]);
+    assert.deepEqual(requestsFor(server.requests, TIERS), [
+      ...attempt.toSpliced(1, 0, cachedList(server.objects.revision)),
+      ...attempt,
+    ]);
   });
 }
 
-test("list() reads all pages, and fails on an expired continue token", async (t) => {
+test("list() reads all pages if the cache is behind, and fails on an expired continue token", async (t) => {
   const { server, driver } = await driverFixture(t);
+  server.faults.push(laggingCache);
   for (let i = 0; i < 1600; i++) server.put(service(`s-${i}`));
   assert.equal((await listAll(driver, "KubernetesService")).items.length, 1600);
   assert.deepEqual(requestsFor(server.requests, SERVICES), [
     "list limit=500",
+    cachedList(server.objects.revision),
     "list limit=1000 continue",
     "list limit=2000 continue",
   ]);

@@ -1,0 +1,61 @@
+const LENGTH_DELIMITED = 2;
+const MAX_VARINT_BYTES = 10;
+
+/**
+ * Reads length-delimited protobuf fields from a stream (https://protobuf.dev/programming-guides/encoding/), which
+ * protobufjs cannot do. Methods throw if the stream ends early. Calls must not overlap.
+ */
+export class FieldReader {
+  /** The number of bytes that have been read. */
+  position = 0;
+  readonly #chunks: AsyncIterator<Buffer>;
+  readonly #maxBytes: number;
+  #unread: Buffer = Buffer.alloc(0);
+
+  /** @param maxBytes The most bytes that one call of `read` may ask for. */
+  constructor(chunks: AsyncIterable<Buffer>, maxBytes: number) {
+    this.#chunks = chunks[Symbol.asyncIterator]();
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Reads the number of the next field, and the length of its value in bytes. */
+  async readHeader(): Promise<{ readonly field: number; readonly length: number }> {
+    const tag = await this.#readVarint();
+    if ((tag & 7) !== LENGTH_DELIMITED) throw new Error(`unexpected wire type ${tag & 7}`);
+    return { field: tag >>> 3, length: await this.#readVarint() };
+  }
+
+  /** Returns the next `length` bytes, which may be a view of a chunk. */
+  async read(length: number): Promise<Buffer> {
+    if (length > this.#maxBytes) throw new Error(`an item exceeds ${this.#maxBytes} bytes`);
+    const parts: Buffer[] = [];
+    let missing = length;
+    while (missing > this.#unread.length) {
+      parts.push(this.#unread);
+      missing -= this.#unread.length;
+      const next = await this.#chunks.next();
+      if (next.done) throw new Error("the message is truncated");
+      this.#unread = next.value;
+    }
+    const last = this.#unread.subarray(0, missing);
+    this.#unread = this.#unread.subarray(missing);
+    this.position += length;
+    return parts.length === 0 ? last : Buffer.concat([...parts, last]);
+  }
+
+  /** Discards the rest of the stream, so that its checksum is verified and its connection can be reused. */
+  async skipRest(): Promise<void> {
+    let next = await this.#chunks.next();
+    while (!next.done) next = await this.#chunks.next();
+  }
+
+  async #readVarint(): Promise<number> {
+    let value = 0;
+    for (let i = 0; i < MAX_VARINT_BYTES; i++) {
+      const byte = (await this.read(1)).readUInt8();
+      value += (byte & 127) * 128 ** i;
+      if (byte < 128) return value;
+    }
+    throw new Error("invalid varint");
+  }
+}
