@@ -1,10 +1,17 @@
 import { X509Certificate } from "node:crypto";
 import { request as httpRequest, type IncomingMessage } from "node:http";
-import { request as httpsRequest } from "node:https";
+import { Agent, request as httpsRequest } from "node:https";
 import * as v from "valibot";
-import { readAtMost } from "@bulrush/base";
+import { hasCode, readAtMost } from "@bulrush/base";
 import { checkIdentity, identityOf } from "@bulrush/proto";
-import { readTlsMaterial, type SyncTlsSettings } from "./tls-material.ts";
+import {
+  checkTlsFiles,
+  readTlsFiles,
+  sameTlsFiles,
+  type SyncTlsSettings,
+  type TlsFiles,
+  type TlsMaterial,
+} from "./tls-material.ts";
 
 export interface ReplicaRequest<T> {
   /** `host:port` of the replica's sync port. */
@@ -18,35 +25,59 @@ export interface ReplicaRequest<T> {
   readonly signal: AbortSignal;
 }
 
+/** The idle timeout exceeds the interval of every poll. A resumed session would skip the check of the identity. */
+const POOL = { keepAlive: true, keepAliveMsecs: 60_000, timeout: 60_000, maxFreeSockets: 2, maxCachedSessions: 0 };
+
+/** The connection pool of each certificate file. Idle connections do not keep the process alive. */
+const pools = new Map<string, { readonly files: TlsFiles; readonly agent: Agent }>();
+
 /**
  * Fetches JSON from another replica. With TLS, both replicas present their server certificates, which must chain to the
  * CA and have the same identity. Rejects if the request fails or the response is invalid.
  */
 export async function fetchReplica<T>(options: ReplicaRequest<T>): Promise<T> {
   const { address, name, schema, maxBytes } = options;
-  const response = await requestReplica(options);
-  const bytes = await readAtMost(response, maxBytes);
+  const bytes = await requestReplica(options);
   if (bytes === undefined) throw new Error(`The ${name} from replica ${address} exceeds ${maxBytes} bytes`);
   const body = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), bytes.toString(), { abortEarly: true });
   if (!body.success) throw new Error(`Invalid ${name} from replica ${address}: ${body.issues[0].message}`);
   return body.output;
 }
 
-/** Sends a GET request. Rejects unless the response has status 200. */
-async function requestReplica({ address, path, name, tls, signal }: ReplicaRequest<unknown>): Promise<IncomingMessage> {
-  const options = { agent: false, signal, ...(tls && tlsOptions(tls)) };
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const url = `${tls ? "https" : "http"}://${address}${path}`;
-    (tls ? httpsRequest : httpRequest)(url, options, resolve).on("error", reject).end();
-  });
-  if (response.statusCode === 200) return response;
-  response.destroy();
-  throw new Error(`The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}`);
+/** Sends a GET request. Returns the body, or undefined if it is too large. Rejects unless the status is 200. */
+async function requestReplica(options: ReplicaRequest<unknown>): Promise<Buffer | undefined> {
+  const { address, path, name, maxBytes, tls, signal } = options;
+  const request = tls
+    ? httpsRequest(`https://${address}${path}`, { agent: currentAgent(tls), signal })
+    : httpRequest(`http://${address}${path}`, { agent: false, signal });
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      request.on("response", resolve).on("error", reject).end();
+    });
+    if (response.statusCode === 200) return await readAtMost(response, maxBytes);
+    response.destroy();
+    throw new Error(`The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}`);
+  } catch (error) {
+    // The replica closed a pooled connection. Each attempt uses up one of those, so the retries end.
+    const wasClosed = hasCode(error, "ECONNRESET") || hasCode(error, "EPIPE");
+    if (request.reusedSocket && wasClosed && !signal.aborted) return requestReplica(options);
+    throw error;
+  }
 }
 
-function tlsOptions(settings: SyncTlsSettings): Parameters<typeof httpsRequest>[1] & object {
-  const { key, cert, ca, replicaRule } = readTlsMaterial(settings);
-  return {
+/** Returns the pool for the certificates on disk. After a rotation, the previous pool's connections idle out. */
+function currentAgent(settings: SyncTlsSettings): Agent {
+  const files = readTlsFiles(settings);
+  const pool = pools.get(settings.certFile);
+  if (pool !== undefined && sameTlsFiles(pool.files, files)) return pool.agent;
+  const agent = createAgent(checkTlsFiles(settings, files));
+  pools.set(settings.certFile, { files, agent });
+  return agent;
+}
+
+function createAgent({ key, cert, ca, replicaRule }: TlsMaterial): Agent {
+  return new Agent({
+    ...POOL,
     key,
     cert,
     ca,
@@ -58,5 +89,5 @@ function tlsOptions(settings: SyncTlsSettings): Parameters<typeof httpsRequest>[
       const problem = checkIdentity(identityOf(new X509Certificate(certificate.raw)), replicaRule);
       return problem === undefined ? undefined : new Error(problem);
     },
-  };
+  });
 }

@@ -4,6 +4,7 @@ import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
 import { HandshakeLimiter } from "./handshake-limiter.ts";
 import { type HandshakeTimer, startHandshakeTimer } from "./handshake-timer.ts";
 import { peerName } from "./peer-name.ts";
+import { ReplicaConnections } from "./replica-connections.ts";
 import { SyncEndpoint, type SyncEndpointOptions } from "./sync-endpoint.ts";
 import { expiryProblem, type TlsMaterial } from "./tls-material.ts";
 import type { Transport } from "./transport.ts";
@@ -30,6 +31,7 @@ type State =
 interface Handshake {
   /** Absent while the handshake is queued. */
   timer?: HandshakeTimer;
+  readonly socket: Socket;
   /** Cancels the handshake timeout and releases the concurrency slot. Idempotent. */
   readonly finish: () => void;
 }
@@ -51,12 +53,13 @@ const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 
  * ```
  * During backoff the kernel refuses new clients, which then try another replica. Existing streams continue.
  *
- * Invariant: `#handshakes` holds every open connection that has not been upgraded, by peer address.
+ * Invariant: `#handshakes` holds every open connection that has not been upgraded or moved to `#replicas`, by peer address.
  */
 export class SyncListener {
   readonly #options: ListenerOptions;
   readonly #backoff: Backoff;
   readonly #limiter: HandshakeLimiter;
+  readonly #replicas: ReplicaConnections;
   readonly #handshakes = new Map<string, Handshake>();
   readonly #listening = Promise.withResolvers<AddressInfo>();
   /** Resolves once the port is open. Never rejects. */
@@ -69,6 +72,7 @@ export class SyncListener {
   constructor(options: ListenerOptions) {
     this.#options = options;
     this.#limiter = new HandshakeLimiter(options.clock);
+    this.#replicas = new ReplicaConnections(options.clock);
     this.#backoff = new Backoff({ initialMs: 100, maxMs: 5000 }, options.random);
   }
 
@@ -102,14 +106,17 @@ export class SyncListener {
   /** Starts listening on the sync port. Retries failures until `close` is called. */
   start(): void {
     try {
-      this.#endpoint ??= new SyncEndpoint(this.#options, (transport, refusal) => this.#onUpgraded(transport, refusal));
+      this.#endpoint ??= new SyncEndpoint(this.#options, (transport, refusal) => this.#onUpgraded(transport, refusal), {
+        keep: (peer) => this.#keepReplica(peer),
+        closeAll: () => this.#replicas.closeAll(),
+      });
       this.#listen(this.#endpoint);
     } catch (error) {
       this.#retryLater(error);
     }
   }
 
-  /** Stops accepting connections on the sync port. Existing connections stay open. */
+  /** Stops accepting connections on the sync port. The connections of clients stay open. */
   close(): void {
     this.#release();
     this.#endpoint?.certificates?.close();
@@ -133,6 +140,8 @@ export class SyncListener {
   }
 
   #release(): void {
+    // Other replicas must notice that clients cannot connect.
+    this.#replicas.closeAll();
     if (this.#state.name === "open") this.#state.server.close();
     if (this.#state.name === "backoff") this.#state.cancelRetry();
   }
@@ -182,6 +191,7 @@ export class SyncListener {
     };
     const release = this.#limiter.enqueue(socket.remoteAddress, () => setImmediate(start), evict);
     const handshake: Handshake = {
+      socket,
       finish: () => {
         handshake.timer?.cancel();
         release();
@@ -190,10 +200,20 @@ export class SyncListener {
     };
     this.#handshakes.set(peer, handshake);
     metrics.active.inc(1);
-    socket.once("close", () => {
-      metrics.active.inc(-1);
-      handshake.finish();
-    });
+    socket.once("close", this.#decrementActive).once("close", handshake.finish);
+  }
+
+  readonly #decrementActive = (): void => this.#options.metrics.active.inc(-1);
+
+  #keepReplica(peer: string): boolean {
+    const handshake = this.#handshakes.get(peer);
+    if (handshake === undefined || this.#state.name !== "open") return false;
+    if (!this.#replicas.add(handshake.socket)) return false;
+    handshake.finish();
+    // Operators compare the gauge of active connections with the number of clients.
+    handshake.socket.off("close", this.#decrementActive);
+    this.#decrementActive();
+    return true;
   }
 
   #onUpgraded(transport: Transport, refusal: string | undefined): void {

@@ -40,6 +40,14 @@ export interface SyncEndpointOptions {
   readonly addManagerRoutes?: (app: HttpApp) => void;
 }
 
+/** The owner of the connections that serve more than one request. */
+interface KeepAlive {
+  /** Asks to keep the connection of an authenticated replica open. Returns false if it must close after its request. */
+  readonly keep: (peer: string) => boolean;
+  /** Closes the kept connections, so that their certificates are verified again. */
+  readonly closeAll: () => void;
+}
+
 interface Peer {
   readonly name: string;
   readonly certificate?: CertificateExpiry | undefined;
@@ -50,6 +58,8 @@ interface Peer {
    * without TLS.
    */
   readonly isReplica: boolean;
+  /** Whether the connection may serve further requests. Undefined before its first. */
+  isKept?: boolean;
   /** Why the peer's HTTP request was refused. */
   requestProblem?: string;
   /** True if the peer sent Calico's sync protocol instead of HTTP. */
@@ -62,7 +72,8 @@ const TLS_HANDSHAKE_RECORD = 22;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
- * upgrade, `/v1/load`, or a route for replicas or the manager. `SyncListener` listens and enforces deadlines.
+ * upgrade, `/v1/load`, or a route for replicas or the manager. Only a replica that has authenticated with TLS may send
+ * further requests. `SyncListener` listens and enforces deadlines.
  *
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
@@ -70,6 +81,7 @@ export class SyncEndpoint {
   /** Reloads the certificate files. Undefined without TLS. */
   readonly certificates: TlsReloader | undefined;
   readonly #options: SyncEndpointOptions;
+  readonly #keepAlive: KeepAlive | undefined;
   readonly #server: Server;
   readonly #peers = new WeakMap<Socket, Peer>();
 
@@ -77,8 +89,13 @@ export class SyncEndpoint {
    * @param onUpgraded Also receives peers with a refused certificate or token, so that the reason can be sent to them.
    * @throws TyphaError TYPHA_TLS_FILE if the certificate files cannot be loaded.
    */
-  constructor(options: SyncEndpointOptions, onUpgraded: (transport: Transport, refusal: string | undefined) => void) {
+  constructor(
+    options: SyncEndpointOptions,
+    onUpgraded: (transport: Transport, refusal: string | undefined) => void,
+    keepAlive?: KeepAlive,
+  ) {
     this.#options = options;
+    this.#keepAlive = options.tls === undefined ? undefined : keepAlive;
     if (options.tls === undefined) {
       this.#server = createServer({ maxHeaderSize: MAX_HEAD_BYTES });
       this.#server.on("connection", (socket) => {
@@ -88,8 +105,19 @@ export class SyncEndpoint {
     } else [this.#server, this.certificates] = this.#createHttpsServer(options.tls);
 
     const upgrade = createWebsocketUpgrader();
-    this.#server.maxRequestsPerSocket = 1;
-    this.#server.on("request", this.#createRoutes());
+    const route = this.#createRoutes();
+    // The listener enforces the deadline of every connection.
+    this.#server.keepAliveTimeout = 0;
+    this.#server.on("request", (request, response) => {
+      const peer = this.#peers.get(request.socket);
+      if (peer === undefined || peer.isKept === false) {
+        response.writeHead(503).end();
+        return;
+      }
+      peer.isKept ??= peer.isReplica && this.#keepAlive?.keep(peer.name) === true;
+      if (!peer.isKept) response.setHeader("connection", "close");
+      route(request, response);
+    });
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
       const finish = ({ refusal, ...identity }: NodeIdentity): void => {
@@ -154,7 +182,10 @@ export class SyncEndpoint {
       clock,
       logger,
       onResult: (result) => metrics.certificates(result),
-      onReloaded: (renewed) => server.setSecureContext(tlsServerOptions(renewed)),
+      onReloaded: (renewed) => {
+        server.setSecureContext(tlsServerOptions(renewed));
+        this.#keepAlive?.closeAll();
+      },
     });
     server.prependListener("tlsClientError", (error, socket) => this.#onTlsError(error, socket));
     server.prependListener("secureConnection", (socket) => {
@@ -173,10 +204,6 @@ export class SyncEndpoint {
     const { load, peerViews, addManagerRoutes, identifyNode, logger } = this.#options;
     const app = createHttpApp(logger);
     takeTurns(app);
-    app.addHook("onRequest", (_, reply, done) => {
-      void reply.header("connection", "close");
-      done();
-    });
     app.route({
       ...ROUTES.load,
       handler: async ({ socket, query }, reply) => {
