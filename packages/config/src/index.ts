@@ -8,6 +8,7 @@ export {
   FELIX_FIELDS,
   felixFieldValue,
   felixParametersOf,
+  isSettingAnnotation,
   felixResourceProblems,
   invalidateCriticalSettings,
 } from "./felix/resource.ts";

@@ -94,6 +94,8 @@ export {
   MIRROR_ANNOTATION,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   NETWORKING_ANNOTATION,
+  FLANNEL_BACKEND_ANNOTATION,
+  BFD_ANNOTATION,
   hasContestedAddresses,
   hasDisputedAddresses,
   hasEarlyAddresses,

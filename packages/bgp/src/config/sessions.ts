@@ -1,6 +1,7 @@
 /** Decides which sessions a node has. */
 import { type Address, compareAddresses, formatAddress, parseAddress } from "@bulrush/ip";
 import {
+  BFD_ANNOTATION,
   type BGPFilterResource,
   type BGPPeerResource,
   parseAsNumber,
@@ -11,8 +12,6 @@ import { parseSelector } from "@bulrush/selector";
 import { BGP_PORT, type Cluster, inFamily, isOnSubnet, isRoutable, type Node } from "./cluster.ts";
 import { firstError, type PasswordLookup, readPassword } from "./resources.ts";
 import type { Choice, Versions } from "./versions.ts";
-
-const BFD_ANNOTATION = "bulrush.io/bfd";
 
 type PeerSpec = NonNullable<BGPPeerResource["spec"]>;
 

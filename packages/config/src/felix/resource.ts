@@ -109,6 +109,11 @@ function* assignments({ spec, metadata }: FelixResource) {
   }
 }
 
+/** Returns whether an annotation of a FelixConfiguration overrides a setting. */
+export function isSettingAnnotation(key: string): boolean {
+  return ANNOTATION.test(key);
+}
+
 function propertiesOf(value: unknown): [string, unknown][] {
   const entries = attempt(() => entriesOf(value ?? {}));
   return entries instanceof InvalidValue ? [] : entries;

@@ -1,6 +1,7 @@
 import { felixParametersOf } from "@bulrush/config";
 import type { ClusterInformationSpec, ResourceOf } from "@bulrush/model";
-import { type Converter, type KeyValue, passThrough } from "./converter.ts";
+import { type Converter, type KeyValue } from "./converter.ts";
+import { passThrough } from "./pass-through.ts";
 
 type Parameter = readonly [name: string, value: string | undefined];
 
@@ -24,7 +25,7 @@ export function isUnscoped(resourceName: string): boolean {
 }
 
 /**
- * Converts a FelixConfiguration to config keys. If it has a node selector, it is sent unchanged for each agent to
+ * Converts a FelixConfiguration to config keys. If it has a node selector, it is sent as a resource for each agent to
  * evaluate.
  */
 export const convertFelixConfiguration: Converter = (resource, item) =>

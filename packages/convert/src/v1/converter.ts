@@ -1,4 +1,4 @@
-import type { Key, Resource, ResourceKind, Value } from "@bulrush/model";
+import type { Key, Resource, Value } from "@bulrush/model";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 
 export interface KeyValue {
@@ -11,8 +11,3 @@ export type Converter<R extends Resource = Resource> = (
   resource: R,
   item: ItemKey & Pick<ConvertedItem, "subject">,
 ) => KeyValue[];
-
-/** Sends a resource unchanged, under a key of its own kind. */
-export const passThrough: Converter = (value, { kind, namespace, name }) => [
-  { key: { type: "Resource", kind: kind as ResourceKind, namespace, name }, value },
-];

@@ -1,7 +1,8 @@
 import { type DatastoreKind, isPolicyKind } from "@bulrush/model";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertClusterInformation, convertFelixConfiguration } from "./config.ts";
-import { type Converter, passThrough } from "./converter.ts";
+import { type Converter } from "./converter.ts";
+import { passThrough } from "./pass-through.ts";
 import { convertHostEndpoint, convertNetworkSet, workloadEndpointConverter } from "./endpoints.ts";
 import { blockAffinityConverter, convertBlock, convertIPPool } from "./ipam.ts";
 import { nodeConverter } from "./node.ts";

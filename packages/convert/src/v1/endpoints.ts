@@ -18,6 +18,7 @@ import {
   SERVICE_ACCOUNT_LABEL_PREFIX,
   type StringMap,
   uidHash,
+  MIRROR_ANNOTATION,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   type WorkloadEndpoint,
   type WorkloadEndpointKey,
@@ -122,11 +123,21 @@ function workloadEndpointOf(
   if (typeof metadata.generateName === "string") endpoint.generate_name = interner.text(metadata.generateName);
   if (spec.allowSpoofedSourcePrefixes?.length)
     endpoint.allow_spoofed_source_ips = spec.allowSpoofedSourcePrefixes.map(normalizeCidr);
-  const annotations = metadata.annotations && sortedMap(metadata.annotations);
+  const annotations = metadata.annotations && usedAnnotations(metadata.annotations);
   if (annotations?.size) endpoint.annotations = annotations;
   const controls = spec.qosControls && clampQosControls(spec.qosControls);
   if (controls) endpoint.qosControls = controls;
   return endpoint;
+}
+
+/** Returns the annotations that agents read, so that a write to any other sends nothing. */
+function usedAnnotations(annotations: StringMap): ReadonlyMap<string, string> {
+  const used = new Map<string, string>();
+  for (const key of [UNCONFIRMED_ADDRESSES_ANNOTATION, MIRROR_ANNOTATION]) {
+    const value = annotations[key];
+    if (typeof value === "string") used.set(key, value);
+  }
+  return used;
 }
 
 const IDENTITY_LABELS: ReadonlySet<string> = new Set([NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL]);

@@ -2,7 +2,8 @@ import { pushAll } from "@bulrush/base";
 import type { NodeResource } from "@bulrush/model";
 import { normalizeAddress, normalizeCidr } from "../item/addresses.ts";
 import { configPairs } from "./config.ts";
-import { type Converter, passThrough } from "./converter.ts";
+import { type Converter } from "./converter.ts";
+import { passThrough } from "./pass-through.ts";
 
 const address = (text: string | undefined): string | undefined => text && normalizeAddress(text);
 

@@ -10,7 +10,8 @@ import {
   type Tier,
   type TierSpec,
 } from "@bulrush/model";
-import { type Converter, type KeyValue, passThrough } from "./converter.ts";
+import { type Converter, type KeyValue } from "./converter.ts";
+import { passThrough } from "./pass-through.ts";
 import { convertRules } from "./rule.ts";
 import { appliesToSelector } from "../item/selector.ts";
 import type { ExpandedRules } from "../kubernetes/expand-rule.ts";

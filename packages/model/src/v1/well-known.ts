@@ -49,6 +49,12 @@ export const STATUS_ANNOTATION = "bulrush.io/status";
  */
 export const NETWORKING_ANNOTATION = "projectcalico.org/BulrushNetworking";
 
+/** The Node annotation in which Flannel names its backend, such as `vxlan`. */
+export const FLANNEL_BACKEND_ANNOTATION = "flannel.alpha.coreos.com/backend-type";
+
+/** If `true`, enables BFD for the sessions of a BGPPeer, or for the mesh of a BGPConfiguration. */
+export const BFD_ANNOTATION = "bulrush.io/bfd";
+
 /**
  * The annotations of a converted Kubernetes policy that give the number of v1 rules for each of its rules, separated by
  * commas. They are absent if every count is 1, and are used only for display.

@@ -1,14 +1,15 @@
+import { must } from "@bulrush/base";
 import { toItem } from "@bulrush/convert";
 import { type DatastoreDriver, DatastoreError, type WatchEvent, type WatchStream } from "@bulrush/datastore";
 import type { Item } from "@bulrush/datastore/testing";
-import type { DatastoreKind } from "@bulrush/model";
+import type { DatastoreKind, Resource } from "@bulrush/model";
 
 /** Two kinds with the same spec. The fair queue can hold only the namespaced one. */
 export type SetKind = "GlobalNetworkSet" | "NetworkSet";
 
 export interface Change {
   readonly revision: number;
-  readonly kind: SetKind;
+  readonly kind: DatastoreKind;
   readonly namespace: string;
   readonly name: string;
   /** Absent for a deletion. */
@@ -29,6 +30,14 @@ export class HistoryStore {
     const metadata = { name, ...(namespace && { namespace }), labels: { version: revision } };
     const item = toItem({ apiVersion: "projectcalico.org/v3", kind, metadata, spec: { nets } });
     this.#add({ revision: this.revision, kind, namespace, name, item: { ...(item as Item), revision } });
+  }
+
+  /** Writes a resource of any kind, and sets its resourceVersion. */
+  put(resource: Resource): void {
+    const revision = String(++this.revision);
+    const metadata = { ...resource.metadata, resourceVersion: revision };
+    const item = { ...must(toItem({ ...resource, metadata }), "an item"), revision };
+    this.#add({ revision: this.revision, kind: item.kind, namespace: item.namespace, name: item.name, item });
   }
 
   delete(id: string): void {

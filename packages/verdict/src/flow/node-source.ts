@@ -2,6 +2,7 @@ import type { DataplaneState } from "@bulrush/calc";
 import { joinedCidrs, podNetworks } from "@bulrush/calc/pod-cidr-pools";
 import { type Address, containsAddress, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import {
+  FLANNEL_BACKEND_ANNOTATION,
   type NodeAddresses,
   type NodeResource,
   nodeAddresses,
@@ -22,7 +23,6 @@ export interface NodeSource {
   readonly alternative?: { readonly address?: Address; readonly condition: string };
 }
 
-const FLANNEL_BACKEND = "flannel.alpha.coreos.com/backend-type";
 const TUNNEL_NAMES = { vxlan: "VXLAN", ipip: "IPIP", wireguard: "WireGuard" } as const;
 
 /**
@@ -89,7 +89,7 @@ function tunnelSource({ kind, cidr }: NodeAddresses["tunnels"][number]): NodeSou
 
 /** Flannel gives its tunnel device the network address of the pod CIDR, whatever the backend. */
 function flannelSource(node: NodeResource, family: 4 | 6): NodeSource {
-  const backend = node.metadata.annotations?.[FLANNEL_BACKEND];
+  const backend = node.metadata.annotations?.[FLANNEL_BACKEND_ANNOTATION];
   const network = podNetworks(node.status?.podCIDRs).find((candidate) => candidate.family === family);
   const address = network && parseAddress(network.tunnelAddress);
   if (backend === undefined || backend === "host-gw" || address === undefined) return {};
