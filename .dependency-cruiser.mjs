@@ -82,6 +82,11 @@ const rules = [
     from: { path: PURE, pathNot: TEST_CODE },
     to: { dependencyTypes: ["core"], pathNot: "^(crypto|zlib)$" },
   },
+  {
+    name: "client-node-on-every-node",
+    from: { pathNot: [...["kube", "server", "typha", "manager", "ctl"].map(packagePath), ...TEST_CODE] },
+    to: { path: "^packages/kube/src/(client-node|typed-client)\\.ts$" },
+  },
   { name: "file-cycle", from: {}, to: { circular: true } },
   // pnpm links only declared dependencies, so an undeclared dependency also shows up as an unresolved import.
   { name: "unresolved-import", from: {}, to: { couldNotResolve: true } },

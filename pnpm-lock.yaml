@@ -860,6 +860,9 @@ importers:
       '@bulrush/service':
         specifier: workspace:*
         version: link:../service
+      '@kubernetes/client-node':
+        specifier: 2.0.1
+        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
       fastify:
         specifier: 5.12.8
         version: 5.12.8

@@ -78,14 +78,22 @@ const LAZY_BUILTINS: Plugin = {
   },
 };
 
-/** Typha and the agent need only client-node's `KubeConfig`, and only outside a pod. They share one copy of its 4 MB. */
-const SHARED_KUBECONFIG: Plugin = {
-  name: "shared-kubeconfig",
-  setup(bundler) {
-    const shared = { path: "./kubeconfig-library.js", external: true };
-    bundler.onResolve({ filter: /^@kubernetes\/client-node$/ }, () => shared);
-  },
-};
+/** The copy of client-node, with typed clients, that Typha, the manager and bulrushctl share. */
+const CLIENT_LIBRARY = "./client-library.js";
+/** The programs on each node share a smaller copy. They need only `KubeConfig`, and only outside a pod. */
+const KUBECONFIG_LIBRARY = "./kubeconfig-library.js";
+
+/** Makes a build import client-node from a shared copy, because each copy takes several megabytes. */
+function sharedClientNode(entryPoints: Record<string, string>): Plugin {
+  const needsClients = "bulrushctl" in entryPoints || "bulrush-typha" in entryPoints;
+  const path = needsClients ? CLIENT_LIBRARY : KUBECONFIG_LIBRARY;
+  return {
+    name: "shared-client-node",
+    setup(bundler) {
+      bundler.onResolve({ filter: /^@kubernetes\/client-node$/ }, () => ({ path, external: true, sideEffects: false }));
+    },
+  };
+}
 
 const OPTIONS = {
   absWorkingDir: ROOT,
@@ -160,6 +168,19 @@ exec "$node" ${options} "\${self%/*}/../lib/${name}.js" "$@"
 `;
 }
 
+/** Returns the names that the minified bundles in `directory` import from `path`. esbuild's metafile does not list them. */
+function importedNames(directory: string, path: string): string[] {
+  const names = new Set<string>();
+  for (const file of globSync("*.js", { cwd: directory })) {
+    const code = readFileSync(join(directory, file), "utf8");
+    for (const [, specifiers = "", source] of code.matchAll(/import\{([^}]+)\}from"([^"]+)"/g)) {
+      if (source !== path) continue;
+      for (const specifier of specifiers.split(",")) names.add(specifier.replace(/ as .*/, ""));
+    }
+  }
+  return [...names].sort();
+}
+
 /** Writes `lib` and the modules that are loaded on demand. Returns the absolute paths of the files that went in. */
 async function bundle(builds: typeof BUILDS, target: string): Promise<string[]> {
   const results = await Promise.all([
@@ -167,10 +188,7 @@ async function bundle(builds: typeof BUILDS, target: string): Promise<string[]> 
       build({
         ...OPTIONS,
         entryPoints,
-        plugins:
-          "bulrushctl" in entryPoints || "bulrush-typha" in entryPoints
-            ? OPTIONS.plugins
-            : [...OPTIONS.plugins, SHARED_KUBECONFIG],
+        plugins: [...OPTIONS.plugins, sharedClientNode(entryPoints)],
         outdir: join(target, "lib"),
         format: "esm",
         // Splitting keeps dynamic imports lazy, so a program parses only the commands and datastore driver that it
@@ -181,7 +199,17 @@ async function bundle(builds: typeof BUILDS, target: string): Promise<string[]> 
     ),
     build({ ...OPTIONS, entryPoints: ON_DEMAND, outdir: join(target, "node_modules"), format: "cjs" }),
   ]);
-  return results.flatMap(({ metafile }) => Object.keys(metafile.inputs).map((path) => join(ROOT, path)));
+  // The library gets only the clients that some program uses, so it is built last.
+  const names = importedNames(join(target, "lib"), CLIENT_LIBRARY);
+  const contents = `export { ${names.join()} } from "@kubernetes/client-node";`;
+  const library = await build({
+    ...OPTIONS,
+    stdin: { contents, resolveDir: join(ROOT, "packages/kube") },
+    outfile: join(target, "lib", CLIENT_LIBRARY),
+    format: "esm",
+    banner: { js: REQUIRE },
+  });
+  return [...results, library].flatMap(({ metafile }) => Object.keys(metafile.inputs).map((path) => join(ROOT, path)));
 }
 
 const { values, positionals } = parseArgs({

@@ -233,7 +233,7 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [bulrush-typha-limits]
-    verbs: [get]
+    verbs: [get, list, watch]
 ---
 # Source: bulrush/templates/typha/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -9,6 +9,7 @@ import { pipeline } from "node:stream";
 import { after, test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { CertificateAuthority, ManualClock, tempDirectory } from "@bulrush/testkit";
+import { openServerTransport } from "./client-node.ts";
 import { openTransport } from "./connect.ts";
 import type { KubeSettings } from "./settings.ts";
 
@@ -126,6 +127,19 @@ test("prefers $HOME/.kube/config to the ServiceAccount", async () => {
   assert.equal((await echo(settings)).token, "pod");
   kubeconfig({ token: "home" }, { "certificate-authority": "../ca.crt" }, ".kube/config");
   assert.equal((await echo(settings)).token, "home");
+});
+
+test("a server in a pod uses a rotated token at once, and verifies the API server", async () => {
+  write("server-pod/ca.crt", authority.ca);
+  const settings = { inCluster: { host: "127.0.0.1", port }, serviceAccountDirectory: join(directory, "server-pod") };
+  const transport = await openServerTransport(settings, clock);
+  const request = { op: "Echo", path: "/echo" };
+  for (const token of ["first", "second"]) {
+    write("server-pod/token", token);
+    assert.partialDeepStrictEqual(await transport.fetch(request), { token });
+  }
+  write("server-pod/ca.crt", new CertificateAuthority("other").ca);
+  await assert.rejects(transport.fetch(request), /certificate/);
 });
 
 test("verifies the server's certificate against the CA and tls-server-name", async () => {

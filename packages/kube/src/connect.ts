@@ -7,6 +7,8 @@ import { KubeError } from "./errors.ts";
 import type { KubeSettings } from "./settings.ts";
 import { KubeTransport } from "./transport.ts";
 
+const SERVICE_ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount";
+
 /**
  * Creates a transport to the Kubernetes API server without sending a request. The caller must close the transport.
  * @throws KubeError KUBE_BAD_CONFIG, naming the file or setting.
@@ -47,17 +49,33 @@ function withKubeconfig(settings: KubeSettings): KubeSettings | undefined {
   return file !== undefined && existsSync(file) ? { ...settings, kubeconfig: [file] } : undefined;
 }
 
+/**
+ * Adds a kubeconfig for the pod's ServiceAccount to settings that have none. client-node's `loadFromCluster` would
+ * ignore the overrides in `settings`, and keep using a replaced token for up to a minute.
+ */
+export function withPodKubeconfig(settings: KubeSettings): KubeSettings {
+  const { inCluster, serviceAccountDirectory: directory = SERVICE_ACCOUNT_DIRECTORY } = settings;
+  if (inCluster === undefined || hasKubeconfig(settings)) return settings;
+  const name = "in-cluster";
+  const server = `https://${joinHostPort(inCluster.host, inCluster.port)}`;
+  const kubeconfig = {
+    clusters: [{ name, cluster: { server, "certificate-authority": join(directory, "ca.crt") } }],
+    users: [{ name, user: { tokenFile: join(directory, "token") } }],
+    contexts: [{ name, context: { cluster: name, user: name } }],
+  };
+  return { ...settings, kubeconfigInline: JSON.stringify(kubeconfig), context: name };
+}
+
 async function findCredentials(settings: KubeSettings, clock: Clock): Promise<CredentialSource> {
   const resolved = withKubeconfig(settings);
   if (resolved === undefined) return serviceAccountCredentials(settings);
-  // Import lazily: @kubernetes/client-node adds about 75 MB of resident memory, and ServiceAccount credentials do not
-  // need it.
+  // Import lazily, so that the pods on every node do not spend memory on @kubernetes/client-node.
   const { kubeconfigCredentials } = await import("./kubeconfig/authenticate.ts");
   return kubeconfigCredentials(resolved, clock);
 }
 
 function serviceAccountCredentials(settings: KubeSettings): CredentialSource {
-  const { serviceAccountDirectory: directory = "/var/run/secrets/kubernetes.io/serviceaccount" } = settings;
+  const { serviceAccountDirectory: directory = SERVICE_ACCOUNT_DIRECTORY } = settings;
   const { inCluster, token, certFile, keyFile, caFile = join(directory, "ca.crt") } = settings;
   if (inCluster === undefined) {
     const detail = "no kubeconfig, no K8S_API_ENDPOINT, and not in a pod (KUBERNETES_SERVICE_HOST is not set)";

@@ -229,7 +229,7 @@ export class KubeTransport {
  * Reads and decompresses a whole response body.
  * @throws KubeError KUBE_RESPONSE_TOO_LARGE above `maxBytes`, compressed or not; KUBE_MALFORMED for invalid gzip.
  */
-export async function readBody(
+async function readBody(
   op: string,
   { body, isCompressed }: KubeResponse,
   maxBytes: number = MAX_RESPONSE_BYTES,

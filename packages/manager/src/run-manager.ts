@@ -1,6 +1,6 @@
 import { tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { readLocalSources } from "@bulrush/config/node";
-import { openTransport } from "@bulrush/kube";
+import { openServerTransport } from "@bulrush/kube/client-node";
 import { kubernetesConfig, runDaemon } from "@bulrush/server";
 import { loadManagerConfig, usesTypha } from "./config/load-manager-config.ts";
 import { createManager } from "./create-manager.ts";
@@ -24,7 +24,7 @@ export function runManager(env: NodeJS.ProcessEnv, configFile = "/etc/bulrush/ma
         ...daemon,
         env,
         random: Math.random,
-        openKubernetes: async () => openTransport(kubernetesConfig(env, datastore), clock),
+        openKubernetes: async () => openServerTransport(kubernetesConfig(env, datastore), clock),
         isInCluster: readsKubernetes || (datastore.type !== "file" && "KUBERNETES_SERVICE_HOST" in env),
       });
     },

@@ -1,8 +1,10 @@
 import { hash } from "node:crypto";
 import { type Clock, messageOf, putRecent } from "@bulrush/base";
+import type { KubeFetch } from "@bulrush/kube";
+import { typedApi } from "@bulrush/kube/client-node";
 import { FairPool } from "@bulrush/service";
+import type { V1ResourceAttributes, V1SubjectAccessReviewSpec } from "@kubernetes/client-node";
 import { httpError } from "./http-app.ts";
-import type { KubeFetch } from "./token-verifier.ts";
 
 /** A Kubernetes user, as in an AdmissionReview or a TokenReview. */
 export interface UserInfo {
@@ -45,16 +47,20 @@ export class AccessReviewer {
 
   /** Implements `FlowAccess.canRead`. */
   async canReadFlows(user: UserInfo, namespace: string | undefined): Promise<boolean> {
-    return (await this.isAdmin(user)) || this.#isAllowed(user, { verb: "list", resource: "pods", namespace });
+    if (await this.isAdmin(user)) return true;
+    return this.#isAllowed(user, { verb: "list", resource: "pods", ...(namespace !== undefined && { namespace }) });
   }
 
-  #isAllowed({ username: user = "", uid, groups, extra }: UserInfo, resourceAttributes: object): Promise<boolean> {
-    const spec = { user, uid, groups, extra, resourceAttributes };
-    const body = JSON.stringify({ apiVersion: "authorization.k8s.io/v1", kind: "SubjectAccessReview", spec });
-    const [key, nowMs] = [hash("sha256", body), this.#clock.monotonicMs()];
+  #isAllowed(
+    { username: user = "", uid, groups, extra }: UserInfo,
+    resourceAttributes: V1ResourceAttributes,
+  ): Promise<boolean> {
+    const spec = { user, uid, groups, extra, resourceAttributes } as V1SubjectAccessReviewSpec;
+    const key = hash("sha256", JSON.stringify(spec));
+    const nowMs = this.#clock.monotonicMs();
     const cached = this.#results.get(key);
     if (cached !== undefined && nowMs < cached.untilMs) return cached.isAllowed;
-    const isAllowed = this.#review(user, body).catch((error: unknown) => {
+    const isAllowed = this.#review(user, spec).catch((error: unknown) => {
       this.#results.delete(key);
       throw httpError(503, `Failed to review the permissions of ${user}: ${messageOf(error)}`);
     });
@@ -62,21 +68,20 @@ export class AccessReviewer {
     return isAllowed;
   }
 
-  async #review(user: string, body: string): Promise<boolean> {
+  async #review(user: string, spec: V1SubjectAccessReviewSpec): Promise<boolean> {
     const review = new AbortController();
     this.#reviews.offer(tenantOf(user), review)?.abort(new Error("too many reviews are pending"));
     try {
-      const response = await this.#fetch({
+      const api = await typedApi(this.#fetch, "AuthorizationV1Api", {
         op: "Create SubjectAccessReview",
-        method: "POST",
-        path: "/apis/authorization.k8s.io/v1/subjectaccessreviews",
-        body,
         timeoutMs: REVIEW_TIMEOUT_MS,
         // Users share the pool fairly, whereas one user could fill the rate limiter's queue.
         skipRateLimit: true,
         signal: review.signal,
       });
-      return (response as { status: { allowed?: boolean } }).status.allowed === true;
+      const body = { apiVersion: "authorization.k8s.io/v1", kind: "SubjectAccessReview", spec };
+      const { status } = await api.createSubjectAccessReview({ body });
+      return status?.allowed === true;
     } finally {
       this.#reviews.delete(review);
     }

@@ -1,4 +1,6 @@
 import { type Clock, messageOf, putRecent } from "@bulrush/base";
+import type { KubeFetch } from "@bulrush/kube";
+import { typedApi } from "@bulrush/kube/client-node";
 import { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "@bulrush/proto/admin";
 import { FairPool } from "@bulrush/service";
 import {
@@ -8,15 +10,9 @@ import {
   REVIEW_TIMEOUT_MS,
   type UserInfo,
 } from "./access-reviewer.ts";
-import { bearerToken, type KubeFetch, type TokenVerifier } from "./token-verifier.ts";
+import { bearerToken, type TokenVerifier } from "./token-verifier.ts";
 
 type Decision = { readonly user: UserInfo } | { readonly status: 401 | 403 | 429 | 503; readonly error: string };
-
-/** The fields of a TokenReview's status that are used. */
-interface ReviewStatus {
-  readonly authenticated?: boolean;
-  readonly user?: UserInfo;
-}
 
 interface Options {
   readonly fetch: KubeFetch;
@@ -89,16 +85,15 @@ export class AdminAuthorizer {
     const { fetch, clock } = this.#options;
     // An empty `audiences` list selects the API server's own audience, for which ordinary user tokens are issued.
     const audiences = hasAdminAudience ? [ADMIN_AUDIENCE] : [];
-    const response = await fetch({
+    const api = await typedApi(fetch, "AuthenticationV1Api", {
       op: "Create TokenReview",
-      method: "POST",
-      path: "/apis/authentication.k8s.io/v1/tokenreviews",
-      body: JSON.stringify({ apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", spec: { token, audiences } }),
       timeoutMs: REVIEW_TIMEOUT_MS,
       skipRateLimit: hasAdminAudience,
       signal,
     });
-    const { authenticated, user } = (response as { status: ReviewStatus }).status;
+    const body = { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", spec: { token, audiences } };
+    const { status } = await api.createTokenReview({ body });
+    const { authenticated, user } = status ?? {};
     if (authenticated !== true || user === undefined)
       return this.#unauthenticated("The token is invalid or has expired");
     putRecent(this.#users, token, { user, untilMs: clock.monotonicMs() + REVIEW_CACHE_MS }, MAX_CACHED);

@@ -1,9 +1,9 @@
 import type { Clock } from "@bulrush/base";
-import type { KubeTransport } from "@bulrush/kube";
+import type { KubeFetch, KubeTransport } from "@bulrush/kube";
 import { AccessReviewer } from "./access-reviewer.ts";
 import { AdminAuthorizer } from "./admin-authorizer.ts";
 import { identifyNode } from "./node-identity.ts";
-import { type KubeFetch, TokenVerifier } from "./token-verifier.ts";
+import { TokenVerifier } from "./token-verifier.ts";
 
 interface AuthSettings {
   readonly AdminAuthentication: string;
@@ -33,13 +33,15 @@ export function createAuth(
 ) {
   const { AdminAuthentication: mode, AgentServiceAccount: account, K8sNamespace: namespace } = config;
   let transport: KubeTransport | undefined;
-  const fetch: KubeFetch = async (request) => {
+  const connect = async (): Promise<KubeTransport> => {
     // Concurrent initial requests may each create a Kubernetes API transport. Only the first is kept. The others never
     // connect, so they need no cleanup.
     const opened = transport ?? (await openKubernetes?.());
     if (opened === undefined) throw new Error("No Kubernetes API is configured");
-    return (transport ??= opened).fetch(request);
+    transport ??= opened;
+    return transport;
   };
+  const fetch: KubeFetch = async (request) => (transport ?? (await connect())).fetch(request);
   const verifier = new TokenVerifier(fetch, clock);
   const reviewer = new AccessReviewer(fetch, clock);
   const userOf = (name: string): string => `system:serviceaccount:${namespace}:${name}`;
@@ -47,6 +49,8 @@ export function createAuth(
   const agents = { user: userOf(account), manager, ...tokens };
   const protectsAdmin = mode === "kubernetes" || (mode === "auto" && isInCluster === true);
   return {
+    /** Returns the transport that `close` closes. Rejects if the Kubernetes API is not configured. */
+    connect,
     /** Sends a request to the API server, over the transport that `close` closes. */
     fetch: fetch as KubeFetch,
     identifyNode: account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, agents, header),

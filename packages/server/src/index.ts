@@ -7,5 +7,4 @@ export { FairWorkers } from "./fair-workers.ts";
 export { createHttpApp, type HttpApp, httpError, requestListener, statusOf, takeTurns } from "./http-app.ts";
 export type { NodeIdentity } from "./node-identity.ts";
 export { SERVER_SETTINGS, serverTlsProblems } from "./server-settings.ts";
-export type { KubeFetch } from "./token-verifier.ts";
 export { type Decision, type Review, serveWebhook } from "./webhook.ts";

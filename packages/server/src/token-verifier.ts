@@ -1,9 +1,6 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTPayload, jwtVerify } from "jose";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
-import { KubeError, type KubeTransport } from "@bulrush/kube";
-
-/** Sends a request to the Kubernetes API server and returns the decoded response. */
-export type KubeFetch = KubeTransport["fetch"];
+import { KubeError, type KubeFetch } from "@bulrush/kube";
 
 const REFRESH_INTERVAL_MS = 60_000;
 /** Minimum time between fetches of the API server's token signing keys, because any client can trigger a fetch. */

@@ -208,19 +208,15 @@ test("createTypha() is live but not ready, with a reason, while the datastore ca
 test("createTypha() computes the connection limit from replicas and nodes, and reports peer load", async (t) => {
   const ports: number[] = [];
   const endpoints = (): SliceOptions[] => [...ports.map((port) => ({ port, ready: true })), { port: 1, ready: false }];
-  const reader = {
-    async *list() {
-      yield endpoints().map((endpoint) => ({ resource: sliceOf(endpoint), revision: "1" }));
-    },
-    close: () => Promise.resolve(),
-  };
+  const emptySlice = { ...sliceOf({ port: 2, ready: true }), endpoints: null, ports: null };
+  const transport = { fetch: async () => ({ items: [emptySlice, ...endpoints().map(sliceOf)] }), close() {} };
   const settings = {
     TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
     TYPHA_K8SSERVICEPOLLINTERVALSECS: "0.05",
     TYPHA_MAXCONNECTIONSLOWERLIMIT: "1",
   };
   const startReplica = (epoch: string): Promise<Fixture> =>
-    start(t, { newEpoch: () => epoch, openServices: () => Promise.resolve(reader as never) }, settings);
+    start(t, { newEpoch: () => epoch, openServices: () => Promise.resolve(transport) }, settings);
   const [first, second] = [await startReplica("a"), await startReplica("b")];
   const yaml = ["n1", "n2", "n3"].map((name) => `apiVersion: v1\nkind: Node\nmetadata: {name: ${name}}\n`);
   writeFileSync(join(first.directory, "nodes.yaml"), yaml.join("---\n"));

@@ -2,7 +2,7 @@ import type { AddressInfo } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, must } from "@bulrush/base";
 import type { LoadedConfig } from "@bulrush/config";
-import { createSyncers, type DatastoreConfig, type DatastoreWriter } from "@bulrush/datastore";
+import { createSyncers, type DatastoreConfig } from "@bulrush/datastore";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { ROUTES } from "@bulrush/proto/admin";
 import { type AuthDependencies, createAuth } from "@bulrush/server";
@@ -20,7 +20,7 @@ import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
 import { Pipeline } from "./pipeline/pipeline.ts";
-import { typhaService } from "./rebalance/typha-service.ts";
+import { type ServiceTransport, typhaService } from "./rebalance/typha-service.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { balancerSettings, createTyphaBalancer } from "./rebalance/typha-balancer.ts";
 import { SyncListener } from "./server/listener.ts";
@@ -39,7 +39,7 @@ export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies, D
    * Opens a Kubernetes client for listing Typha replicas. Typha closes the client. If this function is absent, the
    * connection limit is MaxConnectionsUpperLimit.
    */
-  readonly openServices?: () => Promise<DatastoreWriter>;
+  readonly openServices?: () => Promise<ServiceTransport>;
   /** This Typha's host or pod name, sent to clients in the welcome message. */
   readonly serverName: string;
   /** Called once, when the Felix stream is first in sync. */
@@ -121,7 +121,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       assert(!isStarted && stopped === undefined, "Typha can only be started once");
       isStarted = true;
       auth.start(stopping.signal);
-      if (config.LimitsConfigMapEnabled) void limits.followConfigMap(auth.fetch, deps.clock, stopping.signal);
+      if (config.LimitsConfigMapEnabled) void limits.followConfigMap(auth.connect, deps.clock, stopping.signal);
       listener.start();
       balancer?.start();
       history.start(() => fleet.measure());

@@ -5,11 +5,11 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { must, systemClock } from "@bulrush/base";
 import {
   type DatastoreDriver,
-  type DatastoreWriter,
   type KubernetesDatastoreConfig,
   openDatastore,
   openDatastoreWriter,
 } from "@bulrush/datastore";
+import { type KubeTransport, openTransport } from "@bulrush/kube";
 import { CALICO_V3 } from "@bulrush/model";
 import type { StatusView } from "@bulrush/proto/admin";
 import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
@@ -88,7 +88,7 @@ export class LimitsFixture {
       clock: this.clock,
       openDatastore: async () => withoutProbes(await openDatastore(this.#config, { clock: systemClock() })),
       openWriter: () => openDatastoreWriter(this.#config, { clock: systemClock() }),
-      openServices: async () => this.#trackLists(await openDatastoreWriter(this.#config, { clock: systemClock() })),
+      openServices: async () => this.#trackRequests(await openTransport(this.#config, systemClock())),
       serverName: name,
     };
     const { typha, health, port, adminPort } = await startTestTypha(dependencies, env);
@@ -198,21 +198,15 @@ export class LimitsFixture {
     }
   }
 
-  /** Wraps a datastore writer so that the test's manual clock does not advance while a list request is in flight. */
-  #trackLists(writer: DatastoreWriter): DatastoreWriter {
-    const begin = (): void => void this.#inFlight++;
-    const end = (): void => void this.#inFlight--;
-    return Object.assign(Object.create(writer) as DatastoreWriter, {
-      async *list(request: Parameters<DatastoreWriter["list"]>[0], signal: AbortSignal) {
-        begin();
-        try {
-          yield* writer.list(request, signal);
-        } finally {
-          end();
-        }
+  /** Wraps a transport so that the test's manual clock does not advance while a request is in flight. */
+  #trackRequests(transport: KubeTransport): Pick<KubeTransport, "fetch" | "close"> {
+    return {
+      fetch: (request) => {
+        this.#inFlight++;
+        return transport.fetch(request).finally(() => this.#inFlight--);
       },
-      close: () => writer.close(),
-    });
+      close: () => transport.close(),
+    };
   }
 }
 

@@ -1,8 +1,8 @@
-import { cpSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { cpSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, systemClock } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
-import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
+import { openDatastore } from "@bulrush/datastore";
 import { startTestManager } from "@bulrush/manager/testing";
 import { type FlowGap, type FlowQuery, type FlowRecord, matchesQuery, type RecordedFlow } from "@bulrush/proto/flows";
 import type { SyncClient } from "@bulrush/sync-client";
@@ -46,15 +46,13 @@ export async function startConsoleFixture({
   nodes: number;
 }): Promise<ConsoleFixture> {
   const workDir = tempDirectory();
-  const [directory = "", services = "", site = ""] = ["manifests", "services", "site"].map((name) =>
-    join(workDir, name),
-  );
+  const directory = join(workDir, "manifests");
+  const site = join(workDir, "site");
   const write = (target: string, name: string, objects: readonly object[]): void => {
     writeFileSync(join(workDir, name), objects.map((object) => JSON.stringify(object)).join("\n---\n"));
     renameSync(join(workDir, name), join(target, `${name}.yaml`));
   };
   cpSync(DEMO_MANIFESTS, directory, { recursive: true });
-  mkdirSync(services);
   const light = nodes - DEMO_NODES.length;
   if (light > 0) write(directory, "large", largeCluster(light));
   await buildConsole(site);
@@ -64,8 +62,10 @@ export async function startConsoleFixture({
   const dependencies: Parameters<typeof startTestTypha>[0] = {
     openDatastore: (onProblems) =>
       openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 1000 }, { clock, onProblems }),
-    openServices: () =>
-      listed.promise.then(() => openDatastoreWriter({ type: "file", directory: services }, { clock })),
+    openServices: async () => ({
+      fetch: () => listed.promise.then(() => ({ items: typhas.map(endpointSlice) })),
+      close() {},
+    }),
   };
   const env = {
     TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
@@ -73,7 +73,6 @@ export async function startConsoleFixture({
   };
   for (let i = 1; i <= count; i++)
     typhas.push(await startTestTypha({ ...dependencies, serverName: `typha-${i}` }, env));
-  write(services, "slices", typhas.map(endpointSlice));
   listed.resolve();
   await waitFor("the Typhas are ready", () => typhas.every(({ health }) => health.summary().ready), {
     timeoutMs: 600_000,
@@ -140,7 +139,6 @@ export async function startConsoleFixture({
     async removeLastTypha() {
       await stops.pop()?.();
       await typhas.pop()?.typha.stop();
-      write(services, "slices", typhas.map(endpointSlice));
     },
     async stop() {
       await Promise.all([load, ...clients].map((client) => client.stop()));

@@ -124,7 +124,7 @@ test("Typha serves a directory of manifests and reports its version", async (t) 
   assert.ok(typha.logTail(100).includes(`"${VERSION}"`));
 });
 
-test("Typha and the agent load client-node only on demand, from the copy that they share", async () => {
+test("Typha and the programs on each node load client-node only on demand", async () => {
   const load = (file: string, loaded = new Set<string>()): Set<string> => {
     if (loaded.has(file)) return loaded;
     const imports = readFileSync(join(bundle, "lib", file), "utf8").matchAll(/(?:from|import)"\.\/([^"]+)"/g);
@@ -134,7 +134,8 @@ test("Typha and the agent load client-node only on demand, from the copy that th
   };
   const drivers = globSync("kubernetes-driver-*.js", { cwd: join(bundle, "lib") });
   assert.notEqual(drivers.length, 0);
-  for (const file of ["bulrush-typha.js", "bulrush-agent.js", ...drivers].flatMap((entry) => [...load(entry)]))
+  const programs = ["bulrush-typha.js", "bulrush-agent.js", "bulrush-bgp.js", "dataplane-worker.js", "dns-worker.js"];
+  for (const file of [...programs, ...drivers].flatMap((entry) => [...load(entry)]))
     assert.doesNotMatch(readFileSync(join(bundle, "lib", `${file}.map`), "utf8"), /\/(client-node|ajv)\//, file);
   const script = `new (await import("./kubeconfig-library.js")).KubeConfig().loadFromString("kind: Config\\napiVersion: v1")`;
   await execa({ cwd: join(bundle, "lib") })`${process.execPath} --input-type=module -e ${script}`;

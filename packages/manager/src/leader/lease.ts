@@ -2,25 +2,22 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { type Clock, sleep, withTimeout } from "@bulrush/base";
 import type { KubeTransport } from "@bulrush/kube";
-import type { V1Lease } from "@kubernetes/client-node";
+import { typedApi } from "@bulrush/kube/client-node";
+// The package's main entry point would load the whole library, also outside Kubernetes.
+import { V1MicroTime } from "@kubernetes/client-node/dist/types.js";
 
 /** The defaults of client-go's leader election. */
 const DURATION_MS = 15_000;
 const RENEW_DEADLINE_MS = 10_000;
 const RETRY_MS = 2000;
 
-/** Formats Unix milliseconds as a meta/v1 MicroTime. */
-export function microTime(ms: number): string {
-  return new Date(ms).toISOString().replace("Z", "000Z");
-}
-
 /**
- * Campaigns for the existing Lease at `path` until `signal` aborts, and then releases it. Calls `lead` at the start of
+ * Campaigns for an existing Lease until `signal` aborts, and then releases it. Calls `lead` at the start of
  * each term, with a signal that aborts before another candidate can take over. Clocks need not be synchronized.
  */
 export async function whileElected(
   { transport, clock, signal, warn }: ClusterAccess,
-  path: string,
+  reference: { readonly namespace: string; readonly name: string },
   lead: (term: AbortSignal) => void,
 ): Promise<void> {
   const identity = `${hostname()}_${randomUUID()}`;
@@ -29,13 +26,16 @@ export async function whileElected(
   let cancelExpiry = (): void => {};
   const claim = (holderIdentity: string): Promise<boolean> =>
     withTimeout(clock, RETRY_MS * 2, async (timeout) => {
-      const lease = (await transport.fetch({ op: "Get Lease", path, signal: timeout })) as Pick<V1Lease, "spec">;
-      const [holder, text] = [lease.spec?.holderIdentity, JSON.stringify(lease.spec ?? {})];
+      const options = { op: holderIdentity === "" ? "Release Lease" : "Claim Lease", signal: timeout };
+      const api = await typedApi((request) => transport.fetch(request), "CoordinationV1Api", options);
+      const lease = await api.readNamespacedLease(reference);
+      const holder = lease.spec?.holderIdentity;
+      const text = JSON.stringify(lease.spec ?? {});
       if (text !== seen.spec) seen = { spec: text, atMs: clock.monotonicMs() };
       if (holder && holder !== identity && clock.monotonicMs() < seen.atMs + DURATION_MS) return false;
-      const spec = { holderIdentity, leaseDurationSeconds: DURATION_MS / 1000, renewTime: microTime(clock.nowMs()) };
-      const body = JSON.stringify({ ...lease, spec });
-      await transport.fetch({ op: "Update Lease", method: "PUT", path, body, signal: timeout });
+      const renewTime = new V1MicroTime(clock.nowMs());
+      lease.spec = { holderIdentity, leaseDurationSeconds: DURATION_MS / 1000, renewTime };
+      await api.replaceNamespacedLease({ ...reference, body: lease });
       return true;
     });
   while (!signal.aborted) {

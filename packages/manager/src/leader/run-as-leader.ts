@@ -1,5 +1,5 @@
 import { messageOf, putRecent } from "@bulrush/base";
-import { openTransport } from "@bulrush/kube";
+import { openServerTransport } from "@bulrush/kube/client-node";
 import { kubernetesConfig } from "@bulrush/server";
 import type { Context } from "../context.ts";
 import { type ClusterAccess, whileElected } from "./lease.ts";
@@ -24,11 +24,14 @@ export async function runAsLeader(context: Context, task: (term: ClusterAccess) 
     logger.warn("Request failed; retrying", { problem });
   };
   try {
-    const transport = await openTransport({ ...kubernetesConfig(env, datastore), qps: REQUESTS_PER_SECOND }, clock);
-    const path = `/apis/coordination.k8s.io/v1/namespaces/${config.K8sNamespace}/leases/${LEASE}`;
-    await whileElected({ transport, clock, signal, warn }, path, (term) => {
-      logger.info("Acquired the Lease", { path });
-      term.addEventListener("abort", () => logger.info("No longer holding the Lease", { path }));
+    const transport = await openServerTransport(
+      { ...kubernetesConfig(env, datastore), qps: REQUESTS_PER_SECOND },
+      clock,
+    );
+    const lease = { namespace: config.K8sNamespace, name: LEASE };
+    await whileElected({ transport, clock, signal, warn }, lease, (term) => {
+      logger.info("Acquired the Lease", { lease });
+      term.addEventListener("abort", () => logger.info("No longer holding the Lease", { lease }));
       void task({ transport, clock, signal: term, warn });
     });
     transport.close();

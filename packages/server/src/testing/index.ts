@@ -1,6 +1,6 @@
 import { decodeJwt, exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
+import type { KubeFetch } from "@bulrush/kube";
 import type { UserInfo } from "../access-reviewer.ts";
-import type { KubeFetch } from "../token-verifier.ts";
 
 /** The `spec` of a SubjectAccessReview. */
 export interface AccessSpec extends Omit<UserInfo, "username"> {

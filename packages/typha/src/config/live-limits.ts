@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
 import type { LoadedConfig } from "@bulrush/config";
+import type { KubeTransport } from "@bulrush/kube";
+import { runInformer } from "@bulrush/kube/client-node";
 import {
   DEFAULT_LIMITS,
   impossibleBounds,
@@ -11,7 +13,6 @@ import {
   parseLimits,
   tunedLimits,
 } from "@bulrush/proto/admin";
-import type { KubeFetch } from "@bulrush/server";
 import type { Logger } from "@bulrush/service";
 import type { TyphaConfig } from "./typha-table.ts";
 
@@ -23,8 +24,9 @@ export const LIVE_SETTINGS: ReadonlySet<string> = new Set<keyof TyphaConfig>([
   "ConnectionDropIntervalSecs",
 ]);
 
-const POLL_INTERVAL_MS = 5000;
-const TIMEOUT_MS = 10_000;
+const RETRY_MS = 5000;
+/** Watches are short, so that a hung connection delays a change of the limits by seconds and not by minutes. */
+const WATCH_SECONDS = 10;
 
 interface ConfigMap {
   readonly metadata?: { readonly uid?: string };
@@ -81,26 +83,44 @@ export class LiveLimits {
     return undefined;
   }
 
-  /** Reads the ConfigMap every few seconds until `signal` aborts. Never rejects. */
-  async followConfigMap(fetch: KubeFetch, clock: Clock, signal: AbortSignal): Promise<void> {
-    const { K8sNamespace: namespace, K8sServicePollIntervalSecs: pollSecs } = this.#config;
-    const source = `ConfigMap ${namespace}/${LIMITS_CONFIG_MAP}`;
-    const path = `/api/v1/namespaces/${namespace}/configmaps/${LIMITS_CONFIG_MAP}`;
+  /** Watches the ConfigMap until `signal` aborts. Never rejects. */
+  async followConfigMap(connect: () => Promise<KubeTransport>, clock: Clock, signal: AbortSignal): Promise<void> {
+    const { K8sNamespace: namespace } = this.#config;
+    const collection = { apiVersion: "v1", plural: "configmaps", namespace, name: LIMITS_CONFIG_MAP };
     while (!signal.aborted) {
       try {
-        const request = { op: `Get ${source}`, path, signal, timeoutMs: TIMEOUT_MS };
-        const { metadata, data = {} } = (await fetch(request)) as ConfigMap;
-        this.#configMapUid = metadata?.uid;
-        const settings = parseLimits(data);
-        if (typeof settings === "string") throw new Error(`${source} is invalid: ${settings}`);
-        this.#report("ConfigMap", undefined);
-        this.#tuned = tunedLimits(data);
-        this.#apply(settings, source);
+        await runInformer(await connect(), collection, {
+          clock,
+          signal,
+          watchSeconds: WATCH_SECONDS,
+          read: (object) => object as ConfigMap,
+          onSynced: ([configMap]) => this.#setConfigMap(configMap),
+          onSet: (configMap) => this.#setConfigMap(configMap),
+          onDelete: () => this.#setConfigMap(undefined),
+        });
       } catch (error) {
         if (!signal.aborted) this.#report("ConfigMap", messageOf(error));
       }
-      await sleep(clock, Math.min(POLL_INTERVAL_MS, pollSecs > 0 ? pollSecs * 1000 : Infinity), signal).catch(() => {});
+      await sleep(clock, RETRY_MS, signal).catch(() => {});
     }
+  }
+
+  #setConfigMap(configMap: ConfigMap | undefined): void {
+    const source = `ConfigMap ${this.#config.K8sNamespace}/${LIMITS_CONFIG_MAP}`;
+    if (configMap === undefined) {
+      this.#report("ConfigMap", `${source} was not found`);
+      return;
+    }
+    const { metadata, data = {} } = configMap;
+    this.#configMapUid = metadata?.uid;
+    const settings = parseLimits(data);
+    if (typeof settings === "string") {
+      this.#report("ConfigMap", `${source} is invalid: ${settings}`);
+      return;
+    }
+    this.#report("ConfigMap", undefined);
+    this.#tuned = tunedLimits(data);
+    this.#apply(settings, source);
   }
 
   #apply(settings: LimitSettings, source: string): void {

@@ -5,7 +5,7 @@ import { collectGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/bas
 import { changedSettings } from "@bulrush/config";
 import { readLocalSources } from "@bulrush/config/node";
 import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
-import { openTransport } from "@bulrush/kube";
+import { openServerTransport } from "@bulrush/kube/client-node";
 import { type Daemon, kubernetesConfig, runDaemon } from "@bulrush/server";
 import { LIVE_SETTINGS } from "../config/live-limits.ts";
 import { DEFAULT_CONFIG_FILE, loadTyphaConfig, watchTimeouts } from "../config/load-typha-config.ts";
@@ -69,8 +69,8 @@ function startTypha(env: NodeJS.ProcessEnv, daemon: Daemon<TyphaConfig>): Typha 
       openDatastore({ ...datastore, ...watchTimeouts(config) }, { clock, logger, onProblems }),
     budget: datastore.budget,
     openWriter: () => openDatastoreWriter(datastore, { clock, logger }),
-    openServices: async () => openDatastoreWriter(kubernetesConfig(env, datastore), { clock, logger }),
-    openKubernetes: async () => openTransport(kubernetesConfig(env, datastore), clock),
+    openServices: async () => openServerTransport(kubernetesConfig(env, datastore), clock),
+    openKubernetes: async () => openServerTransport(kubernetesConfig(env, datastore), clock),
     isInCluster: datastore.type === "kubernetes" || (datastore.type !== "file" && "KUBERNETES_SERVICE_HOST" in env),
     serverName: config.ReplicaName || hostname(),
     onInSync() {

@@ -15,6 +15,13 @@ export interface TyphaReplica extends TyphaEndpoint {
   readonly state: "ready" | "not-ready" | "terminating";
 }
 
+/** The fields of an EndpointSlice that are read. Both lists are null while the Service has no pods. */
+interface Slice {
+  readonly metadata?: Pick<EndpointSliceResource["metadata"], "labels">;
+  readonly endpoints?: EndpointSliceResource["endpoints"] | null;
+  readonly ports?: readonly { readonly name?: string; readonly protocol?: string; readonly port?: number }[] | null;
+}
+
 /** The fields of an endpoint that identify its pod and node. */
 interface Located {
   readonly targetRef?: Readonly<Partial<Record<"kind" | "namespace" | "name" | "uid", string>>>;
@@ -26,15 +33,15 @@ interface Located {
  * ready (discovery.k8s.io/v1 EndpointConditions). Slices of other Services or without the named port are ignored.
  */
 export function typhaReplicas(
-  slices: Iterable<EndpointSliceResource>,
+  slices: Iterable<Slice>,
   { serviceName, portName }: { readonly serviceName: string; readonly portName: string },
 ): readonly TyphaReplica[] {
   const byId = new Map<string, TyphaReplica>();
-  for (const { metadata, endpoints = [], ports = [] } of slices) {
-    if (metadata.labels?.[SERVICE_NAME_LABEL] !== serviceName) continue;
-    const port = ports.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
+  for (const { metadata, endpoints, ports } of slices) {
+    if (metadata?.labels?.[SERVICE_NAME_LABEL] !== serviceName) continue;
+    const port = ports?.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
     if (port === undefined) continue;
-    for (const endpoint of endpoints) {
+    for (const endpoint of endpoints ?? []) {
       const { addresses = [], conditions = {}, targetRef }: typeof endpoint & Located = endpoint;
       const [address] = addresses;
       if (address === undefined) continue;

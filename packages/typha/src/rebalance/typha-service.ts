@@ -1,5 +1,6 @@
-import type { DatastoreWriter } from "@bulrush/datastore";
-import type { EndpointSliceResource } from "@bulrush/model";
+import type { KubeTransport } from "@bulrush/kube";
+import { typedApi } from "@bulrush/kube/client-node";
+import { SERVICE_NAME_LABEL } from "@bulrush/model";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { type TyphaReplica, typhaReplicas } from "./typha-endpoints.ts";
 
@@ -10,24 +11,30 @@ export interface TyphaService {
   close(): Promise<void>;
 }
 
+/** A connection to the API server. It has its own rate limit, so that token reviews cannot delay discovery. */
+export type ServiceTransport = Pick<KubeTransport, "fetch" | "close">;
+
 /** Reads the Service's EndpointSlices. Calls `open` at the first `list`, and again after it has failed. */
-export function typhaService(config: TyphaConfig, open: (() => Promise<DatastoreWriter>) | undefined): TyphaService {
-  const request = { apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice", namespace: config.K8sNamespace };
-  let opening: Promise<DatastoreWriter> | undefined;
+export function typhaService(config: TyphaConfig, open: (() => Promise<ServiceTransport>) | undefined): TyphaService {
+  const { K8sNamespace: namespace, K8sServiceName: serviceName, K8sPortName: portName } = config;
+  const labelSelector = `${SERVICE_NAME_LABEL}=${serviceName}`;
+  let opening: Promise<ServiceTransport> | undefined;
   return {
     async list(signal) {
       if (open === undefined) throw new Error("No Kubernetes API is configured");
-      const reader = await (opening ??= open().catch((error: unknown) => {
+      opening ??= open().catch((error: unknown) => {
         opening = undefined;
         throw error;
-      }));
-      const slices: EndpointSliceResource[] = [];
-      for await (const page of reader.list(request, signal))
-        for (const { resource } of page) slices.push(resource as EndpointSliceResource);
-      return typhaReplicas(slices, { serviceName: config.K8sServiceName, portName: config.K8sPortName });
+      });
+      const transport = await opening;
+      const options = { op: `List endpointslices ${namespace}`, signal };
+      const api = await typedApi((request) => transport.fetch(request), "DiscoveryV1Api", options);
+      const { items } = await api.listNamespacedEndpointSlice({ namespace, labelSelector });
+      return typhaReplicas(items, { serviceName, portName });
     },
     async close() {
-      await (await opening?.catch(() => undefined))?.close();
+      const transport = await opening?.catch(() => undefined);
+      transport?.close();
     },
   };
 }

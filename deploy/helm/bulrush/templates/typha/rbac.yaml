@@ -18,7 +18,7 @@
 - apiGroups: [""]
   resources: [configmaps]
   resourceNames: [bulrush-typha-limits]
-  verbs: [get]
+  verbs: [get, list, watch]
 {{- end }}
 {{- define "bulrush.typha.rules" -}}
 {{ (.Files.Get "files/typha-role.yaml" | fromYaml).rules | toYaml }}
