@@ -98,7 +98,9 @@ export const watch: Command = withOutputFormat({
     });
     if (args.has("once"))
       cancel = clock.after(timeoutMs, () => {
-        const reason = client.state().lastError?.message ?? `the sync status is ${client.state().status}`;
+        const { lastError, phase, status } = client.state();
+        const progress = phase === "connecting" ? "the server has not responded" : `the sync status is ${status}`;
+        const reason = lastError?.message ?? progress;
         done.reject(inputError(`Failed to sync with Typha within ${timeoutMs / 1000} s: ${reason}`));
       });
     try {
