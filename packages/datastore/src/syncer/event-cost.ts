@@ -25,7 +25,7 @@ const COST = {
 } as const;
 /** Most Services are not named by any rule, so the slices that Kubernetes itself writes are charged only by size. */
 const FREE_SERVICE_PAIRS = 500;
-/** The longest that one event can delay the later events of its namespace is about ten seconds. */
+/** A namespace repays the debt of one event within about ten seconds. */
 const MAX_EVENT_COST = 4 * BURST_COST;
 
 /**

@@ -3,7 +3,14 @@ import { test } from "node:test";
 import type { DatastoreKind } from "@bulrush/model";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import fc from "fast-check";
-import { BURST_COST, COST_PER_SECOND, FairQueue, MAX_HELD_BYTES, RELEASE_INTERVAL_MS } from "./fair-queue.ts";
+import {
+  BURST_COST,
+  COST_PER_SECOND,
+  FairQueue,
+  MAX_HELD_BYTES,
+  MAX_HOLD_MS,
+  RELEASE_INTERVAL_MS,
+} from "./fair-queue.ts";
 
 /** The cost that a namespace regains between two releases. */
 const TICK_COST = (COST_PER_SECOND * RELEASE_INTERVAL_MS) / 1000;
@@ -97,28 +104,84 @@ test("FairQueue releases the namespace that holds the most when it runs out of m
   assert.deepEqual(take(), ["a"]);
 });
 
-test("FairQueue releases faster only while it is hurried, and names the namespace in one log line", async () => {
-  const { clock, logger, queue, write, exhaust, take } = fixture();
+test("FairQueue spreads a backlog evenly over the longest hold, and names the namespace in one log line", async () => {
+  const { clock, logger, write, exhaust, take } = fixture();
   exhaust();
-  for (let i = 0; i < 100; i++) write({ name: `p${i}` });
-  queue.hurry();
-  await clock.advance(RELEASE_INTERVAL_MS);
-  assert.equal(take().length, 5);
-  await clock.advance(10 * RELEASE_INTERVAL_MS);
-  assert.equal(take().length, 10);
-  assert.partialDeepStrictEqual(logger.records, [{ fields: { namespace: "guest", heldUpdates: 100 } }]);
+  const batches = MAX_HOLD_MS / RELEASE_INTERVAL_MS;
+  for (let i = 0; i < 10 * batches; i++) write({ name: `p${i}`, cost: BURST_COST });
+  for (let i = 0; i < batches; i++) {
+    await clock.advance(RELEASE_INTERVAL_MS);
+    const { length } = take();
+    assert.ok(Math.abs(length - 10) <= 1, `${length} events in batch ${i}`);
+  }
+  assert.partialDeepStrictEqual(logger.records, [{ fields: { namespace: "guest", heldUpdates: 10 * batches } }]);
   assert.equal(logger.records.length, 1);
+  await clock.advance((1000 * BURST_COST) / COST_PER_SECOND);
+  write({ name: "later" });
+  assert.deepEqual(take(), ["later"], "the debt is at most that of one event");
 });
 
-test("FairQueue ends a hurried release whose events take as long as they earn", async (t) => {
-  const { clock, queue, applied, write, exhaust } = fixture();
+test("FairQueue applies each object of a sustained flood about once in the longest hold", async () => {
+  const { clock, applied, write, exhaust } = fixture();
   exhaust();
-  for (let i = 0; i < 1000; i++) write({ name: `p${i}`, cost: 10_000 });
+  const [objects, holds] = [50, 10];
+  while (clock.nowMs() < holds * MAX_HOLD_MS) {
+    for (let i = 0; i < objects; i++)
+      write({ name: `p${i}`, cost: 4 * BURST_COST, isDeletion: clock.nowMs() % 750 === 0 });
+    await clock.advance(RELEASE_INTERVAL_MS);
+  }
+  assert.ok(applied.length <= 1.5 * objects * holds, `${applied.length} events`);
+});
+
+test("FairQueue bounds the time of a batch, and shares it among namespaces and kinds that are overdue", async (t) => {
+  const { clock, applied, write } = fixture();
+  const EVENT_MS = 60;
+  const namespaces = ["a", "b", "c", "d", "e", "f"];
+  for (const namespace of namespaces) {
+    for (let i = 0; i < 100; i++) write({ namespace, kind: "NetworkSet", name: `slow-${i}`, cost: 4 * BURST_COST });
+    for (let i = 0; i < 100; i++) write({ namespace, name: `quick-${i}` });
+  }
+  applied.length = 0;
+  const count = (prefix: string): number => applied.filter(({ name }) => name.startsWith(prefix)).length;
   const monotonicMs = clock.monotonicMs.bind(clock);
-  t.mock.method(clock, "monotonicMs", () => monotonicMs() + 10 * applied.length);
-  queue.hurry();
-  await clock.advance(RELEASE_INTERVAL_MS);
-  assert.ok(applied.length > 0 && 10 * applied.length <= RELEASE_INTERVAL_MS, `${applied.length} events`);
+  t.mock.method(clock, "monotonicMs", () => monotonicMs() + MAX_HOLD_MS + EVENT_MS * count("slow"));
+  for (let batch = 1; batch <= 4; batch++) {
+    await clock.advance(RELEASE_INTERVAL_MS);
+    assert.ok(EVENT_MS * count("slow") <= batch * RELEASE_INTERVAL_MS, `${count("slow")} events`);
+  }
+  assert.equal(count("quick"), 100 * namespaces.length);
+});
+
+test("FairQueue holds no event beyond the longest hold, for random floods of several namespaces and kinds", async () => {
+  const flood = fc.record({
+    namespace: fc.constantFrom("guest", "other"),
+    kind: fc.constantFrom<DatastoreKind>("NetworkPolicy", "KubernetesEndpointSlice", "WorkloadEndpoint"),
+    objects: fc.integer({ min: 1, max: 100 }),
+    isDeletion: fc.boolean(),
+    cost: fc.constantFrom(100, 4 * BURST_COST),
+    pauseMs: fc.nat(2000),
+  });
+  await fc.assert(
+    fc.asyncProperty(fc.array(flood, { minLength: 20, maxLength: 30 }), async (floods) => {
+      const { clock, queue, write } = fixture();
+      for (const { objects, pauseMs, ...event } of floods) {
+        for (let i = 0; i < objects; i++) write({ ...event, name: `o${i}` });
+        await clock.advance(pauseMs);
+        for (const { ageMs } of queue.backlogs()) assert.ok(ageMs <= MAX_HOLD_MS + RELEASE_INTERVAL_MS, `${ageMs} ms`);
+      }
+    }),
+    { numRuns: 20 },
+  );
+});
+
+test("FairQueue keeps to the rate while that meets the deadlines", async () => {
+  const { clock, write, exhaust, take } = fixture();
+  exhaust();
+  for (let batch = 0; batch < 100; batch++) {
+    for (let i = 0; i < 20; i++) write({ name: `p${i}` });
+    await clock.advance(RELEASE_INTERVAL_MS);
+    assert.equal(take().length, 1);
+  }
 });
 
 test("FairQueue limits the rate, loses nothing and reports every held revision, for random writes", async () => {
@@ -149,7 +212,9 @@ test("FairQueue limits the rate, loses nothing and reports every held revision, 
         const reported = queue.backlogs().map((b) => `${b.namespace}/${b.kind} ${b.revision} ${b.events}`);
         assert.deepEqual(reported.sort(), [...expected].sort());
         const spent = applied.reduce((sum, { namespace, cost = 0 }) => sum + (namespace === "guest" ? cost : 0), 0);
-        assert.ok(spent <= BURST_COST + MAX_COST + (COST_PER_SECOND * clock.nowMs()) / 1000);
+        const byRate = BURST_COST + MAX_COST + (COST_PER_SECOND * clock.nowMs()) / 1000;
+        const byDeadlines = (8 * MAX_COST * clock.nowMs()) / MAX_HOLD_MS;
+        assert.ok(spent <= byRate + byDeadlines);
       }
       // A namespace has at most eight keys, and the debt of one more event.
       await clock.advance((9 * MAX_COST * 1000) / COST_PER_SECOND);

@@ -9,14 +9,16 @@ export const BURST_COST = 500_000;
 export const COST_PER_SECOND = 200_000;
 /** Held events are released in batches, because each batch costs every agent a kernel transaction. */
 export const RELEASE_INTERVAL_MS = 250;
-/** Maximum time for one batch of a namespace. It earns credit meanwhile, so a hurried batch might never end. */
-const MAX_RELEASE_MS = 150;
+/** The longest that an event is held, if there is CPU time to apply it. A client waits 10 s for its admission. */
+export const MAX_HOLD_MS = 7000;
+/** Maximum time for one batch of all namespaces, during which the events of the others are not read. */
+const MAX_BATCH_MS = 150;
+/** Maximum time for one turn within a batch. */
+const MAX_TURN_MS = 50;
 /** Maximum memory of all held events. Beyond it, the namespace that holds the most is released ahead of its rate. */
 export const MAX_HELD_BYTES: number = 32 * 1024 * 1024;
 /** Estimated memory of a held event without its object. */
 const ENTRY_BYTES = 512;
-/** The factor by which `hurry` raises the rate. */
-const HURRY_FACTOR = 5;
 /** The interval at which idle namespaces are forgotten, and the minimum interval between log lines. */
 const MINUTE_MS = 60_000;
 
@@ -56,6 +58,10 @@ interface Lane {
   /** The entries by item name, oldest first. */
   readonly byName: Map<string, Entry>;
   readonly releaseOrder: Set<Entry>;
+  /** The monotonic time of the last release, or else of the lane's creation. */
+  releasedAtMs: number;
+  /** The number of events that the current batch has yet to release, whatever the credit. */
+  due: number;
 }
 
 interface Account {
@@ -69,11 +75,16 @@ interface Account {
  * Limits the rate of work that each namespace causes, by holding the watch events that exceed it. An event's cost is
  * known only once it is applied, so a namespace goes into debt and then waits until the debt is repaid.
  *
+ * Others depend on held events too: a client that has seen a later revision cannot be admitted, and an administrator's
+ * write looks like the tenant's. So the events that the rate would hold beyond {@link MAX_HOLD_MS} are spread evenly
+ * over that time. A flood then changes each object about once in that time, and the budget bounds the objects.
+ *
  * Only the latest event of a key is held. It keeps the place of the event that it replaces, so that a key which keeps
  * changing neither starves nor is starved. A deletion never overtakes an earlier event of its kind, because the
  * policy that replaces a deleted one must come first. The kinds of a namespace take turns.
  *
- * Invariant: `#backlogged` has the accounts that have lanes, and a timer is pending while there are any.
+ * Invariant: `#backlogged` has the accounts that have lanes, in the order of their next turns, and a timer is
+ * pending while there are any.
  */
 export class FairQueue {
   readonly #clock: Clock;
@@ -83,7 +94,6 @@ export class FairQueue {
   readonly #logThrottle: Throttle;
   readonly #sweepThrottle: Throttle;
   #bytes = 0;
-  #isHurried = false;
   #cancelTimer: CancelTimer | undefined;
 
   constructor(clock: Clock, logger: DatastoreLogger | undefined) {
@@ -140,11 +150,6 @@ export class FairQueue {
     return backlogs;
   }
 
-  /** Raises the rate for the next release, because a client cannot connect until the held events are applied. */
-  hurry(): void {
-    this.#isHurried = this.#backlogged.size > 0;
-  }
-
   #accountOf(namespace: string): Account {
     const nowMs = this.#clock.monotonicMs();
     if (this.#sweepThrottle.take(nowMs) === 0)
@@ -171,9 +176,15 @@ export class FairQueue {
 
   #hold(namespace: string, account: Account, event: HeldEvent): void {
     const { key, revision, isDeletion } = event;
-    const lane: Lane = account.lanes.get(key.kind) ?? { byName: new Map(), releaseOrder: new Set() };
+    const nowMs = this.#clock.monotonicMs();
+    const lane: Lane = account.lanes.get(key.kind) ?? {
+      byName: new Map(),
+      releaseOrder: new Set(),
+      releasedAtMs: nowMs,
+      due: 0,
+    };
     const replaced = lane.byName.get(key.name);
-    const entry = replaced ?? { event, revision, sinceMs: this.#clock.monotonicMs(), isPlacedByDeletion: false };
+    const entry = replaced ?? { event, revision, sinceMs: nowMs, isPlacedByDeletion: false };
     this.#addBytes(account, event.bytes + (replaced === undefined ? ENTRY_BYTES : -replaced.event.bytes));
     entry.event = event;
     // An entry moves back only once, so that alternately deleting and creating a key cannot hold it forever.
@@ -188,24 +199,55 @@ export class FairQueue {
   }
 
   #releaseDue(): void {
-    const factor = this.#isHurried ? HURRY_FACTOR : 1;
-    this.#isHurried = false;
     this.#cancelTimer = this.#clock.after(RELEASE_INTERVAL_MS, () => this.#releaseDue());
     if (this.#logThrottle.take(this.#clock.monotonicMs()) === 0) {
       const [namespace, { lanes }] = this.#largest();
       const heldUpdates = lanes.values().reduce((sum, { byName }) => sum + byName.size, 0);
       this.#logger?.warn("Delaying the updates of a namespace that exceeds its write rate", { namespace, heldUpdates });
     }
-    for (const [namespace, account] of this.#backlogged) {
-      const untilMs = this.#clock.monotonicMs() + MAX_RELEASE_MS;
-      while (account.lanes.size > 0 && this.#hasCredit(account) && this.#clock.monotonicMs() < untilMs)
-        this.#charge(account, this.#releaseNext(namespace, account) / factor);
+    for (const { lanes } of this.#backlogged.values())
+      for (const lane of lanes.values()) lane.due = countDue(lane, this.#clock.monotonicMs());
+    const endMs = this.#clock.monotonicMs() + MAX_BATCH_MS;
+    const turns = [...this.#backlogged];
+    for (const [namespace, account] of turns) {
+      const startMs = this.#clock.monotonicMs();
+      if (startMs >= endMs) return;
+      this.#backlogged.delete(namespace);
+      this.#backlogged.set(namespace, account);
+      const untilMs = Math.min(startMs + MAX_TURN_MS, endMs);
+      this.#takeTurn(namespace, account, untilMs);
+      const wasCutShort = account.lanes.size > 0 && this.#clock.monotonicMs() >= untilMs;
+      if (wasCutShort) turns.push([namespace, account]);
     }
   }
 
+  /** Releases the events that a namespace's deadlines require and those that its credit allows, until `untilMs`. */
+  #takeTurn(namespace: string, account: Account, untilMs: number): void {
+    const hasTime = (): boolean => this.#clock.monotonicMs() < untilMs;
+    for (const [kind, lane] of [...account.lanes]) {
+      while (lane.due > 0) {
+        lane.due--;
+        // A debt that kept growing would delay the namespace long after its flood.
+        const isCharged = this.#hasCredit(account);
+        const cost = this.#releaseFirst(namespace, account, kind);
+        if (isCharged) this.#charge(account, cost);
+        if (!hasTime()) return;
+      }
+    }
+    while (account.lanes.size > 0 && this.#hasCredit(account) && hasTime())
+      this.#charge(account, this.#releaseNext(namespace, account));
+  }
+
   /** Releases the first event of the kind whose turn it is, and returns its cost. */
-  #releaseNext(namespace: string, { lanes }: Account): number {
-    const [kind, lane] = must(lanes.entries().next().value, "a lane");
+  #releaseNext(namespace: string, account: Account): number {
+    const kind = must(account.lanes.keys().next().value, "a kind");
+    return this.#releaseFirst(namespace, account, kind);
+  }
+
+  /** Releases the first event of a kind, gives the kind the last turn, and returns the event's cost. */
+  #releaseFirst(namespace: string, { lanes }: Account, kind: DatastoreKind): number {
+    const lane = must(lanes.get(kind), "a lane");
+    lane.releasedAtMs = this.#clock.monotonicMs();
     const { event } = must(lane.releaseOrder.values().next().value, "a held event");
     lanes.delete(kind);
     lanes.set(kind, lane);
@@ -216,4 +258,17 @@ export class FairQueue {
   #largest(): [namespace: string, account: Account] {
     return this.#backlogged.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
   }
+}
+
+/** Returns how many events a lane must release now, at the lowest even pace that meets the deadline of each. */
+function countDue({ releaseOrder, releasedAtMs }: Lane, nowMs: number): number {
+  let due = 0;
+  let place = 0;
+  for (const { sinceMs } of releaseOrder) {
+    place++;
+    const deadlineMs = sinceMs + MAX_HOLD_MS;
+    const elapsedShare = nowMs >= deadlineMs ? 1 : (nowMs - releasedAtMs) / (deadlineMs - releasedAtMs);
+    due = Math.max(due, Math.floor(place * elapsedShare));
+  }
+  return due;
 }

@@ -6,7 +6,7 @@ import { type DatastoreKind, plainValue, type Resource, type Update, type Worklo
 import fc from "fast-check";
 import { type Item, LazyItemEvent } from "../api/driver.ts";
 import { errorEvent, harness } from "../testing/syncer-harness.ts";
-import { MAX_HELD_BYTES } from "./fair-queue.ts";
+import { MAX_HELD_BYTES, MAX_HOLD_MS } from "./fair-queue.ts";
 
 /** The stored size of a policy that costs a whole burst. Its memory is never touched. */
 const HUGE = Buffer.allocUnsafe(2_000_000);
@@ -123,10 +123,12 @@ test("a syncer keeps holding objects that fit in the queue only compressed, and 
   }
   await s.advance(0);
   assert.equal(reads.length, 0);
-  await s.advance(5000);
-  assert.equal(reads.length, 1, "an object is charged for its original size");
-  await s.advance(60_000);
+  await s.advance(MAX_HOLD_MS);
   assert.deepEqual(reads, [true, true, true, true, true]);
+  await s.advance(3000);
+  s.put(account("next", 0));
+  await s.advance(0);
+  assert.equal(s.syncer.backlogs().length, 1, "an object is charged for its original size");
 });
 
 test("a syncer holds a ServiceAccount and a pod's labels, but not a Namespace or a pod's addresses", async () => {
@@ -145,6 +147,33 @@ test("a syncer holds a ServiceAccount and a pod's labels, but not a Namespace or
   await s.advance(10_000);
   assert.deepEqual(s.streamed(), s.expected(), "the held labels must not bring back the deleted pod");
   assert.deepEqual(s.syncer.addressConflicts(), []);
+});
+
+test("a backlog delays no quarantine of its namespace and no client's revision by 10 s", async () => {
+  const s = await start();
+  s.put(pod("web", 1, "10.0.0.1"));
+  await s.exhaust();
+  for (let i = 0; i < 30; i++) {
+    s.put({
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: { name: `wide-${i}`, namespace: "guest", labels: { "kubernetes.io/service-name": "wide" } },
+      addressType: "IPv4",
+      ports: Array.from({ length: 100 }, (_, j) => ({ name: `p${j}`, port: 1 + j })),
+      endpoints: [{ addresses: Array.from({ length: 100 }, (_, j) => `10.9.${i}.${j}`) }],
+    } as Resource);
+    s.put(policy("guest", `filler-${i}`, 0));
+    s.put(account(`filler-${i}`, 0));
+  }
+  s.put(policy("guest", "quarantine", 0));
+  s.put(account("quarantine", 0));
+  s.put(pod("web", 2, "10.0.0.1"));
+  await s.advance(0);
+  const behind = () => s.syncer.kinds.filter(({ progress }) => !progress.hasReached(progress.read));
+  assert.equal(behind().length, 4);
+  await s.advance(9000);
+  assert.equal(behind().length, 0);
+  assert.deepEqual(s.streamed(), s.expected());
 });
 
 test("a syncer releases the events that it holds before it reports a resync, and drops them when it stops", async () => {
