@@ -57,7 +57,7 @@ const REWRITE_PAUSE_MS = 20;
 export class Fixture {
   readonly tenant: Writer;
   readonly cluster: LabCluster;
-  /** The longest wait for Typha to release an attack's objects. Some attacks are held for many minutes. */
+  /** The longest wait for Typha to release an attack's objects. */
   maxReleaseMs = 20_000;
   readonly #mode: Mode;
   readonly #monitor: Monitor;

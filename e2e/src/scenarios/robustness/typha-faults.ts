@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { CpuQuota, skipWithoutCpuQuota } from "../../harness/cpu-quota.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { clientTlsParameters } from "../../harness/tls.ts";
 import { verifyingPlan } from "../../load/load-plan.ts";
@@ -8,7 +9,7 @@ import type { Datastore, Link } from "./datastores.ts";
 import type { Fault } from "./fault.ts";
 import type { Run } from "./run.ts";
 import { type Replica, TYPHA_NODES } from "./topology.ts";
-import { CLOSED, OPEN } from "./workload.ts";
+import { backlogResources, CLOSED, OPEN } from "./workload.ts";
 
 const FOREVER = Number.POSITIVE_INFINITY;
 const LAG_MS = 20_000;
@@ -173,6 +174,48 @@ const restartReplica = (name: string, signal: "SIGTERM" | "SIGKILL"): Fault =>
     await run.waitUntilReady(run.other);
   });
 
+/** Moves the agents to a replica that holds one namespace's events. It must admit them at their first attempt. */
+async function failOverToBacklog(run: Run): Promise<void> {
+  const { victim, figures } = run;
+  const { datastore } = run.topology;
+  await open(run, run.other);
+  run.note("another namespace exceeds its write rate");
+  const resources = backlogResources();
+  for (const resource of resources) await datastore.put(resource);
+  await close(run);
+  await run.converge();
+  await run.until(`${victim.name} has a backlog`, () => victim.program.logTail(FOREVER).includes("write rate"));
+  const { refusals } = figures;
+  await offerToVictim(run);
+  assert.equal(figures.refusals, refusals, `${victim.name} refused an agent because of a backlog`);
+  await run.change(["policy"]);
+  await run.converge();
+  for (const resource of resources) await datastore.delete(resource);
+}
+
+/** Leaves the agents only a replica that is short of CPU. They fail over to it, and then restart without their state. */
+async function throttleReplica(run: Run, during: () => Promise<void>): Promise<void> {
+  const { victim } = run;
+  const millicores = 50;
+  await open(run, run.other);
+  run.note(`limit ${victim.name} to ${millicores}m`);
+  using quota = new CpuQuota();
+  quota.set(millicores);
+  quota.add(victim.program);
+  await close(run);
+  run.route(victim);
+  await run.waitForService([victim]);
+  await during();
+  await run.converge();
+  await Promise.all(TYPHA_NODES.map((node) => run.stopAgent(node, "SIGTERM")));
+  for (const node of TYPHA_NODES) run.topology.deleteState(node);
+  await run.change(["policy", "grant"]);
+  // Without its state, an agent has no position that could keep it from an outdated replica.
+  await run.waitUntilCurrent(victim);
+  for (const node of TYPHA_NODES) run.startAgent(node);
+  await run.converge();
+}
+
 /** The faults of the replicas, of their links to the datastore, and of their clients. */
 export const TYPHA_FAULTS: readonly Fault[] = [
   behind("hung-policy-watches", hang("policies")),
@@ -246,6 +289,8 @@ export const TYPHA_FAULTS: readonly Fault[] = [
     else await run.until(`${run.other.name} sheds an agent`, async () => (await served()).includes(false));
     run.other.configure("");
   }),
+  { name: "backlog-before-failover", target: "cluster", inject: failOverToBacklog },
+  { name: "throttled-replica", target: "cluster", skip: skipWithoutCpuQuota, inject: throttleReplica },
   {
     name: "all-replicas-killed",
     target: "cluster",

@@ -79,6 +79,25 @@ export const OBJECTS: Readonly<Record<string, Readonly<Record<string, readonly R
 export const OPEN = { grant: "present", isolation: "absent", set: "member", label: "friend", owner: "cache" };
 export const CLOSED = { grant: "absent", isolation: "present", set: "other", label: "other", owner: "vault" };
 
+/**
+ * Returns objects of another namespace that its write rate alone would hold for five minutes, because each address
+ * could join a thousand IP sets. The last object is not held, and so takes the agents' positions beyond the others.
+ */
+export function backlogResources(): Resource[] {
+  const inNamespace = (namespace: string, resource: Resource): Resource => ({
+    ...resource,
+    metadata: { ...resource.metadata, namespace },
+  });
+  const ingress = Array.from({ length: 1000 }, (_, i) => fromSet(`unused-${i}`, 9000));
+  const nets = Array.from({ length: 2000 }, (_, i) => `10.97.${i >> 7}.${(i & 127) * 2}/32`);
+  const flood = [
+    calico("NetworkPolicy", "flood", { ingress }),
+    ...Array.from({ length: 30 }, (_, i) => calico("NetworkSet", `flood-${i}`, { nets })),
+  ];
+  const later = calico("NetworkSet", "later", { nets: ["10.97.255.0/24"] });
+  return [...flood.map((resource) => inNamespace("default", resource)), inNamespace(NAMESPACE, later)];
+}
+
 /** Returns the namespace, and the Node and pods of each of `nodes`. */
 export function nodeResources(nodes: readonly string[]): Resource[] {
   return [
