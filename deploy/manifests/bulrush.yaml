@@ -448,7 +448,7 @@ spec:
               memory: 2Gi
             requests:
               cpu: 450m
-              memory: 352Mi
+              memory: 384Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
@@ -1044,7 +1044,7 @@ spec:
               memory: 2Gi
             requests:
               cpu: 100m
-              memory: 448Mi
+              memory: 480Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: client-tls, mountPath: /etc/bulrush/client-tls, readOnly: true}

@@ -3,11 +3,11 @@ The requests for each cluster size, as YAML. A step covers up to `nodes` nodes w
 because moving to another one restarts every pod. docs/how-to/scale-typha.md has the same table.
 */}}
 {{- define "bulrush.sizes" -}}
-- {nodes: 25, typha: [50m, 160Mi], agent: [250m, 144Mi], manager: [50m, 200Mi]}
-- {nodes: 100, typha: [100m, 224Mi], agent: [250m, 176Mi], manager: [50m, 320Mi]}
-- {nodes: 500, typha: [450m, 352Mi], agent: [250m, 224Mi], manager: [100m, 448Mi]}
-- {nodes: 2000, typha: [450m, 640Mi], agent: [250m, 288Mi], manager: [400m, 768Mi]}
-- {nodes: 5000, typha: [450m, 1056Mi], agent: [250m, 320Mi], manager: [1000m, 1312Mi]}
+- {nodes: 25, typha: [50m, 192Mi], agent: [250m, 144Mi], manager: [50m, 232Mi]}
+- {nodes: 100, typha: [100m, 256Mi], agent: [250m, 176Mi], manager: [50m, 352Mi]}
+- {nodes: 500, typha: [450m, 384Mi], agent: [250m, 224Mi], manager: [100m, 480Mi]}
+- {nodes: 2000, typha: [450m, 672Mi], agent: [250m, 288Mi], manager: [400m, 800Mi]}
+- {nodes: 5000, typha: [450m, 1088Mi], agent: [250m, 320Mi], manager: [1000m, 1344Mi]}
 {{- end }}
 
 {{/*
