@@ -26,6 +26,9 @@ interface Entry<T> extends KubernetesObject {
   readonly value: T;
 }
 
+/** Passes a watch event to the informer. */
+type Emit = (phase: string, object: KubernetesObject) => void;
+
 const WATCH_GRACE_MS = 5000;
 /** Replaces the informer's backoff, which would leave a quiet collection unwatched for up to 30 s. */
 const RECONNECT_DELAY_MS = 1000;
@@ -52,7 +55,7 @@ export async function inform<T>(
     return { items, metadata: { resourceVersion: revision } };
   }
 
-  async function readWatch(revision: string, emit: (phase: string, object: KubernetesObject) => void): Promise<void> {
+  async function readWatch(revision: string, emit: Emit): Promise<void> {
     const idleMs = watchSeconds * 1000 + WATCH_GRACE_MS;
     const batches = await openWatch(transport, collection, { revision, timeoutSeconds: watchSeconds, idleMs, signal });
     for await (const events of batches)
@@ -63,14 +66,20 @@ export async function inform<T>(
       }
   }
 
+  async function runWatch(revision: string, emit: Emit, done: (error: unknown) => void): Promise<void> {
+    try {
+      await readWatch(revision, emit);
+      done(null);
+    } catch (error) {
+      done(hasCode(error, "KUBE_EXPIRED") ? GONE : error);
+    }
+  }
+
   const watcher: Pick<Watch, "watch"> = {
     watch(_path, { resourceVersion }, emit, done) {
       // The informer has now announced each object of the initial list, which `onSynced` has already received.
       isSynced = true;
-      readWatch(String(resourceVersion), emit).then(
-        () => done(null),
-        (error: unknown) => done(hasCode(error, "KUBE_EXPIRED") ? GONE : error),
-      );
+      void runWatch(String(resourceVersion), emit, done);
       // Only `signal` ends a watch early, so this controller has nothing to abort.
       return Promise.resolve(new AbortController());
     },
