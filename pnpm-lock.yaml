@@ -1002,6 +1002,9 @@ importers:
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit
+      '@kubernetes/client-node':
+        specifier: 2.0.1
+        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
       '@types/ws':
         specifier: 8.18.2
         version: 8.18.2

@@ -17,6 +17,7 @@ import {
   NAMESPACES,
   NODE_NAME_KEY,
   POD_ADDRESS_CASES,
+  SCALE_CASES,
   shippedObjects,
   shippedPolicies,
   TIER_CASES,
@@ -204,6 +205,8 @@ test("adding or changing a deadline or a previous spec needs a privilege, and co
   checkCases(DEADLINE_CASES, attempt));
 
 test("the manager writes only a status, or a policy that has a deadline", () => checkCases(MANAGER_CASES, attempt));
+
+test("Typha cannot scale itself to zero", () => checkCases(SCALE_CASES, attempt));
 
 test("every policy refuses a write that it cannot evaluate", () => {
   assert.deepEqual(new Set(POLICIES.map(({ failurePolicy }) => failurePolicy)), new Set(["Fail"]));

@@ -2696,6 +2696,37 @@ spec:
         variables.resource + ' named ' + string(variables.oldTier) + '.* in the API group projectcalico.org'
       reason: Forbidden
 ---
+# Source: bulrush/templates/admission/typha-scale.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-typha-scale
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [apps]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [deployments/scale]
+  matchConditions:
+    - name: typha
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-typha$')
+  variables:
+    # A Scale omits a count of zero.
+    - name: replicas
+      expression: object.?spec.?replicas.orValue(0)
+  validations:
+    - expression: variables.replicas >= 1 && (variables.replicas <= 200 || variables.replicas < oldObject.?spec.?replicas.orValue(0))
+      message: Typha may not scale itself to zero or above 200 replicas
+      reason: Forbidden
+---
 # Source: bulrush/templates/admission/deadlines.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -3204,4 +3235,19 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 spec:
   policyName: bulrush-tiers
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/typha-scale.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-typha-scale
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-typha-scale
   validationActions: [Deny]

@@ -1,5 +1,25 @@
 # Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
 ---
+# Source: bulrush/templates/typha/deployment.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: calico-typha
+  namespace: "kube-system"
+  labels:
+    k8s-app: calico-typha
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: calico-typha
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  # Typha removes a replica that no node can run, so this blocks no drain.
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      k8s-app: calico-typha
+---
 # Source: bulrush/templates/typha/rbac.yaml
 apiVersion: v1
 kind: ServiceAccount
@@ -234,6 +254,10 @@ rules:
     resources: [configmaps]
     resourceNames: [bulrush-typha-limits]
     verbs: [get, list, watch]
+  - apiGroups: [apps]
+    resources: [deployments/scale]
+    resourceNames: [calico-typha]
+    verbs: [get, update]
 ---
 # Source: bulrush/templates/typha/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -294,6 +318,8 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/version: "0.1.0"
+  annotations:
+    bulrush.io/replicas-omitted: "true"
 spec:
   revisionHistoryLimit: 2
   selector:
@@ -336,8 +362,8 @@ spec:
         - {key: node-role.kubernetes.io/master, operator: Exists}
         - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists}
         - {key: node.kubernetes.io/network-unavailable, operator: Exists}
-        - {key: node.kubernetes.io/not-ready, operator: Exists}
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -386,6 +412,8 @@ spec:
             - name: TYPHA_K8SSERVICENAME
               value: calico-typha
             - name: TYPHA_K8SPORTNAME
+              value: calico-typha
+            - name: TYPHA_SCALEDEPLOYMENT
               value: calico-typha
             - name: TYPHA_AGENTNODESELECTOR
               value: kubernetes.io/os == 'linux'
@@ -929,8 +957,6 @@ spec:
         - key: node.cloudprovider.kubernetes.io/uninitialized
           operator: Exists
         - key: node.kubernetes.io/network-unavailable
-          operator: Exists
-        - key: node.kubernetes.io/not-ready
           operator: Exists
         - effect: NoExecute
           key: node.kubernetes.io/unreachable

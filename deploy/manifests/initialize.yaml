@@ -167,13 +167,13 @@ spec:
           operator: Exists
         - key: node.kubernetes.io/network-unavailable
           operator: Exists
-        - key: node.kubernetes.io/not-ready
-          operator: Exists
         - effect: NoExecute
           key: node.kubernetes.io/unreachable
           operator: Exists
           tolerationSeconds: 30
         - key: node.kubernetes.io/unschedulable
+          operator: Exists
+        - key: node.kubernetes.io/not-ready
           operator: Exists
       containers:
         - name: bulrushctl

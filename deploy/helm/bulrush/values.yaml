@@ -16,7 +16,7 @@ image:
 # Pull secrets for all pods, for example [{name: registry-credentials}].
 imagePullSecrets: []
 
-# The number of nodes, from which "auto" replicas and requests follow. "auto" counts them at each install and upgrade.
+# The number of nodes, from which "auto" requests follow. "auto" counts them at each install and upgrade.
 # Set it for Argo CD and "helm template", which cannot.
 nodeCount: auto
 
@@ -189,19 +189,12 @@ manager:
       memory: 2Gi
 
 typha:
-  # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
+  # Number of Typha replicas, or "auto" to let Typha follow the node count. See docs/how-to/scale-typha.md#sizing.
   replicas: auto
   # Host port of the sync server.
   port: 5473
   # Host port of the health server.
   healthPort: 9098
-  # Scale Typha continuously with the node count, using the cluster-proportional-autoscaler.
-  autoscaler:
-    enabled: false
-    # The only image that is not Bulrush's.
-    image: registry.k8s.io/cpa/cluster-proportional-autoscaler:v1.9.0
-    # Scaling steps as [nodes, replicas] pairs. Empty uses the same steps as "replicas: auto".
-    nodesToReplicas: []
   # Bounds and multiplier of the connection limit per replica. "bulrushctl limits" recommends values.
   # A change restarts no replica.
   connectionLimit:
@@ -213,10 +206,10 @@ typha:
     connectionsPerNode: 0
     # Interval between shed connections, from 0.02 to 150.
     dropIntervalSeconds: 1
-    # Accept a lowered upper bound with which the replicas cannot hold all nodes.
+    # Accept a lowered upper bound with which the replicas cannot hold all nodes while one is down.
     force: false
   podDisruptionBudget:
-    # Applies with three or more replicas, or with the autoscaler.
+    # Applies with "auto" replicas, or with three or more.
     enabled: true
   # DEBUG, INFO, WARNING, ERROR or FATAL.
   logLevel: INFO

@@ -23,6 +23,8 @@ import { Pipeline } from "./pipeline/pipeline.ts";
 import { type ServiceTransport, typhaService } from "./rebalance/typha-service.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { balancerSettings, createTyphaBalancer } from "./rebalance/typha-balancer.ts";
+import { deploymentTarget } from "./scale/scale-target.ts";
+import { type Demand, Scaler } from "./scale/scaler.ts";
 import { SyncListener } from "./server/listener.ts";
 import { createServerMetrics } from "./server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "./server/settings.ts";
@@ -124,6 +126,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       if (config.LimitsConfigMapEnabled) void limits.followConfigMap(auth.connect, deps.clock, stopping.signal);
       listener.start();
       balancer?.start();
+      void parts.scaler?.run(stopping.signal);
       history.start(() => fleet.measure());
       void fleet.fleet.keepHistories(stopping.signal);
       health.report();
@@ -249,7 +252,33 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     acceptsClients: () => !stopping.aborted && deps.health.summary().ready,
   });
 
-  const components = { ...deps, settings, datastore, pipelines, server, nodes, bgp, balancer, limits, stopping };
+  function demand(): Demand | undefined {
+    if (nodes.count === undefined) return undefined;
+    const { upper, connectionsPerNode } = limits.settings;
+    const syncerTypes = balancer === undefined ? connectionsPerNode || 1 : balancer.knownSyncerTypes;
+    return { nodes: nodes.count, syncerTypes, upper, isCurrent: deps.health.summary().ready };
+  }
+  const target = deploymentTarget(
+    (request) => auth.fetch(request),
+    config.K8sNamespace,
+    config.ScaleDeployment,
+    stopping,
+  );
+  const scaler = config.ScaleDeployment === "" ? undefined : new Scaler({ clock, logger, target, demand });
+
+  const components = {
+    ...deps,
+    settings,
+    datastore,
+    pipelines,
+    server,
+    nodes,
+    bgp,
+    balancer,
+    scaler,
+    limits,
+    stopping,
+  };
   const views = adminViews(components);
   const tlsFiles = (): TlsMaterial | undefined => listener.tlsMaterial();
   const fleet = createFleet({ ...components, config, instance, views, history, service, tlsFiles });

@@ -216,6 +216,8 @@ function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): Fle
  * can reach its sync port.
  * @problem LimitsNotApplied A replica could not use new connection limit settings, and keeps its current ones. Remedy:
  * Correct the ConfigMap or the settings file.
+ * @problem ScalingFailed A replica cannot scale its Deployment, so the replicas may not follow the node count. Remedy:
+ * Grant `get` and `update` on `deployments/scale` to ServiceAccount `bulrush-typha`, or set `typha.replicas`.
  * @problem TyphaStale A replica receives no changes from the datastore. Remedy: Check the datastore and the network.
  * @problem TyphaNotReady A replica is not ready. Remedy: Read its log, or the response of its `/readiness`.
  */
@@ -240,6 +242,12 @@ function replicaProblems(replica: Replica): FleetProblem[] {
     const message = `Typha ${name} keeps its current limit settings: ${problem}`;
     const remedy = "Correct the ConfigMap or the settings file: see docs/how-to/scale-typha.md#invalid-settings";
     problems.push(warning("LimitsNotApplied", name, message, remedy));
+  }
+  const scalingProblem = report.status.scaling?.problem;
+  if (scalingProblem) {
+    const message = `Typha ${name} cannot adjust the number of replicas: ${scalingProblem}`;
+    const remedy = "Check that Role bulrush-typha allows get and update on deployments/scale, or set typha.replicas";
+    problems.push(warning("ScalingFailed", name, message, remedy));
   }
   if (staleMs !== null || staleKinds.length > 0) {
     const message =

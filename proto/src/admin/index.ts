@@ -26,6 +26,7 @@ export {
   tunedLimits,
   tuneLimit,
 } from "./limit-settings.ts";
+export { replicaCount } from "./replica-count.ts";
 export { recommendSizing, type Sizing } from "./recommend-sizing.ts";
 export { ROUTES } from "./routes.ts";
 export { forecastQuery } from "./schemas.ts";

@@ -1,5 +1,6 @@
 import { unclampedLimit } from "./connection-limit.ts";
 import type { ForecastInputs } from "./limit-forecast.ts";
+import { replicaCount } from "./replica-count.ts";
 
 /** Replicas and bounds with which the remaining replicas can serve every connection if one fails. */
 export interface Sizing {
@@ -13,12 +14,12 @@ export interface Sizing {
 /**
  * Recommends a sizing that keeps each input if it is sufficient. The replicas are at least those of the chart's
  * `typha.replicas: auto`. Returns undefined for fewer than two nodes, because each replica needs its own node.
+ * If Typha `scalesItself`, the Helm values have no replica count, which would turn that off.
  */
-export function recommendSizing(inputs: ForecastInputs): Sizing | undefined {
+export function recommendSizing(inputs: ForecastInputs, scalesItself = false): Sizing | undefined {
   const { nodes, syncerTypes, connections = 0 } = inputs;
   if (nodes < 2) return undefined;
-  // The same steps as the chart, except that surviving a failure takes at least two replicas.
-  const typhas = Math.max(inputs.typhas, nodes < 5 ? 2 : Math.max(3, Math.floor(nodes / 200) + 2));
+  const typhas = Math.max(inputs.typhas, replicaCount(nodes));
   const formula = unclampedLimit(syncerTypes, nodes, typhas - 1);
   // The formula falls short if there are more connections than the nodes account for.
   const isShort = connections > formula * (typhas - 1);
@@ -26,7 +27,7 @@ export function recommendSizing(inputs: ForecastInputs): Sizing | undefined {
   const upper = Math.max(inputs.upper, needed);
   const lower = Math.min(upper, isShort ? Math.max(inputs.lower, needed) : inputs.lower);
   const helmValues = {
-    ...(typhas !== inputs.typhas && { "typha.replicas": typhas }),
+    ...(typhas !== inputs.typhas && !scalesItself && { "typha.replicas": typhas }),
     ...(lower !== inputs.lower && { "typha.connectionLimit.lower": lower }),
     ...(upper !== inputs.upper && { "typha.connectionLimit.upper": upper }),
   };

@@ -120,6 +120,9 @@ export const status = v.object({
   connections: v.object({ open: count, streaming: count, limit: doc(count, "Further clients are rejected.") }),
   balance: doc(v.nullable(balance), "Null if rebalancing is disabled."),
   limits: doc(limits, "The settings that change without a restart."),
+  scaling: v.exactOptional(
+    doc(v.object({ problem: v.nullable(v.string()) }), "Absent unless Typha scales its own Deployment."),
+  ),
   problems: doc(v.array(v.string()), "Current problems with stored resources."),
 });
 export type StatusView = Infer<typeof status>;

@@ -316,6 +316,19 @@ tolerations:
   {{- concat (include "bulrush.typha.tolerations" $root | fromYamlArray) (last .) | toYaml | nindent 2 }}
 {{- end }}
 
+{{/* Non-empty if the chart can see a Ready node. Listing Nodes can take seconds, so the root context keeps the answer. */}}
+{{- define "bulrush.seesReadyNode" -}}
+{{- if not (hasKey . "seesReadyNode") }}
+  {{- $_ := set . "seesReadyNode" "" }}
+  {{- range (lookup "v1" "Node" "" "").items }}
+    {{- range .status.conditions }}
+      {{- if and (eq .type "Ready") (eq .status "True") }}{{ $_ = set $ "seesReadyNode" "true" }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- .seesReadyNode }}
+{{- end }}
+
 {{/*
 Spec of a hook's pod, which runs bulrushctl once, even if every node is cordoned.
 Takes a dict: root, name (of the ServiceAccount), args, and optionally configMap (mounted at /etc/bulrush).
@@ -324,7 +337,12 @@ Takes a dict: root, name (of the ServiceAccount), args, and optionally configMap
 serviceAccountName: {{ .name }}
 restartPolicy: Never
 terminationGracePeriodSeconds: 1
-{{ include "bulrush.helperPod" (list .root (list (dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists"))) }}
+{{- $tolerations := list (dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists") }}
+{{- /* An install may precede that of the CNI plugin. Otherwise, a node that is not ready may never start the hook. */}}
+{{- if not (include "bulrush.seesReadyNode" .root) }}
+  {{- $tolerations = append $tolerations (dict "key" "node.kubernetes.io/not-ready" "operator" "Exists") }}
+{{- end }}
+{{ include "bulrush.helperPod" (list .root $tolerations) }}
 containers:
   - name: bulrushctl
     image: {{ include "bulrush.image" (list .root "bulrush-typha") }}

@@ -3,8 +3,8 @@ The requests for each cluster size, as YAML. A step covers up to `nodes` nodes w
 because moving to another one restarts every pod. docs/how-to/scale-typha.md has the same table.
 */}}
 {{- define "bulrush.sizes" -}}
-- {nodes: 25, typha: [50m, 192Mi], agent: [250m, 144Mi], manager: [50m, 232Mi]}
-- {nodes: 100, typha: [100m, 256Mi], agent: [250m, 176Mi], manager: [50m, 352Mi]}
+- {nodes: 25, typha: [250m, 192Mi], agent: [250m, 144Mi], manager: [50m, 232Mi]}
+- {nodes: 100, typha: [250m, 256Mi], agent: [250m, 176Mi], manager: [50m, 352Mi]}
 - {nodes: 500, typha: [450m, 384Mi], agent: [250m, 224Mi], manager: [100m, 480Mi]}
 - {nodes: 2000, typha: [450m, 672Mi], agent: [250m, 288Mi], manager: [400m, 800Mi]}
 - {nodes: 5000, typha: [450m, 1088Mi], agent: [250m, 320Mi], manager: [1000m, 1344Mi]}
@@ -18,6 +18,11 @@ that has no nodes yet, or that the chart cannot see, gets the step for 500.
 {{- /* Listing the Nodes of a large cluster takes seconds, so the root context keeps the count. */}}
 {{- if not (hasKey . "sizedNodes") }}
   {{- $_ := set . "sizedNodes" (int .Values.nodeCount) }}
+  {{- /* An upgrade that changes the connection limit must restart nothing, so it stays on the installed step. */}}
+  {{- if and (not .sizedNodes) (include "bulrush.typha.limits" . | fromYaml).isChanged }}
+    {{- $agents := lookup "apps/v1" "DaemonSet" .Release.Namespace "bulrush-agent" }}
+    {{- $_ = set . "sizedNodes" (dig "metadata" "annotations" "bulrush.io/sized-for-nodes" "0" $agents | int) }}
+  {{- end }}
   {{- if not .sizedNodes }}{{ $_ = set . "sizedNodes" ((lookup "v1" "Node" "" "").items | default list | len | default 500) }}{{ end }}
 {{- end }}
 {{- $sizes := include "bulrush.sizes" . | fromYamlArray }}

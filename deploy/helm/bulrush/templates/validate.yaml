@@ -41,10 +41,6 @@
   {{- end }}
 {{- end }}
 
-{{- if and .Values.typha.autoscaler.enabled (ne (toString .Values.typha.replicas) "auto") }}
-  {{- fail "typha.replicas must be \"auto\" when typha.autoscaler.enabled is true" }}
-{{- end }}
-
 {{- if and .Values.monitoring.operator (not .Values.monitoring.enabled) }}
   {{- fail "monitoring.operator requires monitoring.enabled=true" }}
 {{- end }}

@@ -20,7 +20,7 @@ import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { CRDS } from "../../harness/paths.ts";
 
-const NAMESPACE = "calico-system";
+export const NAMESPACE = "calico-system";
 /** Simulated time that passes between two rounds of socket I/O. */
 const STEP_MS = 200;
 /** Number of event loop iterations per clock step, enough for the servers and clients to process pending I/O. */
@@ -74,7 +74,10 @@ export class LimitsFixture {
   }
 
   /** Starts a Typha replica, waits until it is ready and publishes its EndpointSlice. */
-  async startTypha(settings: Readonly<Record<string, string>>): Promise<void> {
+  async startTypha(
+    settings: Readonly<Record<string, string>>,
+    kubeconfig: string = this.kube.kubeconfig,
+  ): Promise<void> {
     const name = `typha-${++this.#serial}`;
     const env = {
       TYPHA_SERVERHOST: FABRIC_ADDRESS,
@@ -88,7 +91,8 @@ export class LimitsFixture {
       clock: this.clock,
       openDatastore: async () => withoutProbes(await openDatastore(this.#config, { clock: systemClock() })),
       openWriter: () => openDatastoreWriter(this.#config, { clock: systemClock() }),
-      openServices: async () => this.#trackRequests(await openTransport(this.#config, systemClock())),
+      openServices: () => this.#openTracked(kubeconfig),
+      openKubernetes: () => this.#openTracked(kubeconfig),
       serverName: name,
     };
     const { typha, health, port, adminPort } = await startTestTypha(dependencies, env);
@@ -132,6 +136,12 @@ export class LimitsFixture {
       const servers = () => Promise.resolve(this.#servers);
       this.#clients.push(startTestClient({ servers, hostname: `host-${this.#clients.length}`, clock: this.clock }));
     }
+  }
+
+  /** Starts clients, or stops the newest, until there are `count`. */
+  async setClients(count: number): Promise<void> {
+    for (const client of this.#clients.splice(count)) await client.stop();
+    this.addClients(count - this.#clients.length);
   }
 
   /** Returns the number of successful connections of each client. */
@@ -198,15 +208,15 @@ export class LimitsFixture {
     }
   }
 
-  /** Wraps a transport so that the test's manual clock does not advance while a request is in flight. */
-  #trackRequests(transport: KubeTransport): Pick<KubeTransport, "fetch" | "close"> {
-    return {
-      fetch: (request) => {
-        this.#inFlight++;
-        return transport.fetch(request).finally(() => this.#inFlight--);
-      },
-      close: () => transport.close(),
+  /** Opens a transport during whose requests the manual clock does not advance. */
+  async #openTracked(kubeconfig: string): Promise<KubeTransport> {
+    const transport = await openTransport({ ...this.#config, kubeconfig: [kubeconfig] }, systemClock());
+    const send = transport.fetch.bind(transport);
+    transport.fetch = (request) => {
+      this.#inFlight++;
+      return send(request).finally(() => this.#inFlight--);
     };
+    return transport;
   }
 }
 

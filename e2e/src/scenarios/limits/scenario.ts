@@ -3,6 +3,7 @@ import { runCli } from "@bulrush/ctl/testing";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { helm3Binary, helmBinary } from "../../harness/real-cluster/tools.ts";
 import { LimitsFixture } from "./fixture.ts";
+import { checkGrowth } from "./growth.ts";
 import { TunedFleet } from "./tuned-fleet.ts";
 import { checkTuning, TUNED_NODES } from "./tuning.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
@@ -44,6 +45,7 @@ async function run(options: ScenarioOptions): Promise<ScenarioFigures> {
   const fixture = await LimitsFixture.start();
   let [maxSpread, movedTwice, moved] = [0, 0, 0];
   const tuned = new TunedFleet(fixture.kube, quick);
+  let growth: ScenarioFigures;
   let tuning: ScenarioFigures;
   try {
     // The chart sizes its requests from the Nodes, so the install must see as many as the later upgrades.
@@ -89,6 +91,8 @@ async function run(options: ScenarioOptions): Promise<ScenarioFigures> {
     }
     assert.equal(fixture.synthesizedDeletes, 0, "Clients deleted keys that still exist");
     await fixture.stopFleet();
+    growth = await checkGrowth(fixture, options);
+    await fixture.stopFleet();
     await fixture.setNodes(TUNED_NODES);
     tuning = await checkTuning(tuned, options);
   } finally {
@@ -101,6 +105,7 @@ async function run(options: ScenarioOptions): Promise<ScenarioFigures> {
     moved,
     movedTwice,
     widestSpread: Math.round(maxSpread * 1000) / 1000,
+    ...growth,
     ...tuning,
   };
 }

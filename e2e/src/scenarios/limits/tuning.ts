@@ -27,6 +27,12 @@ export async function checkTuning(fleet: TunedFleet, { quick, progress }: Scenar
   });
   await refuses(fleet, ["--lower=50", "--upper=40"], /lower limit of 50 is above the upper limit of 40/);
   await refuses(fleet, ["--lower=1", "--upper=15"], /of 60 connections would be rejected.*--force/);
+  // All replicas together would hold the fleet.
+  const tooLow = TUNED_NODES / (fleet.replicas - 1) - 1;
+  await refuses(fleet, ["--lower=1", `--upper=${tooLow}`], /rejected with one of \d replicas down/);
+  await assert.rejects(fleet.upgrade(helmBinary, { lower: 1, upper: tooLow }), { stderr: /with one replica down/ });
+  // One of two replicas can only be made to shed by a bound that cannot hold the fleet.
+  const force = quick ? ["--force"] : [];
 
   const writing = new AbortController();
   const writes = writeUntil(fleet, writing.signal);
@@ -34,13 +40,13 @@ export async function checkTuning(fleet: TunedFleet, { quick, progress }: Scenar
   try {
     // 1 + floor(1.2 * 60 / 2) is 37. With two replicas, the upper limit applies.
     const first = quick ? 40 : 37;
-    const flags = ["--lower=1", "--upper=40", "--drop-interval=50ms"];
+    const flags = ["--lower=1", "--upper=40", "--drop-interval=50ms", ...force];
     const byCli = await expectMoves(fleet, flags, { limit: first, moves: TUNED_NODES - first }, () =>
       fleet.json(0, "limits", "set", ...flags),
     );
     progress(`limits set: limit ${first}, ${byCli} moves, as forecast`);
-    const byHelm = await expectMoves(fleet, ["--upper=32"], { limit: 32, moves: first - 32 }, () =>
-      fleet.upgrade(helmBinary, { lower: 2, upper: 32 }),
+    const byHelm = await expectMoves(fleet, ["--upper=32", ...force], { limit: 32, moves: first - 32 }, () =>
+      fleet.upgrade(helmBinary, { lower: 2, upper: 32, force: quick }),
     );
     progress(`helm upgrade: limit 32, ${byHelm} moves, as forecast`);
     moves = [byCli, byHelm];
@@ -133,8 +139,8 @@ async function checkRejected(fleet: TunedFleet): Promise<void> {
     assert.ok(problems.some(({ kind }) => kind === "ClientsRejected"));
   });
   assert.equal((await fleet.json<LimitForecast>(1, "limits")).connections, 101);
-  await refuses(fleet, ["--upper=33"], /2 of 101 connections would be rejected/);
-  await fleet.json(0, "limits", "set", "--upper=33", "--force");
+  await refuses(fleet, ["--upper=31"], /39 of 101 connections would be rejected/);
+  await fleet.json(0, "limits", "set", "--upper=31", "--force");
   assert.partialDeepStrictEqual(await fleet.json(0, "limits", "set", "--upper=200", "--connections-per-node=2"), {
     limit: 2 * 37,
     replicas: 3,

@@ -17,6 +17,7 @@ import {
   NAMESPACES,
   NODE_NAME_KEY,
   POD_ADDRESS_CASES,
+  SCALE_CASES,
   shippedPolicies,
   TIER_CASES,
   type User,
@@ -34,6 +35,7 @@ const CASES = {
   BGP_ROLE_CASES,
   MIRROR_POD_CASES,
   EVENT_CASES,
+  SCALE_CASES,
 };
 
 describe("the admission cases", { skip: skipWithoutKube() }, () => {

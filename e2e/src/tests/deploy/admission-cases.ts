@@ -31,7 +31,7 @@ export interface Write {
   readonly operation: "CREATE" | "UPDATE" | "DELETE";
   readonly object: KubeObject;
   readonly patch?: object;
-  readonly subresource?: "status" | "binding";
+  readonly subresource?: "status" | "binding" | "scale";
 }
 
 /** Without `refusal`, the write must be admitted. */
@@ -446,6 +446,29 @@ export const MANAGER_CASES: readonly Case[] = POLICY_KINDS.flatMap(({ policy, ed
       : []),
   ];
 });
+
+function scaleAs(account: string, replicas: number | null): readonly [User, Write] {
+  const labels = { app: "typha" };
+  const template = { metadata: { labels }, spec: { containers: [{ name: "typha", image: "typha" }] } };
+  const deployment = {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name: "calico-typha", namespace: "guest" },
+    spec: { replicas: 2, selector: { matchLabels: labels }, template },
+  };
+  const user = {
+    username: `system:serviceaccount:guest:${account}`,
+    grants: [{ group: "apps", resource: "deployments/scale" }],
+  };
+  return [user, { ...patch(deployment, { spec: { replicas } }), subresource: "scale" }];
+}
+
+export const SCALE_CASES: readonly Case[] = [
+  ...[0, null, 201].map((replicas): Case => [...scaleAs("bulrush-typha", replicas), /may not scale itself/]),
+  scaleAs("bulrush-typha", 1),
+  scaleAs("bulrush-typha", 200),
+  scaleAs("bulrush-typha2", 0),
+];
 
 /** Tries each case. `attempt` returns the message of a refusal, or undefined if the write is admitted. */
 export async function checkCases(

@@ -34,7 +34,7 @@ export const VARIANTS: Readonly<Record<string, readonly string[]>> = {
     "--set=agent.policyOnly=true,agent.interfacePrefix=eni,cniGate.enabled=true,certs.from=existing",
     "--set=agent.terminateDeniedConnections=true",
   ],
-  WireGuard: ["--set=agent.wireguard=true,typha.autoscaler.enabled=true,crds.apiGroup=crd.projectcalico.org/v1"],
+  WireGuard: ["--set=agent.wireguard=true,crds.apiGroup=crd.projectcalico.org/v1"],
 };
 
 /** Returns the output of `helm template`, by default for kube-system. Rejects with execa's error if Helm fails. */

@@ -6,7 +6,10 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
+import { systemClock } from "@bulrush/base";
+import { openTransport } from "@bulrush/kube";
 import { waitFor } from "@bulrush/testkit";
+import { deploymentTarget, Scaler, silentLogger } from "@bulrush/typha/testing";
 import type { V1Pod, V1Taint } from "@kubernetes/client-node";
 import { execa } from "execa";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
@@ -14,7 +17,7 @@ import { Daemon } from "../../harness/kube/daemon.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { helmBinary, kubectlBinary, kubernetesDirectory } from "../../harness/real-cluster/tools.ts";
-import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, render, VALUES_FILES, VARIANTS } from "./chart.ts";
+import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, parseObjects, render, VALUES_FILES, VARIANTS } from "./chart.ts";
 import { runHook } from "./run-hook.ts";
 
 const NO_NETWORK: readonly V1Taint[] = [
@@ -35,7 +38,8 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     return (await execa(await tool(), ["--namespace=kube-system", ...args], { env })).stdout;
   };
   const kubectl = (...args: string[]): Promise<string> => run(kubectlBinary, ...args);
-  const deploy = (): Promise<string> => run(helmBinary, "upgrade", "--install", ...QUICK_INSTALL);
+  const deploy = (...args: string[]): Promise<string> =>
+    run(helmBinary, "upgrade", "--install", ...QUICK_INSTALL, ...args);
   const replicas = async (): Promise<number> =>
     Number(await kubectl("get", "deployment/calico-typha", "-o=jsonpath={.spec.replicas}"));
 
@@ -133,25 +137,33 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
       await upgrade(`--set=networking.mode=${from}`, "--dry-run=server");
     });
 
-  test("Typha's replicas follow the eligible nodes, and drains work after the cluster shrinks", async () => {
+  test("Typha's replicas follow the usable nodes, and every node can be drained", async (t) => {
     await addNode("windows", {}, "windows");
     await addNode("cordoned", { unschedulable: true });
     await addNode("dedicated", { taints: [{ key: "gpu", effect: "NoSchedule" }] });
     await addNode("dead", { taints: [{ key: "node.kubernetes.io/unreachable", effect: "NoSchedule" }] });
-    const nodes = ["n1", "n2", "n3", "n4", "n5"];
-    const counts: number[] = [];
-    for (const node of nodes) {
-      await addNode(node);
-      await deploy();
-      counts.push(await replicas());
-    }
-    assert.deepEqual(counts, [1, 1, 2, 2, 3]);
-    const sizedFor = String.raw`-o=jsonpath={.metadata.annotations.bulrush\.io/sized-for-nodes}`;
-    assert.equal(await kubectl("get", "daemonset/bulrush-agent", sizedFor), "25");
+    await addNode("not-ready");
+    for (const node of ["n1", "n2"]) await addNode(node, {});
+    await deploy();
+    await scheduled("calico-typha", 1);
+
+    const clock = systemClock();
+    const kubeconfig = [kube.kubeconfigFor("typha", await kube.admin.createToken("kube-system", "bulrush-typha"))];
+    const transport = await openTransport({ kubeconfig }, clock);
+    t.after(() => transport.close());
+    const target = deploymentTarget((request) => transport.fetch(request), "kube-system", "calico-typha", t.signal);
+    const demand = { nodes: 7, syncerTypes: 1, upper: 10_000, isCurrent: true };
+    const outdated = await target.read();
+    void new Scaler({ clock, logger: silentLogger, target, demand: () => demand }).run(t.signal);
+    await scheduled("calico-typha", 2);
+    assert.equal(await target.write(outdated, 1), false);
+    assert.equal(await replicas(), 2);
+
+    await addNode("n3", {});
     const typhas = await scheduled("calico-typha", 3);
+    assert.deepEqual([...typhas.keys()].sort(), ["n1", "n2", "n3"]);
     for (const pod of typhas.values()) await markReady(pod);
-    await kubectl("delete", "node", ...nodes.filter((node) => !typhas.has(node)));
-    for (const [index, [node, pod]] of [...typhas].slice(0, 2).entries()) {
+    for (const node of typhas.keys())
       await kubectl(
         "drain",
         node,
@@ -160,17 +172,77 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
         "--grace-period=0",
         "--timeout=120s",
       );
-      // The replacement Typha pod must stay unschedulable instead of returning to the drained node.
-      assert.ok(!(await scheduled("calico-typha", 2 - index, 1 + index)).has(node), pod);
-    }
-    await deploy();
+    await scheduled("calico-typha", 0, 1);
     assert.equal(await replicas(), 1);
-    assert.deepEqual(await kube.admin.list("policy/v1", "PodDisruptionBudget"), []);
   });
+
+  test("an upgrade that changes the connection limit keeps the requests of a cluster that has grown", async () => {
+    const memory = (): Promise<string> => kubectl("get", "deployment/calico-typha", "-o=jsonpath={..requests.memory}");
+    await addNode("first");
+    await deploy();
+    for (let index = 0; index < 25; index++) await addNode(`n${index}`, {}, "windows");
+    await deploy("--set=typha.connectionLimit.lower=100");
+    assert.equal(await memory(), "192Mi");
+    await deploy("--set=typha.connectionLimit.lower=100");
+    assert.equal(await memory(), "256Mi");
+  });
+
+  const scale = (count: number): Promise<string> => kubectl("scale", "deployment/calico-typha", `--replicas=${count}`);
+
+  /** Runs the hook that releases the replica count, if `objects` have it for this Helm event. */
+  async function releaseReplicas(objects: readonly KubeObject[], event: string): Promise<void> {
+    const name = "bulrush-release-replicas";
+    const hook = objects.filter(({ metadata }) => metadata.name === name && JSON.stringify(metadata).includes(event));
+    if (hook.length === 0) return;
+    const { code, output } = await runHook(kube, hook, name);
+    assert.equal(code, 0, output);
+  }
+
+  for (const [version, binary] of HELM_VERSIONS) {
+    const upgrade = async (count: number | "auto"): Promise<number> => {
+      await run(binary, "upgrade", "--install", ...QUICK_INSTALL, `--set=typha.replicas=${count}`);
+      await releaseReplicas(parseObjects(await run(binary, "get", "hooks", "bulrush")), "post-upgrade");
+      return replicas();
+    };
+
+    test(`${version} keeps the replica count of a release that once stated one, and can roll back`, async () => {
+      for (let index = 0; index < 12; index++) await addNode(`n${index}`, {});
+      assert.equal(await upgrade(3), 3);
+      assert.equal(await upgrade("auto"), 3);
+      await scale(4);
+      assert.equal(await upgrade("auto"), 4);
+      await scale(5);
+      await run(binary, "rollback", "bulrush", "1", "--no-hooks");
+      assert.equal(await replicas(), 3);
+    });
+
+    test(`${version} keeps the replica count of a default install until typha.replicas is set`, async () => {
+      await upgrade("auto");
+      await scale(4);
+      assert.equal(await upgrade("auto"), 4);
+      await scale(5);
+      await run(binary, "rollback", "bulrush", "--no-hooks");
+      assert.equal(await replicas(), 5);
+      assert.equal(await upgrade(2), 2);
+    });
+  }
+
+  for (const mode of ["--server-side=false", "--server-side=true"])
+    test(`a sync with kubectl apply ${mode} keeps the count that the previous manifest stated`, async () => {
+      const file = join(kube.directory, "typha.json");
+      for (const count of [3, "auto"]) {
+        const objects = await render([`--set=nodeCount=5,typha.replicas=${count}`]);
+        await releaseReplicas(objects, "pre-upgrade");
+        writeFileSync(file, JSON.stringify(find(objects, "Deployment", "calico-typha")));
+        await kubectl("apply", mode, "-f", file);
+        assert.equal(await replicas(), 3);
+      }
+      await kubectl("delete", "-f", file);
+    });
 
   test("the test hook reports a node whose agent is not ready, and does not pass on pod status alone", async () => {
     for (const node of ["a", "b"]) await addNode(node);
-    await deploy();
+    await deploy("--set=networking.enabled=true");
     const objects = await render();
     const agents = await scheduled("bulrush-agent", 2);
     for (const pod of [agents.get("a"), ...(await scheduled("calico-typha", 1)).values()]) await markReady(pod);

@@ -54,7 +54,6 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["typha.connectionLimit.upper=399", /typha.connectionLimit.lower \(400\) is above/],
   ["typha.connectionLimit.dropIntervalSeconds=0.001", /typha.connectionLimit.dropIntervalSeconds/],
   ["typha.extraEnv[0].name=TYPHA_CONNECTIONSPERNODE", /typha.connectionLimit.connectionsPerNode/],
-  ["typha.replicas=2,typha.autoscaler.enabled=true", /typha.replicas/],
   ["agent.resources.limits.memory=1GB", /agent.resources.limits.memory/],
   ["agent.extraEnv[0].name=A,agent.extraEnv[0].value=1", /agent.extraEnv.0.value/],
   ["agent.policyOnly=true,networking.enabled=true", /agent.policyOnly/],
@@ -142,13 +141,14 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       }
     });
 
-    test("keeps Typha read-only, and the agent's own roles too unless it manages the network", () => {
+    test("keeps Typha read-only except for its scale, and the agent's own roles too unless it manages the network", () => {
       const canWrite = (name: string): boolean =>
         objects
           .filter(({ kind, metadata }) => kind.endsWith("Role") && metadata.name === name)
           .flatMap((role) => role["rules"] as V1PolicyRule[])
           // Creating a TokenReview or SubjectAccessReview stores nothing, so it does not count as write access.
           .filter(({ resources = [] }) => !["tokenreviews", "subjectaccessreviews"].includes(resources.join()))
+          .filter(({ resources = [] }) => name !== "bulrush-typha" || resources.join() !== "deployments/scale")
           .flatMap(({ verbs }) => verbs)
           .some((verb) => !["get", "list", "watch"].includes(verb));
       assert.equal(canWrite("bulrush-typha"), false);
@@ -428,13 +428,25 @@ test("a migration uses none of Calico's host ports, and gives each node either t
   );
 });
 
-test("scales Typha to nodes / 200 + 2, with at least 3 replicas from 5 nodes on", async () => {
-  const ladder = find(await render(["--set=typha.autoscaler.enabled=true"]), "ConfigMap", "calico-typha-ladder");
-  const { nodesToReplicas } = JSON.parse(dataOf(ladder)["ladder"] ?? "") as { nodesToReplicas: [number, number][] };
-  for (let nodes = 1; nodes <= 5000; nodes++) {
-    const expected = nodes < 5 ? Math.ceil(nodes / 2) : Math.max(3, Math.floor(nodes / 200) + 2);
-    assert.equal(nodesToReplicas.findLast(([from]) => from <= nodes)?.[1], expected, `${nodes} nodes`);
-  }
+test("Typha may scale only its own Deployment, and only without typha.replicas", async () => {
+  const scaling = async (values: string): Promise<unknown[]> => {
+    const objects = await render([`--set=${values}`]);
+    const rules = find(objects, "Role", "bulrush-typha")["rules"] as V1PolicyRule[];
+    return [
+      (find(objects, "Deployment", "calico-typha")["spec"] as { replicas?: number }).replicas,
+      envOf(containerOf(objects, "calico-typha"))["TYPHA_SCALEDEPLOYMENT"],
+      rules.filter(({ apiGroups }) => apiGroups?.includes("apps")),
+    ];
+  };
+  const rule = {
+    apiGroups: ["apps"],
+    resources: ["deployments/scale"],
+    resourceNames: ["calico-typha"],
+    verbs: ["get", "update"],
+  };
+  // An upgrade from 0.1 may reuse the autoscaler's value.
+  assert.deepEqual(await scaling("nodeCount=600,typha.autoscaler.enabled=true"), [undefined, "calico-typha", [rule]]);
+  assert.deepEqual(await scaling("typha.replicas=2"), [2, undefined, []]);
 });
 
 const SIZED = ["calico-typha", "bulrush-agent", "bulrush-manager"];
@@ -447,7 +459,8 @@ test("a default install on 5 nodes has 9 pods, which request at most 1400Mi", as
   const objects = parseObjects(await template(["--set=nodeCount=5", "--no-hooks"]));
   const pods = [...podsOf(objects)].flatMap(([name, pod]) => {
     const workload = objects.find((each) => each.metadata.name === name && /^(Deployment|DaemonSet)$/.test(each.kind));
-    const { replicas = 5 } = (workload ?? assert.fail(name))["spec"] as { replicas?: number };
+    const unstated = name === "calico-typha" ? 3 : 5;
+    const { replicas = unstated } = (workload ?? assert.fail(name))["spec"] as { replicas?: number };
     return Array.from({ length: replicas }, () => pod);
   });
   const mebibytes = pods

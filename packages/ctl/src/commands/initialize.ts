@@ -5,6 +5,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import { parseChoice } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
 import { convertLegacyData } from "../install/convert-legacy.ts";
+import { releaseReplicas } from "../install/release-replicas.ts";
 import type { SecretGroup, SecretOptions } from "../install/secrets.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
@@ -15,6 +16,7 @@ export const initialize: Command = {
   usage: [
     "initialize [--install-crds] [--generate SECRETS] [--cluster-type TYPE] [--calico-version VERSION]",
     "initialize --register --generate SECRETS",
+    "initialize --release-replicas",
   ],
   description: [
     "Create the `default` ClusterInformation and the `default`, `kube-admin` and `kube-baseline` tiers if they do not exist. Typha does this at startup if it has write access (TYPHA_INITIALIZEDATASTORE). Use this command when Typha is read-only.",
@@ -36,7 +38,11 @@ export const initialize: Command = {
       name: "register",
       doc: "Only add the generated Secrets to the webhook's registration, and let an uninstall delete them.",
     },
-    { name: "namespace", value: "NAME", doc: "Namespace of the Secrets. Default: kube-system." },
+    {
+      name: "release-replicas",
+      doc: "Only remove the field owners of Typha's replica count, so that an apply neither resets it nor conflicts.",
+    },
+    { name: "namespace", value: "NAME", doc: "Namespace of the Secrets and of Typha. Default: kube-system." },
     { name: "typha-cn", value: "NAME", doc: "Common name of Typha's certificate. Default: typha-server." },
     { name: "node-cn", value: "NAME", doc: "Common name of the agents' certificate. Default: typha-client." },
     { name: "cluster-type", value: "TYPE", doc: "Comma-separated cluster types to add, such as k8s,bgp." },
@@ -47,6 +53,10 @@ export const initialize: Command = {
   ],
   async run(args, io) {
     const secrets = secretsOf(args);
+    if (args.has("release-replicas")) {
+      await releaseReplicas(io, secrets.namespace);
+      return 0;
+    }
     // Imported on demand because the Kubernetes client library is slow to load.
     if (args.has("register")) {
       await (await import("../install/secrets.ts")).registerSecrets(io, secrets);

@@ -90,13 +90,13 @@ export const limits: Command = withOutputFormat({
       );
     const inputs = readInputs(args, live?.inputs);
     const forecast = forecastLimit(inputs);
-    const recommendation = recommendSizing(inputs);
+    const recommendation = recommendSizing(inputs, live?.status.scaling !== undefined);
     const rejected = live?.rejected ?? 0;
     if (format === "text") {
       await io.out.write(formatForecast(inputs, forecast, live));
       for (const { message } of forecast.warnings)
         await io.out.write(`${io.out.style("yellow", "warning:")} ${message}\n`);
-      await io.out.write(formatRecommendation(recommendation));
+      await io.out.write(formatRecommendation(recommendation, inputs.typhas));
     } else {
       const current = live && { rejected, ...live.status.limits };
       await printValue(io.out, format, { ...forecast, inputs, recommendation: recommendation ?? null, current });
@@ -121,13 +121,18 @@ function readInputs(args: Arguments, live: ForecastInputs | undefined): Forecast
   };
 }
 
-function formatRecommendation(sizing: Sizing | undefined): string {
+function formatRecommendation(sizing: Sizing | undefined, replicas: number): string {
   if (sizing === undefined) return "\nSurviving the loss of one Typha requires at least two nodes.\n";
   const flags = Object.entries(sizing.helmValues).map(([path, value]) => `--set ${path}=${value}`);
-  if (flags.length === 0) return "\nThese replicas and bounds survive the loss of one Typha.\n";
+  if (flags.length === 0 && sizing.typhas === replicas)
+    return "\nThese replicas and bounds survive the loss of one Typha.\n";
   const { typhas, lower, upper } = sizing;
   const rule = "This survives the loss of one Typha, with at most 200 nodes on each remaining replica.";
-  return `\nRecommended: ${typhas} replicas, bounds ${lower} to ${upper}.\n${rule}\nHelm values: ${flags.join(" ")}\n`;
+  const lines = [`Recommended: ${typhas} replicas, bounds ${lower} to ${upper}.`, rule];
+  if (typhas !== replicas && !("typha.replicas" in sizing.helmValues))
+    lines.push("Typha adds the replicas itself, if enough nodes can run them.");
+  if (flags.length > 0) lines.push(`Helm values: ${flags.join(" ")}`);
+  return `\n${lines.join("\n")}\n`;
 }
 
 function formatForecast(

@@ -38,7 +38,7 @@ export const SET_OPTIONS: readonly OptionSpec[] = [
   { name: "drop-interval", value: "DURATION", doc: "With set: the interval between shed connections, such as 500ms." },
   { name: "reset", doc: "With set: return to the chart's values, except for the settings given." },
   { name: "dry-run", doc: "With set: show the new limit and how many connections would move, and change nothing." },
-  { name: "force", doc: "With set: accept an upper limit that cannot hold all clients." },
+  { name: "force", doc: "With set: accept an upper limit that cannot hold all clients with one replica down." },
   timeoutOption("With set: time to wait for every replica", DEFAULT_TIMEOUT_SECONDS),
 ];
 
@@ -83,9 +83,7 @@ export async function setLimits(args: Arguments, io: CommandIo, format: "text" |
   if (typeof settings === "string") throw inputError(`Invalid limits: ${settings}`);
 
   const plan = planChange(live, previous, settings);
-  const rejects = plan.warnings.find(({ code }) => code === "rejects");
-  if (rejects !== undefined && settings.upper !== previous.upper && !args.has("force"))
-    throw inputError(`${rejects.message}. Raise --upper, add replicas, or set --force`);
+  if (settings.upper < previous.upper && !args.has("force")) checkFit(live, settings.upper);
   if (format === "text") await printPlan(plan, live, isDryRun, io);
   if (configMap !== undefined) await configMap.patch(changes, isDryRun);
   const replicas = isDryRun ? 0 : await awaitReplicas(admin, settings, timeoutMs, io);
@@ -132,11 +130,29 @@ async function readConfigMap({ transport, namespace }: Installation, uid: string
   return { data, patch };
 }
 
-function planChange({ inputs, status, streams }: FleetLimits, previous: LimitSettings, settings: LimitSettings) {
+/** Returns the connections of the whole fleet. An agent that is down at this moment needs one too. */
+function expectedConnections({ inputs, status }: FleetLimits): number {
+  const countedTypes = status.balance?.settings.countedTypes ?? 1;
+  return Math.max(inputs.connections ?? inputs.nodes * countedTypes, inputs.nodes);
+}
+
+/** Throws CTL_INPUT unless the fleet fits under `upper` with one replica down, as in every rollout and drain. */
+function checkFit(live: FleetLimits, upper: number): void {
+  const { typhas } = live.inputs;
+  const remaining = Math.max(1, typhas - 1);
+  const connections = expectedConnections(live);
+  const rejected = connections - remaining * upper;
+  if (rejected <= 0) return;
+  const condition = typhas > 1 ? ` with one of ${typhas} replicas down` : "";
+  const remedy = `Raise --upper to at least ${Math.ceil(connections / remaining)}, add replicas, or set --force`;
+  throw inputError(`${rejected} of ${connections} connections would be rejected${condition}. ${remedy}`);
+}
+
+function planChange(live: FleetLimits, previous: LimitSettings, settings: LimitSettings) {
+  const { inputs, status, streams } = live;
   const { lower, upper, connectionsPerNode } = settings;
   const { countedTypes = 1, rebalanceBelowLimit = false } = status.balance?.settings ?? {};
-  // An agent that is down at this moment needs a connection too.
-  const connections = Math.max(inputs.connections ?? inputs.nodes * countedTypes, inputs.nodes);
+  const connections = expectedConnections(live);
   const syncerTypes = connectionsPerNode || countedTypes;
   const { limit, reason, warnings } = forecastLimit({ ...inputs, lower, upper, syncerTypes, connections });
   const moves = status.balance === null ? 0 : forecastMoves(streams, limit, rebalanceBelowLimit);

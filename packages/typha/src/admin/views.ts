@@ -10,6 +10,7 @@ import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { Balancer } from "../rebalance/balancer.ts";
 import type { NodeCounter } from "../rebalance/node-counter.ts";
+import type { Scaler } from "../scale/scaler.ts";
 import type { ClientSession } from "../server/client-session.ts";
 import type { SyncServerSettings } from "../server/settings.ts";
 import type { SyncServer } from "../server/sync-server.ts";
@@ -26,6 +27,7 @@ export interface Components extends Pick<DaemonRuntime, "clock" | "health"> {
   readonly nodes: NodeCounter;
   readonly bgp: BgpFeed;
   readonly balancer: Balancer | undefined;
+  readonly scaler: Scaler | undefined;
   readonly limits: LiveLimits;
   readonly stopping: AbortSignal;
 }
@@ -48,7 +50,7 @@ export function adminViews(components: Components): AdminViews {
 }
 
 function statusView(components: Components, startedAt: string): StatusView {
-  const { health, settings, datastore, limits, stopping } = components;
+  const { health, settings, datastore, limits, scaler, stopping } = components;
   const { live, ready, text } = health.summary();
   const startupState = datastore.problem === undefined ? "running" : "starting";
   return {
@@ -61,6 +63,7 @@ function statusView(components: Components, startedAt: string): StatusView {
     health: text,
     ...loadView(components),
     limits: limits.view(),
+    ...(scaler && { scaling: { problem: scaler.problem ?? null } }),
     // Remove duplicates, because syncers that watch the same resource kind report the same problems.
     problems: [...new Set(storedProblems(components).map(problemLine))],
   };

@@ -173,6 +173,7 @@ const ROWS: readonly Row[] = [
   ["ConnectionDropIntervalSecs", SECONDS, 1],
   ["BGPRequired", BOOL, false],
   ["LimitsConfigMapEnabled", BOOL, false],
+  ["ScaleDeployment", TEXT, ""],
   ["ShutdownTimeoutSecs", SECONDS, 300],
   ["ShutdownConnectionDropIntervalMaxSecs", SECONDS, 1],
   ["K8sServicePollIntervalSecs", SECONDS, 30],

@@ -160,6 +160,11 @@ export const TYPHA_TABLE = {
     default: false,
     doc: `Follow the ConfigMap \`${LIMITS_CONFIG_MAP}\` in \`K8sNamespace\`, which then replaces the four settings that SIGHUP reloads.`,
   },
+  ScaleDeployment: {
+    type: text(),
+    default: "",
+    doc: "Typha's own Deployment in `K8sNamespace`, whose replicas then follow the node count. Empty turns scaling off.",
+  },
   ShutdownTimeoutSecs: { type: seconds(), default: 300, doc: "Time allowed for draining all clients at shutdown." },
   ShutdownConnectionDropIntervalMaxSecs: {
     type: seconds(),

@@ -253,6 +253,11 @@ export class Balancer {
     );
   }
 
+  /** The multiplier of the limit, or undefined while it is only an assumption. */
+  get knownSyncerTypes(): number | undefined {
+    return this.#streamTypes.counted === undefined ? this.#settings.syncerTypes : this.#syncerTypes();
+  }
+
   #syncerTypes(): number {
     return this.#settings.syncerTypes ?? this.#streamTypes.multiplier;
   }

@@ -6,7 +6,9 @@ import { loadTyphaConfig, RANDOM_PORT } from "../config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "../create-typha.ts";
 
 export { TYPHA_TABLE } from "../config/typha-table.ts";
-export type { Typha };
+export { deploymentTarget } from "../scale/scale-target.ts";
+export { Scaler } from "../scale/scaler.ts";
+export { silentLogger, type Typha };
 
 export interface TestTypha {
   readonly typha: Typha;

@@ -1,6 +1,7 @@
 {{/*
 The limit settings as YAML: "data" for the ConfigMap, the values "before" and in "effect" afterward, and the names whose tuning by
-"bulrushctl limits set" is "kept" or "replaced". proto/src/admin/limit-settings.ts describes the keys.
+"bulrushctl limits set" is "kept" or "replaced". "isChanged" is true if this upgrade changes a value.
+proto/src/admin/limit-settings.ts describes the keys.
 */}}
 {{- define "bulrush.typha.limits" -}}
 {{- $values := .Values.typha.connectionLimit | default dict }}
@@ -18,6 +19,7 @@ The limit settings as YAML: "data" for the ConfigMap, the values "before" and in
   {{- $_ := set $result.before $name ($tuned | default (get $live $name)) }}
   {{- /* The revision keeps a tuning from applying again if the value later returns to the one that it replaced. */}}
   {{- if and (hasKey $live $name) (ne (get $live $name) $value) }}
+    {{- $_ := set $result "isChanged" true }}
     {{- $revision = toString $.Release.Revision }}
     {{- if $tuned }}{{ $_ := set $result "replaced" (append $result.replaced $name) }}{{ end }}
   {{- else if $tuned }}

@@ -1,6 +1,6 @@
 {{/*
-Typha must start on nodes that are not ready for lack of a network. It must not tolerate every taint: the scheduler
-would put an evicted replica back on the node that is being drained, and leave a replica on a dead node forever.
+Typha must start on nodes that are not ready only if they wait for Bulrush's network. It must not tolerate every taint: the
+scheduler would put an evicted replica back on the node that is being drained, and leave a replica on a dead node forever.
 */}}
 {{- define "bulrush.typha.tolerations" -}}
 - {key: CriticalAddonsOnly, operator: Exists}
@@ -8,16 +8,13 @@ would put an evicted replica back on the node that is being drained, and leave a
 - {key: node-role.kubernetes.io/master, operator: Exists}
 - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists}
 - {key: node.kubernetes.io/network-unavailable, operator: Exists}
-- {key: node.kubernetes.io/not-ready, operator: Exists}
+{{- if include "bulrush.networking" . }}
+- {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoSchedule}
+{{- end }}
 - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
 {{- with .Values.typha.tolerations }}
 {{ toYaml . }}
 {{- end }}
-{{- end }}
-
-{{/* [nodes, replicas] steps as JSON. Replicas use a host port, so the steps leave a spare node for drains and updates. */}}
-{{- define "bulrush.typha.ladder" -}}
-[[1,1],[3,2],[5,3]{{ range untilStep 400 5001 200 }},[{{ . }},{{ add (div . 200) 2 }}]{{ end }}]
 {{- end }}
 
 {{/* Non-empty if the node is cordoned, not selected, or has a taint that is not tolerated. Takes a dict: node, selector, tolerations. */}}
@@ -39,38 +36,10 @@ would put an evicted replica back on the node that is being drained, and leave a
 {{- end }}
 {{- end }}
 
-{{/*
-The replica count. "auto" follows the lower of nodeCount and the nodes that can run Typha, and is 1 with a required affinity.
-If neither is known, as in "helm template", it is 0. The Deployment then has no count, so that applying it does not scale Typha down.
-*/}}
-{{- define "bulrush.typha.replicas" -}}
-{{- $typha := .Values.typha }}
-{{- $stated := int .Values.nodeCount }}
-{{- $replicas := 1 }}
-{{- if ne (toString $typha.replicas) "auto" }}
-  {{- $replicas = $typha.replicas }}
-{{- else if not (or $stated (include "bulrush.seesCluster" .)) }}
-  {{- $replicas = 0 }}
-{{- else if not (toJson $typha.affinity | contains "requiredDuringScheduling") }}
-  {{- $tolerations := include "bulrush.typha.tolerations" . | fromYamlArray }}
-  {{- $nodes := 0 }}
-  {{- range (lookup "v1" "Node" "" "").items }}
-    {{- if not (include "bulrush.excludesNode" (dict "node" . "selector" $typha.nodeSelector "tolerations" $tolerations)) }}
-      {{- $nodes = add1 $nodes }}
-    {{- end }}
-  {{- end }}
-  {{- if $stated }}{{ $nodes = min $stated ($nodes | default $stated) }}{{ end }}
-  {{- range include "bulrush.typha.ladder" . | fromJsonArray }}
-    {{- if ge $nodes (int (first .)) }}{{ $replicas = last . }}{{ end }}
-  {{- end }}
-{{- end }}
-{{- $replicas }}
-{{- end }}
-
 {{- define "bulrush.typha.env" -}}
 {{ include "bulrush.datastoreEnv" . }}
 - {name: TYPHA_DATASTORETYPE, value: kubernetes}
-# Typha is read-only. The initialize hook writes the initial resources.
+# Typha only reads the datastore. The initialize hook writes the initial resources.
 - {name: TYPHA_INITIALIZEDATASTORE, value: never}
 - {name: TYPHA_LOGFILEPATH, value: none}
 - {name: TYPHA_LOGSEVERITYSCREEN, value: {{ .Values.typha.logLevel }}}
@@ -82,6 +51,9 @@ If neither is known, as in "helm template", it is 0. The Deployment then has no 
 - {name: TYPHA_K8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
 - {name: TYPHA_K8SSERVICENAME, value: calico-typha}
 - {name: TYPHA_K8SPORTNAME, value: calico-typha}
+{{- if include "bulrush.typha.scalesItself" . }}
+- {name: TYPHA_SCALEDEPLOYMENT, value: calico-typha}
+{{- end }}
 - {name: TYPHA_AGENTNODESELECTOR, value: {{ include "bulrush.agent.nodeSelector" . | quote }}}
 {{- if include "bulrush.bgp" . }}
 - {name: TYPHA_BGPREQUIRED, value: "true"}

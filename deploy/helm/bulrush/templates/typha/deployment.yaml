@@ -1,12 +1,17 @@
 {{- $typha := .Values.typha }}
 {{- $hasWebhook := include "bulrush.webhook.enabled" . }}
-{{- $replicas := include "bulrush.typha.replicas" . | int -}}
+{{- $scalesItself := include "bulrush.typha.scalesItself" . }}
+{{- $replicas := include "bulrush.typha.replicas" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   {{- include "bulrush.metadata" (list . "calico-typha") | nindent 2 }}
+  {{- if not $replicas }}
+  annotations:
+    bulrush.io/replicas-omitted: "true"
+  {{- end }}
 spec:
-  {{- if and $replicas (not $typha.autoscaler.enabled) }}
+  {{- if $replicas }}
   replicas: {{ $replicas }}
   {{- end }}
   revisionHistoryLimit: 2
@@ -32,6 +37,7 @@ spec:
       {{- include "bulrush.nonRoot" . | nindent 6 }}
       tolerations:
         {{- include "bulrush.typha.tolerations" . | nindent 8 }}
+        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: {{ if include "bulrush.networking" . }}120{{ else }}30{{ end }}}
       {{- with $typha.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}
@@ -79,14 +85,15 @@ spec:
         {{- if $hasWebhook }}
         {{- include "bulrush.webhookVolume" . | nindent 8 }}
         {{- end }}
-{{- if and $typha.podDisruptionBudget.enabled (or $typha.autoscaler.enabled (ge $replicas 3)) }}
+{{- if and $typha.podDisruptionBudget.enabled (or $scalesItself (ge (int $replicas) 3)) }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   {{- include "bulrush.metadata" (list . "calico-typha") | nindent 2 }}
 spec:
-  {{- if $typha.autoscaler.enabled }}
+  {{- if $scalesItself }}
+  # Typha removes a replica that no node can run, so this blocks no drain.
   maxUnavailable: 1
   {{- else }}
   # With maxUnavailable, one replica left Pending after the cluster shrinks would block every drain.

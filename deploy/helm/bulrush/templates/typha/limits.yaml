@@ -20,19 +20,22 @@
 {{- /* Only a lowered bound is checked, so that a cluster that has outgrown its bound can still be upgraded. */}}
 {{- $upper := int64 $limits.effect.upper }}
 {{- if and (lt $upper (int64 ($limits.before.upper | default 10000))) (not (.Values.typha.connectionLimit).force) }}
-  {{- $replicas := include "bulrush.typha.replicas" . | int64 }}
-  {{- if .Values.typha.autoscaler.enabled }}
-    {{- $replicas = dig "spec" "replicas" $replicas (lookup "apps/v1" "Deployment" .Release.Namespace "calico-typha") | int64 }}
-  {{- end }}
+  {{- $tolerations := include "bulrush.typha.tolerations" . | fromYamlArray }}
+  {{- $typhaNodes := 0 }}
   {{- $nodes := 0 }}
   {{- range (lookup "v1" "Node" "" "").items }}
     {{- if not (include "bulrush.excludesNode" (dict "node" . "selector" $.Values.agent.nodeSelector "tolerations" $.Values.agent.tolerations)) }}
       {{- $nodes = add1 $nodes }}
     {{- end }}
+    {{- if not (include "bulrush.excludesNode" (dict "node" . "selector" $.Values.typha.nodeSelector "tolerations" $tolerations)) }}
+      {{- $typhaNodes = add1 $typhaNodes }}
+    {{- end }}
   {{- end }}
+  {{- /* A new install has no clients to lose, and Typha adds as many replicas as the bound needs. */}}
+  {{- $replicas := int .Values.typha.replicas | default (include "bulrush.typha.live" . | fromYaml).replicas | default $typhaNodes | default $nodes | int64 }}
   {{- /* bulrush-bgp opens two streams besides the agent's. */}}
-  {{- if lt (mul $replicas $upper) (mul $nodes (empty (include "bulrush.bgp" .) | ternary 1 3)) }}
-    {{- fail (printf "typha.connectionLimit.upper: %d replicas that accept %d connections each cannot hold %d nodes; raise it, add replicas, or set typha.connectionLimit.force=true" $replicas $upper $nodes) }}
+  {{- if lt (mul (max 1 (sub $replicas 1)) $upper) (mul $nodes (empty (include "bulrush.bgp" .) | ternary 1 3)) }}
+    {{- fail (printf "typha.connectionLimit.upper: %d replicas that accept %d connections each cannot hold %d nodes%s; raise it, add replicas, or set typha.connectionLimit.force=true" $replicas $upper $nodes (gt $replicas 1 | ternary " with one replica down" "")) }}
   {{- end }}
 {{- end -}}
 

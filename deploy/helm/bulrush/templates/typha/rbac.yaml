@@ -19,6 +19,12 @@
   resources: [configmaps]
   resourceNames: [bulrush-typha-limits]
   verbs: [get, list, watch]
+{{- if include "bulrush.typha.scalesItself" . }}
+- apiGroups: [apps]
+  resources: [deployments/scale]
+  resourceNames: [calico-typha]
+  verbs: [get, update]
+{{- end }}
 {{- end }}
 {{- define "bulrush.typha.rules" -}}
 {{ (.Files.Get "files/typha-role.yaml" | fromYaml).rules | toYaml }}

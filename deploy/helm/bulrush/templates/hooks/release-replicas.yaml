@@ -1,0 +1,24 @@
+{{- /*
+Removes the owners of Typha's replica count: see packages/ctl/src/install/release-replicas.ts. The hook may patch the
+Deployment, so it exists only where a count can have an owner that matters.
+*/ -}}
+{{- $live := include "bulrush.typha.live" . | fromYaml }}
+{{- $isAuto := include "bulrush.typha.scalesItself" . }}
+{{- $events := list }}
+{{- if not (include "bulrush.seesCluster" .) }}
+  {{- /* For Argo CD. Version 0.1 derived a count from nodeCount. */}}
+  {{- if and $isAuto (int .Values.nodeCount) }}{{ $events = list "pre-upgrade" }}{{ end }}
+{{- else if and $live.isApplied $isAuto (include "bulrush.typha.replicas" .) }}
+  {{- $events = list "post-upgrade" "post-rollback" }}
+{{- else if and $live.isApplied $live.hasOtherOwner }}
+  {{- $events = list "pre-upgrade" }}
+{{- end }}
+{{- /* A rollback to this revision may come from one that has a count. */}}
+{{- if and $isAuto (include "bulrush.seesCluster" .) }}{{ $events = append $events "pre-rollback" }}{{ end }}
+{{- if $events }}
+{{- $rules := list (dict "apiGroups" (list "apps") "resources" (list "deployments") "resourceNames" (list "calico-typha") "verbs" (list "get" "patch")) }}
+{{- $hook := dict "root" . "name" "bulrush-release-replicas" "hook" (join "," $events) "Role" (toYaml $rules) }}
+{{ include "bulrush.rbac" $hook }}
+---
+{{ include "bulrush.hookJob" (set $hook "args" (list "initialize" "--release-replicas" (print "--namespace=" .Release.Namespace))) }}
+{{- end }}

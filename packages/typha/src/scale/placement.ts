@@ -1,0 +1,119 @@
+/**
+ * Each replica needs a node of its own for its host port. A replica that fits nowhere stays Pending, which stalls
+ * rollouts and drains. This module counts the replicas that fit, by the rules in
+ * https://kubernetes.io/docs/concepts/scheduling-eviction/assign-pod-node/. It ignores free resources, because Typha's
+ * priority lets it preempt other pods.
+ */
+import type {
+  V1LabelSelector,
+  V1Node,
+  V1NodeSelectorRequirement,
+  V1NodeSelectorTerm,
+  V1Pod,
+  V1PodSpec,
+  V1Taint,
+  V1Toleration,
+} from "@kubernetes/client-node";
+
+type Labels = Readonly<Record<string, string | undefined>>;
+
+const CORDON: V1Taint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };
+const NOT_READY = "node.kubernetes.io/not-ready";
+
+/** Counts the replicas that fit on the nodes that it has been given. */
+export class Placement {
+  /** The newest pod, which during a rollout has the constraints that will remain. */
+  readonly #template: V1Pod;
+  /** The nodes that have a replica. They count even if cordoned, or scaling down could remove a serving replica. */
+  readonly #occupied = new Set<string>();
+  readonly #terminating = new Set<string>();
+  readonly #usable = new Set<string>();
+  /** For each topology key by which the replicas repel each other, the domains of the usable nodes. */
+  readonly #domains = new Map<string, Set<string>>();
+
+  /** Takes all pods of the Deployment. */
+  constructor(pods: readonly V1Pod[]) {
+    const createdMs = (pod: V1Pod): number => pod.metadata?.creationTimestamp?.getTime() ?? 0;
+    this.#template = pods.toSorted((a, b) => createdMs(b) - createdMs(a))[0] ?? {};
+    for (const { metadata, spec, status } of pods) {
+      if (spec?.nodeName === undefined || status?.phase === "Failed" || status?.phase === "Succeeded") continue;
+      const nodes = metadata?.deletionTimestamp === undefined ? this.#occupied : this.#terminating;
+      nodes.add(spec.nodeName);
+    }
+    const { metadata, spec } = this.#template;
+    const terms = spec?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
+    for (const { labelSelector, topologyKey } of terms)
+      if (labelSelector && selects(labelSelector, metadata?.labels ?? {})) this.#domains.set(topologyKey, new Set());
+  }
+
+  /** A label selector for the API server that every usable node matches. */
+  get nodeSelector(): string {
+    const labels = Object.entries(this.#template.spec?.nodeSelector ?? {});
+    return labels.map(([key, value]) => `${key}=${value}`).join(",");
+  }
+
+  /** The number of replicas that have a node. */
+  get scheduled(): number {
+    return this.#occupied.size;
+  }
+
+  /** The number of replicas that fit, including the scheduled ones. */
+  get capacity(): number {
+    const nodes = this.#usable.union(this.#occupied).size;
+    const domains = [...this.#domains.values()].map(({ size }) => size);
+    return Math.max(this.scheduled, Math.min(nodes, ...domains));
+  }
+
+  add(node: V1Node): void {
+    const { name = "", labels = {} } = node.metadata ?? {};
+    if (!this.#occupied.has(name) && !canSchedule(this.#template.spec ?? {}, node)) return;
+    // A broken node cannot finish deleting a pod, so the host port stays taken.
+    if (this.#terminating.has(name) && node.spec?.taints?.some(({ key }) => key === NOT_READY)) return;
+    this.#usable.add(name);
+    // Anti-affinity does not restrict a node that lacks the label.
+    for (const [key, domains] of this.#domains) domains.add(labels[key] ?? `node/${name}`);
+  }
+}
+
+function canSchedule({ nodeSelector = {}, affinity, tolerations = [] }: Partial<V1PodSpec>, node: V1Node): boolean {
+  if (!selects({ matchLabels: nodeSelector }, node.metadata?.labels ?? {})) return false;
+  const terms = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
+  if (terms !== undefined && !terms.some((term) => matchesTerm(term, node))) return false;
+  const taints = [...(node.spec?.taints ?? []), ...(node.spec?.unschedulable ? [CORDON] : [])];
+  return taints
+    .filter(({ effect }) => effect !== "PreferNoSchedule")
+    .every((taint) => tolerations.some((toleration) => tolerates(toleration, taint)));
+}
+
+function tolerates({ key, effect, operator, value = "" }: V1Toleration, taint: V1Taint): boolean {
+  if (key && key !== taint.key) return false;
+  if (effect && effect !== taint.effect) return false;
+  return operator === "Exists" || value === (taint.value ?? "");
+}
+
+function matchesTerm({ matchExpressions = [], matchFields = [] }: V1NodeSelectorTerm, { metadata }: V1Node): boolean {
+  if (matchExpressions.length === 0 && matchFields.length === 0) return false;
+  const fields = { "metadata.name": metadata?.name };
+  return selects({ matchExpressions }, metadata?.labels ?? {}) && selects({ matchExpressions: matchFields }, fields);
+}
+
+function selects({ matchLabels = {}, matchExpressions = [] }: V1LabelSelector, labels: Labels): boolean {
+  const hasLabels = Object.entries(matchLabels).every(([key, value]) => labels[key] === value);
+  return hasLabels && matchExpressions.every((requirement) => meets(requirement, labels[requirement.key]));
+}
+
+function meets({ operator, values = [] }: V1NodeSelectorRequirement, value: string | undefined): boolean {
+  if (value === undefined) return operator === "NotIn" || operator === "DoesNotExist";
+  switch (operator) {
+    case "In":
+      return values.includes(value);
+    case "NotIn":
+      return !values.includes(value);
+    case "Gt":
+      return Number(value) > Number(values[0]);
+    case "Lt":
+      return Number(value) < Number(values[0]);
+    default:
+      return operator === "Exists";
+  }
+}
