@@ -13,7 +13,7 @@ const NODES: readonly V1Node[] = [
   { metadata: { name: "broken" }, spec: { taints: [{ key: NOT_READY, effect: "NoSchedule" }] } },
 ];
 
-function pod(spec: Partial<V1PodSpec>, metadata: V1Pod["metadata"] = {}): V1Pod {
+function pod(spec: Partial<V1PodSpec>, metadata: object = {}): V1Pod {
   return { metadata: { labels: { app: "typha" }, ...metadata }, spec: { containers: [], ...spec } };
 }
 
@@ -48,7 +48,7 @@ const CASES: readonly (readonly [string, readonly V1Pod[], number])[] = [
   ["anti-affinity to an absent app", [repelling("other")], 3],
   ["a replica on a cordoned node", [pod({ nodeName: "cordoned" })], 4],
   ["a replica that was evicted from it", [pod({ nodeName: "cordoned" }, DELETED)], 3],
-  ["a replica that failed on it", [{ ...pod({ nodeName: "cordoned" }), status: { phase: "Failed" } }], 3],
+  ["a replica that failed on it", [{ spec: { containers: [], nodeName: "cordoned" }, status: { phase: "Failed" } }], 3],
   ["a replica that a rollout replaces", [pod({ nodeName: "a1" }, DELETED)], 3],
   ["a node that awaits its network", [pod(BOOTSTRAP)], 4],
   ["a node that cannot delete its replica", [pod({ ...BOOTSTRAP, nodeName: "broken" }, DELETED)], 3],

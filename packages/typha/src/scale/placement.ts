@@ -59,9 +59,9 @@ export class Placement {
 
   /** The number of replicas that fit, including the scheduled ones. */
   get capacity(): number {
-    const nodes = this.#usable.union(this.#occupied).size;
-    const domains = [...this.#domains.values()].map(({ size }) => size);
-    return Math.max(this.scheduled, Math.min(nodes, ...domains));
+    let count = this.#usable.union(this.#occupied).size;
+    for (const domains of this.#domains.values()) count = Math.min(count, domains.size);
+    return Math.max(this.scheduled, count);
   }
 
   add(node: V1Node): void {
