@@ -8,7 +8,7 @@ import { type BirdRoute, isEstablished } from "./bird/replies.ts";
 import type { Context } from "./context.ts";
 import type { RouterState } from "./router.ts";
 
-/** Limits each list of peers or routes. Every node receives every report on the `node-status` stream. */
+/** Limits each list of peers or routes. Every Typha replica reads every report. */
 const MAX_ENTRIES = 250;
 const RETRY_MS = 10_000;
 /** BIRD's session states that Calico's schema lacks. */

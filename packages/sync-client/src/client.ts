@@ -26,8 +26,6 @@ import {
 
 /** The delay between searches for another server while the current one is stale. */
 const STALE_RETRY = { initialMs: 30_000, maxMs: 5 * 60_000 };
-/** The delay after a failed attempt to move, while another attempt keeps the race open. */
-const MOVE_RETRY_MS = 4000;
 /** The minimum interval between warnings about unrecognized keys. */
 const BAD_KEY_WARNING_MS = 5 * 60_000;
 /** An install starts clients and servers together, so a server may not listen yet during this time. */
@@ -130,8 +128,8 @@ class Client implements SyncClient {
       clock,
       position: () => this.#stream.position.get("WorkloadEndpoint")?.revision[0] ?? 0,
       // A client that has paused the socket is late by its own fault.
-      canSearch: () => this.#race === undefined && this.#link?.connection.isPaused === false,
-      search: () => this.#leave("overdue-pod"),
+      canSearch: () => this.#link?.connection.isPaused === false && (this.#race?.isDelayingRetries ?? true),
+      search: () => (this.#race === undefined ? this.#leave("overdue-pod") : this.#race.allowRetry()),
     });
     this.#delivery = new Delivery({
       buffer: this.#stream.buffer,
@@ -255,15 +253,15 @@ class Client implements SyncClient {
   async #runRace(first: ServerAddress): Promise<number> {
     let delayMs = 0;
     const { clock } = this.#options;
-    const inUse = (racing: readonly ServerAddress[]): readonly ServerAddress[] =>
-      this.#link === undefined ? racing : [...racing, this.#link.address];
+    const inUse = (except: readonly ServerAddress[]): readonly ServerAddress[] =>
+      this.#link === undefined ? except : [...except, this.#link.address];
     this.#race = new DialRace(first, {
       clock,
-      next: (racing) => {
+      next: (except) => {
         if (this.#isSeekingPod && this.#expectedPods.overdueRevision === undefined) return undefined;
         // An attempt can last minutes, in which other servers may start.
         this.#servers.refreshInBackground();
-        const pick = this.#reconnect.next(inUse(racing));
+        const pick = this.#reconnect.next(inUse(except));
         return pick.type === "server" ? pick.address : undefined;
       },
       dial: (address, outcome) => this.#dialOne(address, outcome),
@@ -289,7 +287,8 @@ class Client implements SyncClient {
     if (this.#link === undefined) return this.#reconnect.delayAfter(address, error, false);
     this.#reconnect.applyHints(address, error);
     if (this.#race?.hasPendingHello === false) this.#link.connection.unsuspend();
-    return MOVE_RETRY_MS;
+    // A hello can cost a snapshot, so a client that has a server repeats it only when it has a new reason to leave.
+    return Infinity;
   }
 
   #dialOne(address: ServerAddress, outcome: DialOutcome): DialAttempt {
@@ -415,6 +414,7 @@ class Client implements SyncClient {
   /** Signals the main loop to switch to another server. */
   #leave(reason: LeaveReason): void {
     this.#leaveReason = reason;
+    this.#race?.allowRetry();
     if (this.#link !== undefined) this.#enter({ type: "leaving", link: this.#link });
   }
 
@@ -428,6 +428,7 @@ class Client implements SyncClient {
       server: formatServerAddress(link.address),
       error,
     });
+    this.#race?.allowRetry();
     if (this.#race !== undefined) this.#state.set({ phase: "connecting" });
   }
 

@@ -1,5 +1,5 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
-import type { ServerAddress } from "./server-address.ts";
+import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 
 /** The maximum number of servers to dial concurrently. */
 const MAX_CONCURRENT_DIALS = 3;
@@ -26,11 +26,11 @@ export interface DialOutcome {
 
 export interface DialRaceOptions {
   readonly clock: Clock;
-  /** Returns another server to dial, excluding the servers in `racing`, or undefined if none is available. */
-  readonly next: (racing: readonly ServerAddress[]) => ServerAddress | undefined;
+  /** Returns another server to dial, other than those in `except`, or undefined if none is available. */
+  readonly next: (except: readonly ServerAddress[]) => ServerAddress | undefined;
   /** Starts a connection attempt, which must asynchronously call exactly one of `won` and `failed`. */
   readonly dial: (address: ServerAddress, outcome: DialOutcome) => DialAttempt;
-  /** Receives each failure. Returns the minimum delay in ms before the race starts another attempt. */
+  /** Receives each failure. Returns the minimum delay in ms before the race dials a failed server again. */
   readonly onFailure: (address: ServerAddress, error: Error) => number;
 }
 
@@ -53,7 +53,9 @@ export class DialRace {
   /** The monotonic start time of each attempt. */
   readonly #attempts = new Map<DialAttempt, number>();
   readonly #outcome = Promise.withResolvers<void>();
-  #notBeforeMs = -Infinity;
+  /** The servers that have failed, by address. None is dialed again before the monotonic time `#retryAtMs`. */
+  readonly #failed = new Map<string, ServerAddress>();
+  #retryAtMs = -Infinity;
   #cancelNext: CancelTimer | undefined;
 
   constructor(first: ServerAddress, options: DialRaceOptions) {
@@ -65,6 +67,16 @@ export class DialRace {
   /** Whether an attempt has sent its hello, and is waiting for the response. */
   get hasPendingHello(): boolean {
     return this.#attempts.keys().some((attempt) => attempt.connectedForMs() !== undefined);
+  }
+
+  /** Whether the failed servers are being skipped. */
+  get isDelayingRetries(): boolean {
+    return this.#options.clock.monotonicMs() < this.#retryAtMs;
+  }
+
+  /** Ends the delay that the last failure called for. */
+  allowRetry(): void {
+    this.#retryAtMs = -Infinity;
   }
 
   /** Cancels all connection attempts. */
@@ -84,7 +96,8 @@ export class DialRace {
       },
       failed: (error) => {
         this.#attempts.delete(attempt);
-        this.#notBeforeMs = clock.monotonicMs() + onFailure(address, error);
+        this.#failed.set(formatServerAddress(address), address);
+        this.#retryAtMs = clock.monotonicMs() + onFailure(address, error);
         if (this.#attempts.size === 0) this.stop();
       },
     });
@@ -99,8 +112,10 @@ export class DialRace {
     const nowMs = clock.monotonicMs();
     const recent = [...this.#attempts.values()].filter((startMs) => nowMs - startMs < STALLED_AFTER_MS);
     const isAwaitingWelcome = attempts.some((attempt) => (attempt.connectedForMs() ?? Infinity) < WELCOME_WAIT_MS);
-    const shouldWait = isAwaitingWelcome || recent.length >= MAX_CONCURRENT_DIALS || nowMs < this.#notBeforeMs;
-    const address = shouldWait ? undefined : next(attempts.map((attempt) => attempt.address));
+    const shouldWait = isAwaitingWelcome || recent.length >= MAX_CONCURRENT_DIALS;
+    const racing = attempts.map((attempt) => attempt.address);
+    const delayed = this.isDelayingRetries ? this.#failed.values() : [];
+    const address = shouldWait ? undefined : next([...racing, ...delayed]);
     if (address === undefined) this.#cancelNext = clock.after(DIAL_STAGGER_MS, () => this.#startNext());
     else this.#start(address);
   }

@@ -20,6 +20,8 @@ import {
 import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
 
 interface MoveFixture extends Fixture {
+  /** The list that the client discovers. */
+  readonly servers: ServerAddress[];
   readonly server: ScriptedServer;
   readonly other: ScriptedServer;
   /** The connection to `server`, in sync at sequence 10 with a=1 and b=1. */
@@ -27,10 +29,10 @@ interface MoveFixture extends Fixture {
 }
 
 /** Starts two servers and a client synced to the first. The second is discoverable unless `isSingleServer` is set. */
-async function startFixture(t: TestContext, { isSingleServer = false } = {}): Promise<MoveFixture> {
+async function startFixture(t: TestContext, { isSingleServer = false, options = {} } = {}): Promise<MoveFixture> {
   const [server, other] = [await ScriptedServer.start(), await ScriptedServer.start()];
   const servers: ServerAddress[] = [server.address];
-  const fixture = startClient([], { servers: () => Promise.resolve(servers), staleLeaveMs: 10_000 });
+  const fixture = startClient([], { servers: () => Promise.resolve(servers), staleLeaveMs: 10_000, ...options });
   t.after(async () => {
     await fixture.client.stop();
     await server.close();
@@ -38,7 +40,7 @@ async function startFixture(t: TestContext, { isSingleServer = false } = {}): Pr
   });
   const peer = await sync(fixture, server);
   if (!isSingleServer) servers.push(other.address);
-  return { ...fixture, server, other, peer };
+  return { ...fixture, servers, server, other, peer };
 }
 
 function goodbye(...peers: readonly ScriptedServer[]): ServerMessage {
@@ -257,3 +259,59 @@ for (const [condition, podRevision] of [
     await peer.closed;
     assert.equal(client.state().counts.moves, 1);
   });
+
+/** Starts a client whose stale server made it try two others: one still hangs, and `other` was stale too. */
+async function startStalledMove(t: TestContext): Promise<MoveFixture & { readonly dials: () => number }> {
+  const hung = await startHungServer(t);
+  let dials = 0;
+  // The client loads its certificates at the start of each attempt.
+  const tls = (): void => void dials++;
+  const fixture = await startFixture(t, { options: { nodeName: "n1", tls } });
+  const { clock, servers, other, peer } = fixture;
+  servers.push({ ...hung.address, nodeName: "n1" });
+  await pingStale(peer);
+  await clock.advance(5000);
+  await pingStale(peer);
+  await hung.dialed;
+  await clock.advance(1000);
+  const next = await other.accept();
+  await next.next("hello");
+  next.send(welcome({ epoch: "e2", staleSinceMs: 899_000 }));
+  await next.closed;
+  dials = 0;
+  return { ...fixture, dials: () => dials };
+}
+
+test("asks a stale server for a snapshot no sooner because another attempt hangs", async (t) => {
+  const { clock, peer, dials } = await startStalledMove(t);
+  await clock.advance(22_000);
+  assert.equal(dials(), 0);
+  await pingStale(peer);
+  await clock.advance(1000);
+  assert.equal(dials(), 1);
+});
+
+test("dials a new server without a retry delay while another attempt hangs", async (t) => {
+  const { clock, servers, dials } = await startStalledMove(t);
+  const added = await startHungServer(t);
+  servers.push(added.address);
+  await clock.advance(1000);
+  assert.equal(dials(), 1);
+  await added.dialed;
+});
+
+test("retries a server for an overdue pod while another attempt hangs", async (t) => {
+  const { client, clock, dials } = await startStalledMove(t);
+  client.expectPod(41);
+  await clock.advance(4000);
+  assert.equal(dials(), 1);
+});
+
+test("retries a server when it loses its stream while another attempt hangs", async (t) => {
+  const { client, clock, servers, peer, dials } = await startStalledMove(t);
+  servers.shift();
+  peer.socket.destroy();
+  await waitFor("the stream is lost", () => client.state().phase === "connecting");
+  await clock.advance(1000);
+  assert.equal(dials(), 1);
+});
