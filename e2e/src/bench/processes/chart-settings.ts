@@ -7,21 +7,53 @@ import { prepareWebhook } from "../../harness/webhook.ts";
 import type { Role, Stack } from "./stack.ts";
 import type { Testbed } from "./testbed.ts";
 import { AGENT_ACCOUNT, tokenOf } from "./token.ts";
-import { nodeName, stored } from "./workload.ts";
+import { deletionOf, nodeName, stored, type Write } from "./workload.ts";
 
 const NAMESPACE = "kube-system";
 
-/** Makes each stack the only replica of its own Service, with rebalancing, as both projects' manifests enable it. */
-async function rebalance(testbed: Testbed, stack: Stack): Promise<void> {
-  const name = `${stack.name}-typha`;
-  const metadata = { namespace: NAMESPACE, name, labels: { "kubernetes.io/service-name": name } };
+const serviceOf = (stack: Stack): string => `${stack.name}-typha`;
+
+/** Returns the write that adds one ready replica to a stack's Service. */
+function replicaSlice(stack: Stack, address: string, port: number): Write {
+  const service = serviceOf(stack);
+  const metadata = {
+    namespace: NAMESPACE,
+    name: `${service}-${port}`,
+    labels: { "kubernetes.io/service-name": service },
+  };
   const slice = {
     addressType: "IPv4",
-    endpoints: [{ addresses: [stack.typhaHost], conditions: { ready: true } }],
-    ports: [{ name: "calico-typha", protocol: "TCP", port: stack.syncPort }],
+    endpoints: [{ addresses: [address], conditions: { ready: true } }],
+    ports: [{ name: "calico-typha", protocol: "TCP", port }],
   };
-  await testbed.write([stored("endpointslices", "discovery.k8s.io/v1", "EndpointSlice", metadata, slice)]);
-  stack.configure("typha", { TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes", TYPHA_K8SSERVICENAME: name });
+  return stored("endpointslices", "discovery.k8s.io/v1", "EndpointSlice", metadata, slice);
+}
+
+/** Makes each stack the only replica of its own Service, with rebalancing, as both projects' manifests enable it. */
+async function rebalance(testbed: Testbed, stack: Stack): Promise<void> {
+  await testbed.write([replicaSlice(stack, stack.typhaHost, stack.syncPort)]);
+  stack.configure("typha", { TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes", TYPHA_K8SSERVICENAME: serviceOf(stack) });
+}
+
+/**
+ * Adds replicas without clients to Bulrush's Service, until the result is disposed. Calico needs none, because its
+ * replicas do not contact each other.
+ */
+export async function addReplicas(testbed: Testbed, count: number): Promise<AsyncDisposable> {
+  const [stack] = testbed.stacks;
+  await using replicas = new AsyncDisposableStack();
+  for (let number = 1; number <= count; number++) {
+    testbed.progress(`starting replica ${number + 1} of ${count + 1}`);
+    const port = 6000 + 10 * number;
+    const program = await stack.startReplica(port);
+    const slice = replicaSlice(stack, `127.0.1.${number}`, port);
+    replicas.defer(async () => {
+      await testbed.write([deletionOf(slice)]);
+      await program.stop("SIGKILL");
+    });
+    await testbed.write([slice]);
+  }
+  return replicas.move();
 }
 
 /** Configures the stacks' next starts. Bulrush gets the webhooks, the limits ConfigMap, node identity and a manager. */

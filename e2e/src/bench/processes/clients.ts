@@ -40,6 +40,8 @@ export interface ClientsSummary {
   readonly gaps: number;
   /** The mean number of bytes that a client has received. */
   readonly bytes: number;
+  /** The number of key-value updates that all clients have received. Calico's clients count none. */
+  readonly updates: number;
 }
 
 const ACK_INTERVAL_MS = 1000;
@@ -89,7 +91,7 @@ async function connect(): Promise<void> {
   }
 }
 
-let before = { disconnects: 0, gaps: 0, bytes: 0 };
+let before = { disconnects: 0, gaps: 0, bytes: 0, updates: 0 };
 for await (const [command] of on(process, "message")) {
   const startMs = performance.now();
   if (command === "connect") await connect();
@@ -105,6 +107,7 @@ for await (const [command] of on(process, "message")) {
     disconnects: Object.values(reasons).reduce((sum, count) => sum + count, 0),
     gaps: record.gaps,
     bytes: calico.reduce((sum, { bytes }) => sum + bytes, record.bytes),
+    updates: record.kvs,
   };
   if (now.disconnects > before.disconnects) console.error(`Disconnects so far: ${JSON.stringify(reasons)}`);
   const summary: ClientsSummary = {
@@ -113,6 +116,7 @@ for await (const [command] of on(process, "message")) {
     disconnects: now.disconnects - before.disconnects,
     gaps: now.gaps - before.gaps,
     bytes: (now.bytes - before.bytes) / hostnames.length,
+    updates: now.updates - before.updates,
   };
   before = now;
   process.send?.(summary);

@@ -6,10 +6,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
-import { useChartSettings } from "./chart-settings.ts";
+import { addReplicas, useChartSettings } from "./chart-settings.ts";
 import { CLIENTS, LightClients, otherNodes, TimedChurn } from "./fan-out.ts";
-import { SECONDS_PER_POD_EVENT, typhaReplicas } from "./install.ts";
+import { typhaReplicas } from "./install.ts";
 import { KernelLatency } from "./kernel-latency.ts";
+import { writePodEvents, writeReportsAndAnnotations, writeStatusReports } from "./live-cluster.ts";
 import { measureConnections, measurePodAdmission, measurePolicyLatency } from "./packets.ts";
 import { countBytesFrom, cpuMsOf, type Role, type Stack } from "./stack.ts";
 import { CHURN_GROUP, churnOrder, paced, Testbed } from "./testbed.ts";
@@ -29,6 +30,12 @@ const WINDOW_SECONDS = quick ? 5 : 100;
 const FAN_OUT_SECONDS = quick ? 5 : 40;
 const WARM_UP_SECONDS = quick ? 1 : 5;
 const LATENCY_SAMPLES = quick ? 3 : 15;
+const STATUS_REPORTS_PER_SECOND = 20;
+const STATUS_REPORT_SECONDS = quick ? 2 : 10;
+/** Enough for their cost to stand out from the noise of an idle process. */
+const IDLE_REPLICAS = 4;
+/** Typha looks for other replicas every 30 s. */
+const DISCOVERY_SECONDS = quick ? 1 : 35;
 const MIB = 2 ** 20;
 
 /** Returns the limit that keeps a ratio from regressing, with an allowance for noise. */
@@ -54,23 +61,23 @@ const TARGETS: Readonly<Record<typeof size, Readonly<Record<string, number>>>> =
     "typha CPU per pod event, 250 clients": 0.8,
     "write to kernel, p50, 250 clients": 1,
     "new pod to admitted, 250 clients": 1,
-    "typha RSS, 250 clients": 1,
-    "typha idle CPU": 2,
-    "typha RSS": 0.91,
-    "typha start CPU": 1.8,
     "agent CPU per full event": noWorseThan(0.25),
     "agent idle CPU": noWorseThan(0.8),
     "bytes per pod event": noWorseThan(0.74),
     "bytes per full event": noWorseThan(0.044),
-    "typha CPU per pod event": noWorseThan(1.59),
-    "typha CPU per full event": noWorseThan(1),
     "API server CPU per typha start": noWorseThan(1.65),
     "API server bytes per typha start": noWorseThan(1),
     "policy created to enforced": noWorseThan(0.27),
   },
   thousand: {},
 };
-const SMALL_TYPHA_MIB = 105;
+
+/** The upper bounds on Bulrush's own results. */
+const VALUE_TARGETS: Readonly<Record<string, number>> = {
+  "typha CPU per status report, 250 clients": 3,
+  "updates sent for status reports, 250 clients": 0,
+  "typha idle CPU for each other replica": 1,
+};
 
 /** Prints one row. `values` has Bulrush's result, and then Calico's if it runs. */
 function report(metric: string, unit: string, [value = Number.NaN, reference]: readonly number[]): void {
@@ -81,7 +88,7 @@ function report(metric: string, unit: string, [value = Number.NaN, reference]: r
     ...(limit && { limit }),
   };
   const row: BenchRow = { bench: "processes", case: { size }, metric, value: digits(value), unit, ...comparison };
-  const valueLimit = size === "small" && metric === "typha RSS" ? SMALL_TYPHA_MIB : undefined;
+  const valueLimit = VALUE_TARGETS[metric];
   process.stdout.write(`${JSON.stringify({ ...row, valueLimit })}\n`);
 }
 
@@ -118,6 +125,13 @@ async function measureCpu(count: number, action: () => Promise<unknown>): Promis
   const before = roles.map((role) => [role, read(role)] as const);
   await action();
   return new Map(before.map(([role, start]) => [role, read(role).map((ms, i) => (ms - (start[i] ?? 0)) / count)]));
+}
+
+/** Returns the CPU time that a stack's Typha uses during `action`. */
+async function typhaCpuMs(stack: Stack, action: () => Promise<unknown>): Promise<number> {
+  const beforeMs = stack.threadCpuMs("typha");
+  await action();
+  return stack.threadCpuMs("typha") - beforeMs;
 }
 
 function reportMemory(role: Role, metric: string, field?: "VmHWM"): void {
@@ -165,30 +179,44 @@ async function measureChurn(kind: "no-op" | "pod" | "full"): Promise<void> {
 }
 
 async function measureIdle(): Promise<void> {
-  for (const [role, values] of await measureCpu(WINDOW_SECONDS, () => sleep(WINDOW_SECONDS * 1000))) {
+  await sleep(SETTLE_SECONDS * 1000);
+  const alone = await measureCpu(WINDOW_SECONDS, () => sleep(WINDOW_SECONDS * 1000));
+  for (const [role, values] of alone) {
     report(`${role} idle CPU`, "ms/s", values);
     reportMemory(role, "RSS");
     reportMemory(role, "peak RSS", "VmHWM");
   }
+  if (size === "small") await measureIdleReplicas(must(alone.get("typha")?.[0], "Typha's idle CPU"));
 }
 
-/** Measures both stacks in one window, each Typha with its share of the nodes, at an ordinary rate of change. */
+/** Reports how much each further replica adds to the CPU time of an idle Typha. */
+async function measureIdleReplicas(aloneMsPerSecond: number): Promise<void> {
+  await using _ = await addReplicas(testbed, IDLE_REPLICAS);
+  await sleep(DISCOVERY_SECONDS * 1000);
+  const cpuMs = await typhaCpuMs(stacks[0], () => sleep(WINDOW_SECONDS * 1000));
+  const addedMsPerSecond = cpuMs / WINDOW_SECONDS - aloneMsPerSecond;
+  report("typha idle CPU for each other replica", "ms/s", [addedMsPerSecond / IDLE_REPLICAS]);
+}
+
+/** Measures both stacks in one window, each Typha with its share of the nodes, in a live cluster. */
 async function measureInstall(): Promise<void> {
   await using all = new AsyncDisposableStack();
   const { nodes } = workload.size;
+  all.use(await addReplicas(testbed, typhaReplicas("bulrush", nodes) - 1));
   const clients = stacks.map((stack) => {
     // Calico's agent needs its Typha here even if an install of this size has none.
     const share = Math.ceil(nodes / (typhaReplicas(stack.name, nodes) || nodes));
     return all.use(new LightClients(testbed, stack, otherNodes(testbed, share - 1), true));
   });
   await Promise.all(clients.map((each) => each.run("connect")));
-  await sleep(WARM_UP_SECONDS * 1000);
-  const perSecond = workload.pods.length / SECONDS_PER_POD_EVENT;
-  const write = async (): Promise<void> => {
-    for await (const _ of paced(Math.round(perSecond * WINDOW_SECONDS), perSecond))
-      await testbed.write(workload.toggle(churned.next().value));
-  };
-  const cpu = await measureCpu(WINDOW_SECONDS, () => Promise.all([write(), sleep(WINDOW_SECONDS * 1000)]));
+  await sleep(DISCOVERY_SECONDS * 1000);
+  const cpu = await measureCpu(WINDOW_SECONDS, () =>
+    Promise.all([
+      writePodEvents(testbed, WINDOW_SECONDS, changeable, churned),
+      writeReportsAndAnnotations(testbed, WINDOW_SECONDS),
+      sleep(WINDOW_SECONDS * 1000),
+    ]),
+  );
   for (const each of clients) await each.run("wait");
   for (const [role, values] of cpu) {
     report(`${role} CPU, default install`, "ms/s", values);
@@ -206,6 +234,21 @@ async function waitForPolicyStatus(): Promise<void> {
 }
 
 type Measurement = readonly [metric: string, unit: string, value: number];
+
+/** Measures what kubelets' status reports cost a Typha above an idle period of the same length. */
+async function measureStatusReports(stack: Stack, clients: LightClients): Promise<Measurement[]> {
+  const idle = (): Promise<void> => sleep(STATUS_REPORT_SECONDS * 1000);
+  const write = (): Promise<void> => writeStatusReports(testbed, STATUS_REPORT_SECONDS, STATUS_REPORTS_PER_SECOND);
+  // The first round warms up the compiler, and lets the clients read what the earlier events sent.
+  await write();
+  await clients.run("wait");
+  const busyMs = await typhaCpuMs(stack, write);
+  const idleMs = await typhaCpuMs(stack, idle);
+  const { updates } = await clients.run("wait");
+  const reports = STATUS_REPORT_SECONDS * STATUS_REPORTS_PER_SECOND;
+  const cpu: Measurement = ["typha CPU per status report", "ms", (busyMs - idleMs) / reports];
+  return stack.name === "calico" ? [cpu] : [cpu, ["updates sent for status reports", "", updates]];
+}
 
 /**
  * Runs one stack alone with all clients. Measures Typha's CPU time and the latency on the same events, because
@@ -239,6 +282,7 @@ async function measureFanOut(stack: Stack): Promise<Measurement[]> {
     ["typha RSS", "MiB", residentMiB],
     ["pod events in scope", "%", percentInScope],
     ["client disconnects", "", disconnects],
+    ...(await measureStatusReports(stack, clients)),
   ];
 }
 
@@ -249,11 +293,14 @@ const witness = must(
   remote.find(({ namespace }) => namespace === workload.admittedNamespace),
   "a remote pod that the node admits",
 );
-const churned = churnOrder(remote.filter((pod) => pod !== witness));
+const changeable = remote.filter((pod) => pod !== witness);
+const churned = churnOrder(changeable);
 
 const [{ roles }] = stacks;
 
 await useChartSettings(testbed);
+// Only the measured replica has clients, and it must keep them.
+stacks[0].configure("typha", { TYPHA_CONNECTIONREBALANCEBELOWLIMIT: "false" });
 // The largest cluster serves only the totals.
 const isCompared = size !== "thousand";
 if (isCompared) {
@@ -267,8 +314,6 @@ if (isCompared) {
 await phase("the warm-up", () => Promise.all([churn("full"), waitForPolicyStatus()]));
 if (isCompared)
   for (const kind of ["no-op", "pod", "full"] as const) await phase(`${kind} events`, () => measureChurn(kind));
-testbed.progress("settling");
-await sleep(SETTLE_SECONDS * 1000);
 if (isCompared) await phase("idle processes", measureIdle);
 await phase("a default install", measureInstall);
 

@@ -179,6 +179,24 @@ export class Stack {
     });
   }
 
+  /** Starts a further Typha on four ports from `syncPort` on, and waits until it is ready. The caller stops it. */
+  async startReplica(syncPort: number): Promise<Program> {
+    const healthPort = syncPort + 1;
+    const ports = {
+      TYPHA_SERVERPORT: String(syncPort),
+      TYPHA_HEALTHPORT: String(healthPort),
+      TYPHA_ADMINPORT: String(syncPort + 2),
+      TYPHA_WEBHOOKPORT: String(syncPort + 3),
+    };
+    const program = new Program(must(this.#programs.typha, "a Typha"), {
+      env: { NODE_ENV: "production", ...this.#env.typha, ...ports },
+      logFile: `/run/${this.name}-typha-${syncPort}.log`,
+    });
+    const isReady = async (): Promise<boolean> => (await fetch(`http://localhost:${healthPort}/readiness`)).ok;
+    await waitFor(`the replica on port ${syncPort} is ready`, isReady, { ...program.whileRunning, ...START });
+    return program;
+  }
+
   /** Stops the agent and removes its VXLAN device, so that the next start must program the routes to all nodes. */
   async removeTunnel(): Promise<void> {
     await this.stop(["agent"]);

@@ -4,6 +4,7 @@
 import { createHash } from "node:crypto";
 import { must, seededRandom } from "@bulrush/base";
 import { pod as podObject, podAddress } from "@bulrush/datastore/bench";
+import { kubeletStatus } from "./kubelet-status.ts";
 
 export interface ClusterSize {
   /** Number of namespaces in the uniform mix. Other mixes have the same number of pods. */
@@ -89,6 +90,8 @@ export class Workload {
   /** The pods of each app that has a Service, by the app's number. */
   readonly #byService: ReadonlyMap<number, readonly Pod[]>;
   readonly #byBlock: ReadonlyMap<number, readonly Pod[]>;
+  #statusReports = 0;
+  #annotations = 0;
 
   constructor(size: ClusterSize, mix: Mix) {
     this.size = size;
@@ -138,9 +141,28 @@ export class Workload {
   touch(pod: Pod, serial: number): Write {
     const [key, object] = this.#pod(pod);
     const { status } = object as { readonly status: { readonly conditions: readonly object[] } };
-    const lastTransitionTime = new Date(Date.UTC(2026, 10, 1, 0, 0, serial)).toISOString();
+    const lastTransitionTime = timeOf(serial);
     const conditions = status.conditions.map((condition) => ({ ...condition, lastTransitionTime }));
     return [key, { ...object, status: { ...status, conditions } }];
+  }
+
+  /** Returns the write of another node's status in which only the time of the heartbeat is new. */
+  nextStatusReport(): Write {
+    const serial = ++this.#statusReports;
+    const node = 1 + (serial % (this.size.nodes - 1));
+    return nodeObject(node, serial);
+  }
+
+  /** Returns a write that changes only an annotation: of a Namespace, a ServiceAccount and a Service in turn. */
+  nextAnnotation(): Write {
+    const serial = ++this.#annotations;
+    const apps = this.#mix.apps.filter(({ hasService }) => hasService);
+    const app = must(apps[(serial * APPS) % apps.length], "an app");
+    const candidates = [...namespaceObjects(app.namespace), serviceObject(app)];
+    const [key, object] = must(candidates[serial % candidates.length], "an object");
+    const { metadata } = object as { readonly metadata: Metadata };
+    const annotations = { "example.com/reconciled-at": timeOf(serial) };
+    return [key, { ...object, metadata: { ...metadata, annotations } }];
   }
 
   /** Returns the deletions of the IP pool and its blocks, which a cluster with another network plugin lacks. */
@@ -239,6 +261,11 @@ function objectOf({ offset, node, namespace, app, appNumber, name }: Omit<Pod, "
   };
 }
 
+/** Returns an RFC 3339 time that differs for each serial number. */
+function timeOf(serial: number): string {
+  return new Date(Date.UTC(2026, 10, 1, 0, 0, serial)).toISOString();
+}
+
 function blockOf({ offset }: Pod): number {
   return offset - (offset % BLOCK_ADDRESSES);
 }
@@ -275,12 +302,13 @@ function poolObject(): Write {
   return stored("crd.projectcalico.org/ippools", CALICO, "IPPool", { name: "default" }, { spec });
 }
 
-function nodeObject(node: number): Write {
+function nodeObject(node: number, heartbeat = 0): Write {
   const annotations = {
     "projectcalico.org/IPv4Address": `${nodeAddress(node)}/16`,
     "projectcalico.org/IPv4VXLANTunnelAddr": podAddress(node * NODE_ADDRESSES),
   };
-  const status = { addresses: [{ type: "InternalIP", address: nodeAddress(node) }] };
+  const addresses = [{ type: "InternalIP", address: nodeAddress(node) }];
+  const status = { ...kubeletStatus(timeOf(heartbeat)), addresses };
   // The chart expects an agent on each Linux node, and a rollout would wait for the nodes that have none here.
   const labels = node === 0 ? { "kubernetes.io/os": "linux" } : {};
   return stored("minions", "v1", "Node", { name: nodeName(node), labels, annotations }, { status });

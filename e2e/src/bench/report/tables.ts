@@ -26,7 +26,7 @@ function targetOf({ ratio, limit, valueLimit, unit }: BenchRow): string {
   return ratio === undefined ? formatQuantity(limit, unit) : `ratio ${formatNumber(limit)}`;
 }
 
-const MISSED = " (**missed**)";
+export const MISSED = " (**missed**)";
 
 /** Formats a value and its baseline, if it has one, in the same unit. */
 function valueCells({ value, unit, floor, reference = floor }: BenchRow): string[] {

@@ -1,10 +1,14 @@
 /** The cost of a whole default install, computed from the per-process figures of `processes`. */
+import { must } from "@bulrush/base";
 import { typhaReplicas } from "../processes/install.ts";
 import { countsOf, SIZES } from "../processes/workload.ts";
 import { NOT_MEASURED, table } from "./markdown.ts";
 import { formatNumber, type Results } from "./results.ts";
+import { MISSED } from "./tables.ts";
 
 const NODES = [5, 50, 250, 1000];
+/** The upper bounds on the ratio of Bulrush's CPU to Calico's, by the number of nodes. */
+const CPU_TARGETS: Readonly<Record<number, number>> = { 250: 0.55, 1000: 0.55 };
 const METRICS = { millicores: "CPU, default install", mebibytes: "RSS, default install" } as const;
 
 interface Total {
@@ -49,6 +53,16 @@ export function totalsOf({ sizes }: Results): Total[] {
   });
 }
 
+/** Returns the cells for the CPU ratio of one size's two totals, and for its target. */
+function cpuRatioCells(pair: readonly Total[]): string[] {
+  const bulrush = must(pair[0], "Bulrush's total");
+  const calico = must(pair[1], "Calico's total");
+  const ratio = bulrush.millicores / calico.millicores;
+  const target = CPU_TARGETS[bulrush.nodes];
+  if (target === undefined) return [formatNumber(ratio), ""];
+  return [formatNumber(ratio), formatNumber(target) + (ratio > target ? MISSED : "")];
+}
+
 export function totalsTable(results: Results): string {
   const lines = Map.groupBy(totalsOf(results), ({ nodes }) => nodes)
     .values()
@@ -57,10 +71,11 @@ export function totalsTable(results: Results): string {
         pair.slice(0, 1).map(({ nodes, isMeasured }) => `${formatNumber(nodes)}${isMeasured ? "" : " (interpolated)"}`),
         pair.slice(0, 1).map(({ pods }) => formatNumber(pods)),
         pair.map(({ millicores }) => `${formatNumber(millicores / 1000)} cores`),
+        cpuRatioCells(pair),
         pair.map(({ mebibytes }) => `${formatNumber(mebibytes / 1024)} GiB`),
       ].flat(),
     )
     .toArray();
-  const header = ["Nodes", "Pods", "Bulrush CPU", "Calico CPU", "Bulrush memory", "Calico memory"];
+  const header = ["Nodes", "Pods", "Bulrush CPU", "Calico CPU", "Ratio", "Target", "Bulrush memory", "Calico memory"];
   return lines.length === 0 ? NOT_MEASURED : table(header, lines);
 }

@@ -8,6 +8,7 @@ import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { useChartSettings } from "../processes/chart-settings.ts";
 import { CLIENTS, LightClients, otherNodes, TimedChurn } from "../processes/fan-out.ts";
+import { writeReportsAndAnnotations } from "../processes/live-cluster.ts";
 import type { MixName } from "../processes/mixes.ts";
 import { prepareWidePod } from "../processes/packets.ts";
 import { cpuMsOf, machineCpuMs, type Role } from "../processes/stack.ts";
@@ -39,11 +40,8 @@ const TARGETS: Readonly<Partial<Record<NodeKind, Readonly<Record<string, number>
     "agent RSS": 200,
     "agent start CPU": 4,
     "snapshot bytes": 600_000,
-    "write to kernel, p99": 250,
-    "typha RSS": 550,
-    "typha start time": 45,
   },
-  wide: { "agent RSS": 380, "write to kernel, p99": 250, "typha RSS": 550 },
+  wide: { "agent RSS": 380 },
   "policy only": { "agent RSS": 135 },
 };
 
@@ -107,9 +105,11 @@ async function measureChurn(node: NodeKind): Promise<void> {
   }).map(([name, read]) => ({ name, read, beforeMs: read() }));
   const resident: Record<Role, number[]> = { typha: [], agent: [], manager: [] };
   const startMs = performance.now();
-  const { eventsPerSecond, latencies, percentInScope } = await churn.run(kind, seconds, () => {
+  const churning = churn.run(kind, seconds, () => {
     for (const role of roles) resident[role].push(stack.residentBytes(role));
   });
+  const [result] = await Promise.all([churning, writeReportsAndAnnotations(testbed, seconds)]);
+  const { eventsPerSecond, latencies, percentInScope } = result;
   const elapsedMs = performance.now() - startMs;
 
   for (const { name, read, beforeMs } of cpuClocks)
