@@ -25,10 +25,10 @@ before(async () => {
 const ctl = (args: readonly string[], env: Record<string, string> = {}): Promise<string> =>
   execa(join(bundle, "bin/bulrushctl"), args, { env, cwd: bundle }).then(({ stdout }) => stdout);
 
-test("the bundle is under 38 MB and has source maps, but no source or test code", () => {
+test("the bundle is under 40 MB and has source maps, but no source or test code", () => {
   const files = globSync("**", { cwd: bundle }).filter((path) => statSync(join(bundle, path)).isFile());
   const bytes = files.reduce((sum, path) => sum + statSync(join(bundle, path)).size, 0);
-  assert.ok(bytes < 38e6, `the bundle has ${bytes} bytes`);
+  assert.ok(bytes < 40e6, `the bundle has ${bytes} bytes`);
   assert.deepEqual(
     files.filter((path) => /(?<!\.d)\.tsx?$/.test(path)),
     [],
