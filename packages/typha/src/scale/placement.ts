@@ -19,6 +19,7 @@ type Labels = Readonly<Record<string, string | undefined>>;
 
 const CORDON: V1Taint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };
 const NOT_READY = "node.kubernetes.io/not-ready";
+const REVISION_LABEL = "pod-template-hash";
 
 /** Counts the replicas that fit on the nodes that it has been given. */
 export class Placement {
@@ -30,6 +31,9 @@ export class Placement {
   readonly #usable = new Set<string>();
   /** For each topology key by which the replicas repel each other, the domains of the usable nodes. */
   readonly #domains = new Map<string, Set<string>>();
+  /** The revisions of the Deployment whose replicas have a node. */
+  readonly #scheduledRevisions = new Set<string | undefined>();
+  #fitsAnyNode = false;
 
   /** Takes all pods of the Deployment. */
   constructor(pods: readonly V1Pod[]) {
@@ -39,6 +43,7 @@ export class Placement {
       if (spec?.nodeName === undefined || status?.phase === "Failed" || status?.phase === "Succeeded") continue;
       const nodes = metadata?.deletionTimestamp === undefined ? this.#occupied : this.#terminating;
       nodes.add(spec.nodeName);
+      this.#scheduledRevisions.add(metadata?.labels?.[REVISION_LABEL]);
     }
     const { metadata, spec } = this.#template;
     const terms = spec?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
@@ -64,9 +69,17 @@ export class Placement {
     return Math.max(this.scheduled, count);
   }
 
+  /** True if a rollout's pods fit on none of the given nodes, even after the old replicas have left. */
+  get isRolloutUnschedulable(): boolean {
+    const revision = this.#template.metadata?.labels?.[REVISION_LABEL];
+    return this.scheduled > 0 && !this.#scheduledRevisions.has(revision) && !this.#fitsAnyNode;
+  }
+
   add(node: V1Node): void {
     const { name = "", labels = {} } = node.metadata ?? {};
-    if (!this.#occupied.has(name) && !canSchedule(this.#template.spec ?? {}, node)) return;
+    const fits = canSchedule(this.#template.spec ?? {}, node);
+    this.#fitsAnyNode ||= fits;
+    if (!fits && !this.#occupied.has(name)) return;
     // A broken node cannot finish deleting a pod, so the host port stays taken.
     if (this.#terminating.has(name) && node.spec?.taints?.some(({ key }) => key === NOT_READY)) return;
     this.#usable.add(name);

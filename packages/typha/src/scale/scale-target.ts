@@ -37,7 +37,7 @@ export function deploymentTarget(fetch: KubeFetch, namespace: string, name: stri
         selector: must(status?.selector, "the scale's selector"),
       };
     },
-    async place({ selector }, enough) {
+    async place({ selector, replicas }, enough) {
       const core = await typedApi(fetch, "CoreV1Api", options);
       const pods = await core.listNamespacedPod({ namespace, labelSelector: selector });
       const placement = new Placement(pods.items);
@@ -51,7 +51,9 @@ export function deploymentTarget(fetch: KubeFetch, namespace: string, name: stri
         token = page.metadata?._continue;
         if (!token) break;
       }
-      return placement;
+      if (!placement.isRolloutUnschedulable) return placement;
+      // A rollout keeps one replica fewer than the scale, so following the count down would stop every old replica.
+      return { scheduled: placement.scheduled, capacity: Math.max(placement.capacity, replicas) };
     },
     async write({ resourceVersion }, replicas) {
       const apps = await typedApi(fetch, "AppsV1Api", options);
