@@ -170,8 +170,7 @@ export class Agent {
   /** The position of the address changes as of the last time that no released address awaited its cleanup. */
   #cleanedPosition: readonly KindPosition[] = [];
   #clusterGuid: unknown;
-  #hasReadyFlag = false;
-  /** True while a running agent waits for a rebuilt datastore to be initialized. */
+  /** True while a running agent waits for a locked or rebuilt datastore to become ready. */
   #isPaused = false;
 
   constructor(options: AgentOptions) {
@@ -380,12 +379,11 @@ export class Agent {
   };
 
   /**
-   * Tracks the ClusterGUID and the datastore's ready flag. If the GUID shows that the state restored from disk belongs
+   * Tracks the ClusterGUID. If it shows that the state restored from disk belongs
    * to another cluster, moves the saved state aside.
    */
   #trackCluster(updates: readonly Update[]): readonly Update[] {
     for (const { key, value } of updates) {
-      if (key.type === "ReadyFlag") this.#hasReadyFlag = value !== undefined;
       if (key.type !== "GlobalConfig" || key.name !== "ClusterGUID" || value === undefined) continue;
       if (this.#restored !== undefined && (this.#clusterGuid ?? value) !== value) {
         this.#restored.cancelGrace();
@@ -538,7 +536,7 @@ export class Agent {
     const { detail } = this.#source.report();
     if (this.#state.phase === "waiting")
       return { ready: false, detail: `${this.#state.reason}, ${collected} keys so far, ${detail}` };
-    if (this.#isPaused) return { ready: false, detail: `the datastore is not initialized, ${detail}` };
+    if (this.#isPaused) return { ready: false, detail: `the datastore is not ready, ${detail}` };
     if (!running) return { ready: false, detail: `calculating policy, ${detail}` };
     if (this.#restored === undefined) return { ready: status === "in-sync", detail: `${status}, ${detail}` };
     return { ready: false, detail: `enforcing the state saved at ${this.#restored.savedAt.toISOString()}, ${detail}` };
@@ -605,13 +603,12 @@ export class Agent {
       onEncapsulation: (message) => this.#queueReload(() => this.#onEncapsulation(message)),
       onDatastoreNotReady: () => {
         logger.warn("The datastore is no longer ready");
-        if (this.#hasReadyFlag || !state?.report().saving)
-          shutdown.request({ reason: "datastore not ready", exitCode: 1 });
+        if (!state?.report().saving) shutdown.request({ reason: "datastore not ready", exitCode: 1 });
         else if (!this.#isPaused) {
-          // A recreated datastore has no ready flag at first. Replace the calculation graph with a new one that waits
-          // for the flag.
+          // A restarted agent would have no dataplane until the datastore is ready, and could not revert an unconfirmed
+          // change. So keep running, and build a calculation graph that waits for the ready flag.
           this.#isPaused = true;
-          this.#queueReload(() => this.#rebuild("datastore not initialized", {}));
+          this.#queueReload(() => this.#rebuild("datastore not ready", {}));
         }
       },
     };

@@ -332,7 +332,7 @@ test("waits without exiting while a rebuilt datastore has no ready flag", async 
   await rig.clock.advance(100);
   await rig.source.onUpdates([pod("b")]);
   assert.equal(rig.dataplane.sent.length, 0);
-  assert.match(graphRow(rig), /NOT READY +the datastore is not initialized/);
+  assert.match(graphRow(rig), /NOT READY +the datastore is not ready/);
   await rig.source.onUpdates([readyFlag()]);
   await waitFor(() => isCalculated(rig));
   assert.deepEqual([workloads(rig.dataplane.sent), rig.requests], [["+shop/b"], []]);
@@ -386,6 +386,19 @@ test("reverts an unconfirmed change on time after a restart, although the wait f
   await rig.clock.advance(100);
   await waitFor(() => assert.deepEqual(actions(rig), { edited: "allow" }));
   await rig.agent.stop();
+});
+
+test("keeps running while the datastore is locked, reverts an unconfirmed change on time, and resumes", async (t) => {
+  const rig = await startOn(newDirectory(), true);
+  t.after(() => rig.agent.stop());
+  await rig.sync([readyFlag(), ...POD_AND_TIER, unconfirmed("edited", false)]);
+  await rig.source.onUpdates([readyFlag(false), pod("b")]);
+  await rig.clock.advance(DEADLINE_MS - rig.clock.nowMs());
+  assert.deepEqual(rig.requests, []);
+  await waitFor(() => assert.deepEqual(actions(rig), { edited: "allow" }));
+  assert.deepEqual(workloads(rig.dataplane.sent), ["+shop/a"]);
+  await rig.source.onUpdates([readyFlag()]);
+  await waitFor(() => workloads(rig.dataplane.sent).includes("+shop/b"));
 });
 
 test("reverts unconfirmed changes on time while a rebuilt datastore has no ready flag", async () => {
