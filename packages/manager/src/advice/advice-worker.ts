@@ -45,9 +45,12 @@ function clusterAt(port: MessagePort): Cluster {
 }
 
 workerpool.worker({
-  async run(body: Uint8Array, { nowMs, port, hasCluster }: AdviceInput): Promise<Decision | undefined> {
+  async run(body: Uint8Array, { nowMs, port, hasCluster, unusedGroup }: AdviceInput): Promise<Decision | undefined> {
     const request = parseReview(body);
     if (request === undefined) return undefined;
+    const written = request.object ?? request.oldObject;
+    if (unusedGroup !== undefined && written?.apiVersion === unusedGroup)
+      return { uid: request.uid, allowed: true, warnings: [] };
     const onProgress = (warnings: readonly string[]): void => port.postMessage({ warnings } satisfies Question);
     const warnings = await advise(request, { nowMs, cluster: hasCluster ? clusterAt(port) : undefined, onProgress });
     return { uid: request.uid, allowed: true, warnings };

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { convertResources } from "@bulrush/convert";
+import type { KubeRequest, KubeTransport } from "@bulrush/kube";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import type { Decision, UserInfo } from "@bulrush/server";
@@ -30,12 +31,27 @@ const TENANT = "system:serviceaccount:shop:deployer";
 const canReadFlows = async ({ username }: UserInfo, namespace: string | undefined): Promise<boolean> =>
   username === "reader" || (username === TENANT && namespace === "shop");
 
-async function start(t: TestContext, query: (query: FlowQuery) => Promise<FlowRecord>) {
+/** Returns an API server that serves both of Calico's groups, of which one is ready. */
+function apiServer(readyGroup: string, resources: readonly object[] = []): KubeTransport {
+  const groups = [{ name: "crd.projectcalico.org" }, { name: "projectcalico.org" }];
+  async function fetch({ path }: KubeRequest): Promise<unknown> {
+    if (!path.endsWith("/clusterinformations/default")) return { groups, resources };
+    return { metadata: { name: "default" }, spec: { datastoreReady: path.startsWith(`/apis/${readyGroup}/`) } };
+  }
+  return { fetch } as KubeTransport;
+}
+
+async function start(
+  t: TestContext,
+  query: (query: FlowQuery) => Promise<FlowRecord>,
+  api = apiServer("projectcalico.org"),
+) {
   const [tokenFile, clock, state] = [join(tempDirectory(), "token"), new ManualClock(0), new ClusterStore()];
   writeFileSync(tokenFile, "secret");
   const files = { WebhookCertFile: certFile, WebhookKeyFile: keyFile, WebhookTokenFile: tokenFile };
   const config = { ...loadManagerConfig({ env: {} }).values, ...files, ServerHost: "127.0.0.1", WebhookPort: -1 };
-  const context = { config, state, clock, logger: silentLogger, metrics: createMetrics() };
+  const cluster = { datastore: { type: "kubernetes" }, auth: { connect: async () => api }, signal: t.signal } as const;
+  const context = { ...cluster, config, state, clock, logger: silentLogger, metrics: createMetrics() };
   const server = serveAdvice(context, { canReadFlows }, { query }) ?? assert.fail();
   t.after(() => server.close());
   state.onUpdates(convertResources([]).updates);
@@ -67,6 +83,13 @@ test("only a caller with the token gets advice that depends on the cluster, and 
   writeFileSync(tokenFile, "");
   assert.deepEqual((await post("reader")).warnings, []);
   assert.deepEqual(queries, [{ verdict: "allow", namespaces: ["shop"] }]);
+});
+
+test("gives no advice in the unused API group, but does through Calico's API server", async (t) => {
+  const withCrds = await start(t, async () => RECORD, apiServer("crd.projectcalico.org"));
+  assert.deepEqual((await withCrds.post("reader")).warnings, []);
+  const aggregated = await start(t, async () => RECORD, apiServer("crd.projectcalico.org", [{ name: "profiles" }]));
+  assert.match((await aggregated.post("reader")).warnings?.join() ?? "", /^This change breaks/);
 });
 
 test("never refuses, and says when the record was not checked", async (t) => {

@@ -26,12 +26,15 @@ import type { Context } from "../context.ts";
 import type { FlowRecorder, QueryOptions } from "../record/create-record.ts";
 import { chunks } from "../record/chunks.ts";
 import { type Ref, StoredIndex } from "./stored-index.ts";
+import { followUnusedGroup, type GroupContext } from "./unused-group.ts";
 
 export interface AdviceInput {
   readonly nowMs: number;
   readonly port: MessagePort;
   /** Whether the worker may ask for keys and flows. */
   readonly hasCluster: boolean;
+  /** The Calico API version whose objects are not enforced. A write to one changes nothing, so it gets no advice. */
+  readonly unusedGroup: string | undefined;
 }
 
 type FlowRead = { readonly user: UserInfo; readonly namespace: string | undefined } & Pick<QueryOptions, "selectors">;
@@ -48,13 +51,14 @@ const UNFINISHED = "This change was not checked for broken connections in time; 
 
 /** Call before the state starts to load. Returns undefined if no certificate is configured. */
 export function serveAdvice(
-  context: Pick<Context, "config" | "state" | "clock" | "logger" | "metrics">,
+  context: GroupContext & Pick<Context, "config" | "state" | "metrics">,
   reviewer: Pick<AccessReviewer, "canReadFlows">,
   record: Pick<FlowRecorder, "query">,
 ): HttpServerHandle | undefined {
   const { config, clock, logger, metrics } = context;
   if (config.WebhookCertFile === "") return undefined;
   const index = new StoredIndex(context.state);
+  const getUnusedGroup = followUnusedGroup(context);
   const results = metrics.counterFamily({
     name: "bulrush_manager_admission_reviews",
     help: "Requests to the advice webhook, by result",
@@ -104,7 +108,7 @@ export function serveAdvice(
       else void reply(port, question, review);
     });
     try {
-      const input: AdviceInput = { nowMs: clock.nowMs(), port: port2, hasCluster };
+      const input: AdviceInput = { nowMs: clock.nowMs(), port: port2, hasCluster, unusedGroup: getUnusedGroup() };
       const decision = await review.run<Decision>(input, [port2]);
       count("complete");
       return decision;
