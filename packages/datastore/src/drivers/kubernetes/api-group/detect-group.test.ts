@@ -20,6 +20,8 @@ const ABSENT = new KubeError("KUBE_NOT_FOUND", "Get", "not found", { data: { sta
 const FORBIDDEN = new KubeError("KUBE_UNAUTHORIZED", "Get", "forbidden", { data: { status: 403 } });
 const DOWN = new KubeError("KUBE_UNAVAILABLE", "Get", "service unavailable", { data: { status: 503 } });
 const AGGREGATED = { [`/apis/${V3}`]: { resources: [{ name: "profiles" }] } };
+const ONLY_V1 = { "/apis": { groups: [{ name: "crd.projectcalico.org" }] } };
+const NO_V3_KINDS = { [`/apis/${V3}`]: ABSENT };
 const policiesIn = (group: string): object => ({ [`/apis/${group}/networkpolicies`]: { items: [{}] } });
 
 interface Case {
@@ -46,6 +48,10 @@ const CASES: Readonly<Record<string, Case>> = {
   "Calico's API server runs": { v1: FORBIDDEN, v3: FORBIDDEN, responses: AGGREGATED, want: [V1] },
   "Calico's API server is down": { v1: READY, v3: DOWN, responses: { [`/apis/${V3}`]: DOWN }, want: [V1] },
   "the group in use does not answer": { v1: READY, v3: DOWN, previous: V3, want: [V3] },
+  "discovery omits the group in use": { v1: ABSENT, v3: READY, responses: ONLY_V1, previous: V3, want: [V3, V1] },
+  "a starting server omits it": { v1: ABSENT, v3: DOWN, responses: ONLY_V1, previous: V3, want: [V3] },
+  "discovery omits its kinds": { v1: ABSENT, v3: READY, responses: NO_V3_KINDS, want: [V3, V1] },
+  "the group in use was uninstalled": { v1: ABSENT, v3: ABSENT, responses: ONLY_V1, previous: V3, want: [V1] },
   "only an uninitialized group answers": { v1: ABSENT, v3: DOWN, want: /Cannot tell/ },
   "the user may read neither": { v1: FORBIDDEN, v3: FORBIDDEN, want: /forbidden.*CALICO_API_GROUP/ },
   "only policies show the group": { v1: ABSENT, v3: ABSENT, responses: policiesIn(V3), want: [V3] },

@@ -41,7 +41,7 @@ export async function detectApiGroup(transport: KubeTransport, options: DetectOp
   // A tenant's writes can cause detections, which must not use up the requests that lists and watches need.
   const client = new KubeClient(transport, { skipRateLimit: true });
   try {
-    const stored = await storageGroups(client, signal);
+    const stored = await storageGroups(client, previous, signal);
     if (stored.length < 2) return { group: configured ?? stored[0] ?? previous };
     // A migration locks the old group first, so in this order it never appears to have two ready groups.
     let v3 = await readFacts(client, CALICO_V3, signal);
@@ -95,7 +95,11 @@ export async function storesPolicies(
 }
 
 /** Returns the groups that may store objects. Calico's API server only presents those of the old group as the new one. */
-async function storageGroups(client: KubeClient, signal: AbortSignal): Promise<CalicoGroupVersion[]> {
+async function storageGroups(
+  client: KubeClient,
+  previous: CalicoGroupVersion | undefined,
+  signal: AbortSignal,
+): Promise<CalicoGroupVersion[]> {
   const all: CalicoGroupVersion[] = [CALICO_CRD_V1, CALICO_V3];
   let served = all;
   try {
@@ -105,14 +109,18 @@ async function storageGroups(client: KubeClient, signal: AbortSignal): Promise<C
     if (hasCode(error, "KUBE_NOT_FOUND")) return [];
     if (!hasCode(error, "KUBE_UNAUTHORIZED")) throw error;
   }
+  if (previous !== undefined && served.length === 1 && served[0] !== previous) {
+    // The discovery of a starting API server is incomplete. Leaving a group that is ready would remove its policies.
+    const { state } = await readFacts(client, previous, signal);
+    if (state !== "absent") served = all;
+  }
   if (served.length < 2) return served;
   try {
     // Profiles have no CRD. Unlike the APIService, discovery is readable by every user.
     const isAggregated = (await client.apiResources(CALICO_V3, signal)).includes("profiles");
     return isAggregated ? [CALICO_CRD_V1] : served;
   } catch (error) {
-    if (hasCode(error, "KUBE_NOT_FOUND")) return [CALICO_CRD_V1];
-    if (!isUnreadable(error, CALICO_V3)) throw error;
+    if (!hasCode(error, "KUBE_NOT_FOUND") && !isUnreadable(error, CALICO_V3)) throw error;
     return served;
   }
 }
