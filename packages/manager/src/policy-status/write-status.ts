@@ -10,7 +10,7 @@ import { type PolicySource, watchPolicies } from "./policy-objects.ts";
 import { StatusWriter, TICK_MS } from "./status-writer.ts";
 import { typhaObserver } from "./typha-observer.ts";
 
-const ENFORCED_KINDS = (Object.keys(POLICY_KINDS) as PolicyKind[]).filter((kind) => !POLICY_KINDS[kind].staged);
+const UNSTAGED_KINDS = (Object.keys(POLICY_KINDS) as PolicyKind[]).filter((kind) => !POLICY_KINDS[kind].staged);
 const GROUP_POLL_MS = 10_000;
 
 /** Writes whether each policy is enforced to its conditions, annotation or Event, until the term ends. */
@@ -44,7 +44,7 @@ async function watchCalicoPolicies(
         watches.abort();
         watches = new AbortController();
         const access = { ...term, signal: AbortSignal.any([signal, watches.signal]) };
-        for (const kind of ENFORCED_KINDS.filter(isCalicoKind))
+        for (const kind of UNSTAGED_KINDS.filter(isCalicoKind))
           void watchPolicies(access, { kind, apiVersions: [group], target: "event" }, writer);
       }
     } catch (error) {
@@ -55,7 +55,7 @@ async function watchCalicoPolicies(
 }
 
 function kubernetesSources(annotates: boolean): PolicySource[] {
-  return ENFORCED_KINDS.filter((kind) => !isCalicoKind(kind)).map((kind) => {
+  return UNSTAGED_KINDS.filter((kind) => !isCalicoKind(kind)).map((kind) => {
     const { apiVersion, apiVersions = [apiVersion] } = KIND_BY_KEY[kind];
     return { kind, apiVersions, target: isClusterKind(kind) ? "condition" : annotates ? "annotation" : "event" };
   });

@@ -14,7 +14,7 @@ export interface GroupFacts {
   readonly createdMs?: number;
   /** When the group was last recorded as the one in use, in Unix milliseconds. Infinity after Calico's migration. */
   readonly inUseSinceMs?: number;
-  /** Known only if neither group has a ClusterInformation. */
+  /** Known only if neither group has a ClusterInformation, or if there is a {@link lockedGroupInUse}. */
   readonly hasPolicies?: boolean;
   /** Why the state is `unreadable`. */
   readonly error?: DatastoreError;
@@ -38,6 +38,9 @@ export function otherGroup(group: CalicoGroupVersion): CalicoGroupVersion {
  * @throws DatastoreError if the facts do not show which group is in use.
  */
 export function chooseGroup(facts: BothGroups, previous: CalicoGroupVersion | undefined): CalicoGroupVersion {
+  // A lock alone is no migration: the other group may have been initialized long ago, and never filled.
+  const inUse = lockedGroupInUse(facts, previous);
+  if (inUse !== undefined && facts[inUse].hasPolicies && facts[otherGroup(inUse)].hasPolicies === false) return inUse;
   if (previous !== undefined) {
     const isRetired = facts[previous].state === "locked" || facts[previous].state === "absent";
     const other = otherGroup(previous);
@@ -62,6 +65,17 @@ export function chooseGroup(facts: BothGroups, previous: CalicoGroupVersion | un
     throw new DatastoreError(message, { code: "DATASTORE_BAD_CONFIG" });
   }
   return withPolicies[0] ?? CALICO_CRD_V1;
+}
+
+/** Returns the group in use if it is locked while the other is ready, and no move to the other has been recorded. */
+export function lockedGroupInUse(
+  facts: BothGroups,
+  previous: CalicoGroupVersion | undefined,
+): CalicoGroupVersion | undefined {
+  const recorded = recordedGroup(facts);
+  if (previous !== undefined && previous !== recorded) return undefined;
+  const isLockedAlone = facts[recorded].state === "locked" && facts[otherGroup(recorded)].state === "ready";
+  return isLockedAlone ? recorded : undefined;
 }
 
 /** Returns the group that was in use last. Without a record, it is the one that Calico and Bulrush 0.1.0 read. */

@@ -7,7 +7,14 @@ import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
 import { toDatastoreError } from "../errors.ts";
 import type { DatastoreError } from "../../../api/errors.ts";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
-import { type BothGroups, chooseGroup, type GroupFacts, otherGroup, recordedGroup } from "./choose-group.ts";
+import {
+  type BothGroups,
+  chooseGroup,
+  type GroupFacts,
+  lockedGroupInUse,
+  otherGroup,
+  recordedGroup,
+} from "./choose-group.ts";
 
 const IN_USE_SINCE = "bulrush.io/in-use-since";
 /** Calico's migration puts this annotation on the objects that it creates. */
@@ -46,9 +53,16 @@ export async function detectApiGroup(transport: KubeTransport, options: DetectOp
     // A migration locks the old group first, so in this order it never appears to have two ready groups.
     let v3 = await readFacts(client, CALICO_V3, signal);
     let v1 = await readFacts(client, CALICO_CRD_V1, signal);
-    if (v1.state === "absent" && v3.state === "absent" && (configured ?? previous) === undefined) {
-      v1 = { ...v1, hasPolicies: await storesPolicies(transport, CALICO_CRD_V1, signal) };
-      v3 = { ...v3, hasPolicies: await storesPolicies(transport, CALICO_V3, signal) };
+    const isUninitialized = v1.state === "absent" && v3.state === "absent" && previous === undefined;
+    const mayLeaveLockedGroup = lockedGroupInUse({ [CALICO_CRD_V1]: v1, [CALICO_V3]: v3 }, previous) !== undefined;
+    if (configured === undefined && (isUninitialized || mayLeaveLockedGroup)) {
+      try {
+        v1 = { ...v1, hasPolicies: await storesPolicies(transport, CALICO_CRD_V1, signal) };
+        v3 = { ...v3, hasPolicies: await storesPolicies(transport, CALICO_V3, signal) };
+      } catch (error) {
+        // A program that may not list policies, such as an agent, gets them from Typha and can follow the lock.
+        if (isUninitialized || !hasCode(error, "KUBE_UNAUTHORIZED")) throw error;
+      }
     }
     const both = { [CALICO_CRD_V1]: v1, [CALICO_V3]: v3 };
     return { group: configured ?? chooseGroup(both, previous), both };
