@@ -65,7 +65,7 @@ test("Calico's API groups", { skip: skipWithoutKube() }, async (t) => {
   await waitFor("the first policy", () => programmed.has("first"), WAIT);
   programmed.clear();
   const ignored = (): Promise<unknown[]> =>
-    Promise.all([V1, V3].map((group) => driver.ignoresApiGroup?.(group, t.signal)));
+    Promise.all([V1, V3].map(async (group) => driver.ignoresApiGroup?.(group, t.signal)));
   const problems = (): string =>
     driver
       .problems()

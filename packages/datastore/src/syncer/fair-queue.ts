@@ -224,7 +224,9 @@ export class FairQueue {
   /** Releases the events that a namespace's deadlines require and those that its credit allows, until `untilMs`. */
   #takeTurn(namespace: string, account: Account, untilMs: number): void {
     const hasTime = (): boolean => this.#clock.monotonicMs() < untilMs;
-    for (const [kind, lane] of [...account.lanes]) {
+    // A release moves its lane to the end of the map.
+    const lanes = [...account.lanes];
+    for (const [kind, lane] of lanes) {
       while (lane.due > 0) {
         lane.due--;
         // A debt that kept growing would delay the namespace long after its flood.

@@ -429,7 +429,7 @@ for (const [role, expired] of [
     const { listener } = await serve(CN_RULE, {}, clock, file);
     assert.match(listener.problem() ?? "", new RegExp(`^The ${role} certificate expired at`));
     for (const name of names) copyFileSync(certificateFile(name), file(name));
-    appendFileSync(file("ca.crt"), `\n${readFileSync(certificateFile("client-expired.crt"))}`);
+    appendFileSync(file("ca.crt"), `\n${readFileSync(certificateFile("client-expired.crt"), "utf8")}`);
     await clock.advance(10_000);
     assert.equal(listener.problem(), undefined, "a bundle may keep an expired CA");
   });
