@@ -27,6 +27,8 @@ export interface HeldEvent {
   readonly key: ItemKey;
   readonly revision: string;
   readonly isDeletion: boolean;
+  /** Whether the event only lists addresses in bulk. To spare the agents, it has a deadline only while a client waits. */
+  readonly isBulkData?: boolean;
   /** The memory that the event's object retains. */
   readonly bytes: number;
   /** Applies the event and returns its cost. */
@@ -94,6 +96,7 @@ export class FairQueue {
   readonly #logThrottle: Throttle;
   readonly #sweepThrottle: Throttle;
   #bytes = 0;
+  #isHurried = false;
   #cancelTimer: CancelTimer | undefined;
 
   constructor(clock: Clock, logger: DatastoreLogger | undefined) {
@@ -148,6 +151,11 @@ export class FairQueue {
         for (const { revision, sinceMs } of byName.values().take(1))
           backlogs.push({ kind, namespace, events: byName.size, revision, ageMs: this.#clock.monotonicMs() - sinceMs });
     return backlogs;
+  }
+
+  /** Applies the deadline to every event in the next batch, because a client waits for the held events. */
+  hurry(): void {
+    this.#isHurried = this.#backlogged.size > 0;
   }
 
   #accountOf(namespace: string): Account {
@@ -206,7 +214,8 @@ export class FairQueue {
       this.#logger?.warn("Delaying the updates of a namespace that exceeds its write rate", { namespace, heldUpdates });
     }
     for (const { lanes } of this.#backlogged.values())
-      for (const lane of lanes.values()) lane.due = countDue(lane, this.#clock.monotonicMs());
+      for (const lane of lanes.values()) lane.due = countDue(lane, this.#clock.monotonicMs(), this.#isHurried);
+    this.#isHurried = false;
     const endMs = this.#clock.monotonicMs() + MAX_BATCH_MS;
     const turns = [...this.#backlogged];
     for (const [namespace, account] of turns) {
@@ -263,11 +272,12 @@ export class FairQueue {
 }
 
 /** Returns how many events a lane must release now, at the lowest even pace that meets the deadline of each. */
-function countDue({ releaseOrder, releasedAtMs }: Lane, nowMs: number): number {
+function countDue({ releaseOrder, releasedAtMs }: Lane, nowMs: number, isHurried: boolean): number {
   let due = 0;
   let place = 0;
-  for (const { sinceMs } of releaseOrder) {
+  for (const { event, sinceMs } of releaseOrder) {
     place++;
+    if (event.isBulkData && !isHurried) continue;
     const deadlineMs = sinceMs + MAX_HOLD_MS;
     const elapsedShare = nowMs >= deadlineMs ? 1 : (nowMs - releasedAtMs) / (deadlineMs - releasedAtMs);
     due = Math.max(due, Math.floor(place * elapsedShare));

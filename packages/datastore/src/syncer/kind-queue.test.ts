@@ -172,7 +172,26 @@ test("a backlog delays no quarantine of its namespace and no client's revision b
   const behind = () => s.syncer.kinds.filter(({ progress }) => !progress.hasReached(progress.read));
   assert.equal(behind().length, 4);
   await s.advance(9000);
+  assert.equal(behind().length, 1, "only the slices wait for a client");
+  s.syncer.hurry();
+  await s.advance(500);
   assert.equal(behind().length, 0);
+  assert.deepEqual(s.streamed(), s.expected());
+});
+
+test("large NetworkSets keep to their namespace's rate, but do not delay a small one by 10 s", async () => {
+  const networkSet = (name: string, length: number): Resource => {
+    const nets = Array.from({ length }, (_, i) => `10.9.${i >> 7}.${2 * (i & 127)}/32`);
+    const metadata = { name, namespace: "guest" };
+    return { apiVersion: "projectcalico.org/v3", kind: "NetworkSet", metadata, spec: { nets } };
+  };
+  const s = await start();
+  await s.exhaust();
+  for (let i = 0; i < 30; i++) s.put(networkSet(`feed-${i}`, 3000));
+  await s.advance(7500);
+  assert.equal(s.syncer.backlogs().length, 1);
+  s.put(networkSet("blocked", 1));
+  await s.advance(9000);
   assert.deepEqual(s.streamed(), s.expected());
 });
 

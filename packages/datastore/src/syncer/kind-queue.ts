@@ -1,6 +1,11 @@
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { itemId, type ItemKey, namespaceOf } from "@bulrush/convert";
-import { type DatastoreKind, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpointSpec } from "@bulrush/model";
+import {
+  type DatastoreKind,
+  type NetworkSetSpec,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
+  type WorkloadEndpointSpec,
+} from "@bulrush/model";
 import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
 import { eventCost } from "./event-cost.ts";
 import type { FairQueue, HeldEvent } from "./fair-queue.ts";
@@ -9,6 +14,8 @@ import type { FairQueue, HeldEvent } from "./fair-queue.ts";
 const MAX_PLAIN_BYTES = 64 * 1024;
 /** The most compression that the queue counts, which bounds the work that waits in it. */
 const MAX_COMPRESSION_RATIO = 8;
+/** A larger NetworkSet is a feed. A smaller one may be an administrator's, who expects it to apply promptly. */
+const MAX_HANDWRITTEN_SET = { nets: 2000, bytes: 32 * 1024 } as const;
 
 /** The receiver of a kind's events. */
 interface Target {
@@ -52,7 +59,11 @@ export class KindQueue {
     this.#queue.submit(
       namespace,
       () => this.#apply(event.item, revision, encoded?.bytes.length),
-      () => (encoded === undefined ? this.#heldItem(event.item, revision) : this.#heldEncoded(encoded, revision)),
+      () => {
+        const held =
+          encoded === undefined ? this.#heldItem(event.item, revision) : this.#heldEncoded(encoded, revision);
+        return { ...held, isBulkData: isBulkData(this.#kind, event) };
+      },
     );
   }
 
@@ -60,7 +71,11 @@ export class KindQueue {
     const namespace = namespaceOf(key);
     const apply = (): number => eventCost(this.#target.delete(key, revision));
     if (namespace !== "" && this.#kind !== "WorkloadEndpoint") {
-      this.#queue.submit(namespace, apply, () => ({ ...this.#held(key, revision, 0, apply), isDeletion: true }));
+      this.#queue.submit(namespace, apply, () => ({
+        ...this.#held(key, revision, 0, apply),
+        isDeletion: true,
+        isBulkData: isBulkData(this.#kind),
+      }));
       return;
     }
     this.#claims.delete(itemId(key));
@@ -120,4 +135,13 @@ export class KindQueue {
   #apply(item: Item, revision: string, storedBytes = 0): number {
     return eventCost(this.#target.set(item, revision), item, storedBytes);
   }
+}
+
+/** Computes {@link HeldEvent.isBulkData} without decoding the event. A deletion has no `event`. */
+function isBulkData(kind: DatastoreKind, event?: ItemEvent): boolean {
+  if (kind === "KubernetesService" || kind === "KubernetesEndpointSlice") return true;
+  if (kind !== "NetworkSet" || event === undefined) return false;
+  if (event.encoded !== undefined) return event.encoded.bytes.length > MAX_HANDWRITTEN_SET.bytes;
+  const { nets } = (event.item.value?.spec ?? {}) as NetworkSetSpec;
+  return (nets?.length ?? 0) > MAX_HANDWRITTEN_SET.nets;
 }

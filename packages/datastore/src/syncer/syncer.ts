@@ -87,6 +87,8 @@ export interface Syncer {
   backlogs(): readonly Backlog[];
   /** Returns the paths of the emitted keys that a held event will update or delete. */
   heldPaths(): ReadonlySet<string>;
+  /** Releases held events faster for a moment. Call repeatedly while a client waits for them. */
+  hurry(): void;
   /** Returns the current validation problems and address conflicts of stored resources. */
   problems(): readonly Problem[];
   /** Returns up to 1,000 claims to an address that is not the claimant's, or not only its own. */
@@ -226,6 +228,10 @@ class WatcherSyncer implements Syncer {
         [...this.#fairQueue.keys(cache.kind)].flatMap((key) => output.pathsOf(key)),
       ),
     );
+  }
+
+  hurry(): void {
+    this.#fairQueue.hurry();
   }
 
   problems(): readonly Problem[] {

@@ -133,6 +133,7 @@ export class Pipeline {
       source: {
         kinds: () => this.#upstream.kinds,
         hasSharedRevisions: () => this.#upstream.hasSharedRevisions,
+        hurry: () => this.#syncer?.hurry(),
         flush: async () => {
           await Promise.all(this.#upstream.kinds.map((kind) => kind.delivered()));
           await this.#upstream.delivered?.();

@@ -11,6 +11,8 @@ export interface StreamSource {
   kinds(): readonly SyncedKind[];
   /** Whether other replicas have the same revisions. Those of a directory are local to each replica. */
   hasSharedRevisions(): boolean;
+  /** Releases held updates faster for a moment. */
+  hurry(): void;
   /** Resolves when the cache has every change that the kinds count as applied. */
   flush(): Promise<void>;
 }
@@ -73,6 +75,7 @@ export class ClientPosition {
       return isAhead ? { ...synced, claimed } : [];
     });
     const differing = ahead.filter(({ progress, claimed }) => !progress.hasSameItems(claimed));
+    if (differing.length > 0) source.hurry();
     const mayAsk = clock.monotonicMs() - this.#sinceMs >= WATCH_WAIT_MS;
     const behind = differing.filter(
       ({ verifyRevision, claimed }) => !(mayAsk && verifyRevision(claimed.revision, this.#sinceMs)),

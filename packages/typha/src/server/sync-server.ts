@@ -76,7 +76,7 @@ const RETRY_AFTER_MS: Partial<Record<RejectCode | GoodbyeCode, number>> = {
   "unsupported-version": 60_000,
   "unknown-syncer": 60_000,
 };
-const NO_SOURCE: StreamSource = { kinds: () => [], hasSharedRevisions: () => true, flush: async () => {} };
+const NO_SOURCE: StreamSource = { kinds: () => [], hasSharedRevisions: () => true, hurry() {}, flush: async () => {} };
 const DEFAULT_RETRY_AFTER_MS = 5000;
 /** Pings sent within this interval share one encoded frame. */
 const PING_REUSE_MS = 50;

@@ -25,5 +25,5 @@ export class FakeKind implements SyncedKind {
 
 /** Returns the source of a stream whose cache the test fills directly. */
 export function fakeSource(kinds: () => readonly SyncedKind[]): StreamSource {
-  return { kinds, hasSharedRevisions: () => true, flush: () => Promise.resolve() };
+  return { kinds, hasSharedRevisions: () => true, hurry() {}, flush: () => Promise.resolve() };
 }
