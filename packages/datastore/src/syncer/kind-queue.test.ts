@@ -187,7 +187,7 @@ test("large NetworkSets keep to their namespace's rate, but do not delay a small
   };
   const s = await start();
   await s.exhaust();
-  for (let i = 0; i < 30; i++) s.put(networkSet(`feed-${i}`, 3000));
+  for (let i = 0; i < 30; i++) s.put(networkSet(`feed-${i}`, 3000), 50_000);
   await s.advance(7500);
   assert.equal(s.syncer.backlogs().length, 1);
   s.put(networkSet("blocked", 1));
