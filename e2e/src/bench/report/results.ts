@@ -31,7 +31,7 @@ function mergeMachines(first: BenchRow, all: readonly BenchRow[]): BenchRow {
 }
 
 /**
- * Parses the output of one or more runs of a benchmark, in any order. The last run of a size, mix and database
+ * Parses the output of one or more runs of a benchmark, in any order. The last run of a size, mix, database and case
  * replaces the earlier ones. Ignores other lines, such as those that npm prints.
  */
 export function parseResults(bench: string, text: string): Results {
@@ -40,7 +40,7 @@ export function parseResults(bench: string, text: string): Results {
   let run: BenchRow | undefined;
   for (const line of text.split("\n").filter((each) => each.startsWith("{"))) {
     const row = JSON.parse(line) as BenchRow;
-    const key = `${row.case["size"]}/${row.case["mix"]}/${row.case["database"]}`;
+    const key = `${row.case["size"]}/${row.case["mix"]}/${row.case["database"]}/${row.case["name"]}`;
     const cluster = clusters.get(key);
     if (row.metric === "machine") run = row;
     else if (run?.bench !== bench) throw invalid;
