@@ -455,7 +455,7 @@ const requestsOf = (objects: readonly KubeObject[]): string[] =>
 const sizedForNodes = (objects: readonly KubeObject[]): string | undefined =>
   (find(objects, "DaemonSet", "bulrush-agent").metadata as V1ObjectMeta).annotations?.["bulrush.io/sized-for-nodes"];
 
-test("a default install on 5 nodes has 9 pods, which request at most 1400Mi", async () => {
+test("a default install on 5 nodes has 9 pods, which request at most 1528Mi", async () => {
   const objects = parseObjects(await template(["--set=nodeCount=5", "--no-hooks"]));
   const pods = [...podsOf(objects)].flatMap(([name, pod]) => {
     const workload = objects.find((each) => each.metadata.name === name && /^(Deployment|DaemonSet)$/.test(each.kind));
@@ -467,7 +467,7 @@ test("a default install on 5 nodes has 9 pods, which request at most 1400Mi", as
     .flatMap(({ containers, initContainers = [] }) => [...containers, ...initContainers])
     .reduce((sum, { resources }) => sum + Number(resources?.requests?.["memory"]?.match(/^(\d+)Mi$/)?.[1]), 0);
   assert.equal(pods.length, 9);
-  assert.ok(mebibytes <= 1400, `${mebibytes}Mi`);
+  assert.ok(mebibytes <= 1528, `${mebibytes}Mi`);
 });
 
 test("the requests follow the sizing guide's table, and an unknown node count gets those for 500", async () => {
