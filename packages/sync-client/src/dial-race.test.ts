@@ -125,25 +125,3 @@ test("DialRace dials a fourth server when three have hung for 30 s, and keeps th
     [false, false, false, false],
   );
 });
-
-test("DialRace dials the only address again after 30 s without a response, and keeps the earlier attempts", async () => {
-  const clock = new ManualClock();
-  const balancer: ServerAddress = { host: "balancer", port: 1 };
-  let open = 0;
-  const race = new DialRace(balancer, {
-    clock,
-    onFailure: () => 0,
-    next: (racing) => (racing.includes(balancer) ? undefined : balancer),
-    dial: (address) => {
-      open++;
-      return { address, connectedForMs: () => undefined, close: () => void open-- };
-    },
-  });
-  await clock.advance(29_000);
-  assert.equal(open, 1);
-  await clock.advance(1000);
-  assert.equal(open, 2);
-  await clock.advance(120_000);
-  assert.equal(open, 3);
-  race.stop();
-});

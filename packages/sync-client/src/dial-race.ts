@@ -56,7 +56,6 @@ export class DialRace {
   /** The servers that have failed, by address. None is dialed again before the monotonic time `#retryAtMs`. */
   readonly #failed = new Map<string, ServerAddress>();
   #retryAtMs = -Infinity;
-  #started = 0;
   #cancelNext: CancelTimer | undefined;
 
   constructor(first: ServerAddress, options: DialRaceOptions) {
@@ -102,7 +101,6 @@ export class DialRace {
         if (this.#attempts.size === 0) this.stop();
       },
     });
-    this.#started++;
     this.#attempts.set(attempt, clock.monotonicMs());
     this.#cancelNext?.();
     this.#cancelNext = clock.after(DIAL_STAGGER_MS, () => this.#startNext());
@@ -115,10 +113,7 @@ export class DialRace {
     const recent = [...this.#attempts.values()].filter((startMs) => nowMs - startMs < STALLED_AFTER_MS);
     const isAwaitingWelcome = attempts.some((attempt) => (attempt.connectedForMs() ?? Infinity) < WELCOME_WAIT_MS);
     const shouldWait = isAwaitingWelcome || recent.length >= MAX_CONCURRENT_DIALS;
-    // One address can be a load balancer's, where a new connection avoids a hung backend.
-    const isUnanswered = !this.hasPendingHello && recent.length === 0;
-    const mayRepeatAddress = isUnanswered && this.#started < MAX_CONCURRENT_DIALS;
-    const racing = mayRepeatAddress ? [] : attempts.map((attempt) => attempt.address);
+    const racing = attempts.map((attempt) => attempt.address);
     const delayed = this.isDelayingRetries ? this.#failed.values() : [];
     const address = shouldWait ? undefined : next([...racing, ...delayed]);
     if (address === undefined) this.#cancelNext = clock.after(DIAL_STAGGER_MS, () => this.#startNext());
