@@ -32,6 +32,8 @@ const WARM_UP_SECONDS = quick ? 1 : 5;
 const LATENCY_SAMPLES = quick ? 3 : 15;
 const STATUS_REPORTS_PER_SECOND = 20;
 const STATUS_REPORT_SECONDS = quick ? 2 : 10;
+/** Background work, such as a full garbage collection, can cost more than all the reports of one round. */
+const STATUS_REPORT_ROUNDS = quick ? 1 : 5;
 /** Enough for their cost to stand out from the noise of an idle process. */
 const IDLE_REPLICAS = 4;
 /** Typha looks for other replicas every 30 s. */
@@ -242,11 +244,15 @@ async function measureStatusReports(stack: Stack, clients: LightClients): Promis
   // The first round warms up the compiler, and lets the clients read what the earlier events sent.
   await write();
   await clients.run("wait");
-  const busyMs = await typhaCpuMs(stack, write);
-  const idleMs = await typhaCpuMs(stack, idle);
+  const addedMs: number[] = [];
+  for (let round = 0; round < STATUS_REPORT_ROUNDS; round++) {
+    const busyMs = await typhaCpuMs(stack, write);
+    const idleMs = await typhaCpuMs(stack, idle);
+    addedMs.push(busyMs - idleMs);
+  }
   const { updates } = await clients.run("wait");
   const reports = STATUS_REPORT_SECONDS * STATUS_REPORTS_PER_SECOND;
-  const cpu: Measurement = ["typha CPU per status report", "ms", (busyMs - idleMs) / reports];
+  const cpu: Measurement = ["typha CPU per status report", "ms", median(addedMs) / reports];
   return stack.name === "calico" ? [cpu] : [cpu, ["updates sent for status reports", "", updates]];
 }
 
