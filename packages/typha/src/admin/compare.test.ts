@@ -95,3 +95,14 @@ test("compareWith() ignores submitted annotations that no stream has, but not th
   assert.deepEqual(await differing({ "example.com/owner": "shop" }), []);
   assert.deepEqual(await differing({ "projectcalico.org/BulrushNetworking": "BGP" }), [path]);
 });
+
+test("compareWith() lists a resource that has text or a list in place of an object", async () => {
+  const cache = emptyCache();
+  const path = "/calico/resources/v3/projectcalico.org/nodes/node-a";
+  cache.publish({ updates: [{ ...settingUpdate("node=1@1"), path, value: STORED } as unknown as Update], nowMs: 1 });
+  for (const part of ["text", [1]])
+    for (const includes of [{ metadata: { annotations: part } }, { metadata: {}, status: part }]) {
+      const { differing } = await compareWith(cache, { syncer: "felix", kvs: [{ path, includes }] });
+      assert.deepEqual(differing, [path], JSON.stringify(includes));
+    }
+});

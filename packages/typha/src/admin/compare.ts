@@ -52,6 +52,9 @@ function matches(kv: ComparedKV, cached: unknown): boolean {
 function sentParts(path: string, resource: unknown): unknown {
   const key = parseKey(path);
   if (key?.type !== "Resource" || !isObject(resource) || !isObject(resource["metadata"])) return resource;
+  // `passThrough` expects a validated resource. It would split a long text or list into millions of entries.
+  const parts = [resource["metadata"]["annotations"], resource["spec"], resource["status"]];
+  if (!parts.every((part) => isObject(part ?? {}))) return resource;
   const [sent] = passThrough(resource as unknown as Resource, key);
   return sent?.value;
 }
