@@ -378,10 +378,7 @@ export class Agent {
     this.#options.shutdown.request({ reason: "saved state failed", exitCode: 1 });
   };
 
-  /**
-   * Tracks the ClusterGUID. If it shows that the state restored from disk belongs
-   * to another cluster, moves the saved state aside.
-   */
+  /** Tracks the ClusterGUID, and moves the saved state aside if it belongs to another cluster. */
   #trackCluster(updates: readonly Update[]): readonly Update[] {
     for (const { key, value } of updates) {
       if (key.type !== "GlobalConfig" || key.name !== "ClusterGUID" || value === undefined) continue;

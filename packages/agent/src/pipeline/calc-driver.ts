@@ -109,7 +109,7 @@ interface Running {
   isDirty: boolean;
   /** True if the latest sequence number from Typha has been passed to the dataplane. */
   isMarked: boolean;
-  /** True once the datastore has stopped being ready. The graph then keeps the last state that was. */
+  /** True once the datastore has stopped being ready. The graph then keeps the last ready state. */
   isFrozen: boolean;
 }
 
@@ -328,7 +328,7 @@ export class CalcDriver implements SourceCallbacks {
     this.#rollbacks.clear();
   }
 
-  /** Saves the updates of a datastore that is not ready for the next graph. They may lack any policy. */
+  /** Saves updates for the next graph without applying them. A datastore that is not ready may lack policies. */
   #withhold(state: Running, updates: readonly Update[]): void {
     this.#options.store?.append(updates.map(state.setup.filter));
     this.#reportDeletions(updates);

@@ -85,9 +85,9 @@ async function groupToInstall(settings: KubernetesDatastoreConfig, api: CustomOb
     request(`list the policies in ${group}`, storesPolicies(transport, group, signal));
   const { group: used = CALICO_V3, both } = await detectApiGroup(transport, { configured: settings.apiGroup, signal });
   const unused = otherGroup(used);
-  const isInUse = both?.[used].state === "ready" && both[unused].state !== "ready";
-  const isKept = settings.apiGroup === undefined && both?.[used].inUseSinceMs !== undefined;
-  if (isInUse || isKept || both?.[unused].state === "unreadable") return used;
+  const isOnlyReadyGroup = both?.[used].state === "ready" && both[unused].state !== "ready";
+  const isRecorded = settings.apiGroup === undefined && both?.[used].inUseSinceMs !== undefined;
+  if (isOnlyReadyGroup || isRecorded || both?.[unused].state === "unreadable") return used;
   // Calico's API server has no CRDs, and stores nothing itself.
   const hasCrd = (await readCrd(api, `globalnetworkpolicies.${parseApiVersion(unused).group}`)) !== undefined;
   if (hasCrd && (await hasPolicies(unused)) && !(await hasPolicies(used)))

@@ -81,6 +81,7 @@ export function lockedGroupInUse(
 /** Returns the group that was in use last. Without a record, it is the one that Calico and Bulrush 0.1.0 read. */
 export function recordedGroup({ [CALICO_CRD_V1]: v1, [CALICO_V3]: v3 }: BothGroups): CalicoGroupVersion {
   if (v3.inUseSinceMs === undefined) return CALICO_CRD_V1;
+  // Equal records mean that one ClusterInformation was copied from the other. The older one is the original.
   const isCopy = v1.inUseSinceMs === v3.inUseSinceMs;
   if (isCopy) return (v3.createdMs ?? 0) <= (v1.createdMs ?? 0) ? CALICO_V3 : CALICO_CRD_V1;
   return v3.inUseSinceMs > (v1.inUseSinceMs ?? 0) ? CALICO_V3 : CALICO_CRD_V1;

@@ -79,11 +79,13 @@ export async function detectApiGroup(transport: KubeTransport, options: DetectOp
  */
 export async function recordApiGroup(client: KubeClient, nowMs: number, signal: AbortSignal): Promise<void> {
   const { group, both } = await detectApiGroup(client.transport, { signal });
-  if (group === undefined || group === (both ? recordedGroup(both) : CALICO_CRD_V1)) return;
+  const groupIfBothAreReady = both === undefined ? CALICO_CRD_V1 : recordedGroup(both);
+  if (group === undefined || group === groupIfBothAreReady) return;
   const reference = informationOf(group);
   const stored = readCrd((await client.get(reference, signal)) as Resource);
   const { state, inUseSinceMs = 0 } = factsOf(stored);
-  if (state !== "ready" || inUseSinceMs > (both?.[otherGroup(group)].inUseSinceMs ?? 0)) return;
+  const hasNewestRecord = inUseSinceMs > (both?.[otherGroup(group)].inUseSinceMs ?? 0);
+  if (state !== "ready" || hasNewestRecord) return;
   const annotations = { ...stored.metadata.annotations, [IN_USE_SINCE]: new Date(nowMs).toISOString() };
   const annotated = { ...stored, metadata: { ...stored.metadata, annotations } };
   await client.replace(reference, group === CALICO_CRD_V1 ? writeCrd(annotated) : annotated, signal);

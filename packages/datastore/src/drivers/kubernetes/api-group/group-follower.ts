@@ -82,6 +82,7 @@ export class GroupFollower {
 
   /** Returns the group in which to read a kind. While neither is installed, a list finds nothing in either. */
   async groupOf(kind: DatastoreKind, signal: AbortSignal): Promise<CalicoGroupVersion> {
+    // While no group is installed, every kind is listed repeatedly. Those lists leave the detection to the poll.
     const isBetweenPolls = this.#cancelPoll !== undefined && this.#detecting === undefined;
     if (!isBetweenPolls) this.#group ??= (await this.#detect(signal)).group;
     if (this.#cancelPoll === undefined) this.#schedulePoll();
@@ -139,6 +140,7 @@ export class GroupFollower {
     this.#schedulePoll();
   }
 
+  /** Starts a move once two polls in a row have chosen another group, and closes the watches that must list again. */
   #follow(chosen: CalicoGroupVersion | undefined): void {
     this.#group ??= chosen;
     if (chosen !== this.#group && chosen === this.#candidate) {
