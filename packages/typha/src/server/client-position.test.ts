@@ -277,6 +277,18 @@ test("a replica admits no client beyond an event that its fair queue holds, exce
   assert.deepEqual([client.state, client.history.get("noisy/deny")?.length, a.driver.lists], ["in-sync", 1, []]);
 });
 
+test("a replica releases a backlog of large NetworkSets in time for a client that is ahead of it", async (t) => {
+  const { advance, client, move, start, store } = createFleet(t);
+  const backlogged = await start();
+  for (let i = 0; i < 40; i++) store.write(`noisy/feed-${i}`, 8000);
+  await advance(8000);
+  assert.ok((backlogged.pipeline.backlogs()[0]?.events ?? 0) > 10, "the rate alone needs several more seconds");
+  // A replica that starts now lists the sets, and holds none of them.
+  await move(await start());
+  await move(backlogged, 1000);
+  assert.deepEqual([client.state, client.sets.length, backlogged.pipeline.backlogs()], ["in-sync", 40, []]);
+});
+
 for (let run = 0; run < (IS_LONG ? 200 : 4); run++)
   test(`a client that moves among lagging replicas sees each object's versions in order (run ${run}, seed ${SEED})`, async (t) => {
     const d = new Choices(seededRandom(SEED + run));
