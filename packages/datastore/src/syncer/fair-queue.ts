@@ -9,7 +9,10 @@ export const BURST_COST = 500_000;
 export const COST_PER_SECOND = 200_000;
 /** Held events are released in batches, because each batch costs every agent a kernel transaction. */
 export const RELEASE_INTERVAL_MS = 250;
-/** The longest that an event is held, if there is CPU time to apply it. A client waits 10 s for its admission. */
+/**
+ * The deadline of a held event, which is met if there is CPU time to apply it. It is shorter than the 10 s that a
+ * client waits for its admission. See {@link HeldEvent.isBulkData} for the exception.
+ */
 export const MAX_HOLD_MS = 7000;
 /** Maximum time for one batch of all namespaces, during which the events of the others are not read. */
 const MAX_BATCH_MS = 150;
@@ -27,7 +30,10 @@ export interface HeldEvent {
   readonly key: ItemKey;
   readonly revision: string;
   readonly isDeletion: boolean;
-  /** Whether the event only lists addresses in bulk. To spare the agents, it has a deadline only while a client waits. */
+  /**
+   * Whether the event is a Service, an EndpointSlice or a large NetworkSet. These are costly for agents, so their
+   * deadline applies only while a client waits. They are still released before a later event of their kind.
+   */
   readonly isBulkData?: boolean;
   /** The memory that the event's object retains. */
   readonly bytes: number;
@@ -96,6 +102,7 @@ export class FairQueue {
   readonly #logThrottle: Throttle;
   readonly #sweepThrottle: Throttle;
   #bytes = 0;
+  /** Whether a client has waited for held events since the last batch. */
   #isHurried = false;
   #cancelTimer: CancelTimer | undefined;
 
@@ -233,12 +240,12 @@ export class FairQueue {
   /** Releases the events that a namespace's deadlines require and those that its credit allows, until `untilMs`. */
   #takeTurn(namespace: string, account: Account, untilMs: number): void {
     const hasTime = (): boolean => this.#clock.monotonicMs() < untilMs;
-    // A release moves its lane to the end of the map.
+    // Iterate over a copy, because a release moves its lane to the end of the map.
     const lanes = [...account.lanes];
     for (const [kind, lane] of lanes) {
       while (lane.due > 0) {
         lane.due--;
-        // A debt that kept growing would delay the namespace long after its flood.
+        // A namespace in debt is not charged more, or its debt would delay it long after its flood.
         const isCharged = this.#hasCredit(account);
         const cost = this.#releaseFirst(namespace, account, kind);
         if (isCharged) this.#charge(account, cost);
@@ -271,7 +278,10 @@ export class FairQueue {
   }
 }
 
-/** Returns how many events a lane must release now, at the lowest even pace that meets the deadline of each. */
+/**
+ * Returns how many events a lane must release now, at the lowest even pace that meets the deadline of each. For
+ * example, if the 20th event is due 5 s after the lane's last release and 1 s of that has passed, 4 events are due.
+ */
 function countDue({ releaseOrder, releasedAtMs }: Lane, nowMs: number, isHurried: boolean): number {
   let due = 0;
   let place = 0;

@@ -87,7 +87,7 @@ export interface Syncer {
   backlogs(): readonly Backlog[];
   /** Returns the paths of the emitted keys that a held event will update or delete. */
   heldPaths(): ReadonlySet<string>;
-  /** Releases held events faster for a moment. Call repeatedly while a client waits for them. */
+  /** Applies the deadline to all held events for one batch. Call repeatedly while a client waits for them. */
   hurry(): void;
   /** Returns the current validation problems and address conflicts of stored resources. */
   problems(): readonly Problem[];

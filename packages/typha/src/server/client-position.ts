@@ -11,7 +11,7 @@ export interface StreamSource {
   kinds(): readonly SyncedKind[];
   /** Whether other replicas have the same revisions. Those of a directory are local to each replica. */
   hasSharedRevisions(): boolean;
-  /** Releases held updates faster for a moment. */
+  /** Tells the fair queue that a client waits for its held events. The effect lasts for one batch. */
   hurry(): void;
   /** Resolves when the cache has every change that the kinds count as applied. */
   flush(): Promise<void>;
