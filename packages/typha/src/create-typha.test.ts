@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { systemClock } from "@bulrush/base";
+import { must, systemClock } from "@bulrush/base";
 import { DatastoreError, openDatastore } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
@@ -238,18 +238,55 @@ test("createTypha() computes the connection limit from replicas and nodes, and r
   client.socket.terminate();
 });
 
+test("createTypha() cuts its drain short once no other replica can take the clients", async (t) => {
+  const clock = new ManualClock(1_000_000);
+  const self = { port: 1, ready: false, terminating: true };
+  let listed: readonly SliceOptions[] | undefined;
+  const fetch = t.mock.fn(async () => ({ items: must(listed, "a response").map(sliceOf) }));
+  const settings = {
+    TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
+    // The test must not reach any of these.
+    TYPHA_SHUTDOWNTIMEOUTSECS: "1000000",
+    TYPHA_SHUTDOWNCONNECTIONDROPINTERVALMAXSECS: "1000000",
+    TYPHA_SERVERPONGTIMEOUTSECS: "1000000",
+  };
+  const openServices = () => Promise.resolve({ fetch, close() {} });
+  const { typha, port, adminPort } = await start(t, { clock, openServices }, settings);
+  const client = dial(port, clientTls("client-cn"), testHello("node-1"));
+  try {
+    await client.next("welcome");
+    await waitFor("Typha has listed the replicas", () => fetch.mock.callCount() > 0);
+    let isStopped = false;
+    void typha.stop().then(() => (isStopped = true));
+    // The list fails, the Service is missing, or another replica is starting or ready.
+    for (listed of [undefined, [], [self, { port: 2, ready: false }], [self, { port: 2, ready: true }]])
+      await clock.advance(20_000);
+    const { clients } = await fetchJson<ClientsView>(adminPort, "/api/v1/clients");
+    assert.equal(clients.length, 1);
+
+    listed = [self];
+    await waitFor("Typha has stopped", async () => {
+      await clock.advance(1000);
+      return isStopped;
+    });
+  } finally {
+    client.socket.terminate();
+  }
+});
+
 interface SliceOptions {
   readonly port: number;
   readonly ready: boolean;
+  readonly terminating?: boolean;
 }
 
-function sliceOf({ port, ready }: SliceOptions): object {
+function sliceOf({ port, ...conditions }: SliceOptions): object {
   return {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",
     metadata: { name: `s-${port}`, labels: { "kubernetes.io/service-name": "calico-typha" } },
     ports: [{ name: "calico-typha", port }],
-    endpoints: [{ addresses: ["127.0.0.1"], conditions: { ready }, targetRef: { kind: "Pod", name: `p-${port}` } }],
+    endpoints: [{ addresses: ["127.0.0.1"], conditions, targetRef: { kind: "Pod", name: `p-${port}` } }],
   };
 }
 

@@ -20,6 +20,7 @@ import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
 import { Pipeline } from "./pipeline/pipeline.ts";
+import { drainToReplicas } from "./rebalance/drain-to-replicas.ts";
 import { type ServiceTransport, typhaService } from "./rebalance/typha-service.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { balancerSettings, createTyphaBalancer } from "./rebalance/typha-balancer.ts";
@@ -102,7 +103,10 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     stopping.abort(new Error("Typha is stopping"));
     health.report();
     listener.close();
-    await parts.server.drain();
+    const drained = parts.server.drain();
+    if (config.ConnectionRebalancingMode === "kubernetes")
+      await drainToReplicas(drained, { clock: deps.clock, logger: deps.logger, service: parts.service });
+    else await drained;
     parts.server.close();
     history.stop();
     balancer?.stop();
