@@ -187,6 +187,18 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     assert.equal(await memory(), "256Mi");
   });
 
+  test("a lowered upper bound must also hold the agents of cordoned nodes", async () => {
+    for (const node of ["a", "b", "c"]) await addNode(node, {});
+    await addNode("cordoned", {
+      unschedulable: true,
+      taints: [{ key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" }],
+    });
+    const lowerTo = (upper: number): Promise<string> =>
+      deploy(`--set=typha.replicas=2,typha.connectionLimit.lower=1,typha.connectionLimit.upper=${upper}`);
+    await assert.rejects(lowerTo(3), /cannot hold 4 nodes with one replica down/);
+    await lowerTo(4);
+  });
+
   const scale = (count: number): Promise<string> => kubectl("scale", "deployment/calico-typha", `--replicas=${count}`);
 
   /** Runs the hook that releases the replica count, if `objects` have it for this Helm event. */

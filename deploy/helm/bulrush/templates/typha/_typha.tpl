@@ -17,9 +17,8 @@ scheduler would put an evicted replica back on the node that is being drained, a
 {{- end }}
 {{- end }}
 
-{{/* Non-empty if the node is cordoned, not selected, or has a taint that is not tolerated. Takes a dict: node, selector, tolerations. */}}
+{{/* Non-empty if the node is not selected, or has a taint that is not tolerated. Takes a dict: node, selector, tolerations. */}}
 {{- define "bulrush.excludesNode" -}}
-{{- if .node.spec.unschedulable }}true{{ end }}
 {{- $labels := .node.metadata.labels | default dict }}
 {{- range $key, $value := .selector }}
   {{- if not (and (hasKey $labels $key) (eq (get $labels $key) $value)) }}true{{ end }}

@@ -20,14 +20,16 @@
 {{- /* Only a lowered bound is checked, so that a cluster that has outgrown its bound can still be upgraded. */}}
 {{- $upper := int64 $limits.effect.upper }}
 {{- if and (lt $upper (int64 ($limits.before.upper | default 10000))) (not (.Values.typha.connectionLimit).force) }}
-  {{- $tolerations := include "bulrush.typha.tolerations" . | fromYamlArray }}
+  {{- /* Kubernetes lets every DaemonSet run on cordoned nodes. */}}
+  {{- $agentTolerations := append (.Values.agent.tolerations | default list) (dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists") }}
+  {{- $typhaTolerations := include "bulrush.typha.tolerations" . | fromYamlArray }}
   {{- $typhaNodes := 0 }}
   {{- $nodes := 0 }}
   {{- range (lookup "v1" "Node" "" "").items }}
-    {{- if not (include "bulrush.excludesNode" (dict "node" . "selector" $.Values.agent.nodeSelector "tolerations" $.Values.agent.tolerations)) }}
+    {{- if not (include "bulrush.excludesNode" (dict "node" . "selector" $.Values.agent.nodeSelector "tolerations" $agentTolerations)) }}
       {{- $nodes = add1 $nodes }}
     {{- end }}
-    {{- if not (include "bulrush.excludesNode" (dict "node" . "selector" $.Values.typha.nodeSelector "tolerations" $tolerations)) }}
+    {{- if not (include "bulrush.excludesNode" (dict "node" . "selector" $.Values.typha.nodeSelector "tolerations" $typhaTolerations)) }}
       {{- $typhaNodes = add1 $typhaNodes }}
     {{- end }}
   {{- end }}
