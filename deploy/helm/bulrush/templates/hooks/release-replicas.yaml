@@ -1,6 +1,6 @@
 {{- /*
-Removes the owners of Typha's replica count: see packages/ctl/src/install/release-replicas.ts. The hook may patch the
-Deployment, so it exists only where a count can have an owner that matters.
+Removes the field owners of Typha's replica count: see packages/ctl/src/install/release-replicas.ts. The hook needs the
+right to patch the Deployment, so it runs only when an owner could cause a reset or a conflict.
 */ -}}
 {{- $live := include "bulrush.typha.live" . | fromYaml }}
 {{- $isAuto := include "bulrush.typha.scalesItself" . }}
@@ -9,8 +9,10 @@ Deployment, so it exists only where a count can have an owner that matters.
   {{- /* For Argo CD. Version 0.1 derived a count from nodeCount. */}}
   {{- if and $isAuto (int .Values.nodeCount) }}{{ $events = list "pre-upgrade" }}{{ end }}
 {{- else if and $live.isApplied $isAuto (include "bulrush.typha.replicas" .) }}
+  {{- /* This revision repeats the current count. Once Helm no longer owns it, the next revision can omit it. */}}
   {{- $events = list "post-upgrade" "post-rollback" }}
 {{- else if and $live.isApplied $live.hasOtherOwner }}
+  {{- /* Applying a count would conflict with the other owner. */}}
   {{- $events = list "pre-upgrade" }}
 {{- end }}
 {{- /* A rollback to this revision may come from one that has a count. */}}

@@ -33,7 +33,7 @@
       {{- $typhaNodes = add1 $typhaNodes }}
     {{- end }}
   {{- end }}
-  {{- /* A new install has no clients to lose, and Typha adds as many replicas as the bound needs. */}}
+  {{- /* The explicit count, or else the current one. After a new install, Typha can add a replica on every usable node. */}}
   {{- $replicas := int .Values.typha.replicas | default (include "bulrush.typha.live" . | fromYaml).replicas | default $typhaNodes | default $nodes | int64 }}
   {{- /* bulrush-bgp opens two streams besides the agent's. */}}
   {{- if lt (mul (max 1 (sub $replicas 1)) $upper) (mul $nodes (empty (include "bulrush.bgp" .) | ternary 1 3)) }}
