@@ -20,6 +20,11 @@ const MAX_BATCH_MS = 150;
 const MAX_TURN_MS = 50;
 /** Maximum memory of all held events. Beyond it, the namespace that holds the most is released ahead of its rate. */
 export const MAX_HELD_BYTES: number = 32 * 1024 * 1024;
+/**
+ * Maximum stored size of the events that may wait without a deadline. Applying this much takes about 4 s of CPU time,
+ * which fits in {@link MAX_HOLD_MS} when a client starts to wait. Compression lets the queue hold several times more.
+ */
+export const MAX_DEFERRED_BYTES: number = 64 * 1024 * 1024;
 /** Estimated memory of a held event without its object. */
 const ENTRY_BYTES = 512;
 /** The interval at which idle namespaces are forgotten, and the minimum interval between log lines. */
@@ -32,11 +37,14 @@ export interface HeldEvent {
   readonly isDeletion: boolean;
   /**
    * Whether the event is a Service, an EndpointSlice or a large NetworkSet. These are costly for agents, so their
-   * deadline applies only while a client waits. They are still released before a later event of their kind.
+   * deadline applies only while a client waits, or beyond {@link MAX_DEFERRED_BYTES}. They are still released before a
+   * later event of their kind.
    */
   readonly isBulkData?: boolean;
   /** The memory that the event's object retains. */
   readonly bytes: number;
+  /** The size of the object in the datastore, if it has yet to be decoded. */
+  readonly storedBytes?: number;
   /** Applies the event and returns its cost. */
   readonly release: () => number;
 }
@@ -102,6 +110,7 @@ export class FairQueue {
   readonly #logThrottle: Throttle;
   readonly #sweepThrottle: Throttle;
   #bytes = 0;
+  #storedBytes = 0;
   /** Whether a client has waited for held events since the last batch. */
   #isHurried = false;
   #cancelTimer: CancelTimer | undefined;
@@ -128,7 +137,7 @@ export class FairQueue {
     if (account === undefined || lane === undefined || entry === undefined) return;
     lane.byName.delete(name);
     lane.releaseOrder.delete(entry);
-    this.#addBytes(account, -entry.event.bytes - ENTRY_BYTES);
+    this.#count(account, entry.event, -1);
     if (lane.byName.size === 0) account.lanes.delete(kind);
     if (account.lanes.size === 0) this.#backlogged.delete(namespace);
     if (this.#backlogged.size > 0) return;
@@ -184,9 +193,12 @@ export class FairQueue {
     throttle.reserve(this.#clock.monotonicMs(), Math.ceil(cost));
   }
 
-  #addBytes(account: Account, bytes: number): void {
-    account.bytes += bytes;
-    this.#bytes += bytes;
+  /** Adds the sizes of an event to the totals, or subtracts them. */
+  #count(account: Account, event: HeldEvent, sign: 1 | -1): void {
+    const bytes = event.bytes + ENTRY_BYTES;
+    account.bytes += sign * bytes;
+    this.#bytes += sign * bytes;
+    this.#storedBytes += sign * (event.storedBytes ?? 0);
   }
 
   #hold(namespace: string, account: Account, event: HeldEvent): void {
@@ -200,7 +212,8 @@ export class FairQueue {
     };
     const replaced = lane.byName.get(key.name);
     const entry = replaced ?? { event, revision, sinceMs: nowMs, isPlacedByDeletion: false };
-    this.#addBytes(account, event.bytes + (replaced === undefined ? ENTRY_BYTES : -replaced.event.bytes));
+    if (replaced !== undefined) this.#count(account, replaced.event, -1);
+    this.#count(account, event, 1);
     entry.event = event;
     // An entry moves back only once, so that alternately deleting and creating a key cannot hold it forever.
     if (isDeletion && !entry.isPlacedByDeletion) lane.releaseOrder.delete(entry);
@@ -220,8 +233,9 @@ export class FairQueue {
       const heldUpdates = lanes.values().reduce((sum, { byName }) => sum + byName.size, 0);
       this.#logger?.warn("Delaying the updates of a namespace that exceeds its write rate", { namespace, heldUpdates });
     }
+    const isHurried = this.#isHurried || this.#storedBytes > MAX_DEFERRED_BYTES;
     for (const { lanes } of this.#backlogged.values())
-      for (const lane of lanes.values()) lane.due = countDue(lane, this.#clock.monotonicMs(), this.#isHurried);
+      for (const lane of lanes.values()) lane.due = countDue(lane, this.#clock.monotonicMs(), isHurried);
     this.#isHurried = false;
     const endMs = this.#clock.monotonicMs() + MAX_BATCH_MS;
     const turns = [...this.#backlogged];

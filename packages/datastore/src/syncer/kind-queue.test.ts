@@ -6,7 +6,7 @@ import { type DatastoreKind, plainValue, type Resource, type Update, type Worklo
 import fc from "fast-check";
 import { type Item, LazyItemEvent } from "../api/driver.ts";
 import { errorEvent, harness } from "../testing/syncer-harness.ts";
-import { MAX_HELD_BYTES, MAX_HOLD_MS } from "./fair-queue.ts";
+import { MAX_DEFERRED_BYTES, MAX_HELD_BYTES, MAX_HOLD_MS } from "./fair-queue.ts";
 
 /** The stored size of a policy that costs a whole burst. Its memory is never touched. */
 const HUGE = Buffer.allocUnsafe(2_000_000);
@@ -25,6 +25,12 @@ function pod(name: string, version: number, ip: string): Resource {
 function account(name: string, version: number): Resource {
   const metadata = { name, namespace: "guest", labels: { version: `v${version}` } };
   return { apiVersion: "v1", kind: "ServiceAccount", metadata };
+}
+
+function networkSet(name: string, length: number): Resource {
+  const nets = Array.from({ length }, (_, i) => `10.9.${i >> 7}.${2 * (i & 127)}/32`);
+  const metadata = { name, namespace: "guest" };
+  return { apiVersion: "projectcalico.org/v3", kind: "NetworkSet", metadata, spec: { nets } };
 }
 
 /** Starts a felix syncer on a scripted datastore whose lists follow its writes. */
@@ -49,7 +55,7 @@ async function start() {
   const put = (resource: Resource, storedBytes = 1000): void => {
     const item = save(resource, false);
     const read = (): Item => (validations++, item);
-    const encoded = { key: item, bytes: Buffer.allocUnsafe(storedBytes), read };
+    const encoded = { key: item, bytes: Buffer.alloc(storedBytes), read };
     h.driver.stream(item.kind).emit(new LazyItemEvent("modified", item.revision, encoded));
   };
   const remove = (resource: Resource): void => {
@@ -180,11 +186,6 @@ test("a backlog delays no quarantine of its namespace and no client's revision b
 });
 
 test("large NetworkSets keep to their namespace's rate, but do not delay a small one by 10 s", async () => {
-  const networkSet = (name: string, length: number): Resource => {
-    const nets = Array.from({ length }, (_, i) => `10.9.${i >> 7}.${2 * (i & 127)}/32`);
-    const metadata = { name, namespace: "guest" };
-    return { apiVersion: "projectcalico.org/v3", kind: "NetworkSet", metadata, spec: { nets } };
-  };
   const s = await start();
   await s.exhaust();
   for (let i = 0; i < 30; i++) s.put(networkSet(`feed-${i}`, 3000), 50_000);
@@ -193,6 +194,19 @@ test("large NetworkSets keep to their namespace's rate, but do not delay a small
   s.put(networkSet("blocked", 1));
   await s.advance(9000);
   assert.deepEqual(s.streamed(), s.expected());
+});
+
+test("a namespace cannot store up more bulk data than a waiting client's deadline allows", async () => {
+  const storedBytes = Math.floor(MAX_DEFERRED_BYTES / 50);
+  const s = await start();
+  await s.exhaust();
+  for (let i = 0; i < 150; i++) s.put(networkSet(`feed-${i}`, 1), storedBytes);
+  await s.advance(0);
+  assert.equal(s.syncer.backlogs()[0]?.events, 150);
+  await s.advance(MAX_HOLD_MS);
+  const held = s.syncer.backlogs()[0]?.events ?? 0;
+  assert.ok(held <= 50, `${held} sets are still held`);
+  assert.ok(held > 0, "the rest must keep to the namespace's rate");
 });
 
 test("a syncer releases the events that it holds before it reports a resync, and drops them when it stops", async () => {

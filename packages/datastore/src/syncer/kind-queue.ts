@@ -116,9 +116,9 @@ export class KindQueue {
     const { length } = bytes;
     const isLarge = length > MAX_PLAIN_BYTES;
     const copy = Buffer.from(new Uint8Array(isLarge ? zstdCompressSync(bytes) : bytes).buffer);
-    return this.#held(key, revision, Math.max(copy.length, Math.ceil(length / MAX_COMPRESSION_RATIO)), () =>
-      this.#apply(read(isLarge ? zstdDecompressSync(copy) : copy), revision, length),
-    );
+    const countedBytes = Math.max(copy.length, Math.ceil(length / MAX_COMPRESSION_RATIO));
+    const apply = (): number => this.#apply(read(isLarge ? zstdDecompressSync(copy) : copy), revision, length);
+    return { ...this.#held(key, revision, countedBytes, apply), storedBytes: length };
   }
 
   #held(key: ItemKey, revision: string, bytes: number, apply: () => number): HeldEvent {
