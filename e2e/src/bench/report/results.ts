@@ -8,7 +8,7 @@ export const RESULTS_DIRECTORY = "docs/performance";
 
 /** The runs of the `processes`, `scale`, `flows`, `manager` or `pressure` benchmark. */
 export interface Results {
-  /** The row that describes the runs. It lists all their dates and commits. */
+  /** The row that describes the runs. It lists all their dates, commits and kernels. */
   readonly machine: BenchRow;
   /** The rows of each cluster size, from the smallest size to the largest. */
   readonly sizes: readonly SizeResults[];
@@ -19,11 +19,14 @@ interface SizeResults {
   readonly rows: readonly BenchRow[];
 }
 
+/** The conditions in which runs may differ. Each ratio comes from one run, and the page lists every value. */
+const VARYING_CONDITIONS: readonly string[] = ["date", "bulrush", "kernel"];
+
 /** Merges the first rows of several runs. Throws if the runs are not comparable. */
 function mergeMachines(first: BenchRow, all: readonly BenchRow[]): BenchRow {
   const conditions = Object.keys(first.case).map((name): [string, string] => {
     const values = [...new Set(all.map((row) => row.case[name]))];
-    if (values.length > 1 && name !== "date" && name !== "bulrush")
+    if (values.length > 1 && !VARYING_CONDITIONS.includes(name))
       throw new Error(`The runs in ${first.bench}.jsonl differ in "${name}": ${values.join(", ")}`);
     return [name, values.join(", ")];
   });
