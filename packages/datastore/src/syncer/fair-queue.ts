@@ -21,8 +21,9 @@ const MAX_TURN_MS = 50;
 /** Maximum memory of all held events. Beyond it, the namespace that holds the most is released ahead of its rate. */
 export const MAX_HELD_BYTES: number = 32 * 1024 * 1024;
 /**
- * Maximum stored size of the events that may wait without a deadline. Applying this much takes about 4 s of CPU time,
- * which fits in {@link MAX_HOLD_MS} when a client starts to wait. Compression lets the queue hold several times more.
+ * Maximum stored size of the events that may wait without a deadline. Applying this much takes an estimated 4 s of CPU
+ * time, which fits in {@link MAX_HOLD_MS} when a client starts to wait. {@link MAX_HELD_BYTES} does not bound that
+ * work, because large objects are held compressed.
  */
 export const MAX_DEFERRED_BYTES: number = 64 * 1024 * 1024;
 /** Estimated memory of a held event without its object. */
