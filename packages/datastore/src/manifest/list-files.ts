@@ -5,8 +5,13 @@ import type { Problem } from "@bulrush/convert";
 import pMap from "p-map";
 import { DatastoreError } from "../api/errors.ts";
 
-/** Maximum concurrent file system calls. Concurrent calls use half the CPU time of sequential calls. */
+/** Maximum number of files that are open at once. Concurrent calls use half the CPU time of sequential calls. */
 export const FILE_CONCURRENCY = 32;
+/**
+ * Maximum number of concurrent stat calls, which hold no file descriptor. Each round of calls waits for a turn of the
+ * event loop, which is long in a busy process.
+ */
+export const STAT_CONCURRENCY = 1024;
 
 /** A manifest file in a directory listing. */
 export interface ManifestFile {
@@ -61,7 +66,7 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
     const names = (await fs.readdir(absolute)).filter((name) => !name.startsWith(".")).sort(compareCodePoints);
     const statOf = (name: string) =>
       fs.stat(join(absolute, name), { bigint: true }).catch((error: unknown) => ({ error }));
-    const stats = await pMap(names, statOf, { concurrency: FILE_CONCURRENCY });
+    const stats = await pMap(names, statOf, { concurrency: STAT_CONCURRENCY });
     for (const [i, name] of names.entries()) {
       const child = path === "" ? name : `${path}/${name}`;
       const childAbsolute = join(absolute, name);

@@ -2,7 +2,7 @@ import { type BigIntStats, promises as fs } from "node:fs";
 import { basename, dirname, relative } from "node:path";
 import { compareCodePoints, hasCode } from "@bulrush/base";
 import pMap from "p-map";
-import { FILE_CONCURRENCY, type ManifestFile, type DirectoryListing, isManifestName, stampOf } from "./list-files.ts";
+import { STAT_CONCURRENCY, type ManifestFile, type DirectoryListing, isManifestName, stampOf } from "./list-files.ts";
 
 /**
  * Updates a directory listing by checking only the specified paths, so the number of stat calls depends on the number
@@ -29,7 +29,7 @@ export async function refreshListing(
     });
     stats.set(path, stat);
   };
-  await pMap(new Set([...hinted, ...pending]), readStat, { concurrency: FILE_CONCURRENCY });
+  await pMap(new Set([...hinted, ...pending]), readStat, { concurrency: STAT_CONCURRENCY });
   const added: ManifestFile[] = [];
   for (const [absolute, stat] of stats) {
     const isManifest = isManifestName(basename(absolute)) && listing.directories.has(dirname(absolute));

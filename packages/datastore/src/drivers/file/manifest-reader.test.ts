@@ -102,6 +102,21 @@ test("ManifestReader postpones small files once a scan has parsed enough", async
   assert.deepEqual(names(await reader.read(file("k.yaml", TIER), false)), ["t"]);
 });
 
+test("ManifestReader keeps the scans of a small directory short, and parses more per scan in a large one", async () => {
+  const { reader } = createFixture({ inlineBytes: 1e6, maxFileBytes: 1e6 });
+  const flood = file("l.yaml", "#".repeat(200_000));
+  const next = file("m.yaml", TIER);
+  const pathsOf = (count: number): Set<string> => new Set(Array.from({ length: count }, (_, i) => `${i}.yaml`));
+
+  reader.retain(pathsOf(500));
+  await reader.read(flood, false);
+  assert.equal(await reader.read(next, false), undefined);
+
+  reader.retain(pathsOf(10_000));
+  await reader.read(flood, false);
+  assert.deepEqual(names(await reader.read(next, false)), ["t"]);
+});
+
 test("ManifestReader parses consecutive files in one worker thread, and stops it when it is idle", async () => {
   const clock = new ManualClock();
   const { reader } = createFixture({ clock });

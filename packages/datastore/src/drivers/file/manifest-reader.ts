@@ -21,9 +21,15 @@ export interface ManifestReaderOptions {
 const INLINE_BYTES = 64 * 1024;
 /**
  * Number of manifest bytes after which parsing pauses until the next directory scan. The main thread and the worker
- * thread each have this budget. It keeps scans short, so that an urgent change is picked up soon.
+ * thread each have this budget. It keeps scans short, because an urgent change can wait for three of them: the one in
+ * progress, the one that notices the file, and the one that finds it settled.
  */
-const SCAN_BYTES = 512 * 1024;
+const SCAN_BYTES = 128 * 1024;
+/**
+ * The budget for each file in the directory, if that is more. Every scan also merges all files, so a fixed budget would
+ * make the rewriting of a large directory take quadratic time.
+ */
+const SCAN_BYTES_PER_FILE = 64;
 const TIMEOUT_MS = 120_000;
 const MAX_HEAP_MIB = 1024;
 
@@ -84,8 +90,9 @@ export class ManifestReader {
 
   /** Starts a scan, and cancels the pending reads of all files that are not in `paths`. */
   retain(paths: ReadonlySet<string>): void {
-    this.#inlineBytesLeft = SCAN_BYTES;
-    this.#threadBytesLeft = SCAN_BYTES;
+    const budgetBytes = Math.max(SCAN_BYTES, SCAN_BYTES_PER_FILE * paths.size);
+    this.#inlineBytesLeft = budgetBytes;
+    this.#threadBytesLeft = budgetBytes;
     for (const path of this.#pendingReads.keys()) if (!paths.has(path)) this.#cancel(path);
   }
 
