@@ -12,8 +12,8 @@ import type { DataplaneStatus, FromDataplane } from "./status.ts";
  */
 export interface DataplaneHandle {
   /**
-   * Queues messages and resolves when the apply loop has dequeued them. Await each call before the next: this
-   * backpressure is the only bound on the queue.
+   * Queues messages and resolves at the end of the pass that receives them, which applies them unless it is throttled.
+   * Await each call before the next: this backpressure is the only bound on the queue.
    */
   send(messages: readonly ToDataplane[]): Promise<void>;
   /**

@@ -123,6 +123,17 @@ describe("createDataplane()", () => {
       assert.deepEqual(host.applied, [1]);
     });
 
+    it("resolves send() only when its pass has ended, so that the next batch includes the latest changes", async () => {
+      host.nft.failReads(readError(), 2);
+      let isResolved = false;
+      void dataplane.send(INITIAL_MESSAGES).then(() => (isResolved = true));
+      await host.settle();
+      assert.deepEqual([isResolved, writes()], [false, 0]);
+      await host.advance(100);
+      assert.equal(isResolved, true);
+      assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
+    });
+
     it("resolves a pending send() when the dataplane stops", async () => {
       const pendingSend = dataplane.send(INITIAL_MESSAGES);
       await dataplane.stop();

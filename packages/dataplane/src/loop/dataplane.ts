@@ -50,7 +50,7 @@ type State =
   | { readonly kind: "ready"; readonly pipeline: Pipeline; readonly lastApply: ApplyResult };
 
 type Request =
-  | { readonly kind: "messages"; readonly messages: readonly ToDataplane[]; readonly onDequeued: () => void }
+  | { readonly kind: "messages"; readonly messages: readonly ToDataplane[]; readonly onHandled: () => void }
   | { readonly kind: "mark"; readonly sequence: number }
   | { readonly kind: "inspect"; readonly onReport: (report: DriftReport) => void }
   | { readonly kind: "apply" };
@@ -101,7 +101,7 @@ class DataplaneLoop implements LocalDataplane {
   }
 
   send(messages: readonly ToDataplane[]): Promise<void> {
-    return new Promise((onDequeued) => this.#enqueue({ kind: "messages", messages, onDequeued }));
+    return new Promise((onHandled) => this.#enqueue({ kind: "messages", messages, onHandled }));
   }
 
   mark(sequence: number): void {
@@ -148,12 +148,14 @@ class DataplaneLoop implements LocalDataplane {
       // Yield so that all requests and kernel events of this event loop iteration are handled in one pass.
       await new Promise((resolve) => setImmediate(resolve));
       const requests = this.#queue.splice(0);
-      for (const request of requests) if (request.kind === "messages") request.onDequeued();
       try {
         if (this.#state.kind !== "stopped") await this.#pass(requests);
       } catch (error) {
         await this.#shutDown(error instanceof Error ? error : new Error(messageOf(error)));
       }
+      // The producer sends its next batch at once. If it did so when the pass began, that batch would wait here, and a
+      // change that just missed it would wait for three passes instead of two.
+      for (const request of requests) if (request.kind === "messages") request.onHandled();
       let report: DriftReport | undefined;
       for (const request of requests) {
         if (request.kind !== "inspect") continue;

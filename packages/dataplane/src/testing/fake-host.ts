@@ -112,7 +112,8 @@ export class FakeHost {
 
   /** Sends messages and runs the apply loop without advancing the clock. */
   async send(dataplane: DataplaneHandle, ...messages: readonly ToDataplane[]): Promise<void> {
-    await dataplane.send(messages);
+    // A pass that backs off does not end until the clock advances.
+    await Promise.race([dataplane.send(messages), this.settle()]);
     await this.settle();
   }
 
