@@ -102,44 +102,45 @@ test("ManifestReader postpones small files once a scan has parsed enough", async
   assert.deepEqual(names(await reader.read(file("k.yaml", TIER), false)), ["t"]);
 });
 
-test("ManifestReader keeps the scans of a small directory short, and parses more per scan in a large one", async () => {
+/** Starts a scan of a directory with `files` files, and returns whether it reads another file after `bytes` of others. */
+async function readsMoreAfter(reader: ManifestReader, bytes: number, files: number): Promise<boolean> {
+  reader.retain(new Set(Array.from({ length: files }, (_, i) => `${i}.yaml`)));
+  await reader.read(file("flood.yaml", "#".repeat(bytes)), false);
+  return (await reader.read(file("next.yaml", TIER), false)) !== undefined;
+}
+
+test("ManifestReader reads 500 kB in one scan, and shortens its scans only while it has a backlog", async () => {
   const { reader } = createFixture({ inlineBytes: 1e6, maxFileBytes: 1e6 });
-  const flood = file("l.yaml", "#".repeat(200_000));
-  const next = file("m.yaml", TIER);
-  const pathsOf = (count: number): Set<string> => new Set(Array.from({ length: count }, (_, i) => `${i}.yaml`));
-
-  reader.retain(pathsOf(500));
-  await reader.read(flood, false);
-  assert.equal(await reader.read(next, false), undefined);
-
-  reader.retain(pathsOf(10_000));
-  await reader.read(flood, false);
-  assert.deepEqual(names(await reader.read(next, false)), ["t"]);
+  assert.equal(await readsMoreAfter(reader, 500_000, 100), true);
+  assert.equal(await readsMoreAfter(reader, 600_000, 100), false);
+  assert.equal(await readsMoreAfter(reader, 200_000, 100), false);
+  assert.equal(await readsMoreAfter(reader, 100_000, 100), true);
+  assert.equal(await readsMoreAfter(reader, 500_000, 100), true);
 });
 
-test("ManifestReader parses consecutive files in one worker thread, and stops it when it is idle", async () => {
-  const clock = new ManualClock();
-  const { reader } = createFixture({ clock });
-  const exits: Promise<unknown>[] = [];
-  process.on("worker", (worker) => exits.push(new Promise((resolve) => worker.once("exit", resolve))));
-  for (const name of ["l", "m", "o"]) {
-    const large = file(`${name}.yaml`, LARGE.replace("name: t", `name: ${name}`));
-    assert.deepEqual(names(await reader.read(large, true)), [name]);
+test("ManifestReader neither shortens nor lengthens the scans of a large directory with a backlog", async () => {
+  const { reader } = createFixture({ inlineBytes: 1e6, maxFileBytes: 1e6 });
+  assert.equal(await readsMoreAfter(reader, 600_000, 20_000), false);
+  assert.equal(await readsMoreAfter(reader, 600_000, 20_000), false);
+  assert.equal(await readsMoreAfter(reader, 500_000, 20_000), true);
+});
+
+test("ManifestReader reads one postponed file in each scan, even if other files use up the budget", async () => {
+  const { reader } = createFixture({ inlineBytes: 1e6, maxFileBytes: 1e6 });
+  const flood = file("flood.yaml", "#".repeat(600_000));
+  const waiting = new Set([file("first.yaml", TIER), file("second.yaml", TIER)]);
+  const paths = new Set([flood, ...waiting].map(({ path }) => path));
+  const readsByScan: string[][] = [];
+  for (let scan = 0; scan < 3; scan++) {
+    reader.retain(paths);
+    await reader.read(flood, false);
+    const reads: string[] = [];
+    for (const candidate of waiting) {
+      if ((await reader.read(candidate, false)) === undefined) continue;
+      waiting.delete(candidate);
+      reads.push(candidate.path);
+    }
+    readsByScan.push(reads);
   }
-  assert.equal(exits.length, 1);
-  await clock.advance(2000);
-  await exits[0];
-});
-
-test("ManifestReader pauses the worker thread until the next scan, and then parses the smallest file", async () => {
-  const { reader, ready } = createFixture({ maxFileBytes: 1e6 });
-  const huge = ["p.yaml", "q.yaml"].map((name) => file(name, "#".repeat(600_000)));
-  for (const each of huge) await reader.read(each, false);
-  await ready();
-  const ordinary = file("r.yaml", LARGE);
-  reader.retain(new Set([...huge, ordinary].map(({ path }) => path)));
-  await reader.read(ordinary, false);
-  await ready();
-  assert.deepEqual(names(await reader.read(ordinary, false)), ["t"]);
-  reader.close();
+  assert.deepEqual(readsByScan, [[], ["first.yaml"], ["second.yaml"]]);
 });

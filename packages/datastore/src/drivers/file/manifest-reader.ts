@@ -21,15 +21,16 @@ export interface ManifestReaderOptions {
 const INLINE_BYTES = 64 * 1024;
 /**
  * Number of manifest bytes after which parsing pauses until the next directory scan. The main thread and the worker
- * thread each have this budget. It keeps scans short, because an urgent change can wait for three of them: the one in
- * progress, the one that notices the file, and the one that finds it settled.
+ * thread each have this budget. A change of small files that fits in it takes effect at once.
  */
-const SCAN_BYTES = 128 * 1024;
+const SCAN_BYTES = 512 * 1024;
 /**
- * The budget for each file in the directory, if that is more. Every scan also merges all files, so a fixed budget would
- * make the rewriting of a large directory take quadratic time.
+ * The budget after a scan that has used up its own. It keeps scans short during a flood, because an urgent change can
+ * wait for three of them: the one in progress, the one that notices the file, and the one that finds it settled.
  */
-const SCAN_BYTES_PER_FILE = 64;
+const BACKLOG_SCAN_BYTES = 128 * 1024;
+/** Every scan also merges all files, so a large directory gets this much per file instead, up to {@link SCAN_BYTES}. */
+const BACKLOG_BYTES_PER_FILE = 64;
 const TIMEOUT_MS = 120_000;
 const MAX_HEAP_MIB = 1024;
 
@@ -51,6 +52,10 @@ export class ManifestReader {
   #parsing: PendingRead | undefined;
   #threadBytesLeft = SCAN_BYTES;
   #inlineBytesLeft = SCAN_BYTES;
+  /** The small files that did not fit in a scan, starting with the one that has waited the longest. */
+  readonly #postponed = new Set<string>();
+  /** The file that this scan reads whatever its budget, so that a flood of smaller files cannot starve it. */
+  #overdue: string | undefined;
 
   constructor(options: ManifestReaderOptions) {
     this.#options = options;
@@ -66,10 +71,12 @@ export class ManifestReader {
     const { inlineBytes = INLINE_BYTES, maxFileBytes } = this.#options;
     if (file.bytes <= inlineBytes || file.bytes > maxFileBytes) {
       this.#cancel(file.path);
-      if (!wait && this.#inlineBytesLeft <= 0) {
+      if (!wait && this.#inlineBytesLeft <= 0 && file.path !== this.#overdue) {
+        this.#postponed.add(file.path);
         this.#options.onReady();
         return undefined;
       }
+      this.#postponed.delete(file.path);
       this.#inlineBytesLeft -= Math.min(file.bytes, inlineBytes);
       // Parsed strings are slices of the file's text. Without a copy, each resource would keep that text in memory.
       return structuredClone(await readManifestFile(file.absolute, file.path, maxFileBytes));
@@ -90,10 +97,15 @@ export class ManifestReader {
 
   /** Starts a scan, and cancels the pending reads of all files that are not in `paths`. */
   retain(paths: ReadonlySet<string>): void {
-    const budgetBytes = Math.max(SCAN_BYTES, SCAN_BYTES_PER_FILE * paths.size);
+    const hasBacklog = this.#inlineBytesLeft <= 0 || this.#threadBytesLeft <= 0;
+    const backlogBytes = Math.max(BACKLOG_SCAN_BYTES, BACKLOG_BYTES_PER_FILE * paths.size);
+    const budgetBytes = hasBacklog ? Math.min(backlogBytes, SCAN_BYTES) : SCAN_BYTES;
     this.#inlineBytesLeft = budgetBytes;
     this.#threadBytesLeft = budgetBytes;
     for (const path of this.#pendingReads.keys()) if (!paths.has(path)) this.#cancel(path);
+    for (const path of this.#postponed) if (!paths.has(path)) this.#postponed.delete(path);
+    [this.#overdue] = this.#postponed;
+    if (this.#overdue !== undefined) this.#postponed.delete(this.#overdue);
   }
 
   close(): void {
