@@ -44,7 +44,7 @@ export interface HeldEvent {
   readonly isBulkData?: boolean;
   /** The memory that the event's object retains. */
   readonly bytes: number;
-  /** The size of the object in the datastore, if it has yet to be decoded. */
+  /** The size of the object in the datastore, if known. It counts toward {@link MAX_DEFERRED_BYTES}. */
   readonly storedBytes?: number;
   /** Applies the event and returns its cost. */
   readonly release: () => number;

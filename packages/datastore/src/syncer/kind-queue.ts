@@ -12,7 +12,7 @@ import type { FairQueue, HeldEvent } from "./fair-queue.ts";
 
 /** A larger object is held compressed, because events that do not fit in the queue escape its rate limit. */
 const MAX_PLAIN_BYTES = 64 * 1024;
-/** The most compression that the queue counts, which bounds the work that waits in it. */
+/** The most compression that the queue counts, so that objects which compress very well still fill it. */
 const MAX_COMPRESSION_RATIO = 8;
 /** A larger NetworkSet is a feed. A smaller one may be an administrator's, who expects it to apply promptly. */
 const MAX_HANDWRITTEN_SET = { nets: 2000, bytes: 32 * 1024 } as const;
