@@ -78,6 +78,8 @@ export class AgentHealth {
 
   onDataplaneStatus(status: DataplaneStatus): void {
     this.#status = status;
+    // A probe can wait for two passes. The status shows that one has ended, so the next gets its own CPU time.
+    delete this.#probe?.firstCpuMs;
     this.#reportDataplane();
   }
 

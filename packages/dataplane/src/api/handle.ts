@@ -12,7 +12,7 @@ import type { DataplaneStatus, FromDataplane } from "./status.ts";
  */
 export interface DataplaneHandle {
   /**
-   * Queues messages and resolves at the end of the pass that receives them, which applies them unless it is throttled.
+   * Queues messages and resolves at the end of the pass that receives them. Use `mark` to learn when they are applied.
    * Await each call before the next: this backpressure is the only bound on the queue.
    */
   send(messages: readonly ToDataplane[]): Promise<void>;

@@ -153,8 +153,8 @@ class DataplaneLoop implements LocalDataplane {
       } catch (error) {
         await this.#shutDown(error instanceof Error ? error : new Error(messageOf(error)));
       }
-      // The producer sends its next batch at once. If it did so when the pass began, that batch would wait here, and a
-      // change that just missed it would wait for three passes instead of two.
+      // Resolve after the pass, because the producer builds its next batch as soon as `send` resolves. A batch built
+      // earlier would miss the changes that arrive during the pass, which would then wait for three passes.
       for (const request of requests) if (request.kind === "messages") request.onHandled();
       let report: DriftReport | undefined;
       for (const request of requests) {

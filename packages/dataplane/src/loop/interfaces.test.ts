@@ -180,8 +180,7 @@ describe("interfaces, routes and sysctls", () => {
 
   it("does not enable IP forwarding before the rules are programmed", async () => {
     host.nft.failRuns(transactionError());
-    await dataplane.send(INITIAL_MESSAGES);
-    await host.clock.advance(0);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     assert.deepEqual([writes(), host.sysctls.writes], [0, []]);
     await host.advance(100);
     assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
