@@ -1,13 +1,13 @@
-import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf, tryParseJson } from "@bulrush/base";
 import { readOrEmpty, replaceFile } from "@bulrush/base/files";
 import { bgpReport } from "@bulrush/proto";
-import { canonicalCidr } from "@bulrush/ip";
 import { fieldsOf, type JsonObject } from "@bulrush/model";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
+import type { HostNetwork } from "./config/cluster.ts";
 import { render } from "./config/render.ts";
 import type { Context } from "./context.ts";
+import { readHostNetwork } from "./host-network.ts";
 import { Readiness } from "./readiness.ts";
 import type { Router } from "./router.ts";
 import type { Secrets } from "./secrets.ts";
@@ -28,14 +28,6 @@ interface ControllerOptions extends Context {
   readonly stateFile: string;
 }
 
-/** Returns the first interface of each CIDR, because pod interfaces share CIDRs and come and go. */
-function attachedSubnets(): Map<string, string> {
-  const subnets = Object.entries(networkInterfaces()).flatMap(([label, addresses = []]) =>
-    addresses.map(({ cidr }) => [canonicalCidr(cidr ?? "") ?? "", label.replace(/:.*/, "")] as const),
-  );
-  return new Map(subnets.toReversed());
-}
-
 /** Renders the configuration when an input has changed, and reports BIRD's state to Typha, the probes and the log. */
 export class Controller {
   readonly #options: ControllerOptions;
@@ -45,7 +37,9 @@ export class Controller {
   /** The contents of the state file. */
   #saved: JsonObject;
   #saveError: string | undefined;
-  #subnets = attachedSubnets();
+  /** The last successful reading. */
+  #network: HostNetwork | undefined;
+  #networkError: string | undefined;
   #isStale = true;
   #pollAtMs = -Infinity;
   #quietUntilMs: number;
@@ -58,10 +52,11 @@ export class Controller {
     this.#readiness = new Readiness([this.#saved["established"] ?? []].flat().map(String));
     this.#quietUntilMs = options.clock.monotonicMs() + START_MS;
     this.#health = options.health.register("BGP", 120_000);
+    this.#readNetwork();
   }
 
   problems(): string[] {
-    return this.#saveError === undefined ? [] : [this.#saveError];
+    return [this.#saveError, this.#networkError].filter((problem) => problem !== undefined);
   }
 
   invalidate(): void {
@@ -80,19 +75,28 @@ export class Controller {
     await router.configure();
     this.#report();
     await this.#save();
-    const subnets = attachedSubnets();
-    if (!isDeepStrictEqual(subnets, this.#subnets)) this.invalidate();
-    this.#subnets = subnets;
+    this.#readNetwork();
     const sessions = router.state?.sessions.length ?? 0;
     this.#pollAtMs = clock.monotonicMs() + Math.max(POLL.minMs, sessions * POLL.perSessionMs);
+  }
+
+  #readNetwork(): void {
+    try {
+      const network = readHostNetwork();
+      if (!isDeepStrictEqual(network, this.#network)) this.invalidate();
+      this.#network = network;
+      this.#networkError = undefined;
+    } catch (error) {
+      this.#networkError = `Cannot read the host's addresses and routes: ${messageOf(error)}`;
+    }
   }
 
   #render(): void {
     const { node, router, secrets, stream } = this.#options;
     const updates = stream.current();
-    if (updates === undefined) return;
+    if (updates === undefined || this.#network === undefined) return;
     try {
-      const input = { node, updates, subnets: this.#subnets, working: this.#working };
+      const input = { node, updates, network: this.#network, working: this.#working };
       const desired = secrets.track((password) => render({ ...input, password }));
       // A new working version can end a conflict with another resource.
       const working = desired?.working ?? this.#working;

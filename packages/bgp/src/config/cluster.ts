@@ -58,11 +58,18 @@ export interface Node {
   readonly localServices: Cidr[];
 }
 
+/** What the kernel says about the host's links. All CIDRs are canonical. */
+export interface HostNetwork {
+  /** The interface of each subnet that the kernel reaches without a gateway. */
+  readonly subnets: ReadonlyMap<string, string>;
+  /** The prefixes of the host's addresses. BIRD regards only the hosts within them as its neighbors. */
+  readonly prefixes: ReadonlySet<string>;
+}
+
 /** The inputs that come from the host instead of the stream. */
 export interface Host {
   readonly node: string;
-  /** An interface for each CIDR on the host. A Node names its subnet only once its agent has started. */
-  readonly subnets: ReadonlyMap<string, string>;
+  readonly network: HostNetwork;
   readonly password: PasswordLookup;
 }
 
@@ -73,6 +80,10 @@ export interface Cluster {
   readonly self: Node;
   /** Reflectors come first, so that another Node with a reflector's address does not take its session. */
   readonly nodes: readonly Node[];
+  /** The attached subnets of `self`, longest prefix first. */
+  readonly links: readonly { readonly subnet: Cidr; readonly device: string }[];
+  /** The prefixes of the addresses of `self`. */
+  readonly prefixes: readonly Cidr[];
   readonly serviceRanges: readonly Cidr[];
   /** The Service prefixes that every node advertises. */
   readonly sharedServices: readonly Cidr[];
@@ -82,8 +93,15 @@ export function isRoutable(address: Address): boolean {
   return !NOT_ROUTABLE.some((range) => containsAddress(range, address));
 }
 
-export function isOnSubnet({ subnets }: Node, address: Address): boolean {
-  return subnets.some((subnet) => containsAddress(subnet, address));
+/** Returns the interface on which the kernel reaches `address` without a gateway. */
+export function deviceOf({ links }: Cluster, address: Address): string | undefined {
+  return links.find(({ subnet }) => containsAddress(subnet, address))?.device;
+}
+
+/** Returns whether both the kernel and BIRD regard `address` as a neighbor. */
+export function isOnSubnet(cluster: Cluster, address: Address): boolean {
+  const isInPrefix = cluster.prefixes.some((prefix) => containsAddress(prefix, address));
+  return isInPrefix && deviceOf(cluster, address) !== undefined;
 }
 
 export function inFamily(cidrs: readonly Cidr[], family: Family): Cidr[] {
@@ -118,7 +136,13 @@ export function readCluster(resources: Resources, host: Host, versions: Versions
     if (inFamily(self.addresses, family).length === 0)
       problems.add(`The Node has an IPv${family} pod CIDR but no IPv${family} address`);
 
-  const attached = [...self.subnets, ...networksOf([...host.subnets.keys()]).filter(isRoutable)];
+  const links = [...host.network.subnets]
+    .flatMap(([text, device]) => networksOf([text]).map((subnet) => ({ subnet, device })))
+    .filter(({ subnet }) => isRoutable(subnet))
+    .sort((a, b) => b.subnet.prefixLength - a.subnet.prefixLength);
+  const prefixes = networksOf([...host.network.prefixes]).filter(isRoutable);
+  // Peers may not send routes within these. A Node names its subnet only once its agent has started.
+  const attached = [...self.subnets, ...prefixes, ...links.map(({ subnet }) => subnet)];
   self.subnets = self.addresses.flatMap(({ family }) => outermostCidrs(inFamily(attached, family)));
   const nodes = [...byName.values()].sort((a, b) => Number(!a.clusterId) - Number(!b.clusterId));
   const routers = [...resources.peers.values()].flatMap(
@@ -141,7 +165,16 @@ export function readCluster(resources: Resources, host: Host, versions: Versions
     else sharedServices.push(cidr);
   }
   const settings = { ...defaults, ...overrides };
-  return { resources, settings, self, nodes, serviceRanges: [...internal, ...external], sharedServices };
+  return {
+    resources,
+    settings,
+    self,
+    nodes,
+    links,
+    prefixes,
+    serviceRanges: [...internal, ...external],
+    sharedServices,
+  };
 }
 
 /** Returns the settings of each BGPConfiguration, or undefined for one that must not be guessed. */

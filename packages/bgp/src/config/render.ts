@@ -6,14 +6,15 @@ import {
   canonicalAddress,
   type Cidr,
   cidrOf,
+  type Family,
   formatAddress,
   formatCidr,
-  isHostCidr,
+  maxPrefixLength,
 } from "@bulrush/ip";
 import type { JsonObject, Update } from "@bulrush/model";
-import { type Cluster, type Host, inFamily, isRoutable, readCluster } from "./cluster.ts";
+import { type Cluster, deviceOf, type Host, inFamily, isOnSubnet, readCluster } from "./cluster.ts";
 import { Filters } from "./filters.ts";
-import { networksOf, readResources } from "./resources.ts";
+import { readResources } from "./resources.ts";
 import { nextHopMode, RoutePolicy, SHARED_DEFINITIONS } from "./route-policy.ts";
 import { planSessions, type Session } from "./sessions.ts";
 import { block, type Line } from "./syntax.ts";
@@ -84,7 +85,7 @@ export function render({ updates, working, ...host }: RenderInput): Rendered {
     // This protocol takes the BFD ports from any other daemon on the host.
     sessions.some(({ hasBfd }) => hasBfd) &&
       block("protocol bfd", [`interface "*" ${BFD_TIMERS};`, `multihop ${BFD_TIMERS};`]),
-    ...self.addresses.flatMap((local) => familyText(cluster, host, local, sessions)),
+    ...self.addresses.flatMap((local) => familyText(cluster, local, sessions)),
   ];
   return {
     text: `${lines.filter(Boolean).join("\n")}\n`,
@@ -100,7 +101,7 @@ function seconds(duration: string | undefined): number {
 }
 
 /** Returns the tables, filters and protocols of the IP family of `local`, the node's address. */
-function familyText(cluster: Cluster, host: Host, local: Cidr, all: readonly Session[]): string[] {
+function familyText(cluster: Cluster, local: Cidr, all: readonly Session[]): string[] {
   const { self, settings, sharedServices } = cluster;
   const { family } = local;
   const sessions = all.filter(({ address }) => address.family === family);
@@ -123,16 +124,16 @@ function familyText(cluster: Cluster, host: Host, local: Cidr, all: readonly Ses
     return gateway && gateway !== formatAddress(address) && `route ${formatCidr(cidrOf(address))} via ${gateway};`;
   });
   const ignored = [...(settings.ignoredInterfaces ?? []), "cali*", "kube-ipvs*"].map((name) => `ifname ~ "${name}"`);
-  const links = `${channel} { import where !(${ignored.join(" || ")}); };`;
-  const subnets = [...host.subnets].flatMap(([text, device]) =>
-    inFamily(networksOf([text]), family)
-      .filter((cidr) => isRoutable(cidr) && !isHostCidr(cidr) && /^[\w.@-]+$/.test(device))
-      .map((cidr) => `route ${formatCidr(cidr)} via "${device}";`),
-  );
+  const usesInterface = `import where !(${ignored.join(" || ")});`;
+  const links = `${channel} { ${usesInterface} };`;
+  const subnets = cluster.links
+    .filter(({ subnet, device }) => subnet.family === family && /^[\w.@-]+$/.test(device))
+    .map(({ subnet, device }) => `route ${formatCidr(subnet)} via "${device}";`);
+  const neighbors = onLinkNeighbors(cluster, family, sessions);
   return [
     `\n# IPv${family}`,
     block(`protocol direct direct${family}`, [links]),
-    // `direct` withdraws a subnet when any one of its addresses is removed.
+    // `direct` derives subnets from addresses, and `kernel` ignores the routes that the kernel itself has made.
     block(`protocol static subnets${family}`, [links, ...new Set(subnets.sort())]),
     // Without `persist`, a change of the metric removes the old routes. A killed BIRD still leaves its routes.
     block(`protocol kernel kernel${family}`, [
@@ -150,8 +151,16 @@ function familyText(cluster: Cluster, host: Host, local: Cidr, all: readonly Ses
     `${channel} table host${family};`,
     block(`protocol pipe resolver${family}`, [
       `table master${family}; peer table host${family};`,
-      "import none; export where source != RTS_BGP && dest = RTD_UNICAST;",
+      `import none; export where source != RTS_BGP && dest = RTD_UNICAST && (source != RTS_DEVICE || net.len = ${maxPrefixLength(family)});`,
     ]),
+    ...(neighbors.length > 0
+      ? [
+          block(`protocol static neighbors${family}`, [
+            `${channel} { table host${family}; ${usesInterface} };`,
+            ...neighbors,
+          ]),
+        ]
+      : []),
     ...policy.functions(sessions),
     ...filters.definitions.values(),
     block(`template bgp session${family}`, [
@@ -161,6 +170,27 @@ function familyText(cluster: Cluster, host: Host, local: Cidr, all: readonly Ses
     ]),
     ...protocols,
   ];
+}
+
+/**
+ * Returns static routes to the nodes and peers that are on-link but outside the prefixes of the host's addresses. Routes
+ * through them inherit the flag `onlink`. Without it they still forward, but BIRD does not recognize them in the kernel,
+ * and logs an error at every scan.
+ */
+function onLinkNeighbors(cluster: Cluster, family: Family, sessions: readonly Session[]): string[] {
+  const others = cluster.nodes.filter((node) => node !== cluster.self).flatMap(({ addresses }) => addresses);
+  const routes = [...others, ...sessions.map(({ address }) => address)].flatMap((address) => {
+    const device = deviceOf(cluster, address);
+    if (address.family !== family || device === undefined || isOnSubnet(cluster, address)) return [];
+    if (!isSymbol(device)) return [];
+    return `route ${formatCidr(cidrOf(address))} via ${formatAddress(address)}%'${device}' onlink;`;
+  });
+  return [...new Set(routes)].sort();
+}
+
+/** Returns whether a name is certainly none of BIRD's keywords, which it refuses as a next hop's interface. */
+function isSymbol(name: string): boolean {
+  return /^[\w.-]+$/.test(name) && /[\d.-]/.test(name) && !/^(as|blake|flow|ipv|md|rfc|roa|sha|v|vpn)\d/i.test(name);
 }
 
 function sessionOptions({ self }: Cluster, local: Cidr, session: Session): Line[] {

@@ -88,7 +88,8 @@ async function run(t: TestContext, lab: string, { peer, settings = {}, router, e
         addr add 198.51.100.${id}/24 dev eth0
         addr add 2001:db8::${id}/64 dev eth0 nodad
         ${id === 9 ? `addr add ${LOOPBACK} dev eth0` : "route add default via 192.0.2.9"}' | ip -n ${host} -batch -`);
-    const text = id === 9 ? routerConfig(router) : must(renderFor(id, updates).text, "a configuration");
+    const rendered = renderFor(id, updates, undefined, undefined, ["198.51.100.0/24"]);
+    const text = id === 9 ? routerConfig(router) : must(rendered.text, "a configuration");
     writeFileSync(`/run/${host}.conf`, text);
     const files = ["-c", `/run/${host}.conf`, "-s", `/run/${host}.ctl`];
     const bird = spawn("nsenter", [`--net=/run/netns/${host}`, "bird", "-f", ...files]);

@@ -73,8 +73,8 @@ export function planSessions(cluster: Cluster, lookup: PasswordLookup, versions:
         report(`its password or filters are not used where ${existing.source} has the same peer`);
       if (existing) continue;
       // BIRD leaves a single-hop session idle, with no error, if the peer is on none of the node's subnets.
-      const isAdjacent = isOnSubnet(self, remote.address) && (spec.ttlSecurity ?? 0) <= 1;
-      if (hasBfd && spec.sourceAddress === "None" && !isOnSubnet(self, remote.address))
+      const isAdjacent = isOnSubnet(cluster, remote.address) && (spec.ttlSecurity ?? 0) <= 1;
+      if (hasBfd && spec.sourceAddress === "None" && !isOnSubnet(cluster, remote.address))
         report("BFD with spec.sourceAddress None needs a peer on one of the node's subnets");
       sessions.set(name, {
         ...remote,
