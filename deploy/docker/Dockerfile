@@ -1,4 +1,4 @@
-# `npm run release` builds and publishes the images. To build one yourself, from the root of the repository:
+# `npm run images` and `npm run release` build these images. To build one by hand, from the root of the repository:
 #   docker build -f deploy/docker/Dockerfile --target typha -t REGISTRY/bulrush-typha:TAG .
 #   docker build -f deploy/docker/Dockerfile --target agent -t REGISTRY/bulrush-agent:TAG .
 #   docker build -f deploy/docker/Dockerfile --target bgp -t REGISTRY/bulrush-bgp:TAG .

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { progress, withLock } from "../../e2e/src/harness/real-cluster/cache.ts";
 import { readBuildContext, writeBuildContext } from "../../e2e/src/harness/real-cluster/images.ts";
 import { type Artifact, type Build, checkVersion, exec, HOST_PLATFORM, writeSbom } from "./build.ts";
+import { buildArguments, TARGETS } from "./build-arguments.mjs";
 
 interface Index {
   readonly manifests: readonly { readonly digest: string; readonly platform?: { readonly architecture: string } }[];
@@ -19,26 +20,7 @@ async function buildImage(build: Build, context: string, target: string, platfor
   const title = `bulrush-${target} image for ${platform}`;
   progress(`Building the ${title}`);
   const idFile = join(build.work, "image-id");
-  const buildArgs = Object.entries({
-    VERSION: build.version,
-    NODE_IMAGE: build.nodeImage,
-    GO_IMAGE: build.goImage,
-    // buildah 1.28 does not define these in a FROM instruction.
-    BUILDPLATFORM: HOST_PLATFORM,
-    TARGETPLATFORM: platform,
-  });
-  await exec(
-    "buildah",
-    "build",
-    "--layers",
-    `--platform=${platform}`,
-    `--target=${target}`,
-    ...buildArgs.flatMap(([name, value]) => (value === undefined ? [] : `--build-arg=${name}=${value}`)),
-    `--label=org.opencontainers.image.version=${build.version}`,
-    `--label=org.opencontainers.image.licenses=Apache-2.0${target === "bgp" ? " AND GPL-2.0-or-later" : ""}`,
-    `--iidfile=${idFile}`,
-    context,
-  );
+  await exec("buildah", ...buildArguments("buildah", target, platform, build), `--iidfile=${idFile}`, context);
   const id = readFileSync(idFile, "utf8").replace("sha256:", "");
   if (platform === HOST_PLATFORM) {
     const container = await exec("buildah", "from", id);
@@ -89,9 +71,7 @@ async function buildIndex(build: Build, context: string, target: string): Promis
 export async function buildImages(build: Build): Promise<Record<string, Artifact>> {
   const context = join(build.work, "context");
   writeBuildContext(readBuildContext(), context);
-  return {
-    typha: await buildIndex(build, context, "typha"),
-    agent: await buildIndex(build, context, "agent"),
-    bgp: await buildIndex(build, context, "bgp"),
-  };
+  const images: Record<string, Artifact> = {};
+  for (const target of TARGETS) images[target] = await buildIndex(build, context, target);
+  return images;
 }

@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { programVersion } from "../../packages/base/src/version.ts";
+import { checkRegistry, PLATFORMS } from "./build-arguments.mjs";
 
 export const HELP = `Usage: npm run release -- [OPTIONS]
 
@@ -24,11 +25,8 @@ Needs buildah and micromamba. Log in to the registry with \`docker login\` or \`
 `;
 
 const PARTS = ["images", "chart", "cli", "packages"] as const;
-const PLATFORMS = ["linux/amd64", "linux/arm64"] as const;
 /** A semantic version without build metadata, which an image tag cannot hold. */
 const VERSION = /^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}(-[a-z0-9]+([.-][a-z0-9]+)*)?$/i;
-/** Without a dot or a port in the host, container tools would push to Docker Hub. */
-const REGISTRY = /^(localhost|[a-z0-9-]+(\.[a-z0-9-]+)+|[a-z0-9-]+(?=:))(:\d+)?(\/[a-z0-9]+([._-]+[a-z0-9]+)*)*$/;
 
 export type Architecture = "amd64" | "arm64";
 
@@ -73,8 +71,7 @@ export function parseOptions(args: readonly string[]): Options {
   });
   const { version, registry, key, "download-url": downloadUrl } = values;
   if (!VERSION.test(version)) throw new Error(`--version: "${version}" is not a version such as 1.2.3 or 1.2.3-rc.1`);
-  if (registry !== undefined && !REGISTRY.test(registry))
-    throw new Error(`--registry: "${registry}" is not a lowercase HOST/PATH, such as registry.example.com/bulrush`);
+  if (registry !== undefined) checkRegistry(registry);
   if (values["plain-http"] && registry === undefined) throw new Error("--plain-http requires --registry");
   if (downloadUrl !== undefined && !/^https?:\/\/\S+$/.test(downloadUrl))
     throw new Error(`--download-url: "${downloadUrl}" is not an HTTP or HTTPS URL`);
