@@ -267,14 +267,20 @@ labTests(import.meta.filename, () => {
 
       await enforce(GUIDE);
       await expectOpen([443], [443, 8080]);
+      assert.deepEqual(await openPorts([80], "198.51.100.2"), []);
       await expectOpen([80], [80], "192.0.2.2", "container");
       assert.deepEqual(forwarding(), ["1", "0"]);
     });
 
   test("an ordinary applyOnForward policy covers forwarded traffic too", async () => {
     shell("echo 1 >/proc/sys/net/ipv4/ip_forward");
+    // Without its destination selector, the rule also opens the container's own address.
+    const anyAddress = GUIDE.replace("selector: role == 'web', ", "");
+    await enforce(anyAddress);
     await expectOpen([80], [80], "198.51.100.2");
-    await enforce(GUIDE.replace("  preDNAT: true\n", "").replace("    - { action: Deny }\n", "").replace("80, ", ""));
+    await enforce(
+      anyAddress.replace("  preDNAT: true\n", "").replace("    - { action: Deny }\n", "").replace("80, ", ""),
+    );
     assert.deepEqual(await openPorts([80], "198.51.100.2"), []);
     assert.match((await ctl("explain --from 192.0.2.2 --to node:web-1 --port 443")).out, /note: If DNAT publishes/);
   });
