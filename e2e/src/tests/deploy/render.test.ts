@@ -207,6 +207,21 @@ test("networking.mode=bgp alone provides the network, and grants only the named 
   assert.deepEqual(secretsOf(await render(["--set=networking.mode=bgp,networking.bgp.secrets={a,b}"])), [["a", "b"]]);
 });
 
+test("gives the manager the agent's SELinux type only while it exports to a host path", async () => {
+  const contextOf = async (...values: string[]) => {
+    const pods = new Map(podsOf(await render(["--set=agent.flowLogs=true", ...values])));
+    const { seLinuxOptions, runAsNonRoot } = pods.get("bulrush-manager")?.securityContext ?? {};
+    return [seLinuxOptions?.type, runAsNonRoot];
+  };
+  const toFile = "--set=manager.flowExport.file=true";
+  assert.deepEqual(await contextOf(), [undefined, true]);
+  assert.deepEqual(await contextOf(toFile), ["spc_t", true]);
+  assert.deepEqual(await contextOf(toFile, "--set=typha.podSecurityContext.seLinuxOptions.type=own_t"), [
+    "own_t",
+    true,
+  ]);
+});
+
 test("applies the SELinux options to every pod", async () => {
   const values = ["typha", "agent"].map((part) => `--set=${part}.podSecurityContext.seLinuxOptions.type=own_t`);
   for (const [name, { securityContext }] of podsOf(await render([...MIGRATION, ...values])))

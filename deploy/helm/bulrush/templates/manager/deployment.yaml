@@ -34,7 +34,14 @@ spec:
     spec:
       serviceAccountName: bulrush-manager
       terminationGracePeriodSeconds: 30
-      {{- include "bulrush.helperPod" (list . list) | replace "dnsPolicy: Default" (print "dnsPolicy: " $dnsPolicy) | nindent 6 }}
+      {{- $pod := include "bulrush.helperPod" (list . list) | replace "dnsPolicy: Default" (print "dnsPolicy: " $dnsPolicy) }}
+      {{- if $export.file }}
+        {{- /* The file is on a host path, which only the agent's SELinux type may write. */}}
+        {{- $fields := fromYaml $pod }}
+        {{- $_ := merge $fields.securityContext (pick (.Values.agent.podSecurityContext | default dict) "seLinuxOptions" | deepCopy) }}
+        {{- $pod = toYaml $fields }}
+      {{- end }}
+      {{- $pod | nindent 6 }}
       {{- if $export.file }}
       initContainers:
         # The kubelet creates the directory for root. If this fails, the manager reports that it cannot export.
