@@ -70,10 +70,10 @@ export class Installation {
     return this.#testbed.router.shell(`${labBundle()}/bin/bulrushctl ${command} ${ADMIN}`);
   }
 
-  /** Adds a policy, and waits until both nodes enforce it. */
-  async apply(policy: Resource): Promise<void> {
+  /** Replaces the policies, and waits until both nodes enforce them. */
+  async apply(...policies: Resource[]): Promise<void> {
     const file = join(this.#manifests, "policy.json");
-    writeManifest(file, [policy]);
+    writeManifest(file, policies);
     await this.#ctl(`wait -f ${file} --timeout 120`);
   }
 

@@ -1,3 +1,4 @@
+import type { Resource } from "@bulrush/model";
 import type { Host } from "./host.ts";
 
 /** One connection or datagram, which must be echoed. */
@@ -28,6 +29,12 @@ export interface Checks {
   readonly own?: readonly Probe[];
   /** Traffic that the neighbor blocks, which never passes. */
   readonly blocked?: readonly Probe[];
+  /** Manifests that protect a node in a last phase, and the probes that pass and fail under them. */
+  readonly hostPolicy?: {
+    readonly manifests: readonly Resource[];
+    readonly allowed: readonly Probe[];
+    readonly denied: readonly Probe[];
+  };
   /** Makes the neighbor do its work, such as a failover, before the probes of each phase. */
   readonly exercise?: () => Promise<unknown>;
 }

@@ -1,7 +1,11 @@
 /** Neighbors whose real programs run on the nodes. Their packages are only unpacked, so each is configured here. */
 import assert from "node:assert/strict";
-import { dirname } from "node:path";
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
+import { parseAllDocuments } from "yaml";
+import { REPOSITORY } from "../../harness/paths.ts";
 import { hostAddresses, POD_CIDRS } from "../../harness/real-cluster/addresses.ts";
 import { echoProgram, tailscalePrograms } from "../../harness/real-cluster/tools.ts";
 import { Host, PORT } from "./host.ts";
@@ -53,6 +57,61 @@ export async function podman({ router, nodes: [node, other], server }: Testbed):
       ...probes(container, router.addresses.slice(0, 1), PORT),
       ...probes(node, container.addresses, PORT),
     ],
+  };
+}
+
+/** Returns the manifests of the guide for standalone hosts, with the name and addresses of `node`. */
+function guideManifests({ name, addresses }: Node): Resource[] {
+  const page = readFileSync(join(REPOSITORY, "docs/how-to/standalone-host.md"), "utf8");
+  const [, example = ""] = /^```yaml\n([^]*?)^```$/m.exec(page) ?? [];
+  const text = example
+    .replaceAll("web-1", name)
+    .replace("192.0.2.1", addresses[0])
+    .replace("2001:db8::1", addresses[1]);
+  return parseAllDocuments(text).map((document) => document.toJS() as Resource);
+}
+
+export async function docker({ router, nodes: [node, other], server }: Testbed): Promise<Checks> {
+  /** The guide's policy allows the first published port. It also allows the port on which the container listens. */
+  const [ALLOWED_PORT, DENIED_PORT] = [443, 8081];
+  const container = new Host("container", node.sandbox, ["10.89.0.2"], true);
+  // Otherwise containerd would create /opt/containerd, and dockerd would raise kernel limits, on the real machine.
+  node.sandbox.write(
+    "containerd.toml",
+    'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n',
+  );
+  node.sandbox.write("daemon.json", {});
+  await node.shell("mount --bind -o ro /proc/sys/kernel /proc/sys/kernel");
+  await node.daemon("containerd --config=containerd.toml");
+  await node.until("test -S /run/containerd/containerd.sock");
+  await node.daemon(
+    "dockerd --config-file=$PWD/daemon.json --containerd=/run/containerd/containerd.sock --storage-driver=vfs --bip=10.89.0.1/24",
+  );
+  await node.until("docker version");
+  await node.shell(`tar -cC ${dirname(await echoProgram())} echo | docker import - echo`);
+  await router.shell(`ip route add ${container.addresses[0]} via ${node.addresses[0]}`);
+
+  const published = (from: Host, port: number) => probes(from, [node.addresses[0]], port, ["tcp"]);
+  const outbound = probes(container, router.addresses.slice(0, 1), PORT);
+  return {
+    exercise: async () => {
+      await node.shell(`
+        docker ps --all --quiet | xargs --no-run-if-empty docker rm --force
+        docker run --detach --name=echo --publish={${ALLOWED_PORT},${DENIED_PORT}}:${PORT} echo /echo serve ${PORT}
+        ln -sf "$(docker inspect --format='{{.NetworkSettings.SandboxKey}}' echo)" /run/netns/container`);
+      await container.until("[[ $(ss -Hlt) ]]");
+    },
+    pods: published(server, DENIED_PORT),
+    own: [
+      ...[router, node, other].flatMap((from) => published(from, DENIED_PORT)),
+      ...outbound,
+      ...probes(node, container.addresses, PORT),
+    ],
+    hostPolicy: {
+      manifests: guideManifests(node),
+      allowed: [...published(router, ALLOWED_PORT), ...probes(router, node.addresses, PORT, ["tcp"]), ...outbound],
+      denied: [...published(router, DENIED_PORT), ...probes(router, container.addresses, PORT, ["tcp"])],
+    },
   };
 }
 

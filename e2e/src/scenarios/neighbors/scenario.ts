@@ -60,6 +60,12 @@ async function check(setup: Setup, testbed: Testbed): Promise<void> {
   await neighbor.exercise?.();
   await expectTraffic("under a deny-all", checks, false);
   await bulrush.expectNoWarnings();
+
+  if (neighbor.hostPolicy === undefined) return;
+  const { manifests, allowed, denied } = neighbor.hostPolicy;
+  await expectTraffic("before the host policy", [{ own: [...allowed, ...denied] }], false);
+  await bulrush.apply(...manifests);
+  await expectTraffic("under the host policy", [{ own: allowed, blocked: denied }], false);
 }
 
 /** Returns the last lines of each log, without Bulrush's routine messages. */

@@ -25,6 +25,16 @@ export const SETUPS: readonly Setup[] = [
     start: programs.podman,
   },
   {
+    name: "docker",
+    title: "Docker Engine",
+    isReal: true,
+    details:
+      "A new container reaches other hosts, and is reached at its published ports. The [standalone guide's policy](../how-to/standalone-host.md) closes its other published port and its own address.",
+    packages: ["docker.io"],
+    hasCgroups: true,
+    start: programs.docker,
+  },
+  {
     name: "firewalld",
     title: "firewalld",
     isReal: true,

@@ -50,6 +50,8 @@ export interface PodOptions {
   readonly network?: PodNetwork;
   /** Attaches a pod in place of the network's plugin. The pods then have only IPv6, and the Nodes no pod CIDRs. */
   readonly attachIpv6?: (pod: Pod) => Promise<CniResult>;
+  /** Whether each machine gets a cgroup of its own, in which it can create others. */
+  readonly hasCgroups?: boolean;
 }
 
 /** Calls one of Debian's CNI plugins, as a container runtime does. */
@@ -98,6 +100,7 @@ export class Testbed {
   server!: Host;
   readonly #options: PodOptions;
   readonly #pods: Resource[] = [];
+  #cgroup = new Cgroup([]);
 
   constructor(options: PodOptions) {
     this.#options = options;
@@ -112,9 +115,14 @@ export class Testbed {
   async start(root: string | undefined): Promise<void> {
     const { router, nodes } = this;
     const { network = POD_NETWORKS["flannel-like"] } = this.#options;
+    if (this.#options.hasCgroups) {
+      this.#cgroup = Cgroup.parent().child(`bulrush-neighbors-${randomUUID()}`).create();
+      this.#cgroup.delegate();
+    }
     for (const host of [router, ...nodes]) {
-      await host.sandbox.start(new Cgroup([]));
+      await host.sandbox.start(this.#cgroup.child(host.name));
       await host.shell(bootScript(host === router ? undefined : root));
+      if (this.#options.hasCgroups) await host.shell(this.#cgroup.mountScript());
       await host.serve(PORT);
     }
     await router.shell(`
@@ -206,5 +214,6 @@ export class Testbed {
   /** Ends every process, which also removes the namespaces. */
   async stop(): Promise<void> {
     await Promise.all([this.router, ...this.nodes].map(({ sandbox }) => sandbox.stop()));
+    for (const directory of this.#cgroup.directories) await execa`find ${directory} -depth -type d -delete`;
   }
 }
