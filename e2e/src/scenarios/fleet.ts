@@ -271,10 +271,10 @@ async function checkProblems(operator: Operator): Promise<void> {
   await operator.expectStatus(0, /3 of 3 connected/);
 }
 
-/** Enforcement and the commands that report on it do not depend on the manager. */
+/** Enforcement and `wait` do not depend on the manager, but policy status does, so `status` fails. */
 async function checkWithoutManager(operator: Operator): Promise<void> {
   await operator.kubectl("scale", "deployment/bulrush-manager", "--replicas=0");
-  await operator.expectStatus(0, /3 of 3 connected/, /The manager is not running/);
+  await operator.expectStatus(1, /3 of 3 connected/, /ManagerDown/, /The manager is not running/);
   operator.cluster.controlPlane.write("third.json", isolate("without-manager"));
   await operator.run("apply", "-f", "third.json");
   assert.match(await operator.run("wait", "-f", "third.json"), /applied on 3 nodes/);

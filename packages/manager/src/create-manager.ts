@@ -7,6 +7,7 @@ import { usesTypha } from "./config/load-manager-config.ts";
 import type { ManagerConfig } from "./config/manager-table.ts";
 import type { Context, ManagerDependencies } from "./context.ts";
 import { runAsLeader } from "./leader/run-as-leader.ts";
+import { TaskHealth } from "./leader/task-health.ts";
 import { writeStatus } from "./policy-status/write-status.ts";
 import { createRecord } from "./record/create-record.ts";
 import { createRestorer } from "./rollback/restorer.ts";
@@ -39,18 +40,24 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
   const record = createRecord(context);
   const flows = flowRoutes(auth, record);
   const uploads = serveUploads(context, record, (app) => flows.addForTenants(app));
+  const election = new TaskHealth(deps.clock);
+  const restores = new TaskHealth(deps.clock);
   const status = trackStatus(context, state, {
+    election,
+    restores,
     lastError: () => source.lastError(),
     problems: () => record.problems(),
   });
   const api = serveApi(context, { state, typha, flows, status });
   const advice = serveAdvice(context, auth.reviewer, record);
 
-  const restore = config.RestoreExpired ? createRestorer(context) : undefined;
+  const restore = config.RestoreExpired ? createRestorer(context, restores) : undefined;
   // Only the status needs a Lease. Without one, as on etcd or a directory, every replica restores, which is safe.
   const leadership =
     typha && config.PolicyStatus !== "off"
-      ? runAsLeader(context, (term) => Promise.all([writeStatus(context, typha, term), restore?.(term.signal)]))
+      ? runAsLeader(context, election, (term) =>
+          Promise.all([writeStatus(context, typha, term), restore?.(term.signal)]),
+        )
       : restore?.(stopping.signal);
 
   // Components subscribe to the state above this line, before it starts to load.

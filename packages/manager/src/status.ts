@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import type { ManagerStatus } from "@bulrush/proto/admin";
+import type { FleetProblem, ManagerStatus } from "@bulrush/proto/admin";
 import { programVersion } from "@bulrush/service";
 import type { ClusterStore } from "./cluster-state.ts";
 import { usesTypha } from "./config/load-manager-config.ts";
 import type { Context } from "./context.ts";
+import type { TaskHealth } from "./leader/task-health.ts";
 import type { Problem } from "./record/create-record.ts";
 
 /** A reconnection to Typha takes less than this. */
@@ -21,6 +22,17 @@ const EPHEMERAL: Problem = {
 };
 
 /**
+ * @problem ManagerTaskFailing The manager runs, but cannot write policy status or restore expired changes. Agents still
+ * revert such changes. Remedy: Correct the cause in the message, which is usually RBAC or a blocked webhook port.
+ */
+function taskFailing(task: string, cause: string | undefined): FleetProblem[] {
+  if (cause === undefined) return [];
+  const message = `The manager cannot ${task}: ${cause}`;
+  const remedy = "Read the manager's log. Check its RBAC, and that the API server can reach Typha's webhook port";
+  return [{ severity: "error", kind: "ManagerTaskFailing", subject: "manager", message, remedy }];
+}
+
+/**
  * Returns a function that describes the manager, and reports readiness. The manager is ready once it has been in sync,
  * because it still takes uploads and answers queries while Typha is away. Call it before the state starts to load.
  *
@@ -28,9 +40,14 @@ const EPHEMERAL: Problem = {
  * datastore, whose last error is in the message.
  */
 export function trackStatus(
-  { config, clock, health, metrics }: Context,
+  { config, clock, health, metrics, isInCluster }: Context,
   state: ClusterStore,
-  components: { readonly lastError: () => string | undefined; readonly problems: () => readonly Problem[] },
+  components: {
+    readonly election: TaskHealth;
+    readonly restores: TaskHealth;
+    readonly lastError: () => string | undefined;
+    readonly problems: () => readonly Problem[];
+  },
 ): () => ManagerStatus {
   const [name, version, epoch, hasTypha] = [hostname(), programVersion(), randomUUID(), usesTypha(config)];
   const source = hasTypha ? "Typha" : "the datastore";
@@ -53,11 +70,20 @@ export function trackStatus(
     remedy: `Check ${source}, and read the manager's log`,
   });
   return () => {
-    const problems = [
-      ...(clock.monotonicMs() - (lostAtMs ?? Infinity) > RESYNC_MS ? [notInSync()] : []),
+    const isOutOfSync = clock.monotonicMs() - (lostAtMs ?? Infinity) > RESYNC_MS;
+    const warnings = [
+      ...(isOutOfSync ? [notInSync()] : []),
       ...components.problems(),
       ...(config.StateDirIsEphemeral && config.DatabaseURL === "" ? [EPHEMERAL] : []),
     ].map((problem) => ({ ...problem, severity: "warning" as const, subject: "manager" }));
+    const lacksState = isOutOfSync && isInCluster && (config.PolicyStatus !== "off" || config.RestoreExpired);
+    const blocker = components.election.lastingFailure ?? (lacksState ? `it is not in sync with ${source}` : undefined);
+    const problems = [
+      ...taskFailing("write policy status or restore expired changes", blocker),
+      // Outside a cluster, the datastore may be read-only on purpose.
+      ...taskFailing("restore an expired change", isInCluster ? components.restores.lastingFailure : undefined),
+      ...warnings,
+    ];
     const storage = config.DatabaseURL === "" ? "SQLite" : "PostgreSQL";
     return { name, version, storage, hasTypha, epoch, sequence: state.sequence, problems };
   };

@@ -51,7 +51,10 @@ export const managerStatus = v.object({
   hasTypha: doc(v.boolean(), "False if the manager reads the datastore itself, and so has no fleet views."),
   epoch: doc(v.string(), "Random per process."),
   sequence: doc(count, "Increases with each change of the cluster's state."),
-  problems: doc(v.array(fleetProblem), "All are warnings, because enforcement does not depend on the manager."),
+  problems: doc(
+    v.array(fleetProblem),
+    "Only a failure to write policy status or to restore expired changes is an error.",
+  ),
 });
 export type ManagerStatus = Infer<typeof managerStatus>;
 

@@ -65,7 +65,7 @@ export async function useChartSettings(testbed: Testbed): Promise<void> {
   const limits = { namespace: NAMESPACE, name: "bulrush-typha-limits" };
   await testbed.write([
     stored("configmaps", "v1", "ConfigMap", limits, { data }),
-    stored("leases", "coordination.k8s.io/v1", "Lease", { namespace: NAMESPACE, name: "bulrush-manager" }),
+    stored("leases", "coordination.k8s.io/v1", "Lease", { namespace: NAMESPACE, name: "bulrush-leader" }),
   ]);
 
   const key = createPrivateKey(readFileSync(kube.files.serviceAccountKey));

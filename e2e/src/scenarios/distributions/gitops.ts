@@ -21,7 +21,9 @@ const PHASES = {
 type Render = (phase: keyof typeof PHASES) => KubeObject[];
 
 async function render(): Promise<Render> {
-  const objects = parseObjects(await template([`--set=image.repository=${REGISTRY}`]));
+  const rendered = parseObjects(await template([`--set=image.repository=${REGISTRY}`]));
+  // Argo CD leaves these out of every sync.
+  const objects = rendered.filter(({ kind }) => !["Lease", "Event"].includes(kind));
   return (phase) =>
     objects.filter(({ metadata }) => {
       const annotations = (metadata["annotations"] ?? {}) as Record<string, string>;
@@ -59,6 +61,7 @@ export async function deployWithRenders(cluster: Cluster, node: ClusterNode): Pr
   progress("Syncing the first render");
   await sync(cluster);
   await expectWebhook(cluster);
+  await cluster.wait("create", NAMESPACE, "lease/bulrush-leader");
   const before = [await secrets(), await pods()];
 
   progress("Syncing the second render");

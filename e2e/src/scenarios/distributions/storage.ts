@@ -21,8 +21,7 @@ export async function installWithoutVolume(cluster: Cluster, node: ClusterNode):
   });
   const rollOut = (name: string) =>
     cluster.kubectl("rollout", "status", NAMESPACE, `--timeout=${DEADLINE_SECONDS}s`, name);
-  // The command must also exit with 0.
-  const status = (): Promise<string> => cluster.controlPlane.shell(`${USE_CTL}; bulrushctl status 2>&1`);
+  const status = (): Promise<string> => cluster.controlPlane.shell(`${USE_CTL}; bulrushctl status 2>&1 || true`);
 
   // The timeout also applies to the initialize hook, which must finish.
   await assert.rejects(followGuide(cluster, "install", { flags: "--timeout 90s" }), /deadline exceeded|timed out/);
@@ -32,6 +31,7 @@ export async function installWithoutVolume(cluster: Cluster, node: ClusterNode):
   await expectEnforcement(cluster, node);
   const remedy = /manager\.storage\.type=ephemeral/;
   await waitFor("status to give the remedy", async () => assert.match(await status(), remedy), CLUSTER_WAIT);
+  assert.match(await status(), /Bulrush is unhealthy[^]*ManagerDown/);
   await followGuide(cluster, "uninstall");
   await expectNoLeftovers(cluster, node);
   await cluster.kubectl("get", NAMESPACE, "pvc/bulrush-manager");
@@ -39,7 +39,7 @@ export async function installWithoutVolume(cluster: Cluster, node: ClusterNode):
   await followGuide(cluster, "install", { flags: "--wait=hookOnly" });
   await followGuide(cluster, "storage-ephemeral");
   await rollOut("deployment/bulrush-manager");
-  await waitFor("status to drop the remedy", async () => assert.doesNotMatch(await status(), remedy), CLUSTER_WAIT);
+  await waitFor("status to be healthy", async () => assert.match(await status(), /Bulrush is healthy/), CLUSTER_WAIT);
   await followGuide(cluster, "uninstall");
   await cluster.kubectl("delete", "storageclass/broken");
 }

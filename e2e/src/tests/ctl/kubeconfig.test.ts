@@ -85,6 +85,7 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
     assert.equal(code, 1);
     assert.match(out, /No Typha is running in namespace netpol: pod in-netpol is not ready/);
     assert.match(out, /warning: ManagerNotReady: .*it has no pod/);
+    assert.match(out, /error: ManagerDown: /);
   });
 
   test("takes neither a mirror pod nor another account's pod for Typha or the manager", async () => {

@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { formatTimestamp } from "@bulrush/model";
+import { type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
 import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { freePorts, IS_LONG, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
@@ -26,7 +27,7 @@ import { Dialer } from "../../load/dialer.ts";
 import { FrameDecoder } from "../../load/frame-decoder.ts";
 import { LightClient } from "../../load/light-client.ts";
 import { LoadRecord } from "../../load/load-record.ts";
-import { containerOf, DEPLOY, envOf, render } from "./chart.ts";
+import { containerOf, DEPLOY, envOf, find, render } from "./chart.ts";
 
 const SIMULATED_NODES = IS_LONG ? 1000 : 50;
 /** A busy API server cannot annotate a policy as large as the default budget within the writer's timeout. */
@@ -44,6 +45,7 @@ const agents = new Map<string, { client: SyncClient; isStuck: boolean; sequence:
 let kube: KubeServer;
 let chart: KubeObject[];
 let writer: Program;
+let managerUrl: string;
 let auditLog: string;
 
 const policy = (apiVersion: string, kind: string, name: string, spec: object, namespace?: string): KubeObject => ({
@@ -77,7 +79,7 @@ function writes(): string[] {
 async function startWriter(): Promise<Program> {
   const { MANAGER_POLICYSTATUS = "" } = envOf(containerOf(chart, "bulrush-manager"));
   const KUBECONFIG = kube.kubeconfigFor("status", await kube.admin.createToken("kube-system", "bulrush-manager"));
-  const { program } = await ManagerProcess.start({
+  const { program, url } = await ManagerProcess.start({
     ...managerEnv({ host: "", port: 0 }, certificates),
     MANAGER_TYPHAADDR: "",
     MANAGER_TYPHAK8SSERVICENAME: "calico-typha",
@@ -87,7 +89,14 @@ async function startWriter(): Promise<Program> {
     KUBECONFIG,
   });
   programs.push(program);
+  managerUrl = url;
   return program;
+}
+
+/** The errors that the newest manager reports, as JSON. */
+async function managerErrors(): Promise<string> {
+  const { problems } = (await (await fetch(managerUrl + ROUTES.managerStatus.url)).json()) as ManagerStatus;
+  return JSON.stringify(problems.filter(({ severity }) => severity === "error"));
 }
 
 async function startTypha(port: number): Promise<void> {
@@ -273,6 +282,23 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
       [patched.metadata["annotations"], patched["spec"]],
       [undefined, { ...cluster("")["spec"]!, priority: 2 }],
     );
+  });
+
+  test("creates its Lease with an owner, and reports an error while it cannot use the Lease", async () => {
+    const metadata = { name: "bulrush-leader", namespace: "kube-system" };
+    const lease = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata };
+    const owned = { metadata: { ownerReferences: [{ kind: "ServiceAccount", name: "bulrush-manager" }] } };
+    assert.partialDeepStrictEqual(await kube.admin.get(lease), owned);
+
+    const role = find(chart, "Role", "bulrush-manager");
+    const rules = (role["rules"] as object[]).filter((rule) => !JSON.stringify(rule).includes("leases"));
+    await kube.admin.apply({ ...role, rules });
+    await kube.admin.delete(lease);
+    await waitFor("the error", async () => assert.match(await managerErrors(), /ManagerTaskFailing.*Lease/), WAIT);
+    await kube.admin.apply(role);
+    await waitFor("the error to end", async () => (await managerErrors()) === "[]", WAIT);
+    assert.partialDeepStrictEqual(await kube.admin.get(lease), owned);
+    await expectDescribed(await kube.admin.create(calico("after")), "Enforced on 3 of 3 nodes");
   });
 
   test("a standby takes over the Lease, and rewrites nothing although a node has joined", async () => {

@@ -1,5 +1,8 @@
-/** Collects the state of the manager for `status`. Its problems are warnings, because enforcement does not depend on it. */
-import { abortable, messageOf } from "@bulrush/base";
+/**
+ * Collects the state of the manager for `status`. Enforcement does not depend on the manager, so its problems are
+ * warnings, unless policy status or restores cannot run.
+ */
+import { abortable, messageOf, sleep, systemClock } from "@bulrush/base";
 import { type FleetProblem, type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
 import type { V1PersistentVolumeClaim, V1Pod } from "@kubernetes/client-node";
 import type { Arguments } from "../cli/command.ts";
@@ -10,6 +13,7 @@ import { managersOf } from "./admin-client.ts";
 
 /** A manager that hangs must not delay the answer about enforcement. */
 const TIMEOUT_MS = 8000;
+const POLL_INTERVAL_MS = 1000;
 const NAME = "bulrush-manager";
 const IMPACT = "Policy enforcement is not affected, but flows are not recorded until it runs";
 
@@ -18,6 +22,45 @@ export interface ManagerView {
   /** The replicas that respond. */
   readonly replicas: readonly ManagerStatus[];
   readonly problems: readonly FleetProblem[];
+}
+
+/**
+ * @problem ManagerDown No manager runs, so policies get no status and expired changes stay in the API. Agents still
+ * revert such changes. Remedy: Follow the remedy of the manager's warning.
+ */
+const DOWN: FleetProblem = {
+  severity: "error",
+  kind: "ManagerDown",
+  subject: "manager",
+  message: "No manager is ready, so policies get no status and expired changes stay in the API",
+  remedy: "Follow the remedy of the manager's warning",
+};
+
+/** Whether the manager's problems leave the installation healthy. */
+export function isManagerHealthy({ problems }: ManagerView): boolean {
+  return problems.every(({ severity }) => severity !== "error");
+}
+
+/** Observes the managers until they are healthy or `timeoutMs` has passed, and at least once. Never rejects. */
+export async function awaitManager(
+  installation: Installation | undefined,
+  args: Arguments,
+  io: CommandIo,
+  timeoutMs: number,
+): Promise<ManagerView> {
+  const clock = systemClock({ keepAlive: true });
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  for (;;) {
+    const view = await observeManager(installation, args, io);
+    if (isManagerHealthy(view) || clock.monotonicMs() >= deadlineMs) return view;
+    await sleep(clock, POLL_INTERVAL_MS);
+  }
+}
+
+/** False if the pod is set up neither to write policy status nor to restore changes, as during a migration. */
+function hasTasks({ spec }: V1Pod): boolean {
+  const env = new Map(spec?.containers[0]?.env?.map(({ name, value }) => [name, value]));
+  return (env.get("MANAGER_POLICYSTATUS") ?? "off") !== "off" || env.get("MANAGER_RESTOREEXPIRED") !== "false";
 }
 
 /**
@@ -52,6 +95,8 @@ export async function observeManager(
 
   const staying = pods.filter(({ metadata }) => metadata?.deletionTimestamp === undefined);
   const unready = found && staying.length === 0 ? [undefined] : staying.filter((pod) => !isReady(pod));
+  const isDown = found !== undefined && !staying.some(isReady);
+  if (isDown && (staying.length === 0 || staying.some(hasTasks))) problems.push(DOWN);
   for (const pod of unready) problems.push(await whyUnready(installation, pod));
   if (errors.length > 0 && unready.length === 0)
     problems.push(
@@ -86,7 +131,7 @@ async function whyUnready({ transport, namespace }: Installation, pod: V1Pod | u
     return warning(
       "ManagerVolumePending",
       `The manager waits for the volume of PersistentVolumeClaim ${NAME}: ${reason}. ${IMPACT}`,
-      `Run kubectl -n ${namespace} describe pvc ${NAME}, and repair the provisioner of its StorageClass. To run without a volume, upgrade the release with --set manager.storage.type=ephemeral`,
+      `Run kubectl -n ${namespace} describe pvc ${NAME}, and repair the provisioner of its StorageClass. If the volume is lost with its node, or to run with manager.storage.type=ephemeral, see docs/how-to/storage.md#change-the-storage`,
     );
   const subject = pod === undefined ? `deployment ${NAME}` : `pod ${podName(pod)}`;
   const impact = pod === undefined ? `. ${IMPACT}` : ". Policy enforcement is not affected";

@@ -13,7 +13,7 @@ import { awaitHealthyHost, printHost } from "../standalone/observe-host.ts";
 import { printRows } from "../store/print-table.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
 import { awaitHealthy, printProblems } from "./observe-fleet.ts";
-import { observeManager } from "./observe-manager.ts";
+import { awaitManager, isManagerHealthy, observeManager } from "./observe-manager.ts";
 
 const FORMATS = ["text", "wide", "json", "yaml"] as const;
 type Format = (typeof FORMATS)[number];
@@ -30,7 +30,7 @@ export const status: Command = withOutputFormat({
   usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
     "Show the Typhas with their connections and limits, the manager, missing or lagging agents, unprotected or blocked pods, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
-    "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings, which include all of the manager's problems, do not affect the exit code.",
+    "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
     "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file.",
   ],
   options: [
@@ -64,13 +64,16 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
   const isInstallation = args.has("probe");
   const timeoutMs = timeoutMsOf(args, args.has("wait") || isInstallation ? DEFAULT_TIMEOUT_SECONDS : 0);
   if (await addressesLocalHost(args, io)) return runHostStatus(args, io, format, timeoutMs);
+  const startMs = performance.now();
   const { view, facts, installation } = await awaitHealthy(args, io, timeoutMs, { scope: { isInstallation } });
   const failures = isInstallation
     ? await probe(await findInstallation(args, io), view.healthy, timeoutMs, isData ? { ...io, out: io.err } : io)
     : [];
-  const manager = await observeManager(installation, args, io);
+  const remainingMs = timeoutMs - (performance.now() - startMs);
+  const manager = await awaitManager(installation, args, io, view.healthy ? remainingMs : 0);
+  const healthy = view.healthy && failures.length === 0 && isManagerHealthy(manager);
   const problems = [...failures, ...view.problems, ...manager.problems];
-  const fleet = { ...view, healthy: view.healthy && failures.length === 0, managers: manager.replicas, problems };
+  const fleet = { ...view, healthy, managers: manager.replicas, problems };
   const clients = facts.replicas
     .flatMap(({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [])
     .toSorted((a, b) => compareStrings(a.hostname, b.hostname) || compareStrings(a.syncer, b.syncer));

@@ -3,8 +3,10 @@ import { openServerTransport } from "@bulrush/kube/client-node";
 import { kubernetesConfig } from "@bulrush/server";
 import type { Context } from "../context.ts";
 import { type ClusterAccess, whileElected } from "./lease.ts";
+import type { TaskHealth } from "./task-health.ts";
 
-const LEASE = "bulrush-manager";
+/** The chart of version 0.1 has a Lease `bulrush-manager`. Helm 3 could not roll back to it if one of that name existed. */
+const LEASE = "bulrush-leader";
 /** Above the status writer's own limit, so that its writes never delay the renewal of the Lease. */
 const REQUESTS_PER_SECOND = 200;
 const LOG_INTERVAL_MS = 60_000;
@@ -12,9 +14,14 @@ const LOG_INTERVAL_MS = 60_000;
 /**
  * Runs `task` while this replica holds the Lease. Resolves once the manager has stopped and released it.
  *
+ * @param health Learns whether the election works.
  * @param task Starts with each term, ends when the signal aborts, and never rejects.
  */
-export async function runAsLeader(context: Context, task: (term: ClusterAccess) => Promise<unknown>): Promise<void> {
+export async function runAsLeader(
+  context: Context,
+  health: TaskHealth,
+  task: (term: ClusterAccess) => Promise<unknown>,
+): Promise<void> {
   const { config, env, datastore, clock, logger, signal } = context;
   const loggedAtMs = new Map<string, number>();
   const warn = (error: unknown): void => {
@@ -29,13 +36,16 @@ export async function runAsLeader(context: Context, task: (term: ClusterAccess) 
       clock,
     );
     const lease = { namespace: config.K8sNamespace, name: LEASE };
-    await whileElected({ transport, clock, signal, warn }, lease, (term) => {
+    const lead = (term: AbortSignal): void => {
       logger.info("Acquired the Lease", { lease });
       term.addEventListener("abort", () => logger.info("No longer holding the Lease", { lease }));
       void task({ transport, clock, signal: term, warn });
-    });
+    };
+    const onAttempt = (error: unknown): void => health.report(error === undefined ? undefined : messageOf(error));
+    await whileElected({ transport, clock, signal, warn }, lease, lead, onAttempt);
     transport.close();
   } catch (error) {
+    health.report(messageOf(error));
     logger.error("Cannot configure the Kubernetes client; not writing status or restoring policies", { error });
   }
 }

@@ -11,6 +11,7 @@ import {
 } from "@bulrush/datastore";
 import { objectName, POLICY_KINDS, rollbackOf } from "@bulrush/model";
 import type { Context } from "../context.ts";
+import type { TaskHealth } from "../leader/task-health.ts";
 
 const TICK_MS = 250;
 const RETRY = { initialMs: 1000, maxMs: 60_000 };
@@ -26,6 +27,7 @@ const MAX_REMEMBERED = 10_000;
  */
 export function createRestorer(
   context: Pick<Context, "state" | "datastore" | "isInCluster" | "clock" | "random" | "logger">,
+  health?: TaskHealth,
 ): (signal: AbortSignal) => Promise<void> {
   const { state, datastore, clock, logger } = context;
   /** The deadlines that no sweep has followed yet, in Unix milliseconds by key path. */
@@ -63,6 +65,7 @@ export function createRestorer(
     // If the API server cannot call the webhook, it quotes the URL with the token.
     const problem = messageOf(error).replaceAll(/\/validate\/\w+/g, "/validate/TOKEN");
     logger.warn("Failed to restore an expired policy; retrying", { policy, problem });
+    health?.report(policy === undefined ? problem : `${policy}: ${problem}`);
   }
 
   async function sweep(writer: DatastoreWriter, signal: AbortSignal): Promise<boolean> {
@@ -83,10 +86,15 @@ export function createRestorer(
         const isDone = await withDatastoreWriter(datastore, { clock, timeoutMs: TIMEOUT_MS }, (writer, timeout) =>
           sweep(writer, AbortSignal.any([signal, timeout])),
         ).catch(warn);
-        if (isDone) backoff.reset();
+        if (isDone) {
+          backoff.reset();
+          health?.report(undefined);
+        }
         sweepAtMs = isDone ? Infinity : clock.monotonicMs() + backoff.nextMs();
       }
       await sleep(clock, TICK_MS, signal).catch(() => {});
     }
+    // The next leader reports its own attempts.
+    health?.report(undefined);
   };
 }

@@ -2,10 +2,15 @@
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [list, watch]
+# The manager creates its Lease, because Argo CD leaves Leases out of a sync. The ServiceAccount owns it.
+- apiGroups: [""]
+  resources: [serviceaccounts]
+  resourceNames: [bulrush-manager]
+  verbs: [get]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
-  resourceNames: [bulrush-manager]
-  verbs: [get, update]
+  resourceNames: [bulrush-leader]
+  verbs: [get, create, update, patch]
 {{- end }}
 {{- define "bulrush.manager.clusterRules" -}}
 {{ include "bulrush.reviewer.rules" . }}
@@ -32,12 +37,6 @@
 {{- end -}}
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-manager"
   "Role" (include "bulrush.manager.rules" .) "ClusterRole" (include "bulrush.manager.clusterRules" .)) }}
----
-# The chart creates the Lease, so that the manager may change no other and an uninstall removes it.
-apiVersion: coordination.k8s.io/v1
-kind: Lease
-metadata:
-  {{- include "bulrush.metadata" (list . "bulrush-manager") | nindent 2 }}
 ---
 # Lets a tenant's bulrushctl reach the manager, which authorizes each flow query itself. The chart binds it to nobody.
 apiVersion: rbac.authorization.k8s.io/v1
