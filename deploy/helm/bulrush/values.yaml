@@ -83,6 +83,9 @@ cleanupOnUninstall: true
 # How long the cleanup waits for the nodes. Keep Helm's --timeout at least 60 seconds longer.
 cleanupTimeoutSeconds: 180
 
+# Install even if the first install finds that Bulrush cannot enforce policy on the cluster's pod network.
+skipPreflight: false
+
 # How long helm test waits for the agents. Keep Helm's --timeout at least 90 seconds longer.
 testTimeoutSeconds: 120
 

@@ -35,6 +35,7 @@ export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";
 export { DEFAULT_ALLOW_PROFILE, namespaceOf, parseProfileName, profileName } from "./kubernetes/profile.ts";
+export { parseQuantity } from "./kubernetes/quantity.ts";
 export { singleRulePolicy } from "./kubernetes/single-rule-policy.ts";
 export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
 export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";

@@ -13,6 +13,8 @@ export interface KubeOptions {
    * {@link EtcdServer.compact}, their watches, continued lists and exact-revision lists return 410.
    */
   readonly uncached?: readonly string[];
+  /** The path of another kube-apiserver than the newest. */
+  readonly program?: string;
   readonly extraArgs?: readonly string[];
   readonly etcd?: Pick<EtcdOptions, "extraArgs">;
 }
@@ -51,7 +53,7 @@ export class KubeServer {
 
   /** Starts etcd and the API server, and waits until the API server is ready. */
   static async start(options: KubeOptions = {}): Promise<KubeServer> {
-    const program = kubeBinaries()["kube-apiserver"];
+    const program = options.program ?? kubeBinaries()["kube-apiserver"];
     const directory = tempDirectory();
     const files = writeKubeFiles(directory);
     const etcd = await EtcdServer.start(options.etcd);

@@ -2,7 +2,7 @@ import { waitFor } from "@bulrush/testkit";
 import { CONTROL_PLANE, configureDeviceScript, POD_CIDRS, SERVICE_CIDRS } from "./addresses.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
 import type { Sandbox } from "./sandbox.ts";
-import { KUBERNETES_VERSION } from "./tools.ts";
+import { IS_OLDEST_PLATFORM, KUBERNETES_VERSION } from "./tools.ts";
 
 /** Returns a kubeconfig with a client certificate from the cluster's CA. */
 export function issueKubeconfig(controlPlane: Sandbox, user: string, ...groups: string[]): Promise<string> {
@@ -11,18 +11,22 @@ export function issueKubeconfig(controlPlane: Sandbox, user: string, ...groups: 
 }
 
 async function createCertificates(sandbox: Sandbox): Promise<void> {
+  // v1beta4 needs kubeadm 1.31. In v1beta3, a feature gate selects the key type.
+  const [version, keyType] = IS_OLDEST_PLATFORM
+    ? ["v1beta3", "featureGates: {PublicKeysECDSA: true}"]
+    : ["v1beta4", "encryptionAlgorithm: ECDSA-P256"];
   sandbox.write(
     "kubeadm.yaml",
-    `apiVersion: kubeadm.k8s.io/v1beta4
+    `apiVersion: kubeadm.k8s.io/${version}
 kind: InitConfiguration
 localAPIEndpoint: {advertiseAddress: ${CONTROL_PLANE[0]}}
 nodeRegistration: {criSocket: "unix:///nonexistent"}
 ---
-apiVersion: kubeadm.k8s.io/v1beta4
+apiVersion: kubeadm.k8s.io/${version}
 kind: ClusterConfiguration
 kubernetesVersion: v${KUBERNETES_VERSION}
 certificatesDir: ${sandbox.directory}/pki
-encryptionAlgorithm: ECDSA-P256
+${keyType}
 networking: {serviceSubnet: "${SERVICE_CIDRS.join()}"}
 `,
   );

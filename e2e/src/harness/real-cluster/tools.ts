@@ -6,7 +6,13 @@ import { goEnvironment, kubeBinaries, TOOLS_DIRECTORY } from "../kube/binaries.t
 import { cached, progress, withLock } from "./cache.ts";
 import { REPOSITORY } from "../paths.ts";
 
-export const KUBERNETES_VERSION = "1.34.3";
+/** The oldest Kubernetes that the chart supports, and the newest whose kubelet conda-forge has. */
+const KUBERNETES_VERSIONS = { oldest: "1.30.3", newest: "1.34.3" };
+
+/** Whether BULRUSH_PLATFORM=oldest selects Kubernetes 1.30, and Helm 3 for a real cluster. */
+export const IS_OLDEST_PLATFORM: boolean = process.env["BULRUSH_PLATFORM"] === "oldest";
+
+export const KUBERNETES_VERSION: string = KUBERNETES_VERSIONS[IS_OLDEST_PLATFORM ? "oldest" : "newest"];
 
 const install = execa({ timeout: 40 * 60_000, stdin: "ignore" });
 
@@ -41,13 +47,13 @@ export async function helm3Binary(): Promise<string> {
 }
 
 /** Returns the directory with the kubelet, kube-proxy and the control plane's programs. Does not need root. */
-export function kubernetesDirectory(): Promise<string> {
-  return condaPackage("kubernetes-server", KUBERNETES_VERSION);
+export function kubernetesDirectory(platform?: keyof typeof KUBERNETES_VERSIONS): Promise<string> {
+  return condaPackage("kubernetes-server", platform ? KUBERNETES_VERSIONS[platform] : KUBERNETES_VERSION);
 }
 
 /** Returns the path of `kubectl`. Does not need root. */
 export async function kubectlBinary(): Promise<string> {
-  return join(await condaPackage("kubernetes-client", KUBERNETES_VERSION), "kubectl");
+  return join(await condaPackage("kubernetes-client", KUBERNETES_VERSIONS.newest), "kubectl");
 }
 
 /** Returns the path of `crane`, which copies images and serves a registry. Does not need root. */
@@ -176,7 +182,8 @@ export async function unpackDebianPackages(cwd: string, packages: readonly strin
 export async function installClusterTools(): Promise<string[]> {
   if (process.getuid?.() !== 0 || !isOnPath("apt-get"))
     throw new Error("Cannot set up the real cluster: it needs root on Debian or a derivative.");
-  const clients = [await helmBinary(), await kubectlBinary(), (await prometheusBinaries()).prometheus];
+  const helm = await (IS_OLDEST_PLATFORM ? helm3Binary() : helmBinary());
+  const clients = [helm, await kubectlBinary(), (await prometheusBinaries()).prometheus];
   const kubernetes = await kubernetesDirectory();
   await installSystemPrograms(SYSTEM_PROGRAMS);
   const runtime = await runtimePackages();

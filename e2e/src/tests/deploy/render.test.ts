@@ -298,7 +298,7 @@ test("the manager's storage decides its volume, its update strategy and its reso
     assert.deepEqual([Object.keys(state ?? {})[1], pod?.dnsPolicy], [source, dnsPolicy]);
     assert.partialDeepStrictEqual(find(objects, "Deployment", "bulrush-manager")["spec"], { strategy });
     assert.equal(
-      objects.some(({ kind }) => kind === "PersistentVolumeClaim"),
+      containerOf(objects, "bulrush-initialize").args?.includes("--claim=update"),
       source === "persistentVolumeClaim",
     );
     const url = containerOf(objects, "bulrush-manager").env?.find(({ name }) => name === "MANAGER_DATABASEURL");

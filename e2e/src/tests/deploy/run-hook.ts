@@ -38,6 +38,47 @@ export async function runHook(
   return { code, output: written.join("") };
 }
 
+/**
+ * Waits for Helm, and meanwhile runs the Jobs that it creates, in place of a kubelet. A command that fails makes its Job
+ * fail, and this function then rejects with its output.
+ */
+export async function withHooks(kube: KubeServer, helm: Promise<unknown>): Promise<void> {
+  let isDone = false;
+  const outcome = Promise.allSettled([helm.finally(() => (isDone = true))]);
+  const seen = new Set<unknown>();
+  const isNew = ({ metadata, status }: KubeObject): boolean =>
+    !seen.has(metadata["uid"]) && !Object.hasOwn(status ?? {}, "conditions");
+  const { body: version } = await kube.admin.request("GET", "/version");
+  // Kubernetes 1.30 refuses the first condition, which later versions require.
+  const successConditions =
+    (version as { minor: string }).minor === "30" ? ["Complete"] : ["SuccessCriteriaMet", "Complete"];
+  let failure: string | undefined;
+  for (;;) {
+    const { job } = await waitFor("Helm creates a Job or exits", async () => {
+      const job = (await kube.admin.list("batch/v1", "Job")).find(isNew);
+      return (job !== undefined || isDone) && { job };
+    });
+    if (job === undefined) break;
+    seen.add(job.metadata["uid"]);
+    const { name = "", namespace = "" } = job.metadata;
+    const account = { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace } };
+    const { code, output } = await runHook(kube, [account, { ...job, kind: "Job" }], name);
+    if (code !== 0) failure = output;
+    const now = new Date().toISOString();
+    const types = code === 0 ? successConditions : ["FailureTarget", "Failed"];
+    const conditions = types.map((type) => ({ type, status: "True" }));
+    const status = {
+      startTime: now,
+      conditions,
+      ...(code === 0 ? { completionTime: now, succeeded: 1 } : { failed: 1 }),
+    };
+    await kube.admin.patch({ ...job, apiVersion: "batch/v1", kind: "Job" }, { status }, "status");
+  }
+  await outcome;
+  if (failure !== undefined) throw new Error(failure);
+  await helm;
+}
+
 async function isAllowed(kube: KubeServer, namespace: string, account: string, rule: V1PolicyRule): Promise<boolean> {
   const review = await kube.admin.create({
     apiVersion: "authorization.k8s.io/v1",

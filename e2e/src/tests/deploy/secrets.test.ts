@@ -7,7 +7,7 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { runCli } from "@bulrush/ctl/testing";
-import { tempDirectory, waitFor } from "@bulrush/testkit";
+import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
@@ -16,7 +16,7 @@ import { CRDS } from "../../harness/paths.ts";
 import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { assertUsableCertificates, assertUsableWebhook, keyPairOf } from "./certificates.ts";
 import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, parseObjects, render } from "./chart.ts";
-import { runHook } from "./run-hook.ts";
+import { runHook, withHooks } from "./run-hook.ts";
 
 /** The release name 456 and the namespace 123 would parse as numbers if a template left them unquoted. */
 const [RELEASE, NAMESPACE] = ["456", "123"];
@@ -40,31 +40,6 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
   }
   const kubectl = (...args: string[]): Promise<string> => run(kubectlBinary, ...args);
 
-  /** Runs Helm, and meanwhile the Jobs that it creates. */
-  async function withHooks(helm: Promise<unknown>): Promise<void> {
-    let isDone = false;
-    const outcome = Promise.allSettled([helm.finally(() => (isDone = true))]);
-    const seen = new Set<unknown>();
-    for (;;) {
-      const { job } = await waitFor("Helm creates a Job or exits", async () => {
-        const job = (await kube.admin.list("batch/v1", "Job")).find(({ metadata }) => !seen.has(metadata["uid"]));
-        return (job !== undefined || isDone) && { job };
-      });
-      if (job === undefined) break;
-      seen.add(job.metadata["uid"]);
-      const { name = "" } = job.metadata;
-      const account = { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace: NAMESPACE } };
-      const { code, output } = await runHook(kube, [account, { ...job, kind: "Job" }], name);
-      assert.equal(code, 0, output);
-      const now = new Date().toISOString();
-      const conditions = ["SuccessCriteriaMet", "Complete"].map((type) => ({ type, status: "True" }));
-      const status = { startTime: now, completionTime: now, succeeded: 1, conditions };
-      await kube.admin.patch({ ...job, apiVersion: "batch/v1", kind: "Job" }, { status }, "status");
-    }
-    await outcome;
-    await helm;
-  }
-
   /** Asserts that the cluster's certificates and token fit together. Returns the objects, and their files in a list. */
   async function usable(): Promise<{ objects: KubeObject[]; files: string[] }> {
     const others = ["deployment/calico-typha", "daemonset/bulrush-agent", "validatingwebhookconfiguration/bulrush"];
@@ -75,7 +50,7 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
   }
 
   for (const [version, binary] of HELM_VERSIONS) {
-    const helm = (...args: string[]): Promise<void> => withHooks(run(binary, ...args));
+    const helm = (...args: string[]): Promise<void> => withHooks(kube, run(binary, ...args));
     const upgrade = async (...args: string[]): Promise<string[]> => {
       await helm("upgrade", "--install", RELEASE, CHART, QUICK, ...args);
       return (await usable()).files;

@@ -6,16 +6,19 @@ import { execa } from "execa";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { CRDS } from "../../harness/paths.ts";
 import { helmBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
-import { CHART, containerOf, envOf, podsOf } from "./chart.ts";
+import { CHART, containerOf, envOf, parseObjects, podsOf } from "./chart.ts";
+import { runHook } from "./run-hook.ts";
 
 const CLAIM = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "bulrush-manager" } };
-const QUICK = ["--no-hooks", "--set=admissionPolicies.enabled=false,webhook.enabled=false"];
+const QUICK = ["--no-hooks", "--set=admissionPolicies.enabled=false,webhook.enabled=false,crds.install=false"];
 
 describe("the manager's storage", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   before(async () => {
     kube = await KubeServer.start();
+    await kube.admin.installCrds(join(CRDS, "projectcalico.org"));
   });
   afterEach(async () => {
     await run(helmBinary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found");
@@ -41,6 +44,9 @@ describe("the manager's storage", { skip: skipWithoutKube() }, () => {
   /** Installs or upgrades with only these arguments, and returns the storage that the manager's pod then has. */
   async function deploy(...args: string[]): Promise<string> {
     await run(helmBinary, "upgrade", "--install", "bulrush", CHART, ...QUICK, ...args);
+    const hooks = parseObjects(await run(helmBinary, "get", "hooks", "bulrush"));
+    const { code, output } = await runHook(kube, hooks, "bulrush-initialize");
+    assert.equal(code, 0, output);
     const objects = (await kube.admin.list("apps/v1", "Deployment")).map((each) => ({ ...each, kind: "Deployment" }));
     const { volumes = [] } = podsOf(objects).get("bulrush-manager") ?? {};
     const state = volumes.find(({ name }) => name === "state");
@@ -56,6 +62,7 @@ describe("the manager's storage", { skip: skipWithoutKube() }, () => {
     assert.equal(await deploy(), "ephemeral");
     assert.equal(await deploy("--set=manager.storage.className=other,manager.storage.size=20Gi"), "volume");
     assert.equal(await deploy(), "volume");
+    assert.equal(await deploy("--set=manager.storage.size=9Gi"), "volume");
     assert.equal(await claimed(), "other 20Gi");
     assert.equal(await deploy("--set=manager.postgresql.secret=db"), "postgresql");
     await assert.rejects(deploy(), /the record is in PostgreSQL/);

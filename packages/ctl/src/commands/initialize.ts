@@ -11,10 +11,11 @@ import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const SECRET_GROUPS: readonly SecretGroup[] = ["certificates", "webhook-certificate", "webhook-token"];
+const CLAIM_MODES = ["create", "update"] as const;
 
 export const initialize: Command = {
   usage: [
-    "initialize [--install-crds] [--generate SECRETS] [--cluster-type TYPE] [--calico-version VERSION]",
+    "initialize [--preflight] [--install-crds] [--generate SECRETS] [--claim MODE] [--cluster-type TYPE] [--calico-version VERSION]",
     "initialize --register --generate SECRETS",
     "initialize --release-replicas",
   ],
@@ -24,6 +25,10 @@ export const initialize: Command = {
     DATASTORE_HELP,
   ],
   options: [
+    {
+      name: "preflight",
+      doc: "If the datastore is new, first check the distribution, CNI plugin and other enforcers. Change nothing if every node has an unsupported CNI plugin.",
+    },
     {
       name: "install-crds",
       doc: "First create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.",
@@ -35,6 +40,14 @@ export const initialize: Command = {
       choices: SECRET_GROUPS,
     },
     {
+      name: "claim",
+      value: "MODE",
+      doc: "create: create the manager's PersistentVolumeClaim if it is missing. update: also enlarge an existing one, and fail if it has another class.",
+      choices: CLAIM_MODES,
+    },
+    { name: "storage-class", value: "NAME", doc: "StorageClass of the claim. Default: the cluster's default." },
+    { name: "storage-size", value: "QUANTITY", doc: "Size of the claim. Default: 10Gi, or its current size." },
+    {
       name: "register",
       doc: "Only add the generated Secrets to the webhook's registration, and let an uninstall delete them.",
     },
@@ -42,7 +55,7 @@ export const initialize: Command = {
       name: "release-replicas",
       doc: "Only remove the field owners of Typha's replica count, so that an apply neither resets it nor conflicts.",
     },
-    { name: "namespace", value: "NAME", doc: "Namespace of the Secrets and of Typha. Default: kube-system." },
+    { name: "namespace", value: "NAME", doc: "Namespace of the Secrets, the claim and Typha. Default: kube-system." },
     { name: "typha-cn", value: "NAME", doc: "Common name of Typha's certificate. Default: typha-server." },
     { name: "node-cn", value: "NAME", doc: "Common name of the agents' certificate. Default: typha-client." },
     { name: "cluster-type", value: "TYPE", doc: "Comma-separated cluster types to add, such as k8s,bgp." },
@@ -61,6 +74,17 @@ export const initialize: Command = {
     if (args.has("register")) {
       await (await import("../install/secrets.ts")).registerSecrets(io, secrets);
       return 0;
+    }
+    if (args.has("preflight")) await (await import("../preflight/first-install.ts")).checkFirstInstall(io);
+    const claimMode = args.get("claim");
+    if (claimMode !== undefined) {
+      const { ensureClaim } = await import("../install/claim.ts");
+      await ensureClaim(io, {
+        namespace: secrets.namespace,
+        mode: parseChoice("claim", claimMode, CLAIM_MODES),
+        className: args.get("storage-class"),
+        size: args.get("storage-size"),
+      });
     }
     if (args.has("install-crds")) await (await import("../install/install-crds.ts")).installCrds(io);
     if (secrets.groups.length > 0) await (await import("../install/secrets.ts")).generateSecrets(io, secrets);

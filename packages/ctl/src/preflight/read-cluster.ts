@@ -37,11 +37,15 @@ export async function readDatastore(config: DatastoreConfig, io: CommandIo): Pro
 }
 
 /** Lists a collection. A type that the API server does not serve has no objects. */
-export async function listCollection<T>(config: KubernetesDatastoreConfig, collection: Collection): Promise<T[]> {
+export async function listCollection<T>(
+  config: KubernetesDatastoreConfig,
+  collection: Collection,
+  read: (object: T) => T = (object) => object,
+): Promise<T[]> {
   using transport = closing(await openTransport(config, systemClock({ keepAlive: true })));
   const signal = AbortSignal.timeout(LIST_TIMEOUT_MS);
   try {
-    return (await listAll(transport, collection, signal, (object) => object as T)).items;
+    return (await listAll(transport, collection, signal, (object) => read(object as T))).items;
   } catch (error) {
     if (signal.aborted) throw inputError(`Timed out listing ${collection.plural}`, error);
     if (!hasCode(error, "KUBE_NOT_FOUND")) throw error;
@@ -60,7 +64,12 @@ export async function readMigrations(config: KubernetesDatastoreConfig): Promise
 
 /** Lists the Nodes, with the status and annotations that the datastore drops. Throws a coded error on failure. */
 export function readNodes(config: KubernetesDatastoreConfig): Promise<V1Node[]> {
-  return listCollection<V1Node>(config, { apiVersion: "v1", plural: "nodes" });
+  return listCollection<V1Node>(config, { apiVersion: "v1", plural: "nodes" }, (node) => {
+    // These are most of a Node, and the initialize hook has little memory.
+    delete node.metadata?.managedFields;
+    delete node.status?.images;
+    return node;
+  });
 }
 
 /** A container of a DaemonSet. */

@@ -1,5 +1,6 @@
 {{- /*
-Installs the CRDs, and creates the initial resources and certificates. This cannot be a post-install hook: Helm runs those
+Checks a new cluster, installs the CRDs, and creates the initial resources, the certificates and the manager's claim.
+This cannot be a post-install hook: Helm runs those
 after --wait, and Typha is not ready before. The CRDs cannot be in crds/: Helm never upgrades those, and
 would add a second API group next to the one that holds Calico's policies.
 */ -}}
@@ -34,25 +35,47 @@ would add a second API group next to the one that holds Calico's policies.
     {{- end }}
   verbs: [get, create, patch]
 {{- end }}
+{{- if not .Values.skipPreflight }}
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [list]
+- apiGroups: [apps]
+  resources: [daemonsets]
+  verbs: [list]
+{{- end }}
 # Detects which API group holds the policies.
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [networkpolicies, globalnetworkpolicies]
   verbs: [list]
 {{- end }}
+{{- define "bulrush.initialize.namespaceRules" -}}
+{{- include "bulrush.secrets.rules" (list . "get, create, patch") }}
+{{- if include "bulrush.manager.claimArgs" (list . "create") | fromYamlArray }}
+- apiGroups: [""]
+  resources: [persistentvolumeclaims]
+  resourceNames: [bulrush-manager]
+  verbs: [get, create, patch]
+{{- end }}
+{{- end }}
 {{- $generate := include "bulrush.secrets.args" . | fromYamlArray }}
 {{- if has "--generate=certificates" $generate }}
   {{- $generate = concat $generate (list (print "--typha-cn=" .Values.certs.typha.commonName) (print "--node-cn=" .Values.certs.node.commonName)) }}
 {{- end }}
-{{- $install := concat (list "initialize" (ternary "--install-crds" "" .Values.crds.install) | compact) $generate }}
+{{- $update := include "bulrush.manager.claimArgs" (list . "update") | fromYamlArray }}
+{{- $create := include "bulrush.manager.claimArgs" (list . "create") | fromYamlArray }}
+{{- if and $create (not $generate) }}{{ $generate = list (print "--namespace=" .Release.Namespace) }}{{ end }}
+{{- /* The command itself recognizes a first install. Argo CD renders every sync as one, and Helm a retry as an upgrade. */}}
+{{- $preflight := or .Values.skipPreflight .Values.migration.enabled | ternary "" "--preflight" }}
+{{- $install := concat (list "initialize" $preflight (ternary "--install-crds" "" .Values.crds.install) | compact) $generate $update }}
 {{- $jobs := list (dict "name" "bulrush-initialize" "hook" "pre-install,pre-upgrade" "args" $install) }}
 {{- /* A rollback from a revision that has the certificates in its manifest would delete them. It leaves the CRDs alone. */}}
 {{- if $generate }}
-  {{- $jobs = append $jobs (dict "name" "bulrush-rollback" "hook" "pre-rollback" "args" (prepend $generate "initialize")) }}
+  {{- $jobs = append $jobs (dict "name" "bulrush-rollback" "hook" "pre-rollback" "args" (concat (list "initialize") $generate $create)) }}
 {{- end }}
 {{- range $jobs }}
 ---
 {{ include "bulrush.rbac" (dict "root" $ "name" .name "hook" .hook
-  "Role" (include "bulrush.secrets.rules" (list $ "get, create, patch")) "ClusterRole" (include "bulrush.initialize.rules" $)) }}
+  "Role" (include "bulrush.initialize.namespaceRules" $) "ClusterRole" (include "bulrush.initialize.rules" $)) }}
 ---
 {{ include "bulrush.hookJob" (set . "root" $) }}
 {{- end }}

@@ -15,8 +15,8 @@ right to patch the Deployment, so it runs only when an owner could cause a reset
   {{- /* Applying a count would conflict with the other owner. */}}
   {{- $events = list "pre-upgrade" }}
 {{- end }}
-{{- /* A rollback to this revision may come from one that has a count. */}}
-{{- if and $isAuto (include "bulrush.seesCluster" .) }}{{ $events = append $events "pre-rollback" }}{{ end }}
+{{- /* A rollback to this revision may come from one that has a count, or follow "kubectl scale". */}}
+{{- if include "bulrush.seesCluster" . }}{{ $events = append $events "pre-rollback" }}{{ end }}
 {{- if $events }}
 {{- $rules := list (dict "apiGroups" (list "apps") "resources" (list "deployments") "resourceNames" (list "calico-typha") "verbs" (list "get" "patch")) }}
 {{- $hook := dict "root" . "name" "bulrush-release-replicas" "hook" (join "," $events) "Role" (toYaml $rules) }}

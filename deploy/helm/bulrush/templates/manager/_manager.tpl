@@ -17,6 +17,44 @@ the record. It resolves to ephemeral in "helm template", which cannot see the cl
 {{- end }}
 {{- end }}
 
+{{/*
+What manages the claim. Its class and size cannot be rolled back, so that is normally "hook".
+
+Version 0.1 had the claim in its manifest. Without server-side apply, Helm can roll back to such a revision only from one
+that has the claim too, and that states its class only if the target does. Such a release therefore keeps the claim, as
+"release" or "release-without-class", until the claim is deleted.
+*/}}
+{{- define "bulrush.manager.claimOwner" -}}
+{{- $installed := dig "metadata" "annotations" dict (lookup "apps/v1" "Deployment" .Release.Namespace "bulrush-manager") }}
+{{- $claim := (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager").metadata | default dict }}
+{{- $fields := toJson $claim.managedFields }}
+{{- if not (dig "annotations" "meta.helm.sh/release-name" "" $claim) }}hook
+{{- else if hasKey $installed "bulrush.io/claim-owner" }}{{ get $installed "bulrush.io/claim-owner" }}
+{{- else if or (ne (get $installed "bulrush.io/storage") "volume") (contains `"operation":"Apply"` $fields) }}hook
+{{- else }}
+  {{- /* Version 0.1 left a default class out of only the revision that created the claim. */}}
+  {{- $installedAt := dig "metadata" "creationTimestamp" "" (lookup "v1" "ServiceAccount" .Release.Namespace "bulrush-manager") }}
+  {{- $followsCreation := and (eq .Release.Revision 2) (ge $claim.creationTimestamp $installedAt) }}
+  {{- and $followsCreation (not (contains "f:storageClassName" $fields)) | ternary "release-without-class" "release" }}
+{{- end }}
+{{- end }}
+
+{{/* The options of "bulrushctl initialize" for the claim, as a YAML list. Arguments: root, "create" or "update". */}}
+{{- define "bulrush.manager.claimArgs" -}}
+{{- $root := first . }}
+{{- if and (eq (include "bulrush.manager.storage" $root) "volume") (eq (include "bulrush.manager.claimOwner" $root) "hook") }}
+- --claim={{ last . }}
+{{- with $root.Values.manager.storage.className }}
+- --storage-class={{ . }}
+{{- end }}
+{{- with $root.Values.manager.storage.size }}
+- --storage-size={{ toJson . | trimAll "\"" }}
+{{- end }}
+{{- else }}
+[]
+{{- end }}
+{{- end }}
+
 {{/* Non-empty if the cluster has a default StorageClass. */}}
 {{- define "bulrush.hasDefaultClass" -}}
 {{- range (lookup "storage.k8s.io/v1" "StorageClass" "" "").items }}

@@ -1,0 +1,74 @@
+/**
+ * The checks that the chart's initialize hook runs before it changes anything. They are those that need only Nodes and
+ * DaemonSets. The other cluster checks compare Bulrush with a Calico installation, which a first install does not have.
+ */
+import { messageOf } from "@bulrush/base";
+import type { KubernetesDatastoreConfig } from "@bulrush/datastore";
+import type { V1Node } from "@kubernetes/client-node";
+import type { CommandIo } from "../cli/io.ts";
+import { kubernetesSettings, openKube } from "../cluster/connection.ts";
+import { inputError, isOperational } from "../errors.ts";
+import { requestIfFound } from "../install/kubernetes.ts";
+import { checkCni, checkEnforcers } from "./daemon-sets.ts";
+import { checkDistribution } from "./distributions.ts";
+import type { Finding } from "./finding.ts";
+import { type NodeContainer, readNodeContainers, readNodes } from "./read-cluster.ts";
+
+const CALICO_GROUPS = ["projectcalico.org/v3", "crd.projectcalico.org/v1"];
+
+/**
+ * Prints the findings, unless Bulrush or Calico has initialized the datastore before. What cannot be read proves nothing.
+ *
+ * @throws CtlError if Bulrush cannot enforce policy on any node.
+ */
+export async function checkFirstInstall(io: CommandIo): Promise<void> {
+  const config = kubernetesSettings(io);
+  let nodes: readonly V1Node[];
+  let containers: readonly NodeContainer[];
+  try {
+    if (await isInitialized(config)) return;
+    nodes = await readNodes(config);
+    containers = await readNodeContainers(config);
+  } catch (error) {
+    if (!isOperational(error)) throw error;
+    return io.out.write(`Skipped the preflight checks: ${messageOf(error)}\n`);
+  }
+  const findings = [
+    ...checkDistribution(nodes, containers),
+    ...checkCni(containers),
+    ...checkEnforcers(nodes, containers),
+  ];
+  for (const { status, message, remedy } of findings)
+    await io.out.write(`Preflight ${status}: ${message}${remedy && `. ${remedy}`}\n`);
+  const proof = provedIncompatibility(nodes, containers);
+  if (proof !== undefined)
+    throw inputError(
+      `${proof.message}. No node was changed. ${proof.remedy}. To install anyway, set the chart value skipPreflight=true, or omit --preflight`,
+    );
+}
+
+async function isInitialized(config: KubernetesDatastoreConfig): Promise<boolean> {
+  const transport = await openKube(config);
+  for (const group of CALICO_GROUPS) {
+    const response = transport.fetch({ op: "Get", path: `/apis/${group}/clusterinformations/default` });
+    if ((await requestIfFound("get ClusterInformation default", response)) !== undefined) return true;
+  }
+  return false;
+}
+
+/**
+ * Returns the finding of an unsupported CNI plugin that runs on every Linux node. One that is left over, covers only some
+ * nodes or runs beside a supported plugin may not attach the pods that Bulrush is to protect.
+ */
+function provedIncompatibility(nodes: readonly V1Node[], containers: readonly NodeContainer[]): Finding | undefined {
+  const linuxNodes = nodes.filter(({ metadata }) => metadata?.labels?.["kubernetes.io/os"] !== "windows");
+  const hasReadyNode = linuxNodes.some(({ status }) =>
+    status?.conditions?.some((condition) => condition.type === "Ready" && condition.status === "True"),
+  );
+  const running = containers.filter(({ daemonSet }) => (daemonSet.status?.numberReady ?? 0) > 0);
+  if (!hasReadyNode || checkCni(running).some(({ status }) => status === "pass")) return undefined;
+  const everywhere = running.filter(
+    ({ daemonSet }) => (daemonSet.status?.desiredNumberScheduled ?? 0) >= linuxNodes.length,
+  );
+  return checkCni(everywhere).find(({ status }) => status === "fail");
+}
