@@ -833,10 +833,15 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]
+  # The manager creates its Lease, because Argo CD leaves Leases out of a sync. The ServiceAccount owns it.
+  - apiGroups: [""]
+    resources: [serviceaccounts]
+    resourceNames: [bulrush-manager]
+    verbs: [get]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [bulrush-manager]
-    verbs: [get, update]
+    resourceNames: [bulrush-leader]
+    verbs: [get, create, update, patch]
 ---
 # Source: bulrush/templates/manager/rbac.yaml
 # Lets a tenant's bulrushctl reach the manager, which authorizes each flow query itself. The chart binds it to nobody.
@@ -912,6 +917,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
   annotations:
     bulrush.io/storage: ephemeral
+    bulrush.io/claim-owner: hook
 spec:
   replicas: 1
   revisionHistoryLimit: 2
@@ -1118,18 +1124,3 @@ spec:
               - secret: {name: typha-webhook-token, optional: true}
         - name: state
           emptyDir: {}
----
-# Source: bulrush/templates/manager/rbac.yaml
-# The chart creates the Lease, so that the manager may change no other and an uninstall removes it.
-apiVersion: coordination.k8s.io/v1
-kind: Lease
-metadata:
-  name: bulrush-manager
-  namespace: "kube-system"
-  labels:
-    k8s-app: bulrush-manager
-    app.kubernetes.io/name: bulrush
-    app.kubernetes.io/instance: "bulrush"
-    app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: bulrush-0.1.0

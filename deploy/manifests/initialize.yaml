@@ -91,6 +91,12 @@ rules:
       - tiers.crd.projectcalico.org
       - tiers.projectcalico.org
     verbs: [get, create, patch]
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list]
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    verbs: [list]
   # Detects which API group holds the policies.
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [networkpolicies, globalnetworkpolicies]
@@ -179,7 +185,7 @@ spec:
         - name: bulrushctl
           image: "bulrush-typha:0.1.0"
           command: [bulrushctl]
-          args: ["initialize","--install-crds"]
+          args: ["initialize","--preflight","--install-crds"]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
