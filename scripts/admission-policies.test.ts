@@ -20,6 +20,7 @@ import {
   SCALE_CASES,
   shippedObjects,
   shippedPolicies,
+  STARTUP_TAINT_CASES,
   TIER_CASES,
   type User,
   type Write,
@@ -178,6 +179,9 @@ test("a write needs permission for the policy's old and new tier", () => checkCa
 
 test("an agent writes only the addresses of its own Node, pods and IPAM records", () =>
   checkCases(AGENT_CASES, attempt));
+
+test("an agent removes only the startup taint, and only from its own Node", () =>
+  checkCases(STARTUP_TAINT_CASES, attempt));
 
 test("the agent's roles allow no other writes than those that the policies confine", () => {
   type Named = { readonly kind: string; readonly name: string };

@@ -64,6 +64,11 @@ networking:
 cniGate:
   enabled: false
 
+# Let each agent remove the taint startup-taint.cluster-autoscaler.kubernetes.io/bulrush from its own Node once the node
+# enforces policy. Requires admissionPolicies.enabled. See docs/how-to/startup-taint.md.
+startupTaint:
+  enabled: false
+
 # Run beside Calico: the agent on nodes labeled bulrush.io/agent=enabled, and in shadow mode on the others.
 # Set it with deploy/migration/values.yaml. See docs/how-to/migrate-from-calico.md.
 migration:
@@ -287,7 +292,7 @@ agent:
     kubernetes.io/os: linux
   # Affinity rules of the pods.
   affinity: {}
-  # Tolerations of the agent pods.
+  # Tolerations of the agent pods. The startup taint is always tolerated.
   tolerations:
     - operator: Exists
   resources:

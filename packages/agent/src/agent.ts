@@ -172,6 +172,8 @@ export class Agent {
   #clusterGuid: unknown;
   /** True while a running agent waits for a locked or rebuilt datastore to become ready. */
   #isPaused = false;
+  /** True once the kernel has the updates of a sequence number. Until then, its rules may be those of the saved state. */
+  #hasApplied = false;
 
   constructor(options: AgentOptions) {
     const { clock, health, log, logger } = options;
@@ -233,6 +235,17 @@ export class Agent {
   syncProblem(): string | undefined {
     const { ready, detail } = this.#readiness();
     return ready && this.isConnected ? undefined : detail;
+  }
+
+  /**
+   * Returns the reason why a pod that starts now might not get the datastore's policy, or undefined if it would. Unlike
+   * readiness, this ignores the problems that only cut traffic off.
+   */
+  enforcementProblem(): string | undefined {
+    const syncProblem = this.syncProblem();
+    if (syncProblem !== undefined) return `the agent is not in sync (${syncProblem})`;
+    if (this.#driver.hasSequence && !this.#hasApplied) return "the kernel does not have the current policy";
+    return this.#health.enforcementProblem();
   }
 
   /** Returns the state of a standalone host, with digests if `withKeys` is set. Returns undefined for any other host. */
@@ -651,6 +664,7 @@ export class Agent {
         for (const listener of this.#listeners) listener.onFlows?.(batch);
       },
       onApplied: (sequence) => {
+        this.#hasApplied = true;
         this.#source.ack(sequence, this.#health.dataplaneStatus?.isClean);
         this.#options.state?.append([]);
       },

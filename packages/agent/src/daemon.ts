@@ -136,7 +136,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     ...components,
     source,
     log,
-    notices: () => flows.notices(),
+    notices: () => [...flows.notices(), ...(components.notices?.() ?? [])],
     listeners: [
       servers,
       flows,

@@ -372,3 +372,18 @@ test("agents that cannot upload for the same reason share one warning, also in s
     ["warning Node c: blocked", "warning Nodes a, b: down"],
   );
 });
+
+test("a node that keeps the startup taint has one warning, which gives the reason", () => {
+  const notice = { kind: "StartupTaintKept", subject: "a", message: "the agent's own reason", remedy: "r" };
+  const explaining = agent("a", testReport({ notices: { listed: [notice], omitted: 0 } }));
+  const warnings = (replicas: FleetFacts["replicas"], scope?: HealthScope): string[] =>
+    assess(replicas, { taintedNodes: ["a"] }, scope)
+      .problems.filter(({ kind }) => kind === "StartupTaintKept")
+      .map(({ severity, subject, message }) => `${severity} ${subject} ${message.replace(/.*(?:because|:) /, "")}`);
+  assert.deepEqual(warnings([serving(explaining)]), ["warning a the agent's own reason"]);
+  assert.deepEqual(warnings([OK]), ["warning a its agent has not removed it yet"]);
+  assert.deepEqual(warnings([serving(agent("a", SHADOW))]), ["warning a its agent is in shadow mode"]);
+  assert.deepEqual(warnings([serving()]), ["warning a no agent is connected from it"]);
+  assert.deepEqual(warnings([serving(), DOWN]), [], "the agent may be connected to the silent replica");
+  assert.deepEqual(warnings([OK], { nodes: ["b"] }), []);
+});

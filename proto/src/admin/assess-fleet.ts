@@ -1,6 +1,6 @@
 /** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
 import { compareStrings, formatList, pluralize, printable } from "@bulrush/base";
-import { describeChanges } from "@bulrush/model";
+import { describeChanges, STARTUP_TAINT } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO } from "../sync/message.ts";
 import { NODE_REPORT_LIMITS, type NodeReport } from "../sync/reports.ts";
 import { assessBgp } from "./assess-bgp.ts";
@@ -111,6 +111,9 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
     ...processes.flatMap(agentProblems),
     ...uploadProblems(clients),
+    ...(isComplete ? (facts.taintedNodes ?? []) : [])
+      .filter(isSelected)
+      .flatMap((node) => keptTaint(node, byNode.get(node) ?? [], shadows.has(node))),
     // Routing does not decide whether manifests are enforced.
     ...(bgp?.problems ?? []).map((problem) => (scope.manifests ? withinScope(problem, scope) : problem)),
     ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
@@ -358,6 +361,27 @@ function missingAgents(nodes: readonly string[], unexpected: readonly string[], 
 function shadowAgent(node: string, isExpected: boolean): FleetProblem {
   const message = `The agent on node ${node} is in shadow mode and enforces nothing`;
   return (isExpected ? error : warning)("AgentInShadowMode", node, message, "Finish migrating the node");
+}
+
+/**
+ * Reports a tainted node, unless one of its enforcing `agents` gives the reason in a notice.
+ *
+ * @problem StartupTaintKept A node has the startup taint, so ordinary pods are not scheduled on it. This is normal while
+ * the node starts. Remedy: Follow the reason in the message. See docs/how-to/startup-taint.md.
+ */
+function keptTaint(node: string, agents: readonly ClientView[], isShadow: boolean): FleetProblem[] {
+  const notices = agents.flatMap(({ nodeReport }) => nodeReport?.notices?.listed ?? []);
+  if (notices.some(({ kind }) => kind === "StartupTaintKept")) return [];
+  const kept = (reason: string, remedy: string): FleetProblem[] => {
+    const message = `Node ${node}: The taint ${STARTUP_TAINT} keeps pods off the node, because ${reason}`;
+    return [warning("StartupTaintKept", node, message, remedy)];
+  };
+  if (agents.length > 0) return kept("its agent has not removed it yet", "If this persists, read the agent's log");
+  if (isShadow) return kept("its agent is in shadow mode", "Finish migrating the node, or remove the taint");
+  return kept(
+    "no agent is connected from it",
+    "Check the agent's pod. If the node should run no agent, remove the taint",
+  );
 }
 
 /**

@@ -163,6 +163,7 @@ export const fleetState = v.object({
   replicas: v.array(replicaState),
   discoveryError: v.optional(doc(v.string(), "Why the list of replicas may be incomplete.")),
   nodes: v.optional(doc(v.array(v.string()), "The Nodes that should run an agent. Absent until they have been read.")),
+  taintedNodes: v.optional(doc(v.array(v.string()), "The Nodes that have the startup taint. Absent if none has.")),
 });
 export type FleetState = Infer<typeof fleetState>;
 

@@ -93,19 +93,23 @@ export class Cluster {
     return host;
   }
 
-  /** Adds nodes named `node-1`, `node-2` and so on, and waits until they have registered. */
-  async addNodes(count: number, layout: HostLayout = STANDARD_LAYOUT): Promise<void> {
-    await Promise.all(Array.from({ length: count }, () => this.#addNode(layout)));
+  /**
+   * Adds nodes named `node-1`, `node-2` and so on, and waits until they have registered.
+   *
+   * @param kubelet Additional fields of their KubeletConfiguration.
+   */
+  async addNodes(count: number, layout: HostLayout = STANDARD_LAYOUT, kubelet: object = {}): Promise<void> {
+    await Promise.all(Array.from({ length: count }, () => this.#addNode(layout, kubelet)));
     await this.wait("create", "serviceaccount/default");
   }
 
-  async #addNode(layout: HostLayout): Promise<void> {
+  async #addNode(layout: HostLayout, kubelet: object): Promise<void> {
     const number = ++this.#nodesAdded;
     const sandbox = new Sandbox(join(this.directory, `node-${number}`), this.#environment);
     const node = new ClusterNode(sandbox, 10 + number, this.controlPlane, layout);
     this.nodes.push(node);
     progress(`Starting ${node.name}`);
-    await node.provision(this.#imageStore);
+    await node.provision(this.#imageStore, kubelet);
     await node.boot(this.#cgroup, "");
     await this.podCidrs(node);
   }

@@ -99,8 +99,8 @@ export class ClusterNode {
     this.#controlPlane = controlPlane;
   }
 
-  /** Writes the node's images, credentials and configuration. */
-  async provision(imageStore: string): Promise<void> {
+  /** Writes the node's images, credentials and configuration. `kubelet` is added to its KubeletConfiguration. */
+  async provision(imageStore: string, kubelet: object): Promise<void> {
     const { sandbox } = this;
     mkdirSync(join(sandbox.directory, "disk/var/lib"), { recursive: true });
     await cloneImageStore(imageStore, join(sandbox.directory, "disk/var/lib/containerd"));
@@ -113,7 +113,12 @@ export class ClusterNode {
     const clientCAFile = join(this.#controlPlane.directory, "pki/ca.crt");
     const { staticPodPath } = this;
     mkdirSync(staticPodPath);
-    sandbox.write("kubelet.yaml", { ...KUBELET_CONFIG, staticPodPath, authentication: { x509: { clientCAFile } } });
+    sandbox.write("kubelet.yaml", {
+      ...KUBELET_CONFIG,
+      ...kubelet,
+      staticPodPath,
+      authentication: { x509: { clientCAFile } },
+    });
   }
 
   /**

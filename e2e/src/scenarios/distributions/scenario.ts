@@ -11,12 +11,15 @@ import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario } from "../scenario.ts";
 import { expectEnforcement, expectNoLeftovers, NAMESPACE } from "./checks.ts";
 import { deployWithRenders } from "./gitops.ts";
+import { installOnTaintedNode, TAINTED_KUBELET } from "./startup-taint.ts";
 import { installWithoutVolume } from "./storage.ts";
 
 /** A node that resembles those of a distribution. */
 interface Stage {
   readonly layout: HostLayout;
   readonly network: Network;
+  /** Additional fields of the KubeletConfiguration. */
+  readonly kubelet?: object;
   /** Bash commands that run on the node before the install. */
   readonly prepare?: string;
   /** Replaces the install of the values file. */
@@ -51,6 +54,7 @@ const STAGES: Readonly<Record<string, Stage>> = {
   gke: { layout: { ...STANDARD_LAYOUT, binDir: "/home/kubernetes/bin", isReadOnly: true }, network: "ptp" },
   gitops: { layout: STANDARD_LAYOUT, network: "ptp", run: deployWithRenders },
   storage: { layout: STANDARD_LAYOUT, network: "ptp", run: installWithoutVolume },
+  "startup-taint": { layout: STANDARD_LAYOUT, network: "ptp", kubelet: TAINTED_KUBELET, run: installOnTaintedNode },
 };
 
 const inPod = (cluster: Cluster, workload: string, ...command: string[]): Promise<string> =>
@@ -101,7 +105,7 @@ export const distributions: Scenario = {
     await withCluster(async (cluster) => {
       for (const { name, stage } of stages) {
         progress(`Stage: ${name}`);
-        await cluster.addNodes(1, stage.layout);
+        await cluster.addNodes(1, stage.layout, stage.kubelet);
         const node = cluster.nodes[0] ?? assert.fail();
         if (!isBuiltIn(stage.network)) await cluster.installCni(stage.network);
         await node.sandbox.shell(stage.prepare ?? "");

@@ -19,6 +19,7 @@ import {
   POD_ADDRESS_CASES,
   SCALE_CASES,
   shippedPolicies,
+  STARTUP_TAINT_CASES,
   TIER_CASES,
   type User,
   type Write,
@@ -36,6 +37,7 @@ const CASES = {
   MIRROR_POD_CASES,
   EVENT_CASES,
   SCALE_CASES,
+  STARTUP_TAINT_CASES,
 };
 
 describe("the admission cases", { skip: skipWithoutKube() }, () => {

@@ -115,6 +115,7 @@ const node = (name: string, annotations: object = { note: "a" }): KubeObject => 
   apiVersion: "v1",
   kind: "Node",
   metadata: { name, labels: { a: "b" }, annotations },
+  spec: {},
   status: {},
 });
 
@@ -262,6 +263,46 @@ export const AGENT_CASES: readonly Case[] = [
     (change): Case => [AGENT, patchStatus(pod(), change), /only the annotation/],
   ),
   ...GROUPS.flatMap(ipamCases),
+];
+
+const STARTUP = { key: "startup-taint.cluster-autoscaler.kubernetes.io/bulrush", effect: "NoSchedule" };
+const NEAR_MISS = { ...STARTUP, key: `${STARTUP.key}2` };
+const DEDICATED = { key: "dedicated", value: "a", effect: "NoSchedule" };
+const tainted = (name: string, taints: object[] = [DEDICATED, STARTUP, NEAR_MISS]): KubeObject => ({
+  ...node(name),
+  spec: { taints },
+});
+const UNTAINT = { spec: { taints: [DEDICATED, NEAR_MISS] } };
+
+export const STARTUP_TAINT_CASES: readonly Case[] = [
+  [AGENT, patch(tainted("n1"), UNTAINT)],
+  [AGENT, patch(tainted("n1", [STARTUP, { ...STARTUP, value: "a", effect: "NoExecute" }]), { spec: { taints: null } })],
+  [AGENT, patch(tainted("n10"), UNTAINT), /token is bound to/],
+  [UNBOUND_AGENT, patch(tainted("n1"), UNTAINT), /token is bound to/],
+  [
+    { ...AGENT, username: "system:serviceaccount:moved:bulrush-agent" },
+    patch(tainted("n10"), UNTAINT),
+    /token is bound to/,
+  ],
+  [AGENT, patch(node("n1"), { spec: { taints: [STARTUP] } }), /only by removing the startup taint/],
+  ...[
+    { taints: null },
+    { taints: [DEDICATED] },
+    { taints: [DEDICATED, STARTUP] },
+    { taints: [NEAR_MISS, DEDICATED] },
+    { taints: [{ ...DEDICATED, value: "b" }, NEAR_MISS] },
+    { taints: [DEDICATED, NEAR_MISS, { ...DEDICATED, effect: "NoExecute" }] },
+    { taints: [DEDICATED, { ...STARTUP, effect: "NoExecute" }, NEAR_MISS] },
+    { ...UNTAINT.spec, unschedulable: true },
+    { ...UNTAINT.spec, providerID: "cloud://other" },
+    { ...UNTAINT.spec, podCIDR: "192.0.2.0/24", podCIDRs: ["192.0.2.0/24"] },
+  ].map((spec): Case => [AGENT, patch(tainted("n1"), { spec }), /only by removing the startup taint/]),
+  ...[
+    KEY,
+    { metadata: { labels: { a: "c" } } },
+    { metadata: { finalizers: ["example.com/keep"] } },
+    { metadata: { ownerReferences: [{ apiVersion: "v1", kind: "Namespace", name: "gone", uid: "1" }] } },
+  ].map((change): Case => [AGENT, patch(tainted("n1"), { ...UNTAINT, ...change }), /only the annotations/]),
 ];
 
 const KUBELET: User = { username: "system:node:n1", grants: NODE_GRANTS };

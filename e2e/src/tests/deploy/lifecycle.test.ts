@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { openTransport } from "@bulrush/kube";
+import { STARTUP_TAINT } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { deploymentTarget, Scaler, silentLogger } from "@bulrush/typha/testing";
 import type { V1Pod, V1Taint } from "@kubernetes/client-node";
@@ -143,7 +144,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     await addNode("dedicated", { taints: [{ key: "gpu", effect: "NoSchedule" }] });
     await addNode("dead", { taints: [{ key: "node.kubernetes.io/unreachable", effect: "NoSchedule" }] });
     await addNode("not-ready");
-    for (const node of ["n1", "n2"]) await addNode(node, {});
+    for (const node of ["n1", "n2"]) await addNode(node, { taints: [{ key: STARTUP_TAINT, effect: "NoSchedule" }] });
     await deploy();
     await scheduled("calico-typha", 1);
 

@@ -6,6 +6,7 @@ import { describe, test } from "node:test";
 import { programVersion } from "@bulrush/base/version";
 import { FELIX_TABLE, loadConfig } from "@bulrush/config";
 import { MANAGER_TABLE } from "@bulrush/manager/testing";
+import { STARTUP_TAINT } from "@bulrush/model";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import type { V1ObjectMeta, V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
@@ -67,6 +68,7 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["manager.port=5473", /manager.port.*typha.port/],
   ["manager.replicas=2", /manager.postgresql.secret/],
   ["manager.storage.type=disk", /manager.storage.type/],
+  ["startupTaint.enabled=true,admissionPolicies.enabled=false", /startupTaint.enabled requires admissionPolicies/],
   ["migration.enabled=true", /namespace of its own/],
 ];
 
@@ -226,6 +228,43 @@ test("applies the SELinux options to every pod", async () => {
   const values = ["typha", "agent"].map((part) => `--set=${part}.podSecurityContext.seLinuxOptions.type=own_t`);
   for (const [name, { securityContext }] of podsOf(await render([...MIGRATION, ...values])))
     assert.equal(securityContext?.seLinuxOptions?.type, "own_t", name);
+});
+
+test("every pod tolerates the startup taint, also if the user replaces the tolerations", async () => {
+  const own = ["typha", "agent"].map((part) => `--set-json=${part}.tolerations=[{"key":"own","operator":"Exists"}]`);
+  for (const args of [
+    [...MIGRATION, ...own],
+    ["--set=networking.mode=bgp", "--set-json=agent.tolerations=[]"],
+  ])
+    for (const [name, { tolerations = [] }] of podsOf(await render(args))) {
+      const startup = tolerations.filter(({ key }) => key === STARTUP_TAINT);
+      assert.deepEqual(startup, [{ key: STARTUP_TAINT, operator: "Exists" }], name);
+      assert.equal(
+        tolerations.some(({ key }) => key === "own"),
+        args.includes(own[0] ?? ""),
+        name,
+      );
+    }
+});
+
+test("only startupTaint.enabled lets the agent, and no hook, patch Nodes", async () => {
+  for (const [value, isEnabled] of [
+    ["startupTaint.enabled=true", true],
+    ["startupTaint.enabled=false", false],
+    // The values that an upgrade from 0.1.0 reuses.
+    ["startupTaint=null", false],
+  ] as const) {
+    const objects = await render([`--set=networking.enabled=true,${value}`]);
+    const patchesNodes = ({ resources, verbs }: V1PolicyRule): boolean =>
+      resources?.includes("nodes") === true && verbs.includes("patch");
+    const roles = objects.filter(({ rules = [] }) => (rules as V1PolicyRule[] | null)?.some(patchesNodes));
+    assert.deepEqual(
+      roles.map(({ metadata }) => metadata.name),
+      isEnabled ? ["bulrush-startup-taint"] : [],
+    );
+    const { values } = loadConfig(FELIX_TABLE, { prefix: "FELIX_", env: envOf(containerOf(objects, "bulrush-agent")) });
+    assert.equal(values.RemoveStartupTaint, isEnabled);
+  }
 });
 
 test("refuses Kubernetes 1.29, and renders the admission policies without a cluster", async () => {

@@ -5,6 +5,7 @@ import {
   readWireguardDevices,
   startDataplaneWorker,
 } from "@bulrush/dataplane";
+import { removeStartupTaint } from "@bulrush/datastore";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Logger } from "@bulrush/service";
 import type { Agent } from "../agent.ts";
@@ -14,6 +15,8 @@ import { registerRuleMetrics } from "../report/rule-metrics.ts";
 import { registerWireguardMetrics } from "../report/wireguard-metrics.ts";
 import { trackSandboxes } from "../sandbox/track-sandboxes.ts";
 import { ControlPath } from "../source/control-path.ts";
+import { datastoreOf } from "../source/datastore-writer.ts";
+import { StartupTaint } from "../startup-taint.ts";
 import { closeWorkloads, recordAbsenceOfPolicy, recordWorkloadScope } from "../state/cold-start.ts";
 import { StateStore } from "../state/state-store.ts";
 import type { Mode } from "./mode.ts";
@@ -52,6 +55,17 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
     shutdown.onStop("sandboxes", () => sandboxes.stop());
 
     const { FelixHostname: hostname, StateDir: directory } = config;
+    const startupTaint = new StartupTaint({
+      ...context,
+      node: hostname,
+      isEnabled: config.RemoveStartupTaint,
+      enforcementProblem: () => (attached === undefined ? "the agent is starting" : attached.enforcementProblem()),
+      remove: (signal) =>
+        removeStartupTaint({ datastore: datastoreOf(config, context.env), node: hostname, clock, signal }),
+      onNotices: () => attached?.reportNode(),
+    });
+    shutdown.onStop("startup taint", () => startupTaint.stop());
+
     let worker: InspectableDataplane | undefined;
     return {
       hasRules,
@@ -62,7 +76,9 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
         controlPath,
         ...Object.values(controllers),
         sandboxes,
+        startupTaint,
       ],
+      notices: () => startupTaint.notices(),
       async startDataplane(values, events) {
         worker = await startDataplaneWorker({ config: values }, events);
         controlPath.attach(worker);

@@ -13,7 +13,8 @@ export interface ModeContext extends Pick<ProcessOptions, "env">, DaemonRuntime 
 }
 
 /** The components that differ between enforcing mode and shadow mode. */
-export interface ModeComponents extends Pick<AgentOptions, "startDataplane" | "state" | "hasRules" | "listeners"> {
+export interface ModeComponents
+  extends Pick<AgentOptions, "startDataplane" | "state" | "hasRules" | "listeners" | "notices"> {
   /** Called once, before the agent starts. Returns the mode's handlers for the admin socket. */
   readonly attach: (agent: Agent) => Pick<AdminSocketOptions, "inspect" | "shadow">;
 }

@@ -303,6 +303,11 @@ export class CalcDriver implements SourceCallbacks {
     });
   }
 
+  /** True once the source has sent a sequence number. Some sources never do. */
+  get hasSequence(): boolean {
+    return this.#sequence !== undefined;
+  }
+
   onSequence(sequence: number): void {
     this.#sequence = sequence;
     const state = this.#state;

@@ -1,6 +1,6 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
-import type { DataplaneHandle, DataplaneStatus } from "@bulrush/dataplane";
+import type { DataplaneHandle, DataplaneStatus, ProtectionProblem } from "@bulrush/dataplane";
 import { problemText, protectionReport } from "@bulrush/proto";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
 
@@ -12,6 +12,19 @@ const WATCHDOG_MS = 90_000;
 const MIN_WATCHDOG_MS = 20_000;
 /** The CPU time per report interval that tells a working thread from one that only answers the measurement. */
 const MIN_PROGRESS_CPU_MS = 10;
+
+/**
+ * The problems that leave a new pod policed. They must not hold the startup taint, because their remedy can need a pod,
+ * such as a resolver or a host's setup job. A kind that is not listed holds it.
+ */
+const POLICED_DESPITE: ReadonlySet<ProtectionProblem["kind"]> = new Set([
+  "TunnelUnavailable",
+  "StaleNodeAddress",
+  "ForwardingBlocked",
+  "LeftoverRules",
+  "DomainNamesUnavailable",
+  "UnmatchedHostEndpoint",
+]);
 
 interface Probe {
   firstCpuMs?: number;
@@ -62,6 +75,17 @@ export class AgentHealth {
   /** True if the dataplane's watchdog has expired. */
   get isDataplaneHung(): boolean {
     return this.#options.health.rows().some(({ live, name }) => name === DATAPLANE_REPORTER && !live);
+  }
+
+  /** Returns why the dataplane or another component, such as the CNI gate, might not police a new pod, if one might not. */
+  enforcementProblem(): string | undefined {
+    const status = this.#status;
+    if (status?.ready !== true) return "the first ruleset is not in the kernel";
+    if (this.isDataplaneHung) return "the dataplane does not respond";
+    const problem = status.protection.problems.find(({ kind }) => !POLICED_DESPITE.has(kind));
+    if (problem !== undefined) return problem.message;
+    const unready = this.#options.health.rows().find(({ name, ready }) => !ready && name !== DATAPLANE_REPORTER);
+    return unready && `${unready.name} is not ready (${unready.detail})`;
   }
 
   onSettings({ DataplaneWatchdogTimeout, HealthTimeoutOverrides }: FelixConfig): void {

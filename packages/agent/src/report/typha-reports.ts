@@ -14,6 +14,7 @@ import {
 
 /** Most nodes have the same notices of these kinds, so each lists only a few. */
 const LISTED_KINDS = [
+  "StartupTaintKept",
   "StateNotSaved",
   "UploadFailing",
   "PacketsDropped",

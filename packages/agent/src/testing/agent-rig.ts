@@ -142,7 +142,9 @@ export type StartDataplane = (
 export function agentRig(
   env: Readonly<Record<string, string>> = {},
   start?: StartDataplane,
-  overrides: Partial<Pick<AgentOptions, "hasRules" | "listeners">> & { readonly stateDirectory?: string } = {},
+  overrides: Partial<Pick<AgentOptions, "hasRules" | "listeners" | "notices">> & {
+    readonly stateDirectory?: string;
+  } = {},
 ): AgentRig {
   const local = readLocalSettings({
     env: {

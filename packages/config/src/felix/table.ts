@@ -81,6 +81,10 @@ const STARTUP = settings(
       type: bool(),
       doc: "Hold and block [new pods](cni.md#new-pods) until the agent knows them, even while the cluster has no enforced policy.",
     },
+    RemoveStartupTaint: {
+      type: bool(),
+      doc: "Remove the [startup taint](../how-to/startup-taint.md) from this Node whenever the node enforces policy. Requires `get` and `patch` on Nodes.",
+    },
     StateDir: {
       type: text("path"),
       default: "/var/lib/bulrush",

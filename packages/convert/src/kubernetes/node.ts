@@ -11,6 +11,7 @@ import {
   type NodeResource,
   type NodeSpec,
   parseAsNumber,
+  STARTUP_TAINT,
   warningAt,
 } from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
@@ -73,6 +74,7 @@ export function convertKubernetesNode(
     wireguardPublicKeyV6: publicKeyV6,
     podCIDRs: podCIDRs.length > 0 ? podCIDRs : undefined,
     podNetworkAddresses: podCIDRs.length > 0 ? reserved.flat().filter((address) => address !== undefined) : undefined,
+    hasStartupTaint: hasTaint(node, STARTUP_TAINT) ? true : undefined,
   });
   const resource: NodeResource = {
     apiVersion: CALICO_V3,
@@ -89,9 +91,13 @@ export function convertKubernetesNode(
 }
 
 /** Returns whether the node controller has lost contact with a node. A kubelet that reports NotReady is in contact. */
-export function isUnreachableNode({ spec, status }: KubernetesNodeResource): boolean {
-  if (spec?.taints?.some(({ key }) => key === "node.kubernetes.io/unreachable")) return true;
-  return status?.conditions?.find(({ type }) => type === "Ready")?.status === "Unknown";
+export function isUnreachableNode(node: KubernetesNodeResource): boolean {
+  if (hasTaint(node, "node.kubernetes.io/unreachable")) return true;
+  return node.status?.conditions?.find(({ type }) => type === "Ready")?.status === "Unknown";
+}
+
+function hasTaint({ spec }: KubernetesNodeResource, key: string): boolean {
+  return spec?.taints?.some((taint) => taint.key === key) === true;
 }
 
 /** Parses an annotation value. Returns undefined if the value is invalid. */

@@ -36,6 +36,7 @@ const FIELDS: Complete<Pick<NodeResource, "spec" | "status">> = {
   status: {
     podCIDRs: ["10.0.2.0/24", "fd00:2::/64"],
     podNetworkAddresses: ["10.0.2.1", "fd00:2::1"],
+    hasStartupTaint: true,
     wireguardPublicKey: keyOf("B"),
     wireguardPublicKeyV6: keyOf("C"),
   },

@@ -57,7 +57,13 @@ export const passThrough: Converter = (resource, { kind, namespace, name }) => {
   return [{ key: { type: "Resource", kind: kind as ResourceKind, namespace, name }, value: value as Resource }];
 };
 
-const NODE_STATUS = ["wireguardPublicKey", "wireguardPublicKeyV6", "podCIDRs", "podNetworkAddresses"];
+const NODE_STATUS = [
+  "wireguardPublicKey",
+  "wireguardPublicKeyV6",
+  "podCIDRs",
+  "podNetworkAddresses",
+  "hasStartupTaint",
+];
 
 function nodeBody(node: Resource): object {
   const { spec, status } = node as NodeResource;

@@ -27,7 +27,7 @@ const COVERED: Readonly<Record<string, string>> = {
   HostEndpoint: `labels profile_ids expected_ipv4_addrs expected_ipv6_addrs ${PORTS}`,
   NetworkSet: "labels profile_ids nets allowedEgressDomains",
   IPPool: "cidr ipip ipip_mode vxlan_mode",
-  Node: "addresses bgp.ipv4Address bgp.ipv6Address ipv4VXLANTunnelAddr status.podCIDRs status.podNetworkAddresses",
+  Node: "addresses bgp.ipv4Address bgp.ipv6Address ipv4VXLANTunnelAddr status.podCIDRs status.podNetworkAddresses status.hasStartupTaint",
   KubernetesService: `type selector ${PORTS} ports.targetPort ports.nodePort externalName internalTrafficPolicy externalTrafficPolicy clusterIP clusterIPs externalIPs loadBalancerIP status.loadBalancer`,
   KubernetesEndpointSlice: `addressType endpoints.addresses endpoints.hostname ${PORTS}`,
 };

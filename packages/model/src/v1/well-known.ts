@@ -132,3 +132,9 @@ export const UNKNOWN_TIER = "_invalid";
  * default.
  */
 export const LAST_TIER = "_last";
+
+/**
+ * The key of the taint that keeps pods off a new node until its agent enforces policy. The cluster autoscaler knows by
+ * the prefix that the taint is temporary, also where its flags cannot be changed.
+ */
+export const STARTUP_TAINT = "startup-taint.cluster-autoscaler.kubernetes.io/bulrush";

@@ -1,4 +1,5 @@
 import {
+  boolean,
   constraint,
   expect,
   expected,
@@ -59,6 +60,8 @@ export const nodeStatus = object({
   podCIDRs: list(string(net)),
   /** The gateway and overlay addresses that the node has inside its pod CIDRs. */
   podNetworkAddresses: list(string(address)),
+  /** True while the Kubernetes Node has Bulrush's startup taint, and otherwise absent. */
+  hasStartupTaint: boolean,
 });
 
 /** Calico's Node. A Kubernetes Node is converted to this form. */

@@ -76,6 +76,7 @@ export function createFleet(components: FleetComponents) {
       listReplicas: (signal) => listReplicas(components, signal),
       local,
       nodes: () => nodes.agentNodes(),
+      taintedNodes: () => nodes.taintedNodes(),
     }),
     /** Returns the current load, and the latency since the previous call. */
     measure() {

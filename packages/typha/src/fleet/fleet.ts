@@ -27,6 +27,8 @@ export interface FleetOptions {
   readonly local: { readonly state: () => PeerState };
   /** Returns the Nodes that should run an agent, or undefined if they are unknown. */
   readonly nodes: () => readonly string[] | undefined;
+  /** Returns the Nodes that have the startup taint, if any. */
+  readonly taintedNodes?: () => readonly string[] | undefined;
 }
 
 /** How long results are reused. Any number of readers causes at most one round of requests in this time. */
@@ -62,7 +64,7 @@ export class Fleet {
   /** Returns the states of all replicas, which may have been read up to {@link STATE_TTL_MS} ago. */
   async state(): Promise<FleetState> {
     const { replicas, discoveryError } = await this.#states();
-    return { replicas, discoveryError, nodes: this.#options.nodes() };
+    return { replicas, discoveryError, nodes: this.#options.nodes(), taintedNodes: this.#options.taintedNodes?.() };
   }
 
   /** Returns the health of the fleet. A replica that does not respond is reported as a problem, not thrown. */
@@ -91,9 +93,10 @@ export class Fleet {
   }
 
   async #readStates() {
-    const { clock, nodes } = this.#options;
+    const { clock, nodes, taintedNodes } = this.#options;
     const { replicas, discoveryError, stopped } = await this.#readReplicas(ROUTES.peerState.url);
-    const view = { ...assessFleet({ replicas, discoveryError, nodes: nodes(), nowMs: clock.nowMs() }), stopped };
+    const facts = { replicas, discoveryError, nodes: nodes(), taintedNodes: taintedNodes?.(), nowMs: clock.nowMs() };
+    const view = { ...assessFleet(facts), stopped };
     return { replicas, discoveryError, view };
   }
 

@@ -52,7 +52,7 @@ const USED_STATUS: Partial<Record<Kind, readonly string[]>> = {
   KubernetesNode: ["addresses"],
   KubernetesPod: ["phase", "podIP", "podIPs"],
   KubernetesService: ["loadBalancer"],
-  Node: ["wireguardPublicKey", "wireguardPublicKeyV6", "podCIDRs", "podNetworkAddresses"],
+  Node: ["wireguardPublicKey", "wireguardPublicKeyV6", "podCIDRs", "podNetworkAddresses", "hasStartupTaint"],
 };
 
 const annotate = (key: string, value: string): object => ({ metadata: { annotations: { [key]: value } } });
@@ -94,6 +94,8 @@ const USED: Patches = {
   KubernetesEndpointSlice: [{ metadata: { labels: { "kubernetes.io/service-name": "other" } } }],
   KubernetesNode: [
     annotate("projectcalico.org/BulrushNetworking", "CrossSubnet"),
+    { spec: { taints: [{ key: "startup-taint.cluster-autoscaler.kubernetes.io/bulrush", effect: "NoSchedule" }] } },
+    { spec: { taints: [{ key: "startup-taint.cluster-autoscaler.kubernetes.io/bulrush2", effect: "NoSchedule" }] } },
     annotate("flannel.alpha.coreos.com/backend-type", "vxlan"),
     { status: { addresses: [{ type: "InternalIP", address: "192.0.2.77" }] } },
   ],

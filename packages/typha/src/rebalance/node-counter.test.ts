@@ -34,3 +34,13 @@ test("NodeCounter counts valid and invalid nodes from the first in-sync on, incl
   assert.equal(counter.count, 1);
   assert.deepEqual(passed, ["resync", 3, "in-sync", 3, "resync", 2]);
 });
+
+test("NodeCounter lists a node until it loses the startup taint or is deleted", () => {
+  const counter = new NodeCounter("has(agent)");
+  const callbacks = counter.wrap({ onUpdates: () => {}, onStatusUpdated: () => {} });
+  const tainted = { status: { hasStartupTaint: true } };
+  void callbacks.onUpdates([node("b", "new", tainted), node("a", "new", tainted), node("c", "new")]);
+  assert.deepEqual(counter.taintedNodes(), ["a", "b"]);
+  void callbacks.onUpdates([node("a", "updated"), { ...node("b", "deleted"), value: undefined }]);
+  assert.equal(counter.taintedNodes(), undefined);
+});

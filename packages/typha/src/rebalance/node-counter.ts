@@ -9,6 +9,8 @@ import { parseSelector, type Selector } from "@bulrush/selector";
 export class NodeCounter {
   /** Maps each node name to whether that node should run an agent. */
   readonly #names = new Map<string, boolean>();
+  /** The nodes in `#names` that have the startup taint. */
+  readonly #tainted = new Set<string>();
   readonly #agentSelector: Selector;
   #isComplete = false;
 
@@ -22,6 +24,11 @@ export class NodeCounter {
     return this.#isComplete
       ? [...this.#names].flatMap(([name, runsAgent]) => (runsAgent ? [name] : [])).sort()
       : undefined;
+  }
+
+  /** Returns the sorted names of the nodes that have the startup taint, or undefined if none has. */
+  taintedNodes(): string[] | undefined {
+    return this.#tainted.size === 0 ? undefined : [...this.#tainted].sort();
   }
 
   /** The number of nodes, or undefined until the syncer has been in sync once. */
@@ -45,6 +52,8 @@ export class NodeCounter {
 
   #count({ key, type, value }: Update): void {
     if (key.type !== "Resource" || key.kind !== "Node") return;
+    if ((value as Partial<NodeResource> | undefined)?.status?.hasStartupTaint === true) this.#tainted.add(key.name);
+    else this.#tainted.delete(key.name);
     // Count a Node even if its resource is invalid, because its agent still connects to Typha.
     if (type === "deleted" || (type === "unknown" && value === undefined)) this.#names.delete(key.name);
     else this.#names.set(key.name, value === undefined || this.#selects(value as Partial<NodeResource>));

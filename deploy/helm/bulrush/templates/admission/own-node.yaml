@@ -9,18 +9,25 @@ spec:
         operations: [UPDATE]
         resources: [nodes, nodes/status]
   matchConditions:
+    # Matches the account in any namespace, so that the agent stays confined if a tool such as Kustomize moves it.
     - name: agent
-      expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:bulrush-agent'
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-agent$')
   variables:
     - name: before
       expression: oldObject.metadata.?annotations.orValue({})
     - name: after
       expression: object.metadata.?annotations.orValue({})
+    # The permission to patch the Node itself is only for the startup taint.
     - name: writable
       expression: >-
+        request.?subResource.orValue('') != 'status' ? [] :
         ['BulrushNetworking', 'IPv4Address', 'IPv6Address', 'IPv4IPIPTunnelAddr', 'IPv4VXLANTunnelAddr',
         'IPv6VXLANTunnelAddr', 'IPv4WireguardInterfaceAddr', 'IPv6WireguardInterfaceAddr', 'WireguardPublicKey',
         'WireguardPublicKeyV6'].map(name, 'projectcalico.org/' + name)
+    - name: taintsBefore
+      expression: dyn(oldObject.spec).?taints.orValue([])
+    - name: taintsAfter
+      expression: dyn(object.spec).?taints.orValue([])
   validations:
     - expression: object.metadata.name in request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])
       message: An agent may change only the Node that its ServiceAccount token is bound to
@@ -39,4 +46,43 @@ spec:
         oldObject.status.?conditions.orValue([]).filter(condition, condition.type != 'NetworkUnavailable')
       message: An agent may change only the condition NetworkUnavailable in the status of its Node
       reason: Forbidden
+    # Applies even without startupTaint.enabled, because an upgrade that enables it grants the permission first.
+    - expression: >-
+        {{ include "bulrush.admission.unchanged" (list "spec" "'taints'") | indent 8 | trim }} &&
+        (variables.taintsAfter == variables.taintsBefore || variables.taintsAfter ==
+        variables.taintsBefore.filter(taint, taint.key != '{{ include "bulrush.startupTaint.key" . }}'))
+      message: An agent may change the spec of its Node only by removing the startup taint
+      reason: Forbidden
+{{- end }}
+{{- /* This permission is not in the agent's own role, which the cleanup pods reuse after Helm has deleted the policy. */}}
+{{- if (.Values.startupTaint).enabled }}
+{{- if not .Values.admissionPolicies.enabled }}
+  {{- fail "startupTaint.enabled requires admissionPolicies.enabled=true, or every agent could change every Node" }}
+{{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-startup-taint
+  labels:
+    {{- include "bulrush.labels" (list . "bulrush-admission") | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bulrush-startup-taint
+  labels:
+    {{- include "bulrush.labels" (list . "bulrush-admission") | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-startup-taint
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-agent
+    namespace: {{ .Release.Namespace | quote }}
 {{- end }}

@@ -18,10 +18,8 @@
 {{- define "bulrush.agent.podOn" -}}
 {{- $agent := (first .).Values.agent -}}
 {{ include "bulrush.podDefaults" (list (first .) (dict "priorityClassName" $agent.priorityClassName "nodeSelector" (last .))) }}
-{{- with $agent.tolerations }}
 tolerations:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
+  {{- include "bulrush.tolerations" $agent.tolerations | nindent 2 }}
 {{- /* The host paths belong to root. */}}
 {{ include "bulrush.podSecurityContext" (list $agent (dict "runAsUser" 0)) }}
 {{- end }}
@@ -120,6 +118,9 @@ resources:
 {{- end }}
 {{- if .Values.agent.terminateDeniedConnections }}
 - {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "true"}
+{{- end }}
+{{- if (.Values.startupTaint).enabled }}
+- {name: FELIX_REMOVESTARTUPTAINT, value: "true"}
 {{- end }}
 - {name: FELIX_HEALTHENABLED, value: "true"}
 - {name: FELIX_HEALTHPORT, value: "9099"}

@@ -68,10 +68,8 @@ spec:
       {{- include "bulrush.nonRoot" . | nindent 6 }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 1
-      {{- with .Values.agent.tolerations }}
       tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- include "bulrush.tolerations" .Values.agent.tolerations | nindent 8 }}
       affinity:
         {{- with (.Values.agent.affinity).nodeAffinity }}
         nodeAffinity:

@@ -12,9 +12,7 @@ scheduler would put an evicted replica back on the node that is being drained, a
 - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoSchedule}
 {{- end }}
 - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
-{{- with .Values.typha.tolerations }}
-{{ toYaml . }}
-{{- end }}
+{{ include "bulrush.tolerations" .Values.typha.tolerations }}
 {{- end }}
 
 {{/* Non-empty if the node is not selected, or has a taint that is not tolerated. Takes a dict: node, selector, tolerations. */}}

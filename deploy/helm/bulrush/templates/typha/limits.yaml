@@ -21,7 +21,7 @@
 {{- $upper := int64 $limits.effect.upper }}
 {{- if and (lt $upper (int64 ($limits.before.upper | default 10000))) (not (.Values.typha.connectionLimit).force) }}
   {{- /* Kubernetes lets every DaemonSet run on cordoned nodes. */}}
-  {{- $agentTolerations := append (.Values.agent.tolerations | default list) (dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists") }}
+  {{- $agentTolerations := append (include "bulrush.tolerations" .Values.agent.tolerations | fromYamlArray) (dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists") }}
   {{- $typhaTolerations := include "bulrush.typha.tolerations" . | fromYamlArray }}
   {{- $typhaNodes := 0 }}
   {{- $nodes := 0 }}

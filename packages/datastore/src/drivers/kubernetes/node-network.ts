@@ -1,13 +1,9 @@
-import { type Clock, closing } from "@bulrush/base";
 import { NETWORKING_ANNOTATION } from "@bulrush/model";
-import { type KubeRequest, openTransport } from "@bulrush/kube";
-import { datastoreCodeOf, DatastoreError } from "../../api/errors.ts";
-import { throwAsDatastoreError } from "./errors.ts";
-import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
+import { datastoreCodeOf } from "../../api/errors.ts";
+import { type NodeTarget, openNodeClient } from "./node-client.ts";
 
 const CONDITION = "NetworkUnavailable";
 const REASON = "BulrushIsUp";
-const TIMEOUT_MS = 15_000;
 
 /** The addresses and network condition that a node publishes so that other nodes can reach its pods. */
 export interface NodeNetwork {
@@ -19,14 +15,6 @@ export interface NodeNetwork {
   readonly available: boolean;
   /** The VXLAN mode, by default "Always", or "BGP", with which the tunnel addresses are not published. */
   readonly mode?: "Always" | "CrossSubnet" | "BGP";
-}
-
-interface NodeTarget {
-  readonly datastore: KubernetesDatastoreConfig | { readonly type: "file" | "etcdv3" };
-  readonly node: string;
-  readonly clock: Clock;
-  /** Aborts the API requests that read and patch the Node. */
-  readonly signal?: AbortSignal;
 }
 
 interface NodeState {
@@ -105,16 +93,9 @@ function annotationsOf({ addresses, mode = "Always" }: Omit<NodeNetwork, "availa
 }
 
 async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeChange): Promise<boolean> {
-  const { clock, datastore, node, signal } = target;
-  if (datastore.type !== "kubernetes")
-    throw new DatastoreError(`Pod networking needs the Kubernetes datastore, not ${datastore.type}`, {
-      code: "DATASTORE_BAD_CONFIG",
-    });
-  // Use Bulrush's own HTTP transport, because loading @kubernetes/client-node would cost memory in every agent.
-  using transport = closing(await openTransport(datastore, clock).catch(throwAsDatastoreError));
-  const send = (request: KubeRequest): Promise<unknown> =>
-    transport.fetch({ ...request, signal, timeoutMs: TIMEOUT_MS }).catch(throwAsDatastoreError);
-  const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
+  const { node } = target;
+  using client = await openNodeClient(target, "Pod networking");
+  const { path, send } = client;
   const { metadata, status } = (await send({ op: `Get Node ${node}`, path })) as {
     metadata?: { annotations?: Record<string, string> };
     status?: { conditions?: { type: string; status?: string; reason?: string; message?: string }[] };
