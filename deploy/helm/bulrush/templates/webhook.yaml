@@ -134,7 +134,10 @@ webhooks:
           - bgppeers
           - felixconfigurations
           - hostendpoints
+          - ipamconfigs
+          - ipamconfigurations
           - ippools
+          - kubecontrollersconfigurations
           - stagedglobalnetworkpolicies
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies

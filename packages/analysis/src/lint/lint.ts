@@ -13,6 +13,7 @@ import { servicePortWarnings } from "./checks/service-ports.ts";
 import { settingWarnings } from "./checks/settings.ts";
 import { shadowWarnings } from "./checks/shadows.ts";
 import { tierWarnings } from "./checks/tiers.ts";
+import { unusedFieldWarnings } from "./checks/unused-fields.ts";
 import type { LintContext } from "./context.ts";
 import { policyViews } from "./policy-view.ts";
 import { buildInventory, type StoredObjects } from "./inventory.ts";
@@ -31,6 +32,7 @@ const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
   servicePortWarnings,
   hostWarnings,
   settingWarnings,
+  unusedFieldWarnings,
   compatibilityWarnings,
 ];
 

@@ -48,7 +48,7 @@ export const WARNING_CODES = [
   "failsafe-port-missing",
   /** A FelixConfiguration has an unknown field. */
   "unknown-setting",
-  /** A FelixConfiguration setting enables an unsupported feature. */
+  /** A field asks for something that Bulrush does not do, such as an unsupported feature. */
   "setting-without-effect",
   /** A rule's `http` conditions are ignored, so the rule allows more than it states. */
   "ignored-http-match",
