@@ -17,7 +17,15 @@ const LAYERS = [
 
 /** Folders of `src` from the lowest to the highest, for packages that have layers of their own. */
 const FOLDER_LAYERS = {
-  convert: [["item"], ["fail-closed", "kubernetes"], ["rollback"], ["v1"], ["budget"], ["boundary"], ["store"]],
+  convert: [
+    ["item"],
+    ["fail-closed", "kubernetes"],
+    ["rollback"],
+    ["v1"],
+    ["budget", "hosts"],
+    ["boundary"],
+    ["store"],
+  ],
   dataplane: [
     ["config"],
     ["api"],

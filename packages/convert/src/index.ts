@@ -14,6 +14,11 @@ export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";
 export { keepsLastGood } from "./fail-closed/recovery.ts";
+export {
+  AutoHostEndpoints,
+  convertControllersConfiguration,
+  withAutoHostEndpoints,
+} from "./hosts/auto-host-endpoints.ts";
 export { type ConvertedItem, itemId, type ItemKey } from "./item/item.ts";
 export {
   boundedProblems,

@@ -115,6 +115,16 @@ export {
   type BGPPeerResource,
   parsePeerAddress,
 } from "./v3/bgp.ts";
+export {
+  AUTO_HOST_ENDPOINTS_ANNOTATION,
+  CREATED_BY_LABEL,
+  honorsAutoCreate,
+  type HostEndpointSettings,
+  hostEndpointSettingsOf,
+  type HostEndpointTemplate,
+  isControllersConfiguration,
+  parseInterfacePattern,
+} from "./v3/auto-host-endpoints.ts";
 export type { ClusterInformationSpec, FelixConfigurationResource } from "./v3/configuration.ts";
 export { applyDefaults, isCalicoVersion } from "./v3/defaults.ts";
 export { canonicalSpelling } from "./v3/legacy-addresses.ts";

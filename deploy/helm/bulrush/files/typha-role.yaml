@@ -33,6 +33,7 @@ rules:
       - hostendpoints
       - ipamblocks
       - ippools
+      - kubecontrollersconfigurations
       - networkpolicies
       - networksets
       - stagedglobalnetworkpolicies
@@ -84,6 +85,7 @@ rules:
       - hostendpoints
       - ipamblocks
       - ippools
+      - kubecontrollersconfigurations
       - networkpolicies
       - networksets
       - stagedglobalnetworkpolicies

@@ -76,18 +76,29 @@ export function convertKubernetesNode(
     podNetworkAddresses: podCIDRs.length > 0 ? reserved.flat().filter((address) => address !== undefined) : undefined,
     hasStartupTaint: hasTaint(node, STARTUP_TAINT) ? true : undefined,
   });
+  const annotatedLabels = read("labels", json(isStringMap), "a JSON object of strings");
   const resource: NodeResource = {
     apiVersion: CALICO_V3,
     kind: "Node",
     metadata: {
       ...derivedMetadata(node, metadata.name),
-      labels: { ...read("labels", json(isStringMap), "a JSON object of strings"), ...metadata.labels },
+      labels: { ...withoutRestrictedLabels(annotatedLabels ?? {}, issues), ...metadata.labels },
       ...(metadata.annotations !== undefined && { annotations: metadata.annotations }),
     },
     spec,
     status,
   };
   return { resource, issues };
+}
+
+/** A kubelet can write any annotation, so one must not supply the labels that Kubernetes keeps from kubelets. */
+function withoutRestrictedLabels(labels: Record<string, string>, issues: Issue[]): Record<string, string> {
+  const allowed = Object.entries(labels).filter(([name]) => !/(?:^|\.)node-restriction\.kubernetes\.io\//.test(name));
+  if (allowed.length < Object.keys(labels).length) {
+    const message = "Ignoring the labels under node-restriction.kubernetes.io; set them as labels of the Node";
+    issues.push(warningAt(["metadata", "annotations", `${PREFIX}labels`], message));
+  }
+  return Object.fromEntries(allowed);
 }
 
 /** Returns whether the node controller has lost contact with a node. A kubelet that reports NotReady is in contact. */

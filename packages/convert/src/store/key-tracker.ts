@@ -3,10 +3,13 @@ import {
   errorAt,
   formatIssue,
   formatKey,
+  honorsAutoCreate,
+  hostEndpointSettingsOf,
   isBlocking,
   isPolicyKind,
   type Issue,
   type Key,
+  type NodeResource,
   type Resource,
   type Update,
   warningAt,
@@ -125,7 +128,8 @@ export class KeyTracker {
 
   #write(item: ConvertedItem, id: string, { pairs, bytes, validity, issues }: Conversion, revision: string): Update[] {
     this.#emittedBytes += bytes;
-    const updates = this.#replace(id, pairs, revision, lifetimeOf(item) ?? rejectionOf(item, issues));
+    const details = { ...lifetimeOf(item), ...rejectionOf(item, issues), ...hostEndpointInputsOf(item) };
+    const updates = this.#replace(id, pairs, revision, details);
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
     const keys = (pairs.length === 1 && pairs[0]?.key) || pairs.map(({ key }) => key);
     this.#entries.set(id, { revision, validity, keys, generation });
@@ -263,7 +267,7 @@ export class KeyTracker {
   }
 }
 
-type Details = Pick<Update, "createdAtMs" | "isTerminating" | "rejection">;
+type Details = Omit<Update, "key" | "path" | "value" | "revision" | "type">;
 
 function isShared({ key }: Update): boolean {
   return SHARED_KEYS.has(key.type);
@@ -280,6 +284,16 @@ function lifetimeOf({ kind, value }: ConvertedItem): Details | undefined {
   const createdAtMs = Date.parse(String(value?.metadata.creationTimestamp));
   const lifetime = Number.isNaN(createdAtMs) ? undefined : { createdAtMs };
   return value?.metadata.deletionTimestamp ? { ...lifetime, isTerminating: true } : lifetime;
+}
+
+function hostEndpointInputsOf({ kind, value }: ConvertedItem): Details | undefined {
+  if (kind === "ClusterInformation") return honorsAutoCreate(value) ? { honorsAutoCreate: true } : undefined;
+  if (kind === "Node") {
+    const interfaces = (value as NodeResource | undefined)?.spec?.interfaces;
+    return interfaces ? { interfaces } : undefined;
+  }
+  const hostEndpointSettings = hostEndpointSettingsOf(value);
+  return hostEndpointSettings && { hostEndpointSettings };
 }
 
 function createdAtOf({ update }: Claim): number {

@@ -9,7 +9,15 @@ import { getOrInsert } from "@bulrush/base";
 import { FELIX_TABLE, felixParametersOf, type Setting } from "@bulrush/config";
 import { convertResources, identityOf } from "@bulrush/convert";
 import { FELIX_SYNCER_KINDS } from "@bulrush/datastore";
-import { isObject, lookupKind, policyKeyOf, type Resource, sameValue, type Update } from "@bulrush/model";
+import {
+  honorsAutoCreate,
+  isObject,
+  lookupKind,
+  policyKeyOf,
+  type Resource,
+  sameValue,
+  type Update,
+} from "@bulrush/model";
 import { VERDICT_SETTINGS } from "@bulrush/verdict";
 import type { ClusterState } from "../input/cluster-state.ts";
 
@@ -38,6 +46,8 @@ const COVERED_WITH_OBJECT: typeof COVERED = {
   IPPool: "*",
   Node: "*",
 };
+
+const AUTO_HOST_ENDPOINT_FIELDS = /^(?:controllers\.node\.hostEndpoint\.|honorsAutoCreate$)/;
 
 /** The annotations with which the CNI plugin changes a pod's addresses. No converter reads most of them. */
 const CNI_ANNOTATION = /^cni\.projectcalico\.org\/(?!podIPs?$|containerID$)/;
@@ -95,12 +105,16 @@ export function fieldChanges(
   { hasManifests, followsServices }: { readonly hasManifests: boolean; readonly followsServices: boolean },
 ): string[] {
   const [old, next] = [objectsOf(before), objectsOf(after)];
+  const assumedNodes = after.resources.filter(({ isAssumed, resource }) => isAssumed && resource.kind === "Node");
+  const hasNodes = [...next.values()].filter(({ type }) => type === "Node").length > assumedNodes.length;
   const changes = [...new Map([...old, ...next])].flatMap(([id, { type, name }]) => {
     const [a, b] = [old.get(id)?.value, next.get(id)?.value];
     if (sameValue(a, b) || (b === undefined && type === "WorkloadEndpoint")) return [];
     const covered = `${COVERED[type]} ${a && b ? "" : COVERED_WITH_OBJECT[type]}`.split(" ");
     const isCovered = (field: string): boolean => {
       if (type === "FelixConfiguration") return !UNEVALUATED_SETTINGS.has(field.toLowerCase().replace(/\..*/, ""));
+      // The endpoints of the Nodes are compared. Without Nodes, nothing shows the change.
+      if (type === "KubeControllersConfiguration" && AUTO_HOST_ENDPOINT_FIELDS.test(field)) return hasNodes;
       if (!followsServices && a && b && /^selector\.|\.targetPort$/.test(field)) return false;
       return covered.some((path) => path === "*" || `${field}.`.startsWith(`${path}.`));
     };
@@ -140,8 +154,12 @@ interface StateObject {
 /** Returns the converted objects of a state and the resources that are outside it, by a unique ID. */
 function objectsOf({ updates, resources }: ClusterState): ReadonlyMap<string, StateObject> {
   const objects = new Map(updates.map((update) => [update.path, objectOf(update)]));
-  for (const { kind, metadata, spec } of resources.map(({ resource }) => resource).filter(isOutsideState))
-    objects.set(`${kind} ${metadata.name}`, { type: kind, name: metadata.name, value: spec });
+  for (const resource of resources.map((entry) => entry.resource).filter(isOutsideState)) {
+    const { kind, metadata, spec } = resource;
+    const optIn = honorsAutoCreate(resource);
+    const value = optIn === undefined ? spec : { ...(spec as object), honorsAutoCreate: optIn };
+    objects.set(`${kind} ${metadata.name}`, { type: kind, name: metadata.name, value });
+  }
   return objects;
 }
 

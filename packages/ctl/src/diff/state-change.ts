@@ -1,7 +1,10 @@
-import { builtInResources, convertResources, identityOf } from "@bulrush/convert";
+import { builtInResources, convertResources, identityOf, withAutoHostEndpoints } from "@bulrush/convert";
 import { type RepositoryResource, withUpdatedBackends } from "@bulrush/analysis/repository";
 import { listStored } from "@bulrush/datastore";
 import {
+  type HostEndpointSettings,
+  hostEndpointSettingsOf,
+  isControllersConfiguration,
   isPendingEndpoint,
   lookupKind,
   sameValue,
@@ -50,9 +53,20 @@ export function applyChange(before: ClusterState, change: StateChange, isLive: b
   const byIdentity = Map.groupBy(definitions, ({ resource }) => identityOf(resource));
   const resources = [...byIdentity.values()].flatMap((all) => all.slice(0, 1));
   const updates = isLive
-    ? mergeKeys(before.updates, change, namespaces)
+    ? withAutoHostEndpoints(mergeKeys(before.updates, change, namespaces), settingsAfter(before, change)).updates
     : asDatastore(convertManifests({ resources, problems: [] }, io)).updates;
   return { ...before, resources, updates: withUpdatedBackends(before.updates, stateInEffect(updates, Date.now())) };
+}
+
+/** Returns the settings of a datastore's automatic host endpoints after a change. */
+function settingsAfter(live: ClusterState, { apply, remove }: StateChange): HostEndpointSettings | undefined {
+  const configurationIn = (entries: readonly RepositoryResource[]): Resource | undefined =>
+    entries.map(({ resource }) => resource).find(isControllersConfiguration);
+  const applied = configurationIn(apply);
+  if (applied === undefined) return configurationIn(remove) ? undefined : live.hostEndpointSettings;
+  // An apply keeps the opt-in that `kubectl annotate` has added.
+  const annotations = { ...configurationIn(live.resources)?.metadata.annotations, ...applied.metadata.annotations };
+  return hostEndpointSettingsOf({ ...applied, metadata: { ...applied.metadata, annotations } });
 }
 
 /** Returns the namespaces whose manifests a change deletes with all of their contents, unless they will be kept. */

@@ -3,7 +3,7 @@ import { createSyncer, openDatastore } from "@bulrush/datastore";
 import type { Input } from "@bulrush/analysis/diff";
 import { type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
 import { isFinishedPod, type Problem, profileName } from "@bulrush/convert";
-import { type PodResource, stateInEffect, type Update } from "@bulrush/model";
+import { type HostEndpointSettings, type PodResource, stateInEffect, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
@@ -24,6 +24,8 @@ export interface ClusterState {
    * by the same fail-closed fallbacks that the agents enforce.
    */
   readonly problems: readonly Problem[];
+  /** The settings of a datastore's automatic host endpoints. Those of manifests are in `resources`. */
+  readonly hostEndpointSettings?: HostEndpointSettings | undefined;
 }
 
 /** Returns a state for the analyses that consider peers outside it. */
@@ -108,7 +110,8 @@ export async function readLiveState(io: CommandIo): Promise<ClusterState> {
     await reportProblems(syncer.problems().filter(affectsEnforcement), io);
     const [updates, nowMs] = [[...updatesByPath.values()], clock.nowMs()];
     await reportNotes(rollbackNotes(updates, nowMs), io);
-    return { updates: stateInEffect(updates, nowMs), resources: [], problems: [] };
+    const hostEndpointSettings = syncer.hostEndpointSettings();
+    return { updates: stateInEffect(updates, nowMs), resources: [], problems: [], hostEndpointSettings };
   } finally {
     cancel();
     await syncer.stop();

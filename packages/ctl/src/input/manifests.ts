@@ -14,9 +14,10 @@ import {
   formatProblem,
   type ManifestResource,
   type Problem,
+  withAutoHostEndpoints,
   withOwnedAddresses,
 } from "@bulrush/convert";
-import { stateInEffect, type Update } from "@bulrush/model";
+import { hostEndpointSettingsOf, isControllersConfiguration, stateInEffect, type Update } from "@bulrush/model";
 import { namespaceOption } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -150,7 +151,7 @@ export async function readManifests(
 
 /** Like {@link readManifests}, but reads a whole directory as the file datastore does. */
 export async function readDirectory(directory: string, io: CommandIo): Promise<ManifestInput> {
-  const input = asDatastore(convertManifests(await loadPaths([directory], "wait for", io), io));
+  const input = asDatastore(convertManifests(await loadPaths([directory], "wait for", io), io), false);
   await requireUsable(input.problems, io);
   return input;
 }
@@ -166,10 +167,20 @@ export async function readIdentities(
   return resources;
 }
 
-/** Removes the address claims that Typha would ignore. The input must stand for a whole datastore, not for a change. */
-export function asDatastore(input: ManifestInput): ManifestInput {
-  const { updates, problems } = withOwnedAddresses(input.updates);
-  return { ...input, updates, problems: [...input.problems, ...problems] };
+/**
+ * Removes the address claims that Typha would ignore, and adds the automatic host endpoints. The input must stand for a
+ * whole datastore, not for a change.
+ *
+ * @param isForCluster If set, input without a ClusterInformation stands for a new cluster, which honors `autoCreate`.
+ */
+export function asDatastore(input: ManifestInput, isForCluster = true): ManifestInput {
+  const resources = input.resources.map(({ resource }) => resource);
+  const isNewCluster = isForCluster && !resources.some(({ kind }) => kind === "ClusterInformation");
+  const written = hostEndpointSettingsOf(resources.find(isControllersConfiguration));
+  const settings = written && isNewCluster ? { ...written, isHonored: written.isHonored ?? true } : written;
+  const owned = withOwnedAddresses(input.updates);
+  const { updates, problems } = withAutoHostEndpoints(owned.updates, settings);
+  return { ...input, updates, problems: [...input.problems, ...owned.problems, ...problems] };
 }
 
 /**

@@ -1,8 +1,9 @@
 import { type Clock, sleep } from "@bulrush/base";
 import { resourceIdOf } from "@bulrush/convert";
-import { BUILT_IN_TIERS, CALICO_V3, type Resource } from "@bulrush/model";
+import { BUILT_IN_TIERS, CALICO_V3, honorsAutoCreate, type Resource } from "@bulrush/model";
 import type { DatastoreWriter } from "../api/writer.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
+import { isAutoCreateSafe, withAutoCreateRecord } from "./auto-create.ts";
 import { CLUSTER_INFORMATION_ID, type ClusterAttributes, nextClusterInformation } from "./cluster-information.ts";
 
 /** Options for {@link ensureInitialized}. */
@@ -19,8 +20,8 @@ const REFUSALS: ReadonlySet<string> = new Set(["DATASTORE_UNAUTHORIZED", "DATAST
 
 /**
  * Ensures that the ClusterInformation `default` (see {@link nextClusterInformation}) and the three built-in tiers
- * exist. On Kubernetes, adds `kdd` to the cluster type. Resources that are up to date are not written. Conflicts are
- * retried every second until the signal aborts.
+ * exist. On Kubernetes, adds `kdd` to the cluster type. Records once whether to honor `autoCreate`. Resources that are
+ * up to date are not written. Conflicts are retried every second until the signal aborts.
  *
  * @throws The first error, after all resources have been attempted. Permission errors for tiers are ignored.
  */
@@ -33,13 +34,22 @@ export async function ensureInitialized(writer: DatastoreWriter, options: Initia
     await ensureTier(writer, tier, options.signal).catch(record);
   }
   if (errors.length > 0) throw errors[0];
-  await recordApiGroup(writer, options);
+  await annotate(() => recordAutoCreate(writer, options.signal), options);
+  await annotate(async () => writer.recordApiGroup?.(options.signal), options);
 }
 
-async function recordApiGroup(writer: DatastoreWriter, { clock, signal }: InitializeOptions): Promise<void> {
+async function recordAutoCreate(writer: DatastoreWriter, signal: AbortSignal): Promise<void> {
+  const stored = await writer.get(CLUSTER_INFORMATION_ID, signal);
+  if (stored === undefined || honorsAutoCreate(stored.resource) !== undefined) return;
+  const isSafe = await isAutoCreateSafe(writer, signal);
+  await writer.update(withAutoCreateRecord(stored.resource, isSafe), stored.revision, signal);
+}
+
+/** Runs a write to the annotations of the ClusterInformation until it does not conflict. A refusal is not an error. */
+async function annotate(write: () => Promise<void>, { clock, signal }: InitializeOptions): Promise<void> {
   for (;;) {
     try {
-      return await writer.recordApiGroup?.(signal);
+      return await write();
     } catch (error) {
       // Calico's admission rules may reserve its ClusterInformation for its own components.
       if (REFUSALS.has(datastoreCodeOf(error))) return;
@@ -57,7 +67,7 @@ async function ensureClusterInformation(writer: DatastoreWriter, options: Initia
       const existing = await writer.get(CLUSTER_INFORMATION_ID, signal);
       const next = nextClusterInformation(existing?.resource, { version, clusterType }, newGuid);
       if (next === undefined) return;
-      if (existing === undefined) await writer.create(next, signal);
+      if (existing === undefined) await writer.create(withAutoCreateRecord(next, true), signal);
       else await writer.update(next, existing.revision, signal);
       return;
     } catch (error) {

@@ -191,3 +191,37 @@ test("legacyDataError() includes the version, its source and the remedy", () => 
   assert.equal(error.code, "DATASTORE_LEGACY_DATA");
   assert.match(error.message, /Calico 2\.6\.5 \(ClusterInformation default\).*upgrade from 2\.6 to 3\.x/);
 });
+
+const RECORD = "bulrush.io/auto-host-endpoints";
+const controllers = (autoCreate: string): Resource => ({
+  apiVersion: CALICO_V3,
+  kind: "KubeControllersConfiguration",
+  metadata: { name: "default" },
+  spec: { controllers: { node: { hostEndpoint: { autoCreate } } } },
+});
+const hostEndpoint = (creator: string): Resource => ({
+  apiVersion: CALICO_V3,
+  kind: "HostEndpoint",
+  metadata: { name: "n1-auto-hep", labels: { "projectcalico.org/created-by": creator } },
+  spec: { node: "n1", interfaceName: "*" },
+});
+
+for (const [title, stored, record] of [
+  ["a new datastore", [controllers("Enabled")], "Enabled"],
+  ["an upgrade without autoCreate", [information(FULL), controllers("Disabled")], "Enabled"],
+  [
+    "an upgrade with an ignored autoCreate",
+    [information(FULL), controllers("Enabled"), hostEndpoint("me")],
+    "Disabled",
+  ],
+  ["a migration", [information(FULL), controllers("Enabled"), hostEndpoint("calico-kube-controllers")], "Enabled"],
+] as const)
+  test(`ensureInitialized() records ${record} for ${title}, once`, async () => {
+    const writer = memoryWriter({ type: "kubernetes" });
+    for (const resource of stored) writer.put(resource);
+    for (const later of ["Disabled", "Enabled", "Enabled"]) {
+      await ensureInitialized(writer, options());
+      assert.equal(writer.find("ClusterInformation", "default")?.metadata.annotations?.[RECORD], record);
+      writer.put(controllers(later));
+    }
+  });

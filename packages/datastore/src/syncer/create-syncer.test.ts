@@ -6,7 +6,7 @@ import { scriptedItem } from "../testing/scripted-driver.ts";
 import { createSyncer } from "./syncer.ts";
 import { harness, errorEvent } from "../testing/syncer-harness.ts";
 
-const FELIX_KINDS = 24;
+const FELIX_KINDS = 25;
 
 for (const [type, kinds] of [
   ["felix", FELIX_KINDS],

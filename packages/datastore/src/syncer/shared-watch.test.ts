@@ -65,7 +65,7 @@ test("createSyncers() lists, watches and relists each kind once, and every synce
   ]);
   await start();
   const requests = driver.takeLog();
-  assert.equal(requests.length, 2 * 27, "24 kinds of felix, 2 more of bgp and 1 of node-status");
+  assert.equal(requests.length, 2 * 28, "25 kinds of felix, 2 more of bgp and 1 of node-status");
   assert.equal(new Set(requests).size, requests.length);
   const followed = syncers.flatMap(({ type, kinds }) => kinds.map(({ kind }) => `${type} ${kind}`));
   assert.deepEqual(followed.filter((entry) => / (Node|BGPFilter)$/.test(entry)).sort(), [
@@ -181,7 +181,7 @@ test("a kind without a watch is probed by itself, and so is every kind that a cl
   await clock.advance(5000);
   for (const kind of syncer("felix").kinds) kind.verifyRevision([2000], clock.monotonicMs());
   await clock.advance(0);
-  assert.equal(new Set(driver.probedKinds).size, 24);
+  assert.equal(new Set(driver.probedKinds).size, 25);
 });
 
 test("all kinds are listed again if a probe finds a lower revision than any watch has reached", async () => {

@@ -6,7 +6,7 @@ import { kindsOf } from "./syncer-kinds.ts";
 
 const FELIX = `ClusterInformation FelixConfiguration GlobalNetworkPolicy StagedGlobalNetworkPolicy NetworkPolicy
 StagedNetworkPolicy StagedKubernetesNetworkPolicy Tier GlobalNetworkSet NetworkSet IPPool HostEndpoint Node Profile
-WorkloadEndpoint BGPConfiguration BGPPeer`;
+WorkloadEndpoint BGPConfiguration BGPPeer KubeControllersConfiguration`;
 /** Kubernetes kinds, which are not synced from etcd. With etcd, a controller copies their data into Calico kinds. */
 const NATIVE =
   "KubernetesNetworkPolicy KubernetesClusterNetworkPolicy KubernetesAdminNetworkPolicy KubernetesBaselineAdminNetworkPolicy KubernetesEndpointSlice KubernetesService";

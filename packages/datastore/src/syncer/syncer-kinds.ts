@@ -1,4 +1,10 @@
-import { type ConverterOptions, converterOf, passThrough, type Converter } from "@bulrush/convert";
+import {
+  convertControllersConfiguration,
+  type ConverterOptions,
+  converterOf,
+  passThrough,
+  type Converter,
+} from "@bulrush/convert";
 import type { DatastoreKind, SyncerType } from "@bulrush/model";
 import type { DatastoreDriver } from "../api/driver.ts";
 
@@ -8,7 +14,16 @@ export interface SyncerKind {
   readonly convert: Converter;
   /** Restricts the watch to the item with this name. */
   readonly name?: string;
+  /** If set, the syncer is in sync without the kind if its CRD or the permission to list it is missing. */
+  readonly isDispensable?: true;
 }
+
+/** Roles that were written for Bulrush 0.1 do not cover this kind. It has no key in the stream. */
+const CONTROLLERS: SyncerKind = {
+  kind: "KubeControllersConfiguration",
+  convert: convertControllersConfiguration,
+  isDispensable: true,
+};
 
 const FELIX: readonly DatastoreKind[] = [
   "ClusterInformation",
@@ -43,7 +58,7 @@ const FELIX_KUBERNETES: readonly DatastoreKind[] = [
   "KubernetesService",
 ];
 
-/** Every kind that the Felix syncer watches on some datastore. */
+/** Every kind that has keys in the Felix stream on some datastore. */
 export const FELIX_SYNCER_KINDS: readonly DatastoreKind[] = [...FELIX, ...FELIX_KUBERNETES, "IPAMBlock"];
 
 /** Returns the resource kinds that a syncer type watches on the specified datastore. */
@@ -57,7 +72,7 @@ export function kindsOf(
   switch (type) {
     case "felix": {
       const kinds = [...FELIX, ...(driver === "etcdv3" ? [] : FELIX_KUBERNETES)];
-      return [...kinds, ...(options.usePodCIDR ? [] : ["IPAMBlock" as const])].map(converted);
+      return [...kinds.map(converted), ...(options.usePodCIDR ? [] : [converted("IPAMBlock")]), CONTROLLERS];
     }
     case "bgp": {
       const kinds = (["IPPool", "BGPConfiguration", "BGPPeer", "BGPFilter"] as const).map(converted);

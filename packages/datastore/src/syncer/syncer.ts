@@ -1,10 +1,11 @@
 import { assert, BoundedQueue, type Clock, getOrInsert, maxOf, must, pushAll } from "@bulrush/base";
 import { type Budget, BudgetLedger, type Problem } from "@bulrush/convert";
-import type { DatastoreKind, SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
+import type { DatastoreKind, HostEndpointSettings, SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
 import type { Revision } from "@bulrush/proto";
 import type { DatastoreDriver } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY, slotsOf } from "./aggregator.ts";
+import { DerivedEndpoints } from "./derived-endpoints.ts";
 import { type Backlog, FairQueue } from "./fair-queue.ts";
 import type { InvalidItems } from "./item-problems.ts";
 import type { KindFailure } from "./kind-health.ts";
@@ -93,6 +94,8 @@ export interface Syncer {
   problems(): readonly Problem[];
   /** Returns up to 1,000 claims to an address that is not the claimant's, or not only its own. */
   addressConflicts(): readonly Problem[];
+  /** Returns the settings of the automatic host endpoints, if `autoCreate` is enabled. They are not in the stream. */
+  hostEndpointSettings(): HostEndpointSettings | undefined;
 }
 
 /** Creates a syncer of the specified type. It sends no requests until `start` is called. */
@@ -114,9 +117,9 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
   const peers: WatcherCache[] = [];
   const syncers = consumers.map((consumer) => {
     const { type, logger } = consumer;
-    const kinds = kindsOf(type, driver.type, conversion).map(({ kind, name, convert }) => {
+    const kinds = kindsOf(type, driver.type, conversion).map(({ kind, name, convert, isDispensable = false }) => {
       const id = `${kind}/${name ?? ""}`;
-      const create = () => new WatcherCache({ kind, name, driver, queue, peers, clock, logger });
+      const create = () => new WatcherCache({ kind, name, isDispensable, driver, queue, peers, clock, logger });
       return { kind, convert, cache: getOrInsert(caches, id, create) };
     });
     return new WatcherSyncer(consumer, kinds, queue, clock, new BudgetLedger(options.budget));
@@ -134,6 +137,7 @@ class WatcherSyncer implements Syncer {
   readonly #aggregator: Aggregator;
   /** Only the felix stream carries the addresses that agents act on. */
   readonly #addresses: OwnedAddresses | undefined;
+  readonly #endpoints: DerivedEndpoints | undefined;
   #running: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
@@ -149,8 +153,11 @@ class WatcherSyncer implements Syncer {
     this.#fairQueue = fairQueue;
     const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY, slotsOf);
     const reportProblems = (): void => onProblems?.(this.problems());
-    if (type === "felix")
-      this.#addresses = new OwnedAddresses({ callbacks, clock, logger, onProblems: reportProblems });
+    if (type === "felix") {
+      const stage = { clock, logger, onProblems: reportProblems };
+      this.#endpoints = new DerivedEndpoints({ ...stage, callbacks });
+      this.#addresses = new OwnedAddresses({ ...stage, callbacks: this.#endpoints });
+    }
     this.#aggregator = new Aggregator(kinds.length, queue, this.#addresses ?? callbacks);
     const emitted = { cost: 0 };
     this.#kinds = kinds.map(({ cache, convert }, index) => {
@@ -196,6 +203,7 @@ class WatcherSyncer implements Syncer {
     await Promise.all(this.#kinds.map(({ output }) => output.end()));
     await this.#running;
     this.#addresses?.stop();
+    this.#endpoints?.stop();
   }
 
   report(): readonly KindReport[] {
@@ -235,7 +243,31 @@ class WatcherSyncer implements Syncer {
   }
 
   problems(): readonly Problem[] {
-    return [...this.#kinds.flatMap(({ output }) => output.problems.list()), ...this.addressConflicts()];
+    return [
+      ...this.#unreadSettings(),
+      ...(this.#endpoints?.problems() ?? []),
+      ...this.#kinds.flatMap(({ output }) => output.problems.list()),
+      ...this.addressConflicts(),
+    ];
+  }
+
+  /** The syncer stays in sync without the settings of the automatic host endpoints, so it must say that it lacks them. */
+  #unreadSettings(): Problem[] {
+    const cache = this.#kinds.find((each) => each.cache.kind === "KubeControllersConfiguration")?.cache;
+    const failure = cache?.status === "in-sync" ? cache.health.failure : undefined;
+    if (failure?.code !== "DATASTORE_UNAUTHORIZED" && failure?.code !== "DATASTORE_NOT_FOUND") return [];
+    const remedy =
+      failure.code === "DATASTORE_NOT_FOUND"
+        ? "Install its CRD"
+        : "Grant list and watch on kubecontrollersconfigurations";
+    const message = `Cannot be read, so automatic host endpoints may be missing or out of date. ${remedy}`;
+    return [
+      { severity: "warning", kind: "KubeControllersConfiguration", name: "default", message, sinceMs: failure.sinceMs },
+    ];
+  }
+
+  hostEndpointSettings(): HostEndpointSettings | undefined {
+    return this.#endpoints?.settings;
   }
 
   addressConflicts(): readonly Problem[] {

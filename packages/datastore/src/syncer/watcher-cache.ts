@@ -27,6 +27,8 @@ interface WatcherCacheOptions {
   readonly kind: DatastoreKind;
   /** Restricts the watch to the item with this name. */
   readonly name: string | undefined;
+  /** Whether the kind is in sync, with the items that it last had, while it may not be listed. */
+  readonly isDispensable: boolean;
   readonly driver: DatastoreDriver;
   readonly queue: FairQueue;
   /** The caches of all kinds of the driver, including this one. */
@@ -91,7 +93,7 @@ function watchFrom(revision: string): WatchState {
  * | list | At startup, or a watch expired or keeps failing | List |
  * | verify | The connection was lost, the watch is stale, or the server's revision decreased | List, staying in sync |
  * | retry | A list failed | List after 1 s |
- * | poll | The kind cannot be watched | List after 5 s, staying in sync |
+ * | poll | The kind cannot be watched, or is dispensable and may not be listed | List after 5 s, staying in sync |
  * | api-missing | The server does not have the kind | List once a probe finds it or after 30 min, staying in sync |
  * | watch | A list succeeded, or a watch ended and can resume | Watch |
  *
@@ -293,7 +295,9 @@ export class WatcherCache {
       logger?.warn("The datastore revision decreased; listing again", { kind: this.kind, seen, current });
       for (const peer of peers) peer.#verify();
     } catch (error) {
-      if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND" || this.#state.type === "watch") return;
+      const code = datastoreCodeOf(error);
+      const isForbidden = code === "DATASTORE_UNAUTHORIZED" && this.#options.isDispensable;
+      if ((code !== "DATASTORE_NOT_FOUND" && !isForbidden) || this.#state.type === "watch") return;
       this.#probed = { atMs, revision: [] };
       this.#onResponse();
     } finally {
@@ -318,6 +322,8 @@ export class WatcherCache {
       await this.#setStatus(this.#isConnected ? "resync" : "wait-for-ready");
     let lastPage: ListPage | undefined;
     let itemCount = 0;
+    // A refusal concerns this kind alone, and not the credentials, only if they already worked for another.
+    const mayGoWithout = this.#options.isDispensable && this.#options.peers.some(({ isWatching }) => isWatching);
     this.progress.onListRequested();
     try {
       for await (const page of this.#options.driver.list(this.#request(this.#abort.signal))) {
@@ -329,6 +335,7 @@ export class WatcherCache {
       }
     } catch (error) {
       if (this.#abort.signal.aborted) return state;
+      if (mayGoWithout && datastoreCodeOf(error) === "DATASTORE_UNAUTHORIZED") return this.#onListForbidden(error);
       return this.#onListError(state, error, lastPage !== undefined);
     }
     this.#onResponse();
@@ -341,6 +348,16 @@ export class WatcherCache {
     }
     await this.#finishResync(state, revision, missing);
     return isWatchable ? watchFrom(revision) : { type: "poll" };
+  }
+
+  /** Keeps the items of a dispensable kind that may not be listed, and lets the other kinds be in sync. */
+  async #onListForbidden(error: unknown): Promise<State> {
+    this.#onResponse();
+    this.#isUnverified = false;
+    this.health.isStale = false;
+    this.health.fail(`Cannot list: ${messageOf(error)}`, "DATASTORE_UNAUTHORIZED");
+    await this.#setStatus("in-sync");
+    return { type: "poll" };
   }
 
   async #onListError(state: ListState, error: unknown, hadPages: boolean): Promise<State> {
@@ -385,7 +402,7 @@ export class WatcherCache {
     if (revision === "") this.health.isStale = false;
     await this.#flush();
     if (missing === undefined) this.health.recover();
-    else if (KIND_BY_KEY[this.kind].optional && !hadItems) {
+    else if ((KIND_BY_KEY[this.kind].optional || this.#options.isDispensable) && !hadItems) {
       // A missing optional resource kind is healthy, unless its API disappeared while objects of that kind existed.
       if (state.type === "list" || state.type === "retry")
         this.#options.logger?.info("Optional API is not installed", { kind: this.kind });

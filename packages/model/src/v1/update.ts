@@ -1,3 +1,5 @@
+import type { HostEndpointSettings } from "../v3/auto-host-endpoints.ts";
+import type { NodeSpec } from "../v3/node.ts";
 import type { Key } from "./key.ts";
 import type { Value } from "./value.ts";
 
@@ -28,6 +30,13 @@ export interface Update {
   readonly finalAddresses?: readonly string[];
   /** For an EndpointSlice, the nodes of its ready endpoints; "" stands for no node. Not sent to agents. */
   readonly readyNodes?: readonly string[];
+  /** For a Node, its interfaces. Like the next two, they decide the automatic host endpoints, and are not sent to agents. */
+  readonly interfaces?: NonNullable<NodeSpec["interfaces"]>;
+  /** Set for the keys of a ClusterInformation that says to honor `autoCreate`. */
+  readonly honorsAutoCreate?: true;
+  readonly hostEndpointSettings?: HostEndpointSettings;
+  /** Set for a host endpoint that is derived from a Node. Not sent to agents. */
+  readonly isAutomatic?: true;
   /** Why `value` is a policy's fallback rather than the policy as written. It is not sent to agents. */
   readonly rejection?: string;
   /** The invalid value that an agent received, if `value` is its fallback. */

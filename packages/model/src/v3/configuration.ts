@@ -12,7 +12,6 @@ import {
   type Infer,
   inspect,
   integer,
-  list,
   object,
   oneOf,
   openApi,
@@ -21,7 +20,8 @@ import {
   string,
   tolerantObject,
 } from "../schema/builders.ts";
-import { duration, enabledOrDisabled, maxLength, net, selector } from "../schema/formats.ts";
+import { duration, enabledOrDisabled, selector } from "../schema/formats.ts";
+import { autoHostEndpointsSpec } from "./auto-host-endpoints.ts";
 import type { JsonObject } from "./json-object.ts";
 import type { ResourceOf } from "./resource.ts";
 
@@ -86,20 +86,7 @@ export const controllersSpec = object({
       reconcilerPeriod: duration,
       syncLabels: enabledOrDisabled,
       leakGracePeriod: duration,
-      hostEndpoint: object({
-        autoCreate: enabledOrDisabled,
-        createDefaultHostEndpoint: string(),
-        templates: list(
-          object({
-            generateName: string(maxLength(253)),
-            interfaceCIDRs: list(string(net)),
-            interfacePattern: string(),
-            labels: record(string()),
-            annotations: record(string()),
-            nodeSelector: selector,
-          }),
-        ),
-      }),
+      hostEndpoint: autoHostEndpointsSpec,
     }),
     policy: period,
     workloadEndpoint: period,

@@ -11,6 +11,14 @@ would add a second API group next to the one that holds Calico's policies.
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [tiers]
   verbs: [get, create]
+# Finds out whether an earlier release ignored autoCreate.
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [kubecontrollersconfigurations]
+  resourceNames: [default]
+  verbs: [get]
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [hostendpoints]
+  verbs: [list]
 # Converts the settings of Calico v2.
 - apiGroups: [crd.projectcalico.org]
   resources: [globalconfigs, globalfelixconfigs, globalbgpconfigs]
