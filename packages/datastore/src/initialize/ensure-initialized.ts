@@ -4,7 +4,12 @@ import { BUILT_IN_TIERS, CALICO_V3, honorsAutoCreate, type Resource } from "@bul
 import type { DatastoreWriter } from "../api/writer.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
 import { isAutoCreateSafe, withAutoCreateRecord } from "./auto-create.ts";
-import { CLUSTER_INFORMATION_ID, type ClusterAttributes, nextClusterInformation } from "./cluster-information.ts";
+import {
+  CLUSTER_INFORMATION_ID,
+  type ClusterAttributes,
+  clusterInformationSpec,
+  nextClusterInformation,
+} from "./cluster-information.ts";
 
 /** Options for {@link ensureInitialized}. */
 export interface InitializeOptions extends ClusterAttributes {
@@ -67,8 +72,12 @@ async function ensureClusterInformation(writer: DatastoreWriter, options: Initia
       const existing = await writer.get(CLUSTER_INFORMATION_ID, signal);
       const next = nextClusterInformation(existing?.resource, { version, clusterType }, newGuid);
       if (next === undefined) return;
-      if (existing === undefined) await writer.create(withAutoCreateRecord(next, true), signal);
-      else await writer.update(next, existing.revision, signal);
+      // A directory has a built-in ClusterInformation, which lacks a GUID.
+      const isNew =
+        existing === undefined || (writer.type === "file" && !clusterInformationSpec(existing.resource).clusterGUID);
+      const written = isNew && honorsAutoCreate(next) === undefined ? withAutoCreateRecord(next, true) : next;
+      if (existing === undefined) await writer.create(written, signal);
+      else await writer.update(written, existing.revision, signal);
       return;
     } catch (error) {
       const code = datastoreCodeOf(error);
