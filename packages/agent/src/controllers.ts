@@ -1,6 +1,7 @@
 import type { FelixConfig } from "@bulrush/config";
 import { type DatastoreWriter, openStatusStore, withDatastoreWriter } from "@bulrush/datastore";
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
+import type { NodeProblem } from "@bulrush/proto";
 import type { AgentListener } from "./agent.ts";
 import type { ModeContext } from "./mode/mode.ts";
 import { CniController } from "./network/cni-controller.ts";
@@ -16,6 +17,8 @@ const RECONCILE_TIMEOUT_MS = 120_000;
 /** A component that reacts to agent events by writing to the datastore or to CNI files. */
 interface Controller extends AgentListener {
   stop(): void | Promise<void>;
+  /** Lists the notices for the node report. */
+  notices?(): readonly NodeProblem[];
 }
 
 interface ControllerContext extends ModeContext {
@@ -25,6 +28,8 @@ interface ControllerContext extends ModeContext {
    */
   readonly config: FelixConfig;
   readonly hasRules: () => boolean;
+  /** Called when a controller's notices change. */
+  readonly onNotices: () => void;
 }
 
 /** Creates the enabled controllers, by name. Each opens the datastore only when it has something to write. */

@@ -48,7 +48,7 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
     const isConnected = (): boolean => attached?.isConnected === true;
     const controlPath = new ControlPath({ clock, logger, settings: () => settings.current.values, isConnected });
     shutdown.onStop("control path", () => controlPath.stop());
-    const controllers = createControllers({ ...context, config, hasRules });
+    const controllers = createControllers({ ...context, config, hasRules, onNotices: () => attached?.reportNode() });
     for (const [name, controller] of Object.entries(controllers)) shutdown.onStop(name, () => controller.stop());
 
     const sandboxes = trackSandboxes({ ...context, config });
@@ -78,7 +78,7 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
         sandboxes,
         startupTaint,
       ],
-      notices: () => startupTaint.notices(),
+      notices: () => [...Object.values(controllers), startupTaint].flatMap((source) => source.notices?.() ?? []),
       async startDataplane(values, events) {
         worker = await startDataplaneWorker({ config: values }, events);
         controlPath.attach(worker);

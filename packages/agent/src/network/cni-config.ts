@@ -1,13 +1,12 @@
 import { readdir, readFile } from "node:fs/promises";
-import { join, parse } from "node:path";
+import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { ignoreMissing, messageOf } from "@bulrush/base";
+import { ignoreMissing } from "@bulrush/base";
 import type { PodNetwork } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { CNI_NETWORK_NAME } from "@bulrush/dataplane";
 import { isObject } from "@bulrush/model";
-import { AgentError } from "../errors.ts";
-import { ensureFile, modifiedAtMs, readText, removeFiles } from "./files.ts";
+import { ensureFile, removeFiles } from "./files.ts";
 import { GATE_PLUGIN } from "./gate.ts";
 
 /** File name of the CNI configuration for Bulrush's pod network. */
@@ -17,21 +16,35 @@ export const NETWORK_CONFIG = "10-bulrush.conflist";
  * File name suffix of the agent's copy of another CNI's configuration. The copy adds the plugin that blocks new pods
  * until policy is programmed. "-" sorts before ".", so the copy takes precedence.
  */
-const GATED_SUFFIX = `-${GATE_PLUGIN}.conflist`;
+export const GATED_SUFFIX = `-${GATE_PLUGIN}.conflist`;
 
-/** The values of `cniVersion` that the gate's CNI library accepts. */
-const GATE_VERSIONS = /^(?:|0\.[1-4]\.0|0\.3\.1|1\.[01]\.0)$/;
+/** The settings that locate the CNI files. */
+export type CniPaths = Pick<FelixConfig, "CNIBinDir" | "CNIConfDir" | "CNIGateFile">;
 
-type CniPaths = Pick<FelixConfig, "CNIBinDir" | "CNIConfDir" | "CNIGateFile">;
-
-interface ConfigList {
+/** A CNI network configuration list. */
+export interface ConfigList {
   readonly [field: string]: unknown;
   readonly plugins: readonly unknown[];
 }
 
-/** Returns the name of the CNI configuration that the container runtime would use if Bulrush's files were absent. */
+/** A file in the CNI configuration directory. */
+export interface ConfigFile {
+  readonly name: string;
+  /** Empty if the file is unreadable, so that another program's file cannot fail a cleanup. */
+  readonly text: string;
+  /** Undefined if the file is invalid. A single plugin's configuration is converted to a list. */
+  readonly list: ConfigList | undefined;
+}
+
+/** Returns the name of the first CNI configuration that is neither Bulrush's nor delegates to one of Bulrush's. */
 export async function firstForeignConfig(confDir: string): Promise<string | undefined> {
-  return (await listConfigs(confDir)).find((name) => !isOwn(name));
+  const files = await readConfigs(confDir);
+  return files.find(({ name, text }) => !isOwn(name) && !leadsToGate(text))?.name;
+}
+
+/** Returns whether a configuration has the gate, or the path of one of Bulrush's configurations. */
+export function leadsToGate(text: string): boolean {
+  return [`"${GATE_PLUGIN}"`, GATED_SUFFIX, NETWORK_CONFIG].some((marker) => text.includes(marker));
 }
 
 /**
@@ -53,11 +66,12 @@ export function writeNetworkConfig(paths: CniPaths, networks: readonly PodNetwor
 
 /** Returns whether Bulrush's CNI configuration on disk allocates addresses from exactly `networks`. */
 export async function isConfiguredFor(confDir: string, networks: readonly PodNetwork[]): Promise<boolean> {
-  const [ptp] = (await readOwnConfig(join(confDir, NETWORK_CONFIG)))?.plugins ?? [];
+  const [ptp] = (await readConfig(confDir, NETWORK_CONFIG)).list?.plugins ?? [];
   return isObject(ptp) && isDeepStrictEqual(ptp["ipam"], ipamConfig(networks));
 }
 
-function gateConfig({ CNIGateFile }: CniPaths): unknown {
+/** Returns the gate's entry in a list of plugins. */
+export function gateConfig({ CNIGateFile }: CniPaths): unknown {
   return { type: GATE_PLUGIN, gateFile: CNIGateFile };
 }
 
@@ -71,58 +85,16 @@ function ipamConfig(networks: readonly PodNetwork[]): unknown {
   };
 }
 
-/**
- * Copies another CNI's configuration and appends the gate plugin, which blocks new pods until policy is programmed. The
- * copy takes precedence over the original. The original is not edited, because some CNIs rewrite their file at boot,
- * before the agent runs.
- * @returns The path of the copy.
- * @throws If the original is unreadable or invalid; an earlier copy then stays in place. Also throws if the runtime
- * could not run the gate; an earlier copy is then removed, because it would keep every pod from starting.
- */
-export async function writeGatedCopy(paths: CniPaths, original: string): Promise<string> {
-  const confDir = paths.CNIConfDir;
-  const { name, ext } = parse(original);
-  const failure = `Cannot add the ${GATE_PLUGIN} plugin to CNI configuration ${original}`;
-  let list: ConfigList;
-  try {
-    list = parseConfig(await readFile(join(confDir, original), "utf8"), ext);
-  } catch (cause) {
-    throw new AgentError("AGENT_CNI", `${failure}: ${messageOf(cause)}`, { cause });
-  }
-  const obstacle = await findObstacle(list, paths.CNIBinDir);
-  if (obstacle !== undefined) {
-    await removeOwnConfigs(confDir);
-    throw new AgentError("AGENT_CNI", `${failure}: ${obstacle}`);
-  }
-  await activate(confDir, name + GATED_SUFFIX, { ...list, plugins: [...list.plugins, gateConfig(paths)] });
-  return join(confDir, name + GATED_SUFFIX);
-}
-
-/** Returns the reason why the runtime could not run the gate from `binDir` as part of `list`, with a remedy. */
-async function findObstacle(list: ConfigList, binDir: string): Promise<string | undefined> {
-  const version = list["cniVersion"];
-  if (typeof version === "string" && !GATE_VERSIONS.test(version))
-    return `cniVersion ${version} is not supported. Upgrade Bulrush, or set cniGate.enabled=false`;
-  // The runtime finds the other plugins, so a directory that lacks one of them is not the runtime's.
-  const missing = new Set<string>();
-  for (const plugin of list.plugins.filter(isObject))
-    for (const type of [plugin["type"], isObject(plugin["ipam"]) && plugin["ipam"]["type"]])
-      if (typeof type === "string" && (await modifiedAtMs(join(binDir, type))) === undefined) missing.add(type);
-  if (missing.size === 0) return undefined;
-  return `${binDir} lacks the plugins ${[...missing].join(", ")}. Set cni.binDir to the runtime's plugin directory`;
-}
-
-/** Removes the CNI configurations that the agent wrote, except the file named `keep`. Returns the removed paths. */
-export async function removeOwnConfigs(confDir: string, keep?: string): Promise<string[]> {
-  const names = (await listConfigs(confDir)).filter((name) => isOwn(name) && name !== keep);
-  return removeFiles(names.map((name) => join(confDir, name)));
-}
-
 async function activate(confDir: string, name: string, list: ConfigList): Promise<void> {
-  const path = join(confDir, name);
-  // Make the file readable only by root, because a copy of another CNI's configuration may hold credentials.
-  if (!isCurrent(await readOwnConfig(path), list)) await ensureFile(path, `${JSON.stringify(list, null, 2)}\n`, 0o600);
-  await removeOwnConfigs(confDir, name);
+  const current = await readConfig(confDir, name);
+  if (!isCurrent(current.list, list)) await writeConfig(join(confDir, name), list);
+  const copies = (await listConfigs(confDir)).filter((other) => other.endsWith(GATED_SUFFIX));
+  await removeFiles(copies.map((copy) => join(confDir, copy)));
+}
+
+/** Replaces a configuration atomically. By default only root can read it, because it may hold credentials. */
+export function writeConfig(path: string, config: unknown, mode = 0o600): Promise<void> {
+  return ensureFile(path, `${JSON.stringify(config, null, 2)}\n`, mode);
 }
 
 /**
@@ -133,21 +105,28 @@ function isCurrent(actual: ConfigList | undefined, desired: ConfigList): boolean
   return isDeepStrictEqual({ ...actual, plugins: actual?.plugins.slice(0, desired.plugins.length) }, desired);
 }
 
-/** Reads a CNI configuration that the agent wrote. A corrupt file counts as missing, so that it is rewritten. */
-async function readOwnConfig(path: string): Promise<ConfigList | undefined> {
-  const text = await readText(path);
+/** Reads the CNI configurations, in order of precedence. */
+export async function readConfigs(confDir: string): Promise<ConfigFile[]> {
+  const names = await listConfigs(confDir);
+  return Promise.all(names.map((name) => readConfig(confDir, name)));
+}
+
+async function readConfig(confDir: string, name: string): Promise<ConfigFile> {
+  const text = await readFile(join(confDir, name), "utf8").catch(() => "");
   try {
-    return parseConfig(text ?? "", ".conflist");
+    return { name, text, list: parseConfig({ name, text }) };
   } catch {
-    return undefined;
+    return { name, text, list: undefined };
   }
 }
 
-function parseConfig(text: string, extension: string): ConfigList {
-  const config: unknown = JSON.parse(text);
+/** Returns a file's configuration as a list. Throws if it is invalid. */
+export function parseConfig(file: Pick<ConfigFile, "name" | "text">): ConfigList {
+  if (file.text === "") throw new Error("the file is empty or unreadable");
+  const config: unknown = JSON.parse(file.text);
   if (!isObject(config)) throw new Error("expected a JSON object");
   const { cniVersion = "", name = "", plugins, type } = config;
-  if (extension !== ".conflist") {
+  if (!file.name.endsWith(".conflist")) {
     if (typeof type !== "string") throw new Error('"type" must be a string');
     return { cniVersion, name, plugins: [config] };
   }
@@ -164,6 +143,7 @@ async function listConfigs(confDir: string): Promise<string[]> {
     .sort();
 }
 
-function isOwn(name: string): boolean {
+/** Returns whether the agent created the file with this name. */
+export function isOwn(name: string): boolean {
   return name === NETWORK_CONFIG || name.endsWith(GATED_SUFFIX);
 }

@@ -13,9 +13,10 @@ import {
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, test } from "node:test";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
+import { NOT_ASSESSED } from "@bulrush/dataplane";
 import { HealthAggregator, silentLogger } from "@bulrush/service";
 import { ManualClock, tempDirectory, waitFor } from "@bulrush/testkit";
-import { writeGatedCopy } from "./cni-config.ts";
+import { nodeReport } from "../report/typha-reports.ts";
 import { CniController } from "./cni-controller.ts";
 import { removeCniFiles } from "./remove-cni-files.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
@@ -232,8 +233,64 @@ describe("CNI files", { timeout: 120_000 }, () => {
   test("keeps a plugin that a service mesh appended", async () => {
     const extended = { ...FLANNEL, plugins: [...gatedFlannel.plugins, { type: "istio-cni" }] };
     write(COPY, extended);
-    await writeGatedCopy(config, "10-flannel.conflist");
+    await startOpen();
     assert.deepEqual(active(), extended);
+  });
+
+  const MULTUS = { cniVersion: "0.3.1", name: "outer", type: "multus" };
+
+  for (const [title, name, network, reason] of [
+    ["Multus embeds the original", "00-multus.conf", { ...MULTUS, delegates: [FLANNEL] }, /00-multus.conf takes prec/],
+    [
+      "Istio maintains the original",
+      "10-flannel.conflist",
+      { ...FLANNEL, plugins: [...FLANNEL.plugins, { type: "istio-cni" }] },
+      /istio-cni maintains 10-flannel.conflist/,
+    ],
+  ] as const)
+    for (const isHardened of [false, true])
+      test(`reports an inactive gate while ${title}, and is ${isHardened ? "unready if hardened" : "ready"}`, async () => {
+        config = { ...config, AlwaysFailClosed: isHardened };
+        write(name, network);
+        const started = await start(false);
+        started.onDataplane({ msg: "DataplaneInSync" });
+        await reports(reason);
+        assert.deepEqual([active(), health.summary().ready], [network, !isHardened]);
+        const report = nodeReport(true, NOT_ASSESSED, [], started.notices());
+        assert.deepEqual(
+          report.notices?.listed.map(({ kind }) => kind),
+          ["GateInactive"],
+        );
+
+        rmSync(join(dir, "conf", name));
+        write("10-flannel.conflist", FLANNEL);
+        await reports(/and open/);
+        assert.deepEqual([started.notices(), health.summary().ready], [[], true]);
+      });
+
+  test("stays in use behind Multus, even if Multus fails a sandbox by itself", async () => {
+    await startOpen();
+    const multus = { ...MULTUS, clusterNetwork: `/host/etc/cni/net.d/${COPY}` };
+    write("00-multus.conf", multus);
+    await settle();
+    failSandbox();
+    await settle();
+    callGate();
+    writeResult("a", multus, 60);
+    await reports(/and open; used by the runtime/);
+    assert.deepEqual(list("conf"), ["00-multus.conf", COPY, "10-flannel.conflist"]);
+  });
+
+  test("stops writing its copy if another program keeps removing it", async () => {
+    await startOpen();
+    await waitFor(() => /keeps changing/.test(JSON.stringify(health.rows())), {
+      onRetry() {
+        rmSync(join(dir, "conf", COPY), { force: true });
+        clock.advance(100);
+      },
+      intervalMs: 5,
+    });
+    assert.deepEqual([list("conf"), health.summary().ready], [["10-flannel.conflist"], true]);
   });
 
   test("removes the gate from the configuration when it is turned off", async () => {

@@ -7,21 +7,16 @@ import { type FromDataplane, MIN_MTU } from "@bulrush/dataplane";
 import { type NodeNetwork, publishNodeNetwork, runtimeNetworkError } from "@bulrush/datastore";
 import type { Block, NodeResource, Update } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
+import type { NodeProblem } from "@bulrush/proto";
 import type { HealthAggregator, Logger } from "@bulrush/service";
 import type { AgentListener } from "../agent.ts";
 import { AgentError } from "../errors.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
-import {
-  firstForeignConfig,
-  isConfiguredFor,
-  NETWORK_CONFIG,
-  removeOwnConfigs,
-  writeGatedCopy,
-  writeNetworkConfig,
-} from "./cni-config.ts";
+import { firstForeignConfig, isConfiguredFor, NETWORK_CONFIG, writeNetworkConfig } from "./cni-config.ts";
 import { modifiedAtMs, readText, removeFiles } from "./files.ts";
 import { GATE_PLUGIN, installGate, openGate } from "./gate.ts";
 import { GateMonitor, type GateUse } from "./gate-monitor.ts";
+import { placeGate, removeGate } from "./gated-copy.ts";
 import { detectNodeAddress, tunnelMtu } from "./host-network.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
 
@@ -33,6 +28,9 @@ const MIN_INTERVAL_MS = 100;
 const NODE_RECHECK_MS = 60_000;
 /** Delay before warning that CNI is not ready. Shorter periods are normal while a node starts. */
 const WARN_AFTER_MS = 30_000;
+/** This many writes of the gated copy within the window mean that another program keeps undoing them. */
+const MAX_WRITES = 10;
+const WRITE_WINDOW_MS = 60_000;
 
 interface CniControllerOptions {
   /** The agent's local configuration. `CNIConfDir` must be set. */
@@ -43,15 +41,32 @@ interface CniControllerOptions {
   readonly health: HealthAggregator;
   /** Whether the kernel still has the rules of a previous agent. */
   readonly hadRules: boolean;
+  /** Called when the result of `notices` changes. */
+  readonly onNotices?: () => void;
 }
 
 interface Readiness {
   readonly ready: boolean;
   readonly detail: string;
+  readonly notice?: NodeProblem;
 }
 
 const notReady = (detail: string): Readiness => ({ ready: false, detail });
 const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
+
+/**
+ * @problem GateInactive The CNI gate is enabled, but new pods on the node do not pass it, so they are unprotected between
+ * a reboot and the agent's start. With `AlwaysFailClosed`, the agent is not ready. Remedy: Follow the message, or set
+ * `cniGate.enabled=false`. See docs/reference/cni.md.
+ */
+function gateInactive(reason: string, remedy = 'See "CNI problems" in docs/how-to/troubleshooting.md'): NodeProblem {
+  return {
+    kind: "GateInactive",
+    subject: GATE_PLUGIN,
+    message: `After a reboot, pods start before policy is enforced: ${reason}`,
+    remedy,
+  };
+}
 
 /**
  * Maintains this node's CNI files and reports their state as the health component "CNI". The steps depend on the
@@ -60,7 +75,7 @@ const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
  *     NetworkingEnabled  install plugins -> first ruleset -> publish addresses -> dataplane builds the tunnel, if any
  *                        -> write configuration -> open gate -> clear NetworkUnavailable
  *     CNIGateEnabled     install gate -> copy the other CNI's configuration -> first ruleset -> open gate
- *     neither            remove the configurations that an earlier agent wrote
+ *     neither            remove the gate and the configurations that an earlier agent wrote
  *
  * Readiness then follows what the container runtime does with the configuration: see {@link GateMonitor}.
  *
@@ -84,8 +99,11 @@ export class CniController implements AgentListener {
   #wake = new AbortController();
   #installed = false;
   #rulesApplied = false;
-  /** Set once the runtime has failed to call the gate. Another attempt would block pods again, so it needs a restart. */
-  #withdrawn = false;
+  /** The state after the gate has failed. Another attempt would disturb pods again, so it needs a restart. */
+  #withdrawn: Readiness | undefined;
+  /** Monotonic times of the last {@link MAX_WRITES} writes of the gated copy. */
+  #writtenAtMs: number[] = [];
+  #notice: NodeProblem | undefined;
   /** The kubelet's last report on the runtime's network. It is not read again once it has no error. */
   #runtime: { readonly error: string | undefined; readonly atMs: number } | undefined;
 
@@ -125,6 +143,11 @@ export class CniController implements AgentListener {
     this.#wake.abort();
   }
 
+  /** Returns a notice if the gate is enabled but new pods do not pass it. */
+  notices(): NodeProblem[] {
+    return this.#notice === undefined ? [] : [this.#notice];
+  }
+
   async stop(): Promise<void> {
     this.#stop.abort();
     this.#wake.abort();
@@ -141,8 +164,7 @@ export class CniController implements AgentListener {
   async #disable(): Promise<void> {
     const { logger } = this.#options;
     try {
-      for (const path of await removeOwnConfigs(this.#config.CNIConfDir))
-        logger.info("Removed CNI configuration", { path });
+      for (const item of await removeGate(this.#config.CNIConfDir)) logger.info("Removed CNI configuration", { item });
     } catch (error) {
       logger.warn("Failed to remove unused CNI configuration", { error });
     }
@@ -166,6 +188,9 @@ export class CniController implements AgentListener {
       }
       if (this.#stop.signal.aborted) return;
       reporter.report(state);
+      const isNoticeChanged = state.notice?.message !== this.#notice?.message;
+      this.#notice = state.notice;
+      if (isNoticeChanged) this.#options.onNotices?.();
       const { detail, ready } = state;
       if (detail !== last.detail) {
         last = { detail, sinceMs: clock.monotonicMs(), warned: ready || state === WAITING_FOR_RULES };
@@ -201,27 +226,63 @@ export class CniController implements AgentListener {
 
   async #gateOtherCni(): Promise<Readiness> {
     const { CNIConfDir, CNIGateFile } = this.#config;
-    const original = await firstForeignConfig(CNIConfDir);
-    if (original === undefined) {
-      // Some CNI plugins delete their configuration at shutdown. Keep the agent's modified copy of that configuration,
+    if (this.#withdrawn !== undefined) return this.#withdraw(this.#withdrawn);
+    const placement = await placeGate(this.#config, () => this.#recordWrite());
+    if (placement.state === "empty") {
+      // Some CNI plugins delete their configuration at shutdown. The agent's modified copy of that configuration stays,
       // so that new pods still wait for policy after the next boot.
-      await removeFiles([join(CNIConfDir, NETWORK_CONFIG)]);
       await this.#closeGate();
       return notReady(
         `No CNI configuration in ${CNIConfDir}. Install a CNI, or set cni.confDir to the runtime's directory`,
       );
     }
-    const use = this.#withdrawn
-      ? "unreachable"
-      : await this.#monitor.observe(await writeGatedCopy(this.#config, original));
+    if (placement.state === "unusable")
+      return { ...notReady(placement.reason), notice: gateInactive(placement.reason) };
+    if (this.#isRewriteLoop()) {
+      const reason = `another program keeps changing the gate's configuration in ${CNIConfDir}`;
+      return this.#withdraw(this.#stepAside(reason, "Stop that program and restart the agent"));
+    }
+    if (placement.state === "aside") {
+      if (!this.#rulesApplied) return WAITING_FOR_RULES;
+      // Another installer may pick up the gate at any time.
+      await openGate(CNIGateFile);
+      return this.#stepAside(placement.reason, placement.remedy);
+    }
+
+    const { isDirect, original, path } = placement;
+    const observed = await this.#monitor.observe(path);
+    // Multus fails without calling any delegate while its daemon or the API server is down, as after a reboot.
+    const use = observed === "unreachable" && !isDirect ? "idle" : observed;
     if (use === "unreachable") {
-      this.#withdrawn = true;
-      await removeOwnConfigs(CNIConfDir);
-      return this.#readiness(`Gate removed from ${original} until the agent restarts`, use);
+      const state = this.#readiness(`Gate removed from ${original} until the agent restarts`, use);
+      return this.#withdraw({ ...state, notice: gateInactive(state.detail) });
     }
     if (!this.#rulesApplied) return WAITING_FOR_RULES;
     await openGate(CNIGateFile);
-    return this.#readiness(`Gate added to ${original} and open`, use);
+    const state = this.#readiness(`Gate added to ${original} and open`, use);
+    return use === "bypassed" ? { ...state, notice: gateInactive(state.detail) } : state;
+  }
+
+  /** Returns the state of a gate that yields to another installer. Only a hardened agent is unready because of it. */
+  #stepAside(reason: string, action: string): Readiness {
+    const remedy = `${action}, or set cniGate.enabled=false`;
+    const detail = `Gate is inactive: ${reason}. ${remedy}`;
+    return { ready: !this.#config.AlwaysFailClosed, detail, notice: gateInactive(reason, remedy) };
+  }
+
+  async #withdraw(state: Readiness): Promise<Readiness> {
+    this.#withdrawn = state;
+    await removeGate(this.#config.CNIConfDir);
+    return state;
+  }
+
+  #recordWrite(): void {
+    this.#writtenAtMs = [...this.#writtenAtMs, this.#options.clock.monotonicMs()].slice(-MAX_WRITES);
+  }
+
+  #isRewriteLoop(): boolean {
+    const sinceMs = this.#options.clock.monotonicMs() - WRITE_WINDOW_MS;
+    return this.#writtenAtMs.filter((atMs) => atMs >= sinceMs).length >= MAX_WRITES;
   }
 
   async #provideNetwork(): Promise<Readiness> {
@@ -229,7 +290,7 @@ export class CniController implements AgentListener {
     if (!this.#rulesApplied) return WAITING_FOR_RULES;
     const foreign = await firstForeignConfig(CNIConfDir);
     if (foreign !== undefined && foreign < NETWORK_CONFIG) {
-      // Another CNI plugin, such as Multus, may delegate to Bulrush's network. So signal Bulrush's gate plugin, which
+      // Another CNI plugin may delegate to Bulrush's network by its name. So signal Bulrush's gate plugin, which
       // blocks new pods until policy is programmed, to let pods start.
       await openGate(CNIGateFile);
       return notReady(

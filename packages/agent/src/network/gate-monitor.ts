@@ -3,8 +3,9 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
+import { leadsToGate } from "./cni-config.ts";
 import { modifiedAtMs, readText } from "./files.ts";
-import { callRecordOf, GATE_PLUGIN } from "./gate.ts";
+import { callRecordOf } from "./gate.ts";
 
 /** Time for the runtime to finish a pod's setup with the previous configuration, or to reach the gate in a teardown. */
 const GRACE_MS = 5000;
@@ -87,7 +88,7 @@ export class GateMonitor {
       const startedAtMs = (await modifiedAtMs(path).catch(() => 0)) ?? 0;
       if (startedAtMs <= (this.#lastPod?.startedAtMs ?? afterMs)) continue;
       const config = await podConfigIn(path);
-      if (config !== undefined) this.#lastPod = { startedAtMs, gated: config.includes(`"${GATE_PLUGIN}"`) };
+      if (config !== undefined) this.#lastPod = { startedAtMs, gated: leadsToGate(config) };
     }
   }
 }

@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import type { FelixConfig } from "@bulrush/config";
-import { firstForeignConfig, removeOwnConfigs } from "./cni-config.ts";
+import { firstForeignConfig, readConfigs } from "./cni-config.ts";
 import { removeFiles } from "./files.ts";
 import { callRecordOf, GATE_PLUGIN } from "./gate.ts";
+import { isDelegating, removeGate } from "./gated-copy.ts";
 import { removeStandardPlugins } from "./standard-plugins.ts";
 
 /**
@@ -13,10 +14,13 @@ import { removeStandardPlugins } from "./standard-plugins.ts";
  */
 export async function removeCniFiles({ CNIBinDir, CNIConfDir, CNIGateFile }: FelixConfig): Promise<string[]> {
   if (CNIConfDir === "") return [];
+  // Multus deletes a pod with the plugins that created it, so the pod would never terminate without the executable.
+  const isGateNeeded = (await readConfigs(CNIConfDir)).some(isDelegating);
+  const executables = isGateNeeded ? [] : [join(CNIBinDir, GATE_PLUGIN)];
   return [
     // Remove the CNI configurations first, so that the container runtime never loads one that names a missing plugin.
-    ...(await removeOwnConfigs(CNIConfDir)),
-    ...(await removeFiles([join(CNIBinDir, GATE_PLUGIN), CNIGateFile, callRecordOf(CNIGateFile)])),
+    ...(await removeGate(CNIConfDir)),
+    ...(await removeFiles([...executables, CNIGateFile, callRecordOf(CNIGateFile)])),
     // Another CNI provider, such as flannel, may use the standard plugins without naming them in its configuration.
     ...(await removeStandardPlugins(CNIBinDir, (await firstForeignConfig(CNIConfDir)) !== undefined)),
   ];

@@ -17,6 +17,7 @@ const LISTED_KINDS = [
   "StartupTaintKept",
   "StateNotSaved",
   "UploadFailing",
+  "GateInactive",
   "PacketsDropped",
   "AddressRefused",
   "ConnectionsKept",

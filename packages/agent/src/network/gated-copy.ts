@@ -1,0 +1,268 @@
+/**
+ * Adds the gate to another CNI's network, and takes it out again.
+ *
+ * Some CNIs rewrite their file at boot, before the agent runs, so the gate is in a copy that sorts first. Other
+ * installers take that copy for the primary network: Multus embeds it or stores its path, and service meshes append
+ * their plugin to it. This module keeps what they added, and never deletes a copy that one of them depends on.
+ * See docs/design/networking.md#other-cni-installers.
+ */
+import { rename, stat, symlink } from "node:fs/promises";
+import { join, parse } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { messageOf } from "@bulrush/base";
+import { isObject } from "@bulrush/model";
+import { AgentError } from "../errors.ts";
+import {
+  type CniPaths,
+  type ConfigFile,
+  type ConfigList,
+  GATED_SUFFIX,
+  gateConfig,
+  isOwn,
+  leadsToGate,
+  NETWORK_CONFIG,
+  parseConfig,
+  readConfigs,
+  writeConfig,
+} from "./cni-config.ts";
+import { modifiedAtMs, removeFiles } from "./files.ts";
+import { GATE_PLUGIN } from "./gate.ts";
+
+/** The values of `cniVersion` that the gate's CNI library accepts. */
+const GATE_VERSIONS = /^(?:|0\.[1-4]\.0|0\.3\.1|1\.[01]\.0)$/;
+
+/**
+ * The plugin whose installer picks the first configuration when it starts, and then maintains only that file. The
+ * directory does not show which file it picked.
+ */
+const ISTIO = "istio-cni";
+
+/** The result of {@link placeGate}. */
+export type Placement =
+  /** The directory has no configuration of another CNI. An earlier copy stays in place. */
+  | { readonly state: "empty" }
+  /** The runtime could not run the gate, so it was removed. `reason` includes a remedy. */
+  | { readonly state: "unusable"; readonly reason: string }
+  /** Because of another installer, new pods do not pass the gate. */
+  | { readonly state: "aside"; readonly reason: string; readonly remedy: string }
+  /** The runtime's configuration leads to the copy at `path`. `isDirect` is false if it does so through Multus. */
+  | { readonly state: "added"; readonly original: string; readonly path: string; readonly isDirect: boolean };
+
+/**
+ * Maintains the copy of the primary network's configuration that has the gate, and retires all other copies.
+ * Idempotent. Calls `onWrite` if the copy had to be written.
+ * @throws If the primary configuration is unreadable or invalid. An earlier copy then stays in place.
+ */
+export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<Placement> {
+  const confDir = paths.CNIConfDir;
+  await removeFiles([join(confDir, NETWORK_CONFIG)]);
+  const files = await readConfigs(confDir);
+  const foreign = files.filter(({ name }) => !isOwn(name));
+  if (foreign[0] === undefined) return { state: "empty" };
+  // Version 0.1.0 also copied Multus's configuration, which made Multus delegate to itself.
+  await editForeignConfigs(confDir, foreign, withoutNesting);
+
+  const primary = foreign.find((file) => !isDelegating(file) && !leadsToGate(file.text));
+  if (primary === undefined) {
+    await retireCopies(confDir, files);
+    const reason = `${foreign[0].name} delegates to a network that has no configuration in ${confDir}`;
+    return { state: "aside", reason, remedy: "Let Multus discover the primary network" };
+  }
+  const failure = `Cannot add the ${GATE_PLUGIN} plugin to CNI configuration ${primary.name}`;
+  let original: ConfigList;
+  try {
+    original = parseConfig(primary);
+  } catch (cause) {
+    throw new AgentError("AGENT_CNI", `${failure}: ${messageOf(cause)}`, { cause });
+  }
+
+  const name = copyNameOf(primary);
+  const copy = files.find((file) => file.name === name);
+  if (hasType(original.plugins, ISTIO) && copy === undefined && !isNamedIn(foreign, name)) {
+    await retireCopies(confDir, files);
+    const reason = `${ISTIO} maintains ${primary.name}, and a copy with the gate would hide that file from the runtime`;
+    return { state: "aside", reason, remedy: `Uninstall ${ISTIO} and install it again while the agent runs` };
+  }
+
+  const desired = await gatedList(paths, original, copy?.list);
+  const obstacle = await findObstacle(desired, original, paths.CNIBinDir);
+  if (obstacle !== undefined) {
+    await removeGate(confDir);
+    return { state: "unusable", reason: `${failure}: ${obstacle}` };
+  }
+  if (!isDeepStrictEqual(copy?.list, desired)) {
+    await writeConfig(join(confDir, name), desired);
+    onWrite();
+  }
+  await retireCopies(confDir, files, name);
+
+  const [active] = await readConfigs(confDir);
+  if (active !== undefined && !leadsToGate(active.text)) {
+    const reason = `${active.name} takes precedence and does not delegate to ${name}`;
+    return { state: "aside", reason, remedy: "Restart the node's pod that maintains that file, such as Multus" };
+  }
+  return { state: "added", original: primary.name, path: join(confDir, name), isDirect: active?.name === name };
+}
+
+/**
+ * Removes the gate from every CNI configuration, including those in which another installer embedded it, and removes
+ * the pod network's configuration. Idempotent. Returns a description of each removed item.
+ */
+export async function removeGate(confDir: string): Promise<string[]> {
+  const files = await readConfigs(confDir);
+  const foreign = files.filter(({ name }) => !isOwn(name));
+  // Copies go first, so that an installer that watches one does not embed the gate again.
+  const retired = await retireCopies(confDir, files);
+  await restoreNamedCopies(confDir, files);
+  const network = await removeFiles([join(confDir, NETWORK_CONFIG)]);
+  const edited = await editForeignConfigs(confDir, foreign, withoutGate);
+  return [...retired, ...network, ...edited.map((path) => `the gate from ${path}`)];
+}
+
+/** Returns whether a configuration runs other configurations, as those of Multus do. */
+export function isDelegating({ list }: ConfigFile): boolean {
+  const plugins = list?.plugins.filter(isObject) ?? [];
+  return plugins.some((plugin) => "delegates" in plugin || "clusterNetwork" in plugin);
+}
+
+/** Returns the original's plugins, the gate, and then the plugins that other installers appended to `copy`. */
+async function gatedList(paths: CniPaths, original: ConfigList, copy: ConfigList | undefined): Promise<ConfigList> {
+  // An installer that edits every file moves its plugin behind the gate. Moving it back would start a rewrite loop.
+  const appended = appendedTo(copy, original);
+  // If Istio picked the copy, its uninstall leaves a stale entry in the original.
+  const isIstioGone = (await modifiedAtMs(join(paths.CNIBinDir, ISTIO))) === undefined;
+  const copied = original.plugins.filter((plugin) => {
+    const type = typeOf(plugin);
+    return !hasType(appended, type) && !(type === ISTIO && isIstioGone);
+  });
+  return { ...original, plugins: [...copied, gateConfig(paths), ...appended] };
+}
+
+/** Returns the plugins that other installers appended to a copy, which may have been retired. */
+function appendedTo(copy: ConfigList | undefined, original: ConfigList): unknown[] {
+  const plugins = copy?.plugins ?? [];
+  const gateIndex = plugins.findLastIndex((plugin) => typeOf(plugin) === GATE_PLUGIN);
+  if (gateIndex >= 0) return plugins.slice(gateIndex + 1);
+  const lastCopiedIndex = plugins.findLastIndex((plugin) => hasType(original.plugins, typeOf(plugin)));
+  return lastCopiedIndex >= 0 ? plugins.slice(lastCopiedIndex + 1) : [];
+}
+
+/** Returns the reason why the runtime could not run the gate from `binDir` as part of `list`, with a remedy. */
+async function findObstacle(list: ConfigList, original: ConfigList, binDir: string): Promise<string | undefined> {
+  const version = list["cniVersion"];
+  if (typeof version === "string" && !GATE_VERSIONS.test(version))
+    return `cniVersion ${version} is not supported. Upgrade Bulrush, or set cniGate.enabled=false`;
+  // The runtime finds the original's plugins, so a directory that lacks one of them is not the runtime's.
+  const copied = list.plugins.filter(isObject).filter((plugin) => original.plugins.includes(plugin));
+  const missing = new Set<string>();
+  for (const plugin of copied)
+    for (const type of [typeOf(plugin), typeOf(plugin["ipam"])])
+      if (typeof type === "string" && (await modifiedAtMs(join(binDir, type))) === undefined) missing.add(type);
+  if (missing.size === 0) return undefined;
+  return `${binDir} lacks the plugins ${[...missing].join(", ")}. Set cni.binDir to the runtime's plugin directory`;
+}
+
+/** Retires every copy except the one named `keep`. Returns a description of each removed item. */
+async function retireCopies(confDir: string, files: readonly ConfigFile[], keep?: string): Promise<string[]> {
+  const foreign = files.filter(({ name }) => !isOwn(name));
+  const removed: string[] = [];
+  for (const copy of files)
+    if (copy.name.endsWith(GATED_SUFFIX) && copy.name !== keep)
+      removed.push(...(await retireCopy(confDir, copy, foreign)));
+  return removed;
+}
+
+/** Deletes a copy. If another installer may depend on it, only the gate is removed. */
+async function retireCopy(confDir: string, copy: ConfigFile, foreign: readonly ConfigFile[]): Promise<string[]> {
+  const path = join(confDir, copy.name);
+  const source = foreign.find((file) => copyNameOf(file) === copy.name);
+  if (source?.list === undefined || copy.list === undefined) return removeFiles([path]);
+
+  const original = source.list;
+  const hasOwnPlugins = appendedTo(copy.list, original).some((plugin) => !hasType(original.plugins, typeOf(plugin)));
+  const hasIstio = [copy, ...foreign].some(({ list }) => hasType(list?.plugins ?? [], ISTIO));
+  if (!hasOwnPlugins && !hasIstio && !isNamedIn(foreign, copy.name)) return removeFiles([path]);
+  if (!hasType(copy.list.plugins, GATE_PLUGIN)) return [];
+
+  const lacksIstio = hasType(original.plugins, ISTIO) && !hasType(copy.list.plugins, ISTIO);
+  if (hasOwnPlugins || lacksIstio) await writeConfig(path, withoutGate(copy.list));
+  else await writeAlias(confDir, source);
+  return [`the gate from ${path}. Another CNI installer uses this file: delete it, then restart that installer's pod`];
+}
+
+/** Version 0.1.0 deleted copies whose path Multus had stored, and no pod starts until they exist again. */
+async function restoreNamedCopies(confDir: string, files: readonly ConfigFile[]): Promise<void> {
+  for (const source of files) {
+    const name = copyNameOf(source);
+    const exists = files.some((file) => file.name === name);
+    if (!exists && source.list !== undefined && isNamedIn(files, name)) await writeAlias(confDir, source);
+  }
+}
+
+/** Makes the name of the copy stand for `source`, if possible with a link, which follows later changes. */
+async function writeAlias(confDir: string, source: ConfigFile): Promise<void> {
+  const path = join(confDir, copyNameOf(source));
+  if (!source.name.endsWith(".conflist")) return writeConfig(path, withoutGate(source.list));
+  const temporary = `${path}.tmp`;
+  await removeFiles([temporary]);
+  // The target is relative, because containers mount the directory at other paths.
+  await symlink(source.name, temporary);
+  await rename(temporary, path);
+}
+
+/** Applies `edit` to the files that have embedded the gate. Returns the paths of those that changed. */
+async function editForeignConfigs(
+  confDir: string,
+  foreign: readonly ConfigFile[],
+  edit: (config: unknown) => unknown,
+): Promise<string[]> {
+  const changed: string[] = [];
+  for (const { list, name, text } of foreign) {
+    if (list === undefined || !text.includes(`"${GATE_PLUGIN}"`)) continue;
+    const config: unknown = JSON.parse(text);
+    const edited = edit(config);
+    if (isDeepStrictEqual(edited, config)) continue;
+    const path = join(confDir, name);
+    const { mode } = await stat(path);
+    await writeConfig(path, edited, mode);
+    changed.push(path);
+  }
+  return changed;
+}
+
+/** Returns a configuration or a list without the gate, at any depth. */
+function withoutGate(config: unknown): unknown {
+  const flat = withoutNesting(config);
+  if (!isObject(flat)) return flat;
+  const { delegates, plugins } = flat;
+  if (Array.isArray(delegates)) return { ...flat, delegates: delegates.map(withoutGate) };
+  if (!Array.isArray(plugins)) return flat;
+  return { ...flat, plugins: plugins.filter((plugin) => typeOf(plugin) !== GATE_PLUGIN).map(withoutGate) };
+}
+
+/** Returns a configuration or a list in which a plugin that delegates to itself has the innermost delegates. */
+function withoutNesting(config: unknown): unknown {
+  if (!isObject(config)) return config;
+  const { delegates, plugins, type } = config;
+  if (Array.isArray(plugins)) return { ...config, plugins: plugins.map(withoutNesting) };
+  const delegate: unknown = Array.isArray(delegates) ? delegates[0] : undefined;
+  const inner: unknown = isObject(delegate) && Array.isArray(delegate["plugins"]) ? delegate["plugins"][0] : undefined;
+  if (!isObject(inner) || inner["type"] !== type || !Array.isArray(inner["delegates"])) return config;
+  return withoutNesting({ ...config, delegates: inner["delegates"] });
+}
+
+function copyNameOf({ name }: ConfigFile): string {
+  return parse(name).name + GATED_SUFFIX;
+}
+
+function isNamedIn(files: readonly ConfigFile[], name: string): boolean {
+  return files.some(({ text }) => text.includes(name));
+}
+
+function hasType(plugins: readonly unknown[], type: unknown): boolean {
+  return plugins.some((plugin) => typeOf(plugin) === type);
+}
+
+function typeOf(plugin: unknown): unknown {
+  return isObject(plugin) ? plugin["type"] : undefined;
+}
