@@ -5,6 +5,7 @@ import { MANAGER_TABLE } from "@bulrush/manager/testing";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import { alertsPage, helmValuesPage } from "../reference/chart.ts";
 import { commandsPage } from "../reference/commands.ts";
+import { kernelRequirementsPage } from "../reference/kernel-requirements.ts";
 import { assertPage } from "../reference/page.ts";
 import { problemCodesPage } from "../reference/problem-codes.ts";
 import { settingsPage } from "../reference/settings.ts";
@@ -16,6 +17,7 @@ const PAGES = {
   "helm-values": helmValuesPage,
   commands: commandsPage,
   alerts: alertsPage,
+  "kernel-requirements": kernelRequirementsPage,
   "problem-codes": problemCodesPage,
 };
 

@@ -1,7 +1,9 @@
 import type { FelixConfig } from "@bulrush/config";
 import {
+  dataplaneConfig,
   hasPolicyRules,
   type InspectableDataplane,
+  isUnsupportedHost,
   readWireguardDevices,
   startDataplaneWorker,
 } from "@bulrush/dataplane";
@@ -25,11 +27,13 @@ import type { Mode } from "./mode.ts";
  * Enters the mode in which the agent enforces policy. Every component that writes to the kernel, the datastore or the
  * state directory is created here, except the flow spool.
  * On a host without rules, this call blocks workload traffic, unless the cluster had no policy.
+ * A host that has never enforced policy and cannot do so is left as it is.
  *
  * @param local The local settings, which may still be invalid.
  */
 export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
   markAgentRunning(logger);
+  if (isUnsupported(local, logger)) return reportOnly(local);
   const hadRules = kernelHasRules(logger);
   if (!hadRules) closeWorkloads(local, logger);
   const hasRules = (): boolean => hadRules;
@@ -91,6 +95,28 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
       },
     };
   };
+}
+
+/**
+ * Returns a mode without controllers or saved state. Its dataplane finds the same missing feature, writes nothing and
+ * reports the problem.
+ */
+function reportOnly({ Ipv6Support }: FelixConfig): Mode {
+  return () => ({
+    // A FelixConfiguration that turns IPv6 off must not start enforcement without the other components.
+    startDataplane: (config, events) =>
+      startDataplaneWorker({ config: { ...config, ipv6Support: Ipv6Support } }, events),
+    attach: () => ({ inspect: () => undefined }),
+  });
+}
+
+function isUnsupported(local: FelixConfig, logger: Logger): boolean {
+  try {
+    return isUnsupportedHost(dataplaneConfig(local));
+  } catch (error) {
+    logger.warn("Failed to probe the kernel's features", { error });
+    return false;
+  }
 }
 
 /**

@@ -359,7 +359,7 @@ export class LiveDataplane implements DataplaneHandle {
       onStatus: (status) => {
         if (id !== this.#active.id) return;
         this.#status = status;
-        if (status.ready) this.#protection = status.protection;
+        if (status.ready || status.phase === "unsupported") this.#protection = status.protection;
         this.#notices = status.notices ?? this.#notices;
         onStatus?.(this.#statusOf(status));
       },

@@ -24,6 +24,11 @@ const NOTICE_LINES: Partial<Record<Problem["kind"], { level: "info" | "warn"; de
   BlockedPod: { level: "warn", detected: "Pod is blocked", resolved: "Pod is no longer blocked" },
   UnknownPod: { level: "warn", detected: "Cannot identify a pod", resolved: "Pod is no longer unknown" },
   AddressRefused: { level: "warn", detected: "Refused a protected address", resolved: "Address is no longer refused" },
+  MissingKernelFeature: {
+    level: "warn",
+    detected: "The kernel lacks optional features",
+    resolved: "The missing kernel features have changed",
+  },
   MarkOverlap: { level: "warn", detected: "Packet marks overlap", resolved: "Packet marks no longer overlap" },
   DomainNamesIgnored: {
     level: "warn",

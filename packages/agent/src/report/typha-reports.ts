@@ -23,6 +23,7 @@ const LISTED_KINDS = [
   "ConnectionsKept",
   "DomainNamesIgnored",
   "MarkOverlap",
+  "MissingKernelFeature",
   "UnknownPod",
 ];
 const MAX_PER_KIND = 3;

@@ -79,7 +79,7 @@ const STARTUP = settings(
     },
     AlwaysFailClosed: {
       type: bool(),
-      doc: "Hold and block [new pods](cni.md#new-pods) until the agent knows them, even while the cluster has no enforced policy. Also makes the agent unready while an enabled CNI gate is [inactive](cni.md#other-cni-installers).",
+      doc: "Hold and block [new pods](cni.md#new-pods) until the agent knows them, even while the cluster has no enforced policy. Also stay unready if a [missing kernel feature](kernel-requirements.md) weakens the node's protection, or while an enabled CNI gate is [inactive](cni.md#other-cni-installers).",
     },
     RemoveStartupTaint: {
       type: bool(),

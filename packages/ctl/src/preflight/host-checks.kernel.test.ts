@@ -43,7 +43,7 @@ kernelTests(import.meta.filename, () => {
   });
 
   const cases: readonly [title: string, script: string, check: string, expected: RegExp][] = [
-    ["a kernel with nftables", "true", "kernel", /^pass Linux .* accepts the agent's base ruleset/],
+    ["a kernel with nftables", "true", "kernel", /^pass Linux .* has every feature that the agent requires/],
     ["no kube-proxy", "true", "kube-proxy", /^warn /],
     ["kube-proxy in iptables-nft", chain("iptables-nft", "KUBE-FORWARD"), "kube-proxy", /^pass .* iptables mode$/],
     [

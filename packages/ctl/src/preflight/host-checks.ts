@@ -7,6 +7,7 @@ import { listDirectory } from "@bulrush/base/files";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import {
   dataplaneConfig,
+  describeMissing,
   type HostFirewallReport,
   type HostReport,
   inspectHostFirewall,
@@ -32,7 +33,7 @@ export function hostChecks(env: Readonly<Record<string, string | undefined>>): C
   const kernel = asRoot(() => inspectKernel(config, chainNames));
   const firewall = asRoot(() => inspectHostFirewall(settings.InterfacePrefix));
   return {
-    kernel: async () => checkKernel(await kernel()),
+    kernel: async () => checkKernel(await kernel(), settings),
     cni: async () => [...checkCni(settings.CNIConfDir || "/etc/cni/net.d"), ...(await checkGate(settings))],
     "kube-proxy": async () => checkKubeProxy(await kernel()),
     "other-enforcers": async () => checkEnforcers(await kernel()),
@@ -91,27 +92,21 @@ function checkForwarding(
   ];
 }
 
-function checkKernel({ canQueue, rejectedTables, warnings }: KernelInspection): readonly Finding[] {
-  const isOld = release().localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0;
-  const findings = [
-    ...rejectedTables.map(({ family, name }) =>
-      fail(
-        `Linux ${release()} rejects the agent's table ${family} ${name}`,
-        "Install the kernel's nftables modules, including nft_ct, nft_fib and nft_chain_nat, or upgrade the kernel",
-      ),
-    ),
-    ...(isOld ? [warn(`Linux ${release()} is not supported`, `Upgrade to Linux ${MIN_KERNEL} or later`)] : []),
-    ...warnings.map((message) => warn(`The agent would log: ${message}`, "Enable the kernel feature if you use it")),
-  ];
-  if (!canQueue)
-    findings.push(
-      warn(
-        "The kernel cannot queue packets, so rules with domain names would open no addresses",
-        "Load the kernel module nfnetlink_queue, and either nft_queue or both nft_compat and xt_NFQUEUE",
-      ),
-    );
-  const accepted = pass(`Linux ${release()} accepts the agent's base ruleset`);
-  return rejectedTables.length > 0 ? findings : [accepted, ...findings];
+function checkKernel({ optional, required }: KernelInspection, settings: FelixConfig): readonly Finding[] {
+  const findings: Finding[] = [];
+  if (required.length === 0) findings.push(pass(`Linux ${release()} has every feature that the agent requires`));
+  else {
+    const { message, remedy } = describeMissing(required);
+    findings.push(fail(message, remedy));
+  }
+  if (release().localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0)
+    findings.push(warn(`Linux ${release()} is not supported`, `Upgrade to Linux ${MIN_KERNEL} or later`));
+  for (const row of optional) {
+    const { message, remedy } = describeMissing([row]);
+    const where = settings.AlwaysFailClosed ? row.weakens?.where : undefined;
+    findings.push(warn(where === undefined ? message : `${message}. The agent is unready on a node ${where}`, remedy));
+  }
+  return findings;
 }
 
 /** Container runtimes use the first configuration file in lexical order, and its first plugin attaches the pod. */

@@ -65,6 +65,12 @@ export const PROTECTION_PROBLEM_KINDS = [
    * message names.
    */
   "InvalidManifest",
+  /**
+   * The kernel lacks a feature that policy requires or, with `AlwaysFailClosed`, one whose loss weakens this node's
+   * protection. The message names the build option. Remedy: Install the kernel's modules or use another kernel, then
+   * restart the agent. See docs/reference/kernel-requirements.md.
+   */
+  "UnsupportedKernel",
 ] as const;
 
 /** A condition on this node that leaves pod or host traffic unprotected or cut off. */
@@ -113,6 +119,12 @@ export const POD_NOTICE_KINDS = [
    * docs/reference/built-in-drops.md.
    */
   "PacketsDropped",
+  /**
+   * The kernel lacks an optional feature. Policy is enforced, and the message says what is lost. Remedy: If you need
+   * the feature, install the kernel's modules or use another kernel, then restart the agent. See
+   * docs/reference/kernel-requirements.md.
+   */
+  "MissingKernelFeature",
 ] as const;
 
 /**

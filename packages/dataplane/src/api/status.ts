@@ -10,9 +10,9 @@ import type { ReplyResult } from "./resolution.ts";
 export interface DataplaneStatus {
   /**
    * Lifecycle phase. `retrying` replaces `in-sync` while the latest apply had a failure. `shadow` replaces it in shadow
-   * mode, where nothing is programmed.
+   * mode, where nothing is programmed. `unsupported` lasts until a restart: the kernel lacks a required feature.
    */
-  readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "shadow" | "stopped";
+  readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "shadow" | "unsupported" | "stopped";
   /** Human-readable explanation of the dataplane's lifecycle phase, such as the latest failure. */
   readonly reason: string;
   /** True from the time that the initial rules and IP sets are in the kernel until the dataplane stops. */

@@ -15,10 +15,12 @@ import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
  */
 export function hasPolicyRules(): boolean {
   using kernel = closing(openHostKernel());
-  if (kernel.nft.tables().some(({ family, name }) => family === "ip" && name === TABLE_NAME)) return true;
-  // A completed rebuild leaves an empty standby table.
-  const standby = kernel.nft.readTable("ip", standbyName(TABLE_NAME), () => new Set());
-  return (standby !== undefined && isLive(standby)) || hasFelixIptablesRules(kernel);
+  // A failed install or a completed rebuild leaves a table that filters nothing.
+  const filters = (name: string): boolean => {
+    const table = kernel.nft.readTable("ip", name, () => new Set());
+    return table !== undefined && isLive(table);
+  };
+  return filters(TABLE_NAME) || filters(standbyName(TABLE_NAME)) || hasFelixIptablesRules(kernel);
 }
 
 /** Lists the dataplane's tables that a Felix neither uses nor removes. Throws a NetlinkError if the listing fails. */

@@ -1,4 +1,5 @@
 import { FELIX_TABLE, type FelixConfig, isStandalone } from "@bulrush/config";
+import type { MissingFeatures } from "./kernel-features.ts";
 
 /** Reserved routing tables: RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
 const KERNEL_TABLES: ReadonlySet<number> = new Set([253, 254, 255]);
@@ -63,6 +64,8 @@ export function dataplaneConfig(settings: FelixConfig) {
   const routesMode = settings.ProgramClusterRoutes;
   const derived = {
     marks,
+    /** Filled in at startup, from a probe of the kernel. */
+    missingFeatures: new Set() as MissingFeatures,
     /** `ipv6Support` and `packetLog` are cleared at startup if the kernel lacks the feature. */
     ipv6Support: settings.Ipv6Support,
     standalone: isStandalone(settings),

@@ -4,12 +4,15 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import type { DataplaneEvents, LocalDataplane } from "../api/handle.ts";
-import { NOT_ASSESSED, protectionSummary } from "../api/protection.ts";
+import { NOT_ASSESSED, type ProtectionProblem, protectionSummary } from "../api/protection.ts";
 import type { Resolution } from "../api/resolution.ts";
 import { type DataplaneStatus, zeroCounters } from "../api/status.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
+import { KERNEL_FEATURES } from "../config/kernel-features.ts";
 import { Alarm } from "../core/alarm.ts";
 import { repeat } from "../core/repeat.ts";
+import { hasEnforcedPolicy } from "../features/flow-recheck/first-install.ts";
+import { checkKernelSupport, describeMissing } from "../kernel/kernel-support.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { type ApplyResult, Pipeline } from "./pipeline.ts";
 import { RetryPolicy } from "./retry-policy.ts";
@@ -41,11 +44,13 @@ export function createDataplane(options: DataplaneOptions): LocalDataplane {
  * Lifecycle of the apply loop:
  *
  *     idle ──first message──> waiting-datastore ──InSync──> programming ──first apply──> ready
+ *                 └─────────> unsupported, if the kernel lacks a required feature
  *
  * `stop()` or a fatal error leads from any state to `stopped`, which is final.
  */
 type State =
   | { readonly kind: "idle" | "stopped" }
+  | { readonly kind: "unsupported"; readonly problem: ProtectionProblem }
   | { readonly kind: "waiting-datastore" | "programming"; readonly pipeline: Pipeline }
   | { readonly kind: "ready"; readonly pipeline: Pipeline; readonly lastApply: ApplyResult };
 
@@ -196,8 +201,23 @@ class DataplaneLoop implements LocalDataplane {
   }
 
   #start(): void {
+    const { config, events, kernel } = this.#options;
+    const support = checkKernelSupport(config, kernel);
+    const { required } = support;
+    // A host that relies on policy keeps as much of it as it can.
+    const keepsIpv4 = (): boolean =>
+      required.every((row) => row === KERNEL_FEATURES.ip6) && hasEnforcedPolicy(this.#options);
+    if (required.length > 0 && !keepsIpv4()) {
+      this.#state = { kind: "unsupported", problem: { kind: "UnsupportedKernel", ...describeMissing(required) } };
+      return;
+    }
+    if (config.ipv6Support && !support.config.ipv6Support && required.length === 0)
+      events.onLog?.("warn", "Disabling IPv6: the kernel does not support it (CONFIG_IPV6)", {
+        setting: "Ipv6Support",
+      });
     const pipeline = new Pipeline({
       ...this.#options,
+      support,
       counters: this.#counters,
       signal: this.#abort.signal,
       log: (level, message, fields = {}) => this.#options.events.onLog?.(level, message, fields),
@@ -265,6 +285,7 @@ class DataplaneLoop implements LocalDataplane {
       ...describeState(state),
       ready: state.kind === "ready",
       protection: state.kind === "ready" ? state.lastApply.protection : (this.#lastStatus?.protection ?? NOT_ASSESSED),
+      ...(state.kind === "unsupported" && { protection: { workloads: 0, problems: [state.problem] } }),
       ...(state.kind === "ready" && {
         rejectedPolicies: state.lastApply.rejectedPolicies,
         notices: state.lastApply.notices,
@@ -283,6 +304,8 @@ function describeState(state: State): Pick<DataplaneStatus, "phase" | "reason"> 
     case "idle":
     case "waiting-datastore":
       return { phase: "waiting-datastore", reason: "Waiting for the datastore to be in sync" };
+    case "unsupported":
+      return { phase: "unsupported", reason: "Not programming a kernel that lacks a required feature" };
     case "programming":
       return { phase: "programming", reason: "Programming the initial kernel state" };
     case "ready": {

@@ -11,11 +11,10 @@ import { ApplyContext, type ApplyFailure, type Host } from "../core/reconciler.t
 import { repeat } from "../core/repeat.ts";
 import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
 import { ControlPathFilter } from "../features/control-path/control-path-filter.ts";
-import { KernelSupport, withSupportedPacketLog } from "../features/policy/kernel-support.ts";
 import { InterfaceMonitor } from "../kernel/interface-monitor.ts";
 import { isExcludedInterface } from "../kernel/interface-names.ts";
 import { Interfaces } from "../kernel/interfaces.ts";
-import { withSupportedIpv6 } from "../kernel/ipv6-support.ts";
+import type { KernelSupport } from "../kernel/kernel-support.ts";
 import { createReconcilers, type RefreshGroup, type Step } from "./reconcilers.ts";
 
 /** Maximum number of past repairs retained for drift reports. */
@@ -23,7 +22,8 @@ const MAX_REPAIRS = 100;
 /** Lengthens refresh intervals by up to this fraction, so that hosts do not all refresh at once. */
 const REFRESH_JITTER = 0.1;
 
-interface PipelineOptions extends Omit<Host, "interfaces" | "endpoints"> {
+interface PipelineOptions extends Omit<Host, "config" | "interfaces" | "endpoints"> {
+  readonly support: KernelSupport;
   readonly random: () => number;
   readonly events: DataplaneEvents;
   readonly isInputStale: () => boolean;
@@ -56,7 +56,6 @@ export interface ApplyResult {
 export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #host: Host;
-  readonly #support: KernelSupport;
   readonly #controlPath: ControlPathFilter;
   readonly #monitor: InterfaceMonitor;
   readonly #steps: readonly Step[];
@@ -67,14 +66,12 @@ export class Pipeline {
   #fullAtMs = -Infinity;
 
   constructor(options: PipelineOptions) {
-    const { clock, events, isInputStale, kernel, log, onFatal } = options;
-    const requested = withSupportedPacketLog(options.config, kernel.nft);
-    const config = withSupportedIpv6(requested, kernel, log);
+    const { clock, events, isInputStale, kernel, onFatal, support } = options;
+    const { config } = support;
     const interfaces = new Interfaces();
     this.#options = options;
     const requestApply = this.requestApply.bind(this);
     this.#host = { ...options, config, interfaces, requestApply, endpoints: new WorkloadEndpoints() };
-    this.#support = new KernelSupport(kernel.nft, log);
     this.#controlPath = new ControlPathFilter(config, options.controlAddresses, (message) => {
       for (const { reconciler } of this.#steps) reconciler.onUpdate?.(message);
     });
@@ -83,6 +80,7 @@ export class Pipeline {
       { name: "control-path", reconciler: this.#controlPath },
       ...createReconcilers(
         this.#host,
+        support,
         { isInputStale, listLinks: () => this.#monitor.links() },
         events,
         options.replacedByStaged,
@@ -131,7 +129,7 @@ export class Pipeline {
 
   onUpdate(message: ToDataplane): void {
     if (message.msg !== "IPSetDeltaUpdate" && message.msg !== "AddressesReleased") this.#fullAtMs = -Infinity;
-    this.#controlPath.filter(this.#support.stripUnsupported(message));
+    this.#controlPath.filter(message);
   }
 
   /** Requests an apply of every step within `delayMs` (default: now). */

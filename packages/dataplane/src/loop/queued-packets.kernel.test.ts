@@ -6,6 +6,7 @@ import { closing, systemClock } from "@bulrush/base";
 import { type Flow, openPacketQueue, type QueuedPacket } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { kernelTests, waitFor } from "@bulrush/testkit";
+import { queueStatement } from "../config/kernel-features.ts";
 import { zeroCounters } from "../api/status.ts";
 import { countQueueLosses } from "../core/queue-losses.ts";
 import { FlowBlocklist } from "../features/flow-recheck/flow-blocklist.ts";
@@ -13,7 +14,7 @@ import { rule } from "../features/policy/render/layer.ts";
 import { address, established, inSet, isPort, isProtocol } from "../features/policy/render/statements.ts";
 import { blockWorkloads } from "../features/policy/startup-block.ts";
 import { DesiredTable } from "../kernel/nftables/desired-table.ts";
-import { probeQueue } from "../kernel/nftables/probe.ts";
+import { probeKernel } from "../kernel/nftables/probe.ts";
 import { RulesetProgrammer } from "../kernel/nftables/ruleset-programmer.ts";
 import { inspectKernel } from "../preflight/inspect-kernel.ts";
 import { testConfig } from "../testing/config.ts";
@@ -41,7 +42,7 @@ async function holdPacket(t: TestContext) {
   const nft = openNftConnection();
   t.after(() => nft.close());
   const table = { family: "ip", name: "test" } as const;
-  const statement = probeQueue(nft, QUEUE) ?? assert.fail("The kernel cannot queue packets");
+  const statement = queueStatement(probeKernel(nft), QUEUE) ?? assert.fail("The kernel cannot queue packets");
   nft.run(
     new Transaction()
       .addTable(table)
@@ -63,7 +64,9 @@ async function holdPacket(t: TestContext) {
 
 kernelTests(import.meta.filename, () => {
   using probing = closing(openNftConnection());
-  const options = { skip: probeQueue(probing, QUEUE) === undefined && "this kernel cannot queue packets" };
+  const options = {
+    skip: queueStatement(probeKernel(probing), QUEUE) === undefined && "this kernel cannot queue packets",
+  };
 
   for (const Ipv6Support of ["false", "true"])
     test(`a queued packet survives a cold start and the last endpoints (IPv6: ${Ipv6Support})`, options, async (t) => {
@@ -82,7 +85,9 @@ kernelTests(import.meta.filename, () => {
     });
 
   test("a queued packet survives restarts between the states of all transcripts", options, async (t) => {
-    await holdPacket(t);
+    const { nft } = await holdPacket(t);
+    // The first start is a cold one. On a host where no rule uses conntrack, the probe would unregister its hooks.
+    blockWorkloads(nft, { interfacePrefixes: ["cali"], podCidrs: [] });
     for (const file of readdirSync(TRANSCRIPTS)) {
       const { messages } = transcriptInput(readFileSync(new URL(file, TRANSCRIPTS), "utf8"));
       const dataplane = startKernelDataplane();

@@ -22,6 +22,7 @@ import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
 import { BOOT_TABLE, BootGuard } from "../features/policy/boot-guard.ts";
 import { DropWatch } from "../features/policy/drop-watch.ts";
+import { KernelCheck } from "../features/policy/kernel-check.ts";
 import { MarkCheck } from "../features/policy/mark-check.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
 import { dropChain } from "../features/policy/render/named-drop.ts";
@@ -33,7 +34,7 @@ import { RoutesManager } from "../features/routes/routes-manager.ts";
 import { HostSysctls } from "../features/sysctls/host-sysctls.ts";
 import { InterfaceSysctls } from "../features/sysctls/interface-sysctls.ts";
 import { WireguardDeviceManager } from "../features/wireguard/wireguard-device.ts";
-import { enabledFamilies } from "../kernel/ipv6-support.ts";
+import { enabledFamilies, type KernelSupport } from "../kernel/kernel-support.ts";
 
 /** Selects the refresh interval after which a reconciler's `refresh` or `queueResync` is called. */
 export type RefreshGroup = "nftables" | "routes" | "interfaces";
@@ -56,7 +57,7 @@ export interface Step {
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
  *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> host-check
  *       └──> packet-hold ──table──────┤      ├─ tables <──DNS queue, sets─> domain-names
- *     tunnel-discovery ──devices──────┘      ├─ bridge table support ──────> pod-report
+ *     tunnel-discovery ──devices──────┘      ├─ features in use ───────────> kernel-check
  *                                            └─ host endpoints ───┐
  *                                                                 v
  *     vxlan ──peers──> cluster-routes ──────> routes ──> endpoint-status <── interface-sysctls
@@ -70,6 +71,7 @@ export interface Step {
  */
 export function createReconcilers(
   host: Host,
+  support: KernelSupport,
   discovery: DiscoveryInputs,
   events: DataplaneEvents,
   replacedByStaged: () => ReadonlySet<string>,
@@ -171,6 +173,7 @@ export function createReconcilers(
 
     // Health checks and status reports run last, so that they see the result of this apply.
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
+    { name: "kernel-check", reconciler: new KernelCheck(host, support, policy.managers) },
     { name: "mark-check", reconciler: new MarkCheck(config) },
     { name: "tunnel-check", reconciler: new TunnelCheck(host, underlay, [...vxlan.values(), ipip, ...wireguard]) },
     { name: "host-check", reconciler: new HostCheck(host, role, hostEndpoints, bootGuard) },

@@ -1,26 +1,28 @@
 import { closing } from "@bulrush/base";
-import { type FirewallReader, type FirewallChainRef, planTable, type TableRef } from "@bulrush/nftables";
+import { type FirewallReader, type FirewallChainRef, type TableRef } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
-import { unsupportedFeatures } from "../features/policy/kernel-support.ts";
-import { renderRuleset } from "../features/policy/render-ruleset.ts";
+import { hasEnforcedPolicy } from "../features/flow-recheck/first-install.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
-import { withSupportedIpv6 } from "../kernel/ipv6-support.ts";
-import { probe, probeQueue } from "../kernel/nftables/probe.ts";
+import { checkKernelSupport, type KernelSupport } from "../kernel/kernel-support.ts";
 
 /** Supported kernel features, and the objects that other programs created in one network namespace. */
-export interface KernelInspection {
-  /** The tables of the agent's base ruleset that the kernel does not accept. The agent cannot start without them. */
-  readonly rejectedTables: readonly TableRef[];
-  /** The warnings that the agent would log about optional kernel features. */
-  readonly warnings: readonly string[];
-  /** Whether the kernel accepts a rule that queues packets, as domain name rules need. */
-  readonly canQueue: boolean;
+export interface KernelInspection extends Pick<KernelSupport, "required" | "optional"> {
   readonly devices: ReadonlySet<string>;
   readonly tables: readonly TableRef[];
   /** The requested chains that have rules in iptables-nft's filter tables, or in iptables-legacy. */
   readonly filterChains: ReadonlySet<string>;
   /** The forward chains whose policy is to drop. Their rules may still accept pod traffic. */
   readonly dropPolicies: readonly Omit<FirewallChainRef, "hook">[];
+}
+
+/**
+ * Returns true if this host has never enforced policy, and its kernel lacks a required feature. It commits nothing.
+ *
+ * @throws CodedError if the kernel cannot be read.
+ */
+export function isUnsupportedHost(config: DataplaneConfig): boolean {
+  using kernel = closing(openHostKernel());
+  return !hasEnforcedPolicy({ config, kernel }) && checkKernelSupport(config, kernel).required.length > 0;
 }
 
 /**
@@ -33,11 +35,7 @@ export function inspectKernel(config: DataplaneConfig, chainNames: readonly stri
   const { nft } = kernel;
   // List the tables first: this throws without CAP_NET_ADMIN, whereas a probe would report a missing feature.
   const tables = nft.tables();
-  const warnings = unsupportedFeatures(nft);
-  const supported = withSupportedIpv6(config, kernel, (_level, message) => void warnings.push(message));
-  const rejectedTables = renderRuleset([], supported)
-    .filter((table) => !probe(nft, table.family, (batch, { name }) => planTable({ ...table, name }, undefined, batch)))
-    .map(({ family, name }) => ({ family, name }));
+  const { optional, required } = checkKernelSupport(config, kernel);
   const chains = new Set([...nft.rules("ip", "filter"), ...nft.rules("ip6", "filter")].map(({ chain }) => chain));
   const firewall = kernel.firewall as FirewallReader;
   const legacy = firewall.readLegacy();
@@ -48,9 +46,8 @@ export function inspectKernel(config: DataplaneConfig, chainNames: readonly stri
   const hasRules = (name: string): boolean => chains.has(name) || legacy.some((table) => table.rules(name).length > 0);
   const devices = new Set(kernel.routes.links().map(({ name }) => name));
   return {
-    rejectedTables,
-    warnings,
-    canQueue: probeQueue(nft, 0) !== undefined,
+    required,
+    optional,
     devices,
     tables,
     dropPolicies,

@@ -15,6 +15,7 @@ import { FakeFiles } from "./fake-files.ts";
 import { FakeFlows } from "./fake-flows.ts";
 import { FakeRoutes } from "./fake-routes.ts";
 import { FakeSysctls } from "./fake-sysctls.ts";
+import { type KernelOption, withoutOptions, withRun } from "./smaller-kernel.ts";
 
 /** Test host with a fake kernel that survives dataplane restarts, a manual clock, and a record of dataplane events. */
 export class FakeHost {
@@ -46,15 +47,25 @@ export class FakeHost {
   status: DataplaneStatus | undefined;
   #watch: Parameters<Kernel["openNftWatch"]>[0] | undefined;
 
+  /** The build options that the kernel lacks, from the next start on. */
+  missingOptions: readonly KernelOption[] = [];
+  /** Answers the probes, so that they do not use up the errors that a test injects into `nft`. */
+  readonly #probed: FakeNft;
+
   constructor(options: FakeNftOptions = {}) {
+    this.#probed = new FakeNft(options);
     this.nft = new FakeNft(options);
   }
 
   /** Starts a dataplane on this host, with timer jitter fixed at its minimum. */
   start(settings: Readonly<Record<string, string>> = {}): LocalDataplane {
-    const { flows, nft, routes, sysctls } = this;
+    const { flows, routes, sysctls } = this;
+    const nft = withRun(this.nft, (transaction, options) => {
+      const isProbe = transaction.operations[0]?.table.name === "calico-probe";
+      (isProbe ? this.#probed : this.nft).run(transaction, options);
+    });
     const kernel: Kernel = {
-      nft,
+      nft: withoutOptions(nft, this.missingOptions),
       routes,
       conntrack: flows,
       ...(this.firewall && { firewall: this.firewall }),

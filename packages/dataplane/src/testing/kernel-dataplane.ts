@@ -11,6 +11,7 @@ import { createDataplane } from "../loop/dataplane.ts";
 import type { DataplaneStatus } from "../api/status.ts";
 import { testConfig } from "./config.ts";
 import { assertNamedDrop } from "./named-drops.ts";
+import { type KernelOption, withoutOptions } from "./smaller-kernel.ts";
 
 /** A dataplane that runs in the test's thread and programs the test's network namespace. */
 export interface KernelDataplane {
@@ -26,7 +27,11 @@ export interface KernelDataplane {
   readonly stop: () => Promise<void>;
 }
 
-export function startKernelDataplane(settings: Readonly<Record<string, string>> = {}): KernelDataplane {
+/** Starts a dataplane that finds the kernel built without `missingOptions`. */
+export function startKernelDataplane(
+  settings: Readonly<Record<string, string>> = {},
+  missingOptions: readonly KernelOption[] = [],
+): KernelDataplane {
   const kernel = openHostKernel();
   // Every kernel test thereby checks all tables that it makes the dataplane write.
   const nft: Kernel["nft"] = {
@@ -49,7 +54,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
   const fatal = Promise.withResolvers<never>();
   const dataplane: DataplaneHandle = createDataplane({
     config: testConfig({ FlowLogsLocalReporter: "Enabled", ...settings }),
-    kernel: { ...kernel, nft },
+    kernel: { ...kernel, nft: withoutOptions(nft, missingOptions) },
     clock: systemClock({ keepAlive: true }),
     random: testRandom,
     events: {

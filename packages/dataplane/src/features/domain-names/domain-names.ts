@@ -5,7 +5,7 @@ import type { Resolution } from "../../api/resolution.ts";
 import { countQueueLosses } from "../../core/queue-losses.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { allAddressesOf } from "../../core/workload-endpoints.ts";
-import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
+import { type QueueStatement, queueStatement } from "../../config/kernel-features.ts";
 import { DOMAIN_UPDATE_HOOK } from "../../kernel/nftables/tables.ts";
 import { DomainPatterns, type PatternList } from "../policy/managers/domain-patterns.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
@@ -101,9 +101,7 @@ export class DomainNames implements Reconciler {
       return;
     }
     const mayRetry = context.nowMs >= this.#retryAtMs;
-    // A probe aborts a transaction, which is too slow to repeat in every apply.
-    if (mayRetry) this.#statement ??= probeQueue(context.kernel.nft, DNS_QUEUE);
-    if (mayRetry && this.#statement === undefined) this.#retryAtMs = context.nowMs + RETRY_MS;
+    this.#statement ??= queueStatement(this.#host.config.missingFeatures, DNS_QUEUE);
     this.#setTables(this.trustedResolvers());
     if (this.#thread === undefined && mayRetry && this.#canQueue()) await this.#startThread();
     else if (update !== undefined) await this.#thread?.update(update);
@@ -244,8 +242,7 @@ export class DomainNames implements Reconciler {
   }
 
   #canQueue(): boolean {
-    const isRejected = !this.#policy.programmer.isSupported(this.#policy.managers.dnsTable);
-    return this.#statement !== undefined && !isRejected && this.#host.kernel.openPacketQueue !== undefined;
+    return this.#statement !== undefined && this.#host.kernel.openPacketQueue !== undefined;
   }
 
   async #startThread(): Promise<void> {
@@ -279,7 +276,7 @@ export class DomainNames implements Reconciler {
   }
 
   #findObstacle(): Obstacle | undefined {
-    if (!this.#canQueue()) return ["the kernel cannot queue packets", MODULES];
+    if (!this.#canQueue()) return ["the kernel cannot queue packets", `${MODULES}, then restart the agent`];
     if (this.#thread === undefined)
       return [
         `the DNS queue cannot be read: ${this.#threadFailure}`,

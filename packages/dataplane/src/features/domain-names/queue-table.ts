@@ -3,7 +3,7 @@ import type { ChainState, Operand, RuleState, Statement } from "@bulrush/nftable
 import type { ResolversUpdate } from "@bulrush/proto";
 import { constantSet } from "../../kernel/nftables/constant-set.ts";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
-import type { QueueStatement } from "../../kernel/nftables/probe.ts";
+import type { QueueStatement } from "../../config/kernel-features.ts";
 import { rule } from "../policy/render/layer.ts";
 import { dropAs } from "../policy/render/named-drop.ts";
 import {

@@ -6,8 +6,9 @@ import { openPacketQueue, type QueuedPacket } from "@bulrush/netlink";
 import { openNftConnection, planTable, Transaction } from "@bulrush/nftables";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { encode } from "dns-packet";
+import { queueStatement } from "../../config/kernel-features.ts";
 import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
-import { probeQueue } from "../../kernel/nftables/probe.ts";
+import { probeKernel } from "../../kernel/nftables/probe.ts";
 import { testConfig } from "../../testing/config.ts";
 import { dropChain } from "../policy/render/named-drop.ts";
 import { DnsThread } from "./dns-thread.ts";
@@ -17,7 +18,7 @@ kernelTests(import.meta.filename, () => {
   test("no packet passes a full queue without being inspected", (t) => {
     const nft = openNftConnection();
     t.after(() => nft.close());
-    const statement = probeQueue(nft, DNS_QUEUE);
+    const statement = queueStatement(probeKernel(nft), DNS_QUEUE);
     if (statement === undefined) return t.skip("this kernel cannot queue packets");
     const table = { family: "inet", name: "queue" } as const;
     nft.run(
@@ -43,7 +44,7 @@ kernelTests(import.meta.filename, () => {
   test("packets bypass a full best-effort queue and are counted, and closing it while full loses none", async (t) => {
     const nft = openNftConnection();
     t.after(() => nft.close());
-    const statement = probeQueue(nft, BEST_EFFORT_QUEUE);
+    const statement = queueStatement(probeKernel(nft), BEST_EFFORT_QUEUE);
     if (statement === undefined) return t.skip("this kernel cannot queue packets");
     const table = { family: "inet", name: "best-effort" } as const;
     execFileSync("nft", ["flush ruleset"]);
@@ -81,7 +82,7 @@ kernelTests(import.meta.filename, () => {
   test("a pod that exceeds its packet limit with other names still has its allowed names inspected", async (t) => {
     const nft = openNftConnection();
     t.after(() => nft.close());
-    const statement = probeQueue(nft, DNS_QUEUE);
+    const statement = queueStatement(probeKernel(nft), DNS_QUEUE);
     if (statement === undefined) return t.skip("this kernel cannot queue packets");
     execFileSync("nft", ["flush ruleset"]);
     execFileSync("ip", ["link", "set", "lo", "up"]);

@@ -7,7 +7,7 @@ import type { HostRole } from "../../core/host-role.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { repeat } from "../../core/repeat.ts";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
-import { enabledFamilies } from "../../kernel/ipv6-support.ts";
+import { enabledFamilies } from "../../kernel/kernel-support.ts";
 import { transmits } from "../../kernel/uplinks.ts";
 import type { BootGuard } from "../policy/boot-guard.ts";
 import { interfacesOf } from "../policy/managers/host-endpoint-match.ts";

@@ -7,6 +7,16 @@ export function enforcementRecord(stateDirectory: string): string {
   return join(stateDirectory, "enforced");
 }
 
+/** Returns whether the record exists. One that cannot be read counts as present, which keeps the host closed. */
+export function hasEnforcedPolicy({ config, kernel }: Pick<Host, "config" | "kernel">): boolean {
+  if (config.StateDir === "") return false;
+  try {
+    return kernel.files.read(enforcementRecord(config.StateDir)) !== undefined;
+  } catch {
+    return true;
+  }
+}
+
 /**
  * Records that this host enforces policy, and returns true if it had no such record. Call it before the first ruleset
  * is written, so that no crash leaves rules without the record. Returns false if no record can be kept, because a later

@@ -2,6 +2,8 @@ import { maxOf, minOf } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
+import type { MissingFeatures } from "../../config/kernel-features.ts";
+import { supportedChain } from "../../kernel/nftables/supported-rules.ts";
 import { dropAs, type DropChain, dropChain } from "../policy/render/named-drop.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import { address, addressKey, COUNTER, equals, inSet, meta, newFlow, port } from "../policy/render/statements.ts";
@@ -65,10 +67,12 @@ export class FlowBlocklist {
   readonly #written = new Set<Family>();
   readonly #extended: Readonly<Record<Family, Set<string>>> = { 4: new Set(), 6: new Set() };
   readonly #coversIdle: boolean;
+  readonly #missingFeatures: MissingFeatures;
   #isRecheckDue = false;
 
   /** With `coversIdle`, TCP flows that this process added stay blocked for {@link IDLE_BLOCK_MS} more. */
-  constructor({ coversIdle = false } = {}) {
+  constructor({ coversIdle = false, missingFeatures = new Set() as MissingFeatures } = {}) {
+    this.#missingFeatures = missingFeatures;
     this.#coversIdle = coversIdle;
   }
 
@@ -205,7 +209,9 @@ export class FlowBlocklist {
       const all = [...elements.keys()];
       const isDue = this.#isRecheckDue && family === 4;
       const isInPlace = this.#written.delete(family);
-      nft.run(replaceTable(family, all.slice(0, BATCH_ELEMENTS), { expiresAtMs, isDue, isInPlace }));
+      nft.run(
+        replaceTable(family, this.#missingFeatures, all.slice(0, BATCH_ELEMENTS), { expiresAtMs, isDue, isInPlace }),
+      );
       if (all.length > 0 || isInPlace) this.#written.add(family);
       for (let i = BATCH_ELEMENTS; i < all.length; i += BATCH_ELEMENTS)
         nft.run(new Transaction().addElements(tableOf(family), shapeOf(family), all.slice(i, i + BATCH_ELEMENTS)));
@@ -240,6 +246,7 @@ function shapeOf(family: Family): SetShape {
  */
 function replaceTable(
   family: Family,
+  missing: MissingFeatures,
   elements: readonly string[],
   { expiresAtMs, isDue, isInPlace }: { expiresAtMs: number; isDue: boolean; isInPlace: boolean },
 ): Transaction {
@@ -263,7 +270,8 @@ function replaceTable(
     set.name,
   );
   const reset = [IS_TCP, isBlocked, ...dropAs("revoked-connection", "reject")];
-  for (const { name, rules } of DROP_CHAINS) {
+  for (const chain of DROP_CHAINS) {
+    const { name, rules } = supportedChain(chain, table.family, missing);
     transaction.addChain(table, name).flushChain(table, name);
     for (const rule of rules) transaction.addRule(table, name, rule);
   }

@@ -54,7 +54,10 @@ export class FlowRecheck implements Reconciler {
     this.#host = host;
     this.policy = new EnforcedPolicy(host, ruleset, isResolved);
     this.#isInputStale = isInputStale;
-    this.#blocklist = new FlowBlocklist({ coversIdle: host.config.TerminateDeniedConnections });
+    this.#blocklist = new FlowBlocklist({
+      coversIdle: host.config.TerminateDeniedConnections,
+      missingFeatures: host.config.missingFeatures,
+    });
     this.#scope = host.config.TerminateDeniedConnections ? new RevocationScope() : undefined;
   }
 

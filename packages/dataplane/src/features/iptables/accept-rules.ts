@@ -47,8 +47,9 @@ export function acceptRules(
     matches.map((match) => rule(match, COUNTER, verdict(ACCEPT)));
   const tunnels: Statement[] = [];
   if (ipip && family === 4) tunnels.push(isProtocol(IPIP));
-  if (vxlan[family]) tunnels.push({ kind: "xt-udp", port: config.VXLANPort });
-  if (config.wireguard[family]) tunnels.push({ kind: "xt-udp", port: config.wireguardPort[family] });
+  const canMatchPort = !config.missingFeatures.has("xt-udp");
+  if (canMatchPort && vxlan[family]) tunnels.push({ kind: "xt-udp", port: config.VXLANPort });
+  if (canMatchPort && config.wireguard[family]) tunnels.push({ kind: "xt-udp", port: config.wireguardPort[family] });
   const fromWorkloads = config.InterfacePrefix.map(inInterfaces);
   const toHost = config.DefaultEndpointToHostAction === "RETURN" ? [] : fromWorkloads;
   const append = config.ChainInsertMode === "Append";

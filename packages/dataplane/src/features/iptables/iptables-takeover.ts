@@ -6,7 +6,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { ProtectionProblem } from "../../api/protection.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { repeat } from "../../core/repeat.ts";
-import { enabledFamilies } from "../../kernel/ipv6-support.ts";
+import { enabledFamilies } from "../../kernel/kernel-support.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import { EMPTY_TOPOLOGY, type Topology } from "../policy/render/topology.ts";
 import { acceptRules, NO_ACCEPT_RULES, planAcceptRules } from "./accept-rules.ts";

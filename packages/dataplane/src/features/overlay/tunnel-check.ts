@@ -5,7 +5,7 @@ import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import { enabledFamilies } from "../../kernel/ipv6-support.ts";
+import { enabledFamilies } from "../../kernel/kernel-support.ts";
 import type { TunnelType, Underlay } from "./underlay.ts";
 
 /** The reason why this node's tunnel endpoint does not work. Problems with remote nodes are not included. */

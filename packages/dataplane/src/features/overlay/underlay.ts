@@ -6,7 +6,7 @@ import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import { tunnelDevices } from "../../kernel/interface-names.ts";
 import type { Interface, Interfaces } from "../../kernel/interfaces.ts";
-import { enabledFamilies } from "../../kernel/ipv6-support.ts";
+import { enabledFamilies } from "../../kernel/kernel-support.ts";
 import { Listeners } from "../../kernel/listeners.ts";
 import { defaultRouteDevices, findUplinks, transmits } from "../../kernel/uplinks.ts";
 

@@ -13,7 +13,7 @@
 import type { Family } from "@bulrush/ip";
 import type { BaseChain, RuleState, Statement } from "@bulrush/nftables";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
-import type { QueueStatement } from "../../kernel/nftables/probe.ts";
+import type { QueueStatement } from "../../config/kernel-features.ts";
 import { BRIDGED_ICMPV6 } from "../policy/render/bridge-chains.ts";
 import { rule } from "../policy/render/layer.ts";
 import { dropAs } from "../policy/render/named-drop.ts";
@@ -66,6 +66,8 @@ export interface HoldScope {
   readonly local: readonly string[];
   /** Disjoint CIDRs that cover the other nodes and their pods, or `undefined` to assume that any address may be one. */
   readonly remote: readonly string[] | undefined;
+  /** The host's own addresses. Set only if the kernel cannot look them up. */
+  readonly host?: readonly string[] | undefined;
 }
 
 /** Renders the table. Without `queue`, it only drops the traffic between unpublished addresses and other nodes. */
@@ -117,12 +119,16 @@ function departureRules(table: DesiredTable, scope: HoldScope, queue: QueueState
     const unpublished = addressSet(table, "unpublished", family, scope.unpublished, false);
     const local = addressSet(table, "local", family, scope.local, false);
     const remote = scope.remote && addressSet(table, "remote", family, scope.remote, true);
+    const notFromHost =
+      scope.host === undefined
+        ? match(fibType("saddr"), "!=", { kind: "value", value: "local" })
+        : notInSet(address("src", family), addressSet(table, "host", family, scope.host, false));
     return (["dst", "src"] as const).map((peer) =>
       rule(
         inSet(address(peer === "dst" ? "src" : "dst", family), unpublished),
         notInSet(address(peer, family), local),
         ...(remote === undefined ? [] : [inSet(address(peer, family), remote)]),
-        match(fibType("saddr"), "!=", { kind: "value", value: "local" }),
+        notFromHost,
         goto("unpublished"),
       ),
     );

@@ -5,7 +5,7 @@ import type { DropName } from "@bulrush/verdict/node";
 import { Alarm } from "../../core/alarm.ts";
 import { countQueueLosses } from "../../core/queue-losses.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
-import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
+import { type QueueStatement, queueStatement } from "../../config/kernel-features.ts";
 import type { DroppedPacket } from "../policy/drop-watch.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { clusterRanges } from "./cluster-ranges.ts";
@@ -183,6 +183,9 @@ export class PacketHold implements Reconciler {
       podCidrs: network.cidrs,
       unpublished: unpublished.flatMap(({ addresses }) => addresses),
       local: admissions.flatMap(({ addresses }) => addresses),
+      host: config.missingFeatures.has("fib-inet")
+        ? [...this.#host.interfaces.all()].flatMap(({ addresses }) => [...addresses])
+        : undefined,
       // The list grows with the cluster, so it is programmed only when a pod's packets get as far as its rule.
       remote: unpublished.some(({ holdUntilMs }) => holdUntilMs <= nowMs) ? this.#remoteCidrs(unpublished) : undefined,
     };
@@ -214,7 +217,7 @@ export class PacketHold implements Reconciler {
     if (this.#queue !== undefined) return this.#statement;
     if (kernel.openPacketQueue === undefined || nowMs < (this.#failure?.retryAtMs ?? -Infinity)) return undefined;
     try {
-      this.#statement ??= probeQueue(kernel.nft, HOLD_QUEUE);
+      this.#statement ??= queueStatement(this.#host.config.missingFeatures, HOLD_QUEUE);
       if (this.#statement === undefined) throw new Error("the kernel cannot queue packets");
       this.#queue = kernel.openPacketQueue({
         queue: HOLD_QUEUE,

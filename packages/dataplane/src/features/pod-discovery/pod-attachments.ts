@@ -234,9 +234,7 @@ export class PodAttachments implements Reconciler {
 
   /** Reports unprotected pods. Call it after the rules are written. */
   report(context: ApplyContext): void {
-    const hasBridgeTable = this.#policy.programmer.isSupported(this.#policy.managers.pods.bridgeTable);
-    const bridgeError = (bridge: string): string | undefined =>
-      hasBridgeTable ? this.#bridgeErrors.get(bridge) : "the kernel does not support the nftables bridge family";
+    const bridgeError = (bridge: string): string | undefined => this.#bridgeErrors.get(bridge);
     const isPort = (name: string): boolean => this.#discovery?.links.byName.get(name)?.master !== undefined;
     Object.assign(context.protection, assessPods(this.#pods.values(), { ...this.#host, bridgeError, isPort }));
     this.#notices.report(context);

@@ -81,7 +81,7 @@ function diagnose(
       if (error === undefined) return undefined;
       return {
         cause: `cannot filter bridge ${attachment.bridge}: ${error}`,
-        remedy: "Run 'modprobe br_netfilter' on the node, and use a kernel with CONFIG_NF_TABLES_BRIDGE",
+        remedy: "Run 'modprobe br_netfilter' on the node",
       };
     }
   }

@@ -3,7 +3,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { PodNotice } from "../../api/protection.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
-import { enabledFamilies } from "../../kernel/ipv6-support.ts";
+import { enabledFamilies } from "../../kernel/kernel-support.ts";
 
 /**
  * Reports the routing rules of other programs that the ruleset's packet marks disturb. A mask that merely covers our

@@ -24,7 +24,7 @@ export class PolicyReconciler implements Reconciler {
   ) {
     this.#host = host;
     this.managers = new RulesetManagers(host);
-    const tables = this.managers.allTables;
+    const tables = this.managers.allTables.filter(({ family }) => !host.config.missingFeatures.has(family));
     this.#watch = new DriftWatch({
       ...host,
       tables: new Set(tables.map(({ family, name }) => `${family} ${name}`)),

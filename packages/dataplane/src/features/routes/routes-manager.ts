@@ -6,7 +6,7 @@ import { BackgroundScan } from "../../core/background-scan.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { type LocalWorkload, routedNets, type WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
-import { enabledFamilies } from "../../kernel/ipv6-support.ts";
+import { enabledFamilies } from "../../kernel/kernel-support.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";

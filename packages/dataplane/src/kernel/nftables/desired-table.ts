@@ -9,9 +9,11 @@ import {
   type VerdictMapState,
 } from "@bulrush/nftables";
 import type { PolicyID } from "@bulrush/proto";
+import type { MissingFeatures } from "../../config/kernel-features.ts";
 import { isConstantSet } from "./constant-set.ts";
 import { DesiredSet, type SetFlags } from "./desired-set.ts";
 import { chainKey, chainReferences, mapKey, mapReferences, type ObjectKey, setKey } from "./references.ts";
+import { supportedChain } from "./supported-rules.ts";
 
 type Rendered =
   | { readonly kind: "chain"; readonly state: ChainState; readonly references: ReadonlySet<ObjectKey> }
@@ -58,6 +60,8 @@ export class DesiredTable {
    * undefined, {@link renderPending} throws.
    */
   guardMissingChain: (name: string) => ChainGuard | undefined = () => undefined;
+  /** The features that rendered chains must do without. Set it before the first {@link renderPending}. */
+  missingFeatures: MissingFeatures = new Set();
   readonly #guards = new Map<ObjectKey, ChainGuard>();
   readonly #failures = new Map<ObjectKey, ChainFailure>();
   readonly #constantSets = new Set<ObjectKey>();
@@ -111,7 +115,7 @@ export class DesiredTable {
   registerChain(name: string, render: () => ChainState, guard?: ChainGuard): void {
     setOrDelete(this.#guards, chainKey(name), guard);
     this.#register(chainKey(name), () => {
-      const state = render();
+      const state = supportedChain(render(), this.family, this.missingFeatures);
       // Compile each rule now, so that an error can be attributed to the chain. Planning reuses the cached result.
       if (guard !== undefined) for (const rule of state.rules) ruleKey(rule, this.family);
       this.#defineConstantSets(state);

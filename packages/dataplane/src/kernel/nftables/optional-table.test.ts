@@ -7,7 +7,7 @@ import { FakeHost } from "../../testing/fake-host.ts";
 import { ipSetDelta } from "../../testing/messages.ts";
 import { INITIAL_MESSAGES } from "../../testing/single-pod-fixture.ts";
 
-const WARNING = "warn Skipping nftables table that the kernel does not support";
+const WARNING = "warn Skipping nftables table that the kernel keeps rejecting";
 const FAILED = "warn Failed to apply nftables transaction";
 
 // In projectcalico/calico#13987 the kernel always rejected the ARP table. That must not block the other tables, which
@@ -43,30 +43,21 @@ describe("a table that the kernel rejects", () => {
   const hasElement = (element: string): boolean =>
     [...(host.table()?.sets.values() ?? [])].some(({ elements }) => new Set(elements).has(element));
 
-  it("is skipped after three attempts if it enforces no policy, and the other tables are programmed", async () => {
-    reject(["arp"], Number.POSITIVE_INFINITY);
+  it("is left out if the probe finds no support for its family, and the other tables are programmed", async () => {
+    host.missingOptions = ["NF_TABLES_ARP"];
+    dataplane = host.start();
     await host.send(dataplane, ...INITIAL_MESSAGES);
-    await host.advance(1000);
     assert.equal(host.table("arp"), undefined);
     assert.match(
       host.rulesetDiff(INITIAL_MESSAGES),
       /^add-table( add-(chain|rule|map|map-elements))+$/,
       "only the ARP table is missing",
     );
-    assert.notEqual(host.table("ip6"), undefined);
-    assert.deepEqual([host.status?.ready, host.fatal, count(WARNING), count(FAILED)], [true, [], 1, 3]);
     assert.equal(hasElement("10.65.0.8"), false);
     await host.send(dataplane, ipSetDelta("s:web", ["10.65.0.8/32"]));
     await host.advance(1000);
     assert.equal(hasElement("10.65.0.8"), true);
-    assert.deepEqual([count(WARNING), count(FAILED)], [1, 3], "the skipped table is not retried");
-  });
-
-  it("is skipped if the kernel lacks a module for it", async () => {
-    reject(["arp"], Number.POSITIVE_INFINITY, "ENOENT");
-    await host.send(dataplane, ...INITIAL_MESSAGES);
-    await host.advance(1000);
-    assert.deepEqual([host.status?.ready, count(WARNING), count(FAILED)], [true, 1, 3]);
+    assert.deepEqual([host.status?.ready, host.fatal, count(FAILED)], [true, [], 0]);
   });
 
   it("is not skipped after a transient error", async () => {
@@ -85,25 +76,13 @@ describe("a table that the kernel rejects", () => {
     assert.deepEqual([host.status?.ready, count(WARNING), count(FAILED)], [true, 0, 5]);
   });
 
-  // In projectcalico/felix#2360 and projectcalico/felix#1411, the kernel lacked a feature that an IPv6 rule needed.
-  for (const [rejected, other] of [
-    ["ip6", "ip"],
-    ["ip", "ip6"],
-  ] as const)
-    it(`is fatal if it is the ${rejected} policy table, but the ${other} table is still programmed`, async () => {
+  for (const rejected of ["ip", "ip6"] as const)
+    it(`is fatal if it is the ${rejected} policy table`, async () => {
       reject([rejected], Number.POSITIVE_INFINITY);
       await host.send(dataplane, ...INITIAL_MESSAGES);
       await host.advance(2000);
       assert.deepEqual([host.status?.ready, host.fatal.length, count(FAILED)], [false, 1, 10]);
       assert.equal(host.table(rejected), undefined);
-      assert.equal(host.table(other)?.chains.has("filter-cali-FORWARD"), true);
-      assert.equal(host.nft.readTable(other, "calico-standby"), undefined);
-      dataplane = host.start();
-      await host.send(dataplane, ...INITIAL_MESSAGES, ipSetDelta("s:web", ["10.65.0.8/32"]));
-      await host.advance(2000);
-      assert.equal(host.fatal.length, 2);
-      assert.equal(host.table(other)?.chains.has("filter-cali-FORWARD"), true);
-      assert.equal(hasElement("10.65.0.8"), other === "ip", "a restart updates the accepted table");
     });
 
   it("is not skipped if it enforces policy", async () => {

@@ -1,6 +1,5 @@
 import { type Clock, CodedError, messageOf, sleep } from "@bulrush/base";
 import {
-  failedWith,
   NFT_ERROR_CODES,
   type NftConnection,
   NftError,
@@ -50,8 +49,6 @@ const INITIAL_BACKOFF_MS = 1;
  * the dozens of pods that a slow agent applies at once, because a read-back would put that agent further behind.
  */
 const MAX_OBSERVED_CHANGES = 5000;
-/** The errors that the kernel returns for an unsupported family, chain type or statement. */
-const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "EAFNOSUPPORT", "ENOENT"] as const;
 /** The fallback socket buffer size: net.core.wmem_default on most kernels. */
 const SMALLEST_BUFFER_BYTES = 212_992;
 
@@ -78,8 +75,7 @@ export interface ProgrammerOptions {
   readonly onGap?: () => readonly NftOperation[];
   /**
    * Returns true for tables that enforce policy. If such a table is missing at startup, packets may have bypassed
-   * policy. Other tables may be skipped if the kernel does not support them. Without this callback, no table is skipped
-   * or checked at startup.
+   * policy. Without this callback, no table is checked at startup.
    */
   readonly enforcesPolicy?: (table: DesiredTable) => boolean;
   /** A table that only observes packets. It is skipped for whatever reason the kernel keeps rejecting it. */
@@ -107,8 +103,7 @@ export interface ProgrammerOptions {
  * set. Base chains are emptied, not deleted (keep-hooks.ts), except in a takeover, a hand-over and the last two attempts.
  *
  * After three failed attempts, rejected chains switch to their fail-closed fallback rules if they have any, and
- * unsupported tables that enforce no policy are skipped until restart. After the last attempt, the tables that the
- * kernel did not reject are written on their own.
+ * a rejected expendable table is skipped until restart.
  *
  * A failed transaction changes nothing. New large or interval sets are written first and tables are deleted last
  * (stage-transaction.ts), and an oversized transaction is split (split-transaction.ts). These sequences are safe to
@@ -131,8 +126,6 @@ export class RulesetProgrammer {
   #budgetBytes: number | undefined;
   /** False once it is certain that no interrupted rebuild has left a temporary (standby) table in the kernel. */
   #mayHaveStandby = true;
-  /** The tables that the latest transaction added, whether or not the kernel accepted it. */
-  #addedTables: readonly NftOperation["table"][] = [];
   #timeoutSetCreations = 0;
 
   constructor(options: ProgrammerOptions) {
@@ -204,11 +197,10 @@ export class RulesetProgrammer {
           ...error.data,
         });
         if (attempt >= SKIP_FROM_ATTEMPT) {
-          this.#skipUnsupported(error);
+          this.#skipExpendable(error);
           for (const table of this.#tables)
             table.failClosed(rejectedObjects(error, table, attempt >= REBUILD_FROM_ATTEMPT));
         }
-        if (attempt === MAX_ATTEMPTS) this.#programRemaining(error);
         if (attempt === MAX_ATTEMPTS)
           throw new DataplaneError(
             `Failed to apply nftables transaction after ${MAX_ATTEMPTS} attempts: ${error.message}`,
@@ -227,58 +219,14 @@ export class RulesetProgrammer {
     }
   }
 
-  /** Stops programming unsupported tables that enforce no policy, so that they do not block the policy tables. */
-  #skipUnsupported(error: CodedError): void {
-    const { enforcesPolicy, expendable } = this.#options;
-    const isUnsupported = UNSUPPORTED_ERRNOS.some((errnoName) => failedWith(error, errnoName));
-    const isSkippable = (table: DesiredTable): boolean =>
-      table === expendable || (isUnsupported && enforcesPolicy?.(table) === false && !this.#mayBeDeleted(table, error));
-    const rejected = this.#tables.filter((table) => failuresIn(table, error).length > 0);
-    if (!rejected.every(isSkippable)) return;
-    this.#tables = this.#tables.filter((table) => !rejected.includes(table));
-    for (const { family, name } of rejected)
-      this.#options.log("warn", "Skipping nftables table that the kernel does not support", {
-        table: `${family} ${name}`,
-      });
-  }
-
-  /**
-   * Returns true if a write may have failed because another process deleted the table or its standby copy. Such a write
-   * fails with ENOENT, as does one that needs a missing kernel module.
-   */
-  #mayBeDeleted(table: DesiredTable, error: CodedError): boolean {
-    const { family } = table;
-    const [first] = failuresIn(table, error);
-    if (first?.errnoName !== "ENOENT") return false;
-    const [, , name = ""] = first.operation.split(" ");
-    if (this.#addedTables.some((added) => added.family === family && added.name === name)) return false;
-    try {
-      return this.#options.nft.readTable(family, name, withoutElements) === undefined;
-    } catch (failure) {
-      if (!(failure instanceof CodedError)) throw failure;
-      return true;
-    }
-  }
-
-  /**
-   * After all attempts to write the full ruleset have failed, writes only the tables that the kernel did not reject, so
-   * that policy is still enforced for their IP family.
-   */
-  #programRemaining(error: CodedError): void {
-    const all = this.#tables;
-    const others = all.filter((table) => failuresIn(table, error).length === 0);
-    if (others.length === all.length) return;
-    this.#tables = others;
-    try {
-      this.#run(this.#planFromKernel());
-    } catch (failure) {
-      if (!(failure instanceof CodedError)) throw failure;
-      this.#options.log("warn", "Failed to apply the nftables tables that the kernel had not rejected", {
-        error: failure.message,
-      });
-    } finally {
-      this.#tables = all;
-    }
+  /** Stops programming the expendable table if it alone was rejected, so that it does not block the policy tables. */
+  #skipExpendable(error: CodedError): void {
+    const [rejected, ...others] = this.#tables.filter((table) => failuresIn(table, error).length > 0);
+    if (rejected === undefined || rejected !== this.#options.expendable || others.length > 0) return;
+    this.#tables = this.#tables.filter((table) => table !== rejected);
+    this.#options.log("warn", "Skipping nftables table that the kernel keeps rejecting", {
+      table: `${rejected.family} ${rejected.name}`,
+    });
   }
 
   async #refresh(): Promise<void> {
@@ -494,7 +442,6 @@ export class RulesetProgrammer {
   #runOne(transaction: Transaction): void {
     const { nft, watch } = this.#options;
     for (const part of stageTableDeletion(transaction)) {
-      this.#addedTables = part.operations.filter(({ kind }) => kind === "add-table").map(({ table }) => table);
       if (watch === undefined) nft.run(part);
       else this.#runUnwatched(part, watch);
       this.#options.counters.nftTransactions++;

@@ -153,6 +153,11 @@ export class FixedChainsManager implements Manager {
     }
   }
 
+  /** The features in use, as of the last `completeDeferredWork()`. */
+  get topology(): Topology {
+    return this.#topology;
+  }
+
   /** The tunnel devices that exist on the host. */
   get tunnelDevices(): readonly TunnelDevice[] {
     return this.#devices;

@@ -3,6 +3,7 @@ import { type Family, formatAddress, OverlapCover, PrefixLengths } from "@bulrus
 import type { KeyField } from "@bulrush/nftables";
 import { type IPSetType, isNodeSet, LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import type { IpSetLookup } from "@bulrush/verdict/node";
+import { LOCAL_ADDRESS_SET } from "../render/local-address.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
@@ -13,9 +14,6 @@ import { DeferredRemovals } from "./deferred-removals.ts";
 import { parseIpv4Host, parseMember } from "./ip-set-member.ts";
 import type { Manager } from "./manager.ts";
 import { ShardedSet } from "./sharded-set.ts";
-
-/** ID of the IP set that holds the addresses of this host's interfaces. */
-export const LOCAL_ADDRESS_SET = "local-addresses";
 
 const LOCAL_NODE_ELEMENT = must(parseIpv4Host(LOCAL_NODE_MEMBER), "an IPv4 address");
 

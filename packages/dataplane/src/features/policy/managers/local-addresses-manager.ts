@@ -1,5 +1,6 @@
 import type { Interfaces } from "../../../kernel/interfaces.ts";
-import { type IpSetsManager, LOCAL_ADDRESS_SET } from "./ip-sets-manager.ts";
+import { LOCAL_ADDRESS_SET } from "../render/local-address.ts";
+import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 
 /**

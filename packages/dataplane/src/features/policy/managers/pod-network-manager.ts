@@ -131,6 +131,11 @@ export class PodNetworkManager implements Manager {
     return withoutOverlaps(this.#endpoints.bridged().flatMap(({ subnets = [] }) => subnets));
   }
 
+  /** The CIDRs of the local pods whose interfaces lack a workload prefix. */
+  get cidrs(): readonly string[] {
+    return this.#network.cidrs;
+  }
+
   get topology(): PodTopology {
     const { bridges, cidrs, interfaces } = this.#network;
     return { discoveredPods: cidrs.length + interfaces.length > 0, podBridges: bridges.length > 0 };

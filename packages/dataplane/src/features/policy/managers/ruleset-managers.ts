@@ -1,4 +1,5 @@
 import type { ToDataplane } from "@bulrush/proto";
+import { hasFib } from "../../../config/kernel-features.ts";
 import type { Host } from "../../../core/reconciler.ts";
 import { type ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
@@ -15,6 +16,7 @@ import { LocalAddressesManager } from "./local-addresses-manager.ts";
 import type { Manager } from "./manager.ts";
 import { PacketRatesManager } from "./packet-rates-manager.ts";
 import { PodNetworkManager } from "./pod-network-manager.ts";
+import { PodSourcesManager } from "./pod-sources-manager.ts";
 import { PolicyGroups } from "./policy-groups.ts";
 import { PolicyManager } from "./policy-manager.ts";
 import { WorkloadChainsManager } from "./workload-chains-manager.ts";
@@ -57,8 +59,11 @@ export class RulesetManagers implements Manager {
     this.#arp = new ArpManager(endpoints);
     this.pods = new PodNetworkManager(this.tables, endpoints);
     this.dropChains = dropChains(config);
-    for (const table of this.allTables)
+    for (const table of this.allTables) {
+      table.missingFeatures = config.missingFeatures;
       for (const chain of this.dropChains) table.registerChain(chain.name, () => chain);
+    }
+    const withoutFib = new Map([...this.tables].filter(([family]) => !hasFib(config.missingFeatures, family)));
     const groups = new PolicyGroups(config, this.tables);
     this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups, this.pods);
     const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups);
@@ -80,6 +85,7 @@ export class RulesetManagers implements Manager {
       this.pods,
       this.hostEndpoints,
       workloads,
+      new PodSourcesManager(withoutFib, endpoints),
       packetRates,
       dscp,
       this.fixed,

@@ -1,6 +1,7 @@
 import { memoize } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
+import { hasFib } from "../../../config/kernel-features.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decide } from "./decision-chains.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
@@ -62,12 +63,10 @@ export function workloadDispatch(
 ): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
   const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
   const lookupBridged = rule(isPodBridge(side), { kind: "vmap", key: addressOn(side, family), map: bridged.name });
-  const groups =
-    family === 4
-      ? ["multicast", "broadcast"].map((type) => equals(fibType("daddr"), type))
-      : [inNet(addressOn("out", 6), "ff00::/8")];
-  // The bridge table decides which of its ports get a copy.
-  const toGroups = side === "out" ? groups.map((group) => rule(isPodBridge(side), group, verdict(RETURN))) : [];
+  // The bridge table decides which of its ports get a copy. Without it, every pod would get one.
+  const passesGroups = side === "out" && !config.missingFeatures.has("bridge");
+  const groups = passesGroups ? groupDestinations(config, family) : [];
+  const toGroups = groups.map((group) => rule(isPodBridge(side), group, verdict(RETURN)));
   return {
     chain: chain("filter", name, [
       commented("Connection of another network", hasBits("mark", config.marks.foreign), ...dropAs("foreign-flow")),
@@ -80,6 +79,14 @@ export function workloadDispatch(
     ]),
     maps: [dispatchMap("filter", name, byInterface), bridged],
   };
+}
+
+/** Returns the alternative matches for multicast and broadcast packets. */
+function groupDestinations({ missingFeatures }: DataplaneConfig, family: Family): Statement[] {
+  const destination = addressOn("out", family);
+  if (family === 6) return [inNet(destination, "ff00::/8")];
+  if (hasFib(missingFeatures, 4)) return ["multicast", "broadcast"].map((type) => equals(fibType("daddr"), type));
+  return [inNet(destination, "224.0.0.0/4"), equals(destination, "255.255.255.255")];
 }
 
 /** Renders the rules that treat an unknown pod like a pod that no policy selects. */

@@ -1,11 +1,12 @@
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
+import { localAddress } from "./local-address.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, layered, rule } from "./layer.ts";
 import { POOL_SETS } from "./nat-chains.ts";
 import { builtInMatch } from "./rule/match-blocks.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { address, COUNTER, equals, fibType, jump, match, RETURN, verdict } from "./statements.ts";
+import { address, COUNTER, jump, match, RETURN, verdict } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
 /** ID of the IP set that contains the addresses of endpoints with a DSCP. */
@@ -30,6 +31,6 @@ export function dscpChain(addresses: ReadonlyMap<number, readonly string[]>, fam
 export function dscpRules(config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
   const clusterEgress = { src_ip_set_ids: [DSCP_SET], not_dst_ip_set_ids: [POOL_SETS.all] };
   const { before, condition } = builtInMatch(clusterEgress, family, sets, config.marks);
-  const notLocal = { ...equals(fibType("daddr"), "local"), op: "!=" as const };
+  const notLocal = localAddress("dst", "!=", config, family);
   return [...before, rule(...condition, notLocal, jump(layered("mangle", CHAIN.egressDscp)))];
 }

@@ -20,6 +20,7 @@ export const POOL_SETS = {
 
 /** Returns true if the IP family needs a NAT postrouting chain. */
 export function hasPostrouting(config: DataplaneConfig, topology: Topology, family: Family): boolean {
+  if (config.missingFeatures.has("nat")) return false;
   return topology.masquerade[family] || tunnelDevices(config, topology, family).length > 0;
 }
 
@@ -46,7 +47,7 @@ export function natPostroutingChain(
   const hasVxlan = topology.vxlan[family];
   if (topology.masquerade[family]) pushAll(rules, natOutgoing(config, family, sets, hasVxlan));
   for (const device of tunnelDevices(config, topology, family))
-    pushAll(rules, tunnelMasquerade(device, config, hasVxlan));
+    pushAll(rules, tunnelMasquerade(device, config, family, hasVxlan));
   return chain("nat", CHAIN.postrouting, rules);
 }
 

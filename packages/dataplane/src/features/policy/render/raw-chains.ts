@@ -1,10 +1,13 @@
 import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import type { ChainState, RuleState } from "@bulrush/nftables";
+import type { ChainState, RuleState, VerdictMapState } from "@bulrush/nftables";
+import { hasFib } from "../../../config/kernel-features.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { gotoVerdict } from "./dispatch.ts";
 import { SKIP_RELAYED } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
+import { endpointChain } from "./names.ts";
 import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
@@ -30,6 +33,7 @@ import { FROM_UNCLASSIFIED_VETH, isForeign, isPodBridge, POD_SETS, workloadMatch
 
 const LAYER = "raw";
 const FROM_WORKLOAD = "cali-from-wl";
+const POD_SOURCES = layered(LAYER, "cali-pod-sources");
 /** Matches the group addresses that a bridge does not forward (IEEE 802.1Q, table 8-1), such as that of LLDP. */
 const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
   kind: "anonymous",
@@ -57,7 +61,7 @@ export function rawPreroutingChain(
     rules.push(rule(...from, goto(layered(LAYER, FROM_WORKLOAD))));
   // Until the agent discovers a pod of the ptp CNI plugin, only the source address identifies the pod's packets. Drop
   // spoofed packets from such veths, which would otherwise bypass policy.
-  if (topology.discoveredPods)
+  if (topology.discoveredPods && hasFib(config.missingFeatures, family))
     rules.push(
       commented(
         "Spoofed source on an unknown veth",
@@ -90,8 +94,38 @@ export function rawFromWorkloadChain(config: DataplaneConfig, topology: Topology
     ...(topology.podBridges
       ? [rule(isPodBridge("in"), notInSet(address("src", family), POD_SETS.subnets), verdict(RETURN))]
       : []),
-    commented("Reverse path check failed", RPF_FAILED, ...dropAs("spoofed-source")),
+    hasFib(config.missingFeatures, family)
+      ? commented("Reverse path check failed", RPF_FAILED, ...dropAs("spoofed-source"))
+      : rule({ kind: "vmap", key: meta("iifname"), map: POD_SOURCES }),
   ]);
+}
+
+export function podSourcesChainName(interfaceName: string): string {
+  return layered(LAYER, endpointChain("workload", "egress", interfaceName));
+}
+
+/** Renders the map from each pod interface to its {@link podSourcesChain}. */
+export function podSourcesMap(interfaceNames: readonly string[]): VerdictMapState {
+  const elements = new Map(interfaceNames.map((name) => [name, gotoVerdict(podSourcesChainName(name))]));
+  return { name: POD_SOURCES, key: "ifname", elements };
+}
+
+/** Renders the chain that drops a pod's packets unless their source is in one of `cidrs`. */
+export function podSourcesChain(interfaceName: string, cidrs: readonly string[], family: Family): ChainState {
+  const source = address("src", family);
+  // DHCP and neighbor discovery use these addresses, which the host does not forward.
+  const onLink =
+    family === 4
+      ? [[equals(source, "0.0.0.0"), equals(address("dst", 4), "255.255.255.255")]]
+      : [[inNet(source, "fe80::/10")], [equals(source, "::")]];
+  const allowed = [...cidrs.map((cidr) => [inNet(source, cidr)]), ...onLink];
+  return {
+    name: podSourcesChainName(interfaceName),
+    rules: [
+      ...allowed.map((matches) => rule(...matches, verdict(RETURN))),
+      commented("Source is not the pod's address", ...dropAs("spoofed-source")),
+    ],
+  };
 }
 
 /** Renders the raw output chain, which applies untracked egress policy and exempts VXLAN packets from conntrack. */

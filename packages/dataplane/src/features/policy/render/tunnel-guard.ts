@@ -12,6 +12,7 @@ import { routingPorts } from "@bulrush/config";
 import type { Family } from "@bulrush/ip";
 import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
+import { hasFib } from "../../../config/kernel-features.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
@@ -227,7 +228,8 @@ export function tunnelGuard(
   if (isBgp || checksInner || local.length > 0) sets.push(pods);
   const trusted = [...fromWorkload, ...external.map((net) => [net])];
   if (checksInner) pushAll(chains, innerSourceCheck(local.filter(acceptsOutsiders), trusted, config, family));
-  if (local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0) {
+  const canCheckPath = hasFib(config.missingFeatures, family);
+  if (canCheckPath && local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0) {
     sets.push(cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.masqueraded, inputs.masqueradedCidrs));
     chains.push(sourceCheck(inputs.uplinks, external, family));
   }

@@ -1,6 +1,8 @@
 import type { Family } from "@bulrush/ip";
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule, PortRange, RouteUpdate } from "@bulrush/proto";
+import { hasFib } from "../../../config/kernel-features.ts";
+import { localAddress } from "./local-address.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented, rule } from "./layer.ts";
 import { builtInMatch } from "./rule/match-blocks.ts";
@@ -27,7 +29,7 @@ const UDP = { name: "udp" } as const;
  * entry for every inner flow. Other packets to the port stay tracked, because policy and Services apply to them.
  */
 export function vxlanUntracked(peer: Side, config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
-  const toHost = peer === "src" ? [equals(fibType("daddr"), "local")] : [];
+  const toHost = peer === "src" ? [localAddress("dst", "==", config, family)] : [];
   return sets(HOST_SETS.vxlan).names.map((name) =>
     rule(isProtocol("udp"), isPort("dst", config.VXLANPort), inSet(address(peer, family), name), ...toHost, {
       kind: "notrack",
@@ -78,19 +80,18 @@ export function wireguardRules(
       `Allow ${direction} IPv${family} WireGuard packets`,
       isProtocol("udp"),
       isPort("dst", config.wireguardPort[family]),
-      equals(fibType(direction === "incoming" ? "daddr" : "saddr"), "local"),
+      localAddress(direction === "incoming" ? "dst" : "src", "==", config, family),
       ...allow("filter", config),
     ),
   ];
 }
 
 /** Matches packets that leave through the device with a source address of another local interface. */
-function otherLocalSource(device: string): Statement[] {
-  return [
-    outInterface(device),
-    { ...equals(fibType("saddr", "oif"), "local"), op: "!=" } as Statement,
-    equals(fibType("saddr"), "local"),
-  ];
+function otherLocalSource(device: string, config: DataplaneConfig, family: Family): Statement[] {
+  const notOnDevice = { ...equals(fibType("saddr", "oif"), "local"), op: "!=" } as Statement;
+  // Without this match, packets from the device's own address are masqueraded too, which changes only their port.
+  const exceptOwn = hasFib(config.missingFeatures, family) ? [notOnDevice] : [];
+  return [outInterface(device), ...exceptOwn, localAddress("src", "==", config, family)];
 }
 
 /** Renders the rules that allow matching tunnel packets if their local end is an address of this host. */
@@ -102,7 +103,7 @@ function allowTunnel(
   sets: SetLookup,
 ): RuleState[] {
   const { before, condition } = builtInMatch(criteria, family, sets, config.marks);
-  const isLocal = equals(fibType(criteria.src_ip_set_ids === undefined ? "saddr" : "daddr"), "local");
+  const isLocal = localAddress(criteria.src_ip_set_ids === undefined ? "src" : "dst", "==", config, family);
   return [...before, commented(`Allow ${description}`, ...condition, isLocal, ...allow("filter", config))];
 }
 
@@ -110,8 +111,13 @@ function allowTunnel(
  * Renders the rules that masquerade the host's own packets to the tunnel address when they enter a tunnel with another
  * interface's address. This makes replies return through the tunnel.
  */
-export function tunnelMasquerade(device: string, config: DataplaneConfig, hasVxlan: boolean): RuleState[] {
-  const matches = otherLocalSource(device);
+export function tunnelMasquerade(
+  device: string,
+  config: DataplaneConfig,
+  family: Family,
+  hasVxlan: boolean,
+): RuleState[] {
+  const matches = otherLocalSource(device, config, family);
   const rules = [rule(...matches, COUNTER, { kind: "masquerade", fullyRandom: true })];
   if (hasVxlan)
     rules.unshift(

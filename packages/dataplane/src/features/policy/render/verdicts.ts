@@ -48,6 +48,5 @@ export function dropMarked({ marks }: DataplaneConfig): RuleState {
 /** Renders `cali-reject`. The drop mark without the accept mark stands for a TCP connection that exceeds a limit. */
 export function rejectChain(config: DataplaneConfig, { connectionLimits }: Topology): ChainState {
   const reset = rule(unmarked(config.marks.accept), isProtocol("tcp"), { kind: "reject", with: "tcp-reset" });
-  // The reset rule is optional because the kernel may lack nft_reject.
   return chain("filter", CHAIN.reject, [...(connectionLimits ? [reset] : []), rule(...denyImmediately(config))]);
 }

@@ -1,0 +1,57 @@
+import { compareStrings } from "@bulrush/base";
+import { type Family, familyOf } from "@bulrush/ip";
+import { type LocalWorkload, routedNets, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
+import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
+import { podSourcesChain, podSourcesChainName, podSourcesMap } from "../render/raw-chains.ts";
+import type { Manager } from "./manager.ts";
+import { dropOnFailure } from "./render-guard.ts";
+
+/**
+ * Maintains the chains that compare the source of a routed pod's packets with the pod's addresses. They replace the
+ * reverse path check on a kernel that cannot look up routes.
+ *
+ * Invariant: `#registered` lists the interfaces that have a chain.
+ */
+export class PodSourcesManager implements Manager {
+  readonly #tables: DesiredTables;
+  readonly #endpoints: WorkloadEndpoints;
+  readonly #dirty = new Set<string>();
+  readonly #registered = new Set<string>();
+
+  /** `tables` has only the IP families that need the chains. */
+  constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
+    this.#tables = tables;
+    this.#endpoints = endpoints;
+    this.#registerMap();
+    if (tables.size > 0) endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
+  }
+
+  completeDeferredWork(): void {
+    if (this.#dirty.size === 0) return;
+    for (const name of this.#dirty) this.#update(name);
+    this.#dirty.clear();
+    this.#registerMap();
+  }
+
+  #update(name: string): void {
+    const owner = this.#endpoints.ownerOf(name);
+    if (owner === undefined) this.#registered.delete(name);
+    else this.#registered.add(name);
+    const chainName = podSourcesChainName(name);
+    const guard = dropOnFailure(`source check of interface ${name}`);
+    for (const [family, table] of this.#tables)
+      if (owner === undefined) table.unregisterChain(chainName);
+      else table.registerChain(chainName, () => podSourcesChain(name, sourcesOf(owner, family), family), guard);
+  }
+
+  #registerMap(): void {
+    const map = podSourcesMap([...this.#registered].sort(compareStrings));
+    for (const table of this.#tables.values()) table.registerMap(map);
+  }
+}
+
+/** Returns the CIDRs from which a workload may send. */
+function sourcesOf({ endpoint, otherVeths }: LocalWorkload, family: Family): string[] {
+  const others = otherVeths?.addresses.filter((address) => familyOf(address) === family) ?? [];
+  return [...routedNets(endpoint, family), ...others.map((address) => `${address}/${family === 4 ? 32 : 128}`)];
+}
