@@ -13,6 +13,7 @@ import {
   DEADLINE_CASES,
   MANAGER_CASES,
   EVENT_CASES,
+  HOST_PORT_CASES,
   MIRROR_POD_CASES,
   NAMESPACES,
   NODE_NAME_KEY,
@@ -202,6 +203,8 @@ test("neither a kubelet nor an agent changes its node's BGP role", () => checkCa
 
 test("a mirror pod cannot have Bulrush's labels, and needs its Namespace's consent outside the host network", () =>
   checkCases(MIRROR_POD_CASES, attempt));
+
+test("a pod cannot have one of Bulrush's ports as its hostPort", () => checkCases(HOST_PORT_CASES, attempt));
 
 test("the manager writes only its own Events", () => checkCases(EVENT_CASES, attempt));
 

@@ -94,7 +94,7 @@ skipPreflight: false
 # How long helm test waits for the agents. Keep Helm's --timeout at least 90 seconds longer.
 testTimeoutSeconds: 120
 
-# Reject unknown fields, and restrict CNI annotations, tiers, performance hints, mirror pods and Bulrush's own writes.
+# Reject unknown fields, and restrict CNI annotations, tiers, performance hints, host ports, mirror pods and Bulrush's own writes.
 admissionPolicies:
   enabled: true
   # Admit a static pod outside the host network only in a Namespace labeled bulrush.io/mirror-pods=allowed.
@@ -106,10 +106,13 @@ webhook:
   enabled: true
   # Host port of Typha that the API server calls.
   port: 5475
-  # The secret that identifies the API server: lowercase letters and digits. Generated if empty.
+  # The secret that identifies the API server to Typha: lowercase letters and digits. Generated if empty.
   token: ""
   # PEM. If set, you provide the Secrets typha-webhook-certs and typha-webhook-token.
   caBundle: ""
+  # Refuse to create or change a cluster-scoped policy while Typha cannot validate it. If null, this is on when
+  # agent.terminateDeniedConnections and admissionPolicies.mirrorPodConsent both are, as in the hardened profile.
+  failClosed: null
 
 crds:
   # Create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.
@@ -179,6 +182,10 @@ manager:
   port: 5474
   # Host port that the API server calls for warnings.
   webhookPort: 5476
+  # Like webhook.token, for the manager's webhook. The two must differ.
+  webhookToken: ""
+  # PEM. If set, you provide the Secrets bulrush-manager-webhook-certs and bulrush-manager-webhook-token.
+  webhookCaBundle: ""
   # DEBUG, INFO, WARNING, ERROR or FATAL.
   logLevel: INFO
   # Other settings, as environment variables. An entry replaces the chart's entry of the same name.

@@ -55,10 +55,10 @@ export async function prepareWebhook(port: number, managerPort = 5476, host = "1
     "the registration",
   );
   const read = (name: string): string => readFileSync(join(directory, name), "utf8");
-  const agent = new Agent({ keepAlive: true, maxSockets: 64, ca: read("tls.crt") });
-  const token = read("token");
+  const agent = new Agent({ keepAlive: true, maxSockets: 64, ca: [read("tls.crt"), read("manager/tls.crt")] });
+  const tokens = { validate: read("token"), advise: read("manager/token") };
 
-  async function post(body: string, path = `/validate/${token}`, length = Buffer.byteLength(body)) {
+  async function post(body: string, path = `/validate/${tokens.validate}`, length = Buffer.byteLength(body)) {
     const headers = { "content-type": "application/json", "content-length": length };
     const sent = request(`https://${host}:${path.startsWith("/advise") ? managerPort : port}${path}`, {
       method: "POST",
@@ -69,15 +69,22 @@ export async function prepareWebhook(port: number, managerPort = 5476, host = "1
     return { status: response.statusCode, body: await text(response) };
   }
 
-  async function review(object: Pick<KubeObject, "metadata">, hook = "validate", fields = {}): Promise<Review> {
+  async function review(
+    object: Pick<KubeObject, "metadata">,
+    hook: keyof typeof tokens = "validate",
+    fields = {},
+  ): Promise<Review> {
     const { status, body } = await post(
       JSON.stringify({ request: { uid: "1", namespace: object.metadata.namespace, ...fields, object } }),
-      `/${hook}/${token}`,
+      `/${hook}/${tokens[hook]}`,
     );
     if (status !== 200) throw new Error(`The webhook responded with ${status}: ${body}`);
     return (JSON.parse(body) as { response: Review }).response;
   }
 
-  const [env, managerEnv] = [webhookEnv("TYPHA", directory, port), webhookEnv("MANAGER", directory, managerPort)];
+  const [env, managerEnv] = [
+    webhookEnv("TYPHA", directory, port),
+    webhookEnv("MANAGER", join(directory, "manager"), managerPort),
+  ];
   return { directory, registration, objects, env, managerEnv, post, review };
 }

@@ -196,17 +196,20 @@ readinessProbe:
 {{- end }}
 {{- end }}
 
-{{/* The settings that Typha and the manager share as servers. Arguments: root, the prefix of the variables. */}}
+{{/*
+The settings that Typha and the manager share as servers. Arguments: root, the prefix of the variables, and the volume
+that has the CA of the clients.
+*/}}
 {{- define "bulrush.serverEnv" -}}
 {{- $root := first . }}
-{{- $prefix := last . -}}
+{{- $prefix := index . 1 -}}
 - {name: {{ $prefix }}_ADMINAUTHENTICATION, value: kubernetes}
 {{- if $root.Values.nodeIdentity.enabled }}
 - {name: {{ $prefix }}_AGENTSERVICEACCOUNT, value: bulrush-agent}
 {{- end }}
 # For "kubectl exec ... bulrushctl".
 - {name: BULRUSH_ADMIN_TOKEN_FILE, value: /etc/bulrush/token/token}
-- {name: {{ $prefix }}_CAFILE, value: /etc/bulrush/tls/ca.crt}
+- {name: {{ $prefix }}_CAFILE, value: /etc/bulrush/{{ last . }}/ca.crt}
 - {name: {{ $prefix }}_SERVERCERTFILE, value: /etc/bulrush/tls/tls.crt}
 - {name: {{ $prefix }}_SERVERKEYFILE, value: /etc/bulrush/tls/tls.key}
 - {name: {{ $prefix }}_CLIENTCN, value: {{ $root.Values.certs.node.commonName | quote }}}
@@ -232,14 +235,17 @@ readinessProbe:
 {{ if and .Values.webhook.enabled (not .Values.migration.enabled) }}true{{ end }}
 {{- end }}
 
-{{/* The volume with the webhooks' certificate and token. A server starts without them, and listens once it has them. */}}
+{{/*
+The volume with a webhook's certificate and token. A server starts without them, and listens once it has them.
+Argument: the prefix of the Secrets' names.
+*/}}
 {{- define "bulrush.webhookVolume" -}}
 - name: webhook
   projected:
     defaultMode: 288 # 0440
     sources:
-      - secret: {name: typha-webhook-certs, optional: true}
-      - secret: {name: typha-webhook-token, optional: true}
+      - secret: {name: {{ . }}-certs, optional: true}
+      - secret: {name: {{ . }}-token, optional: true}
 {{- end }}
 
 {{/* The volume with ServiceAccount tokens that only Bulrush accepts. Argument: a dict of audiences by file name. */}}

@@ -10,9 +10,17 @@ Without access to the cluster, the chart itself generates nothing, so that "helm
 {{- if eq $certs.from "generated" }}
   {{- $_ := set $groups "certificates" (list "ConfigMap/typha-ca" "Secret/typha-certs" "Secret/node-certs") }}
 {{- end }}
-{{- if and (include "bulrush.webhook.enabled" .) (not .Values.webhook.caBundle) }}
-  {{- if ne $certs.from "cert-manager" }}{{ $_ := set $groups "webhook-certificate" (list "Secret/typha-webhook-certs") }}{{ end }}
-  {{- if not .Values.webhook.token }}{{ $_ := set $groups "webhook-token" (list "Secret/typha-webhook-token") }}{{ end }}
+{{- /* The manager has a CA of its own, so that its certificate can be added without the key of Typha's CA. */}}
+{{- if ne $certs.from "cert-manager" }}
+  {{- $_ := set $groups "manager-certificate" (list "ConfigMap/bulrush-manager-ca" "Secret/bulrush-manager-certs") }}
+{{- end }}
+{{- if include "bulrush.webhook.enabled" . }}
+  {{- range include "bulrush.webhook.servers" . | fromYaml }}
+    {{- if not .caBundle }}
+      {{- if not (include "bulrush.webhook.isInjected" $) }}{{ $_ := set $groups (print .group "-certificate") (list (printf "Secret/%s-certs" .secrets)) }}{{ end }}
+      {{- if not .token }}{{ $_ := set $groups (print .group "-token") (list (printf "Secret/%s-token" .secrets)) }}{{ end }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 {{- toYaml $groups }}
 {{- end }}

@@ -31,7 +31,10 @@ metadata:
 spec:
   ca:
     secretName: bulrush-ca
-{{- range $name, $identity := dict "typha-certs" .Values.certs.typha "node-certs" .Values.certs.node }}
+{{- /* Typha also needs client auth, because replicas poll each other's load. */}}
+{{- $usages := dict "typha-certs" "client auth, server auth" "node-certs" "client auth" "bulrush-manager-certs" "server auth" }}
+{{- $manager := dict "commonName" "bulrush-manager" }}
+{{- range $name, $identity := dict "typha-certs" .Values.certs.typha "node-certs" .Values.certs.node "bulrush-manager-certs" $manager }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -47,8 +50,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
-  {{- /* Typha also needs client auth, because replicas poll each other's load. */}}
-  usages: [digital signature, client auth{{ if eq $name "typha-certs" }}, server auth{{ end }}]
+  usages: [digital signature, {{ get $usages $name }}]
   issuerRef:
     kind: Issuer
     name: bulrush-ca

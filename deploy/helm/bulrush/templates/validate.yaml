@@ -10,6 +10,12 @@
 {{- if eq $certs.typha.commonName $certs.node.commonName }}
   {{- fail "certs.node.commonName must differ from certs.typha.commonName, or any agent could impersonate Typha" }}
 {{- end }}
+{{- if has "bulrush-manager" (list $certs.typha.commonName $certs.node.commonName) }}
+  {{- fail "certs.typha.commonName and certs.node.commonName must differ from the manager's name, bulrush-manager" }}
+{{- end }}
+{{- if and .Values.webhook.token (eq (toString .Values.webhook.token) (toString .Values.manager.webhookToken)) }}
+  {{- fail "manager.webhookToken must differ from webhook.token" }}
+{{- end }}
 
 {{- $mode := include "bulrush.networking" . }}
 {{- $networking := eq $mode "bgp" | ternary "networking.mode=bgp" "networking.enabled" }}
@@ -25,8 +31,8 @@
 {{- range (.Values.networking.bgp).secrets }}
   {{- if ne $mode "bgp" }}
     {{- fail "networking.bgp.secrets requires networking.mode=bgp" }}
-  {{- else if or (hasPrefix "typha-" .) (hasPrefix "sh.helm." .) }}
-    {{- fail (printf "networking.bgp.secrets: every node could read %s, and such names are reserved for Typha and Helm" .) }}
+  {{- else if or (hasPrefix "typha-" .) (hasPrefix "bulrush-manager-" .) (hasPrefix "sh.helm." .) }}
+    {{- fail (printf "networking.bgp.secrets: every node could read %s, and such names are reserved for Typha, the manager and Helm" .) }}
   {{- end }}
 {{- end }}
 {{- range $field := list "policyOnly" "tunnelAddresses" "wireguard" }}

@@ -1,23 +1,27 @@
 {{- /*
-The webhooks have a certificate of their own. Typha's may lack the Services' DNS names, which the API server requires, and
-its CA may be rotated without Helm.
+Each webhook server has a certificate and a token of its own, so that the manager cannot answer for the webhook that checks
+it. Typha's other certificate may lack the Service's DNS name, which the API server requires, and its CA may be rotated
+without Helm.
 */ -}}
 {{- if include "bulrush.webhook.enabled" . }}
-{{- $webhook := .Values.webhook }}
-{{- $dnsNames := list (printf "calico-typha.%s.svc" .Release.Namespace) (printf "bulrush-manager.%s.svc" .Release.Namespace) }}
-{{- $caBundle := b64enc ($webhook.caBundle | default "") }}
-{{- $token := $webhook.token }}
-{{- $isInjected := and (not $caBundle) (eq .Values.certs.from "cert-manager") }}
+{{- $isInjected := include "bulrush.webhook.isInjected" . }}
+{{- $clients := dict }}
+{{- range $verb, $server := include "bulrush.webhook.servers" . | fromYaml }}
+{{- $dnsName := printf "%s.%s.svc" $server.service $.Release.Namespace }}
+{{- $certsName := print $server.secrets "-certs" }}
+{{- $tokenName := print $server.secrets "-token" }}
+{{- $caBundle := b64enc $server.caBundle }}
+{{- $token := $server.token }}
 {{- if not $caBundle }}
 {{- if $isInjected }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  {{- include "bulrush.metadata" (list . "typha-webhook-certs" "calico-typha") | nindent 2 }}
+  {{- include "bulrush.metadata" (list $ $certsName $server.service) | nindent 2 }}
 spec:
-  dnsNames: {{ toJson $dnsNames }}
-  secretName: typha-webhook-certs
+  dnsNames: [{{ quote $dnsName }}]
+  secretName: {{ $certsName }}
   duration: 2160h
   renewBefore: 720h
   privateKey:
@@ -34,7 +38,7 @@ spec:
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "bulrush.metadata" (list $ "typha-webhook-token" "calico-typha") | nindent 2 }}
+  {{- include "bulrush.metadata" (list $ $tokenName $server.service) | nindent 2 }}
 data:
   token: {{ b64enc . | quote }}
 {{- end }}
@@ -42,32 +46,34 @@ data:
 Helm skips the register hook if --wait times out, as it does for a volume that is never provisioned. The registration therefore
 gets its CA and token here, if Helm can see the cluster. What is missing is created ahead of the initialize hook, which keeps it.
 */}}
-{{- if include "bulrush.seesCluster" . }}
+{{- if include "bulrush.seesCluster" $ }}
 {{- if not $isInjected }}
-  {{- $live := lookup "v1" "Secret" .Release.Namespace "typha-webhook-certs" }}
+  {{- $live := lookup "v1" "Secret" $.Release.Namespace $certsName }}
   {{- $caBundle = dig "data" "ca.crt" "" $live }}
   {{- /* Templates cannot parse a certificate, but DER holds its DNS names as plain text. */}}
   {{- $der := regexReplaceAll `-----[^-]+-----|\s` (dig "data" "tls.crt" "" $live | b64dec) "" | b64dec }}
-  {{- if and (include "bulrush.secrets.isOwn" $live) (not (contains (last $dnsNames) $der)) }}
-    {{- $pair := genSelfSignedCertWithKey "typha-webhook" list $dnsNames 3650 (genPrivateKey "ecdsa") }}
+  {{- if and (include "bulrush.secrets.isOwn" $live) (not (contains $dnsName $der)) }}
+    {{- $pair := genSelfSignedCertWithKey $server.secrets list (list $dnsName) 3650 (genPrivateKey "ecdsa") }}
     {{- $caBundle = b64enc $pair.Cert }}
 ---
-{{ include "bulrush.secrets.hook" (list . "Secret/typha-webhook-certs" "pre-install,pre-upgrade") }}
+{{ include "bulrush.secrets.hook" (list $ (print "Secret/" $certsName) "pre-install,pre-upgrade") }}
 type: kubernetes.io/tls
 data: {ca.crt: {{ $caBundle }}, tls.crt: {{ $caBundle }}, tls.key: {{ b64enc $pair.Key }}}
   {{- end }}
 {{- end }}
 {{- if not $token }}
-  {{- $live := lookup "v1" "Secret" .Release.Namespace "typha-webhook-token" }}
+  {{- $live := lookup "v1" "Secret" $.Release.Namespace $tokenName }}
   {{- $token = dig "data" "token" "" $live | b64dec }}
   {{- if not $live }}
     {{- $token = randAlphaNum 40 | lower }}
 ---
-{{ include "bulrush.secrets.hook" (list . "Secret/typha-webhook-token" "pre-install,pre-upgrade") }}
+{{ include "bulrush.secrets.hook" (list $ (print "Secret/" $tokenName) "pre-install,pre-upgrade") }}
 data: {token: {{ b64enc $token | quote }}}
   {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- $_ := set $clients $verb (dict "service" $server.service "port" $server.port "caBundle" $caBundle "token" $token) }}
 {{- end }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -81,9 +87,7 @@ metadata:
     cert-manager.io/inject-ca-from: {{ printf "%s/typha-webhook-certs" .Release.Namespace | quote }}
   {{- end }}
 webhooks:
-  {{- $servers := dict "validate" (list "calico-typha" $webhook.port) "advise" (list "bulrush-manager" .Values.manager.webhookPort) }}
   {{- range $verb := list "validate" "advise" }}
-  {{- $server := get $servers $verb }}
   {{- /* Typha refuses no deletion, but one can break connections. */}}
   {{- $operations := eq $verb "advise" | ternary "[CREATE, UPDATE, DELETE]" "[CREATE, UPDATE]" }}
   - name: {{ $verb }}.bulrush.io
@@ -91,11 +95,7 @@ webhooks:
     sideEffects: None
     failurePolicy: Ignore
     timeoutSeconds: 3
-    clientConfig:
-      service: {namespace: {{ quote $.Release.Namespace }}, name: {{ first $server }}, port: {{ last $server }}{{ with $token }}, path: /{{ $verb }}/{{ . }}{{ end }}}
-      {{- with $caBundle }}
-      caBundle: {{ . }}
-      {{- end }}
+    {{- include "bulrush.webhook.clientConfig" (list $ $verb $clients) | nindent 4 }}
     {{- if eq $verb "advise" }}
     # "helm test" creates its policies before their pods, which is no mistake.
     objectSelector:
@@ -142,6 +142,37 @@ webhooks:
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
   {{- end }}
+  {{- if include "bulrush.webhook.failsClosed" . }}
+  # One invalid cluster-scoped policy can deny all traffic. Deletions are not checked, so that an administrator can remove
+  # a policy that cuts Typha off.
+  - name: require-validation.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    {{- include "bulrush.webhook.clientConfig" (list . "validate" $clients) | nindent 4 }}
+    matchConditions:
+      {{- include "bulrush.admission.notAComponent" . | nindent 6 }}
+      # Like the initialize hook, this one creates the built-in tiers while Typha may be down.
+      - name: not-the-rollback-hook
+        expression: request.userInfo.username != 'system:serviceaccount:{{ .Release.Namespace }}:bulrush-rollback'
+      # Removing a finalizer or confirming a change adds nothing to validate.
+      - name: changes-what-is-enforced
+        expression: >-
+          oldObject == null || dyn(object).?spec != dyn(oldObject).?spec ||
+          ['bulrush.io/confirm-by', 'bulrush.io/previous-spec'].exists(key,
+          object.metadata.?annotations[?key].hasValue() &&
+          object.metadata.?annotations[?key] != oldObject.metadata.?annotations[?key])
+    rules:
+      - apiGroups: [policy.networking.k8s.io]
+        apiVersions: [v1alpha1, v1alpha2, v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [adminnetworkpolicies, baselineadminnetworkpolicies, clusternetworkpolicies]
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [CREATE, UPDATE]
+        resources: [globalnetworkpolicies, globalnetworksets, tiers]
+  {{- end }}
   # CEL has no clock and cannot parse JSON, so Typha decides whether a write of the manager is a restore. This fails
   # closed, and is called for no other account.
   - name: restore.bulrush.io
@@ -149,11 +180,7 @@ webhooks:
     sideEffects: None
     failurePolicy: Fail
     timeoutSeconds: 10
-    clientConfig:
-      service: {namespace: {{ quote .Release.Namespace }}, name: calico-typha, port: {{ $webhook.port }}{{ with $token }}, path: /validate/{{ . }}{{ end }}}
-      {{- with $caBundle }}
-      caBundle: {{ . }}
-      {{- end }}
+    {{- include "bulrush.webhook.clientConfig" (list . "validate" $clients) | nindent 4 }}
     matchConditions:
       - name: restore-by-manager
         expression: >-

@@ -15,6 +15,10 @@ agent:
 admissionPolicies:
   mirrorPodConsent: true
 
+# A cluster-scoped policy cannot be created or changed while Typha cannot validate it.
+webhook:
+  failClosed: true
+
 # Every container has a memory limit.
 hooks:
   resources:

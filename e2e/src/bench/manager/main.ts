@@ -102,7 +102,7 @@ async function replay(namespace: string): Promise<void> {
     oldObject: policyWith(admit({ podSelector: { matchLabels: { app: "app-0" } } }, 8080)),
     object: policyWith([]),
   };
-  const token = readFileSync(join(webhook.directory, "token"), "utf8");
+  const token = readFileSync(join(webhook.directory, "manager", "token"), "utf8");
   const { body } = await webhook.post(JSON.stringify({ request }), `/advise/${token}`);
   assert.ok(body.includes(`breaks ${namespace}/app-0 -> ${namespace}/app-1`), body);
 }

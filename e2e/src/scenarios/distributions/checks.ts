@@ -58,7 +58,11 @@ export async function expectNoLeftovers(cluster: Cluster, { sandbox, layout }: C
   assert.doesNotMatch(files, /calico|bulrush/);
   await waitFor(
     "the certificates to be deleted",
-    async () => assert.doesNotMatch(await cluster.kubectl("get", NAMESPACE, "secrets,configmaps"), /typha|node-certs/),
+    async () =>
+      assert.doesNotMatch(
+        await cluster.kubectl("get", NAMESPACE, "secrets,configmaps"),
+        /typha|node-certs|bulrush-manager/,
+      ),
     CLUSTER_WAIT,
   );
 }

@@ -8,10 +8,12 @@ const SAVE_CA = "kubectl -n kube-system get configmap typha-ca -o jsonpath='{.da
 /** Prints each Typha's, manager's and agent's files that differ from their Secret or ConfigMap. */
 const OUTDATED_FILES = `
   k() { kubectl -n kube-system "$@"; }
-  for pair in calico-typha:typha-certs bulrush-manager:typha-certs bulrush-agent:node-certs; do
+  for pair in calico-typha:typha-certs bulrush-manager:node-certs bulrush-agent:node-certs; do
     expected=$(k get secret "\${pair#*:}" -o jsonpath='{.data.tls\\.crt}' | base64 -d; ${SAVE_CA})
+    files=/etc/bulrush/tls
+    [ "\${pair%:*}" != bulrush-manager ] || files=/etc/bulrush/client-tls
     for pod in $(k get pods -l "k8s-app=\${pair%:*}" -o name); do
-      [ "$(k exec "$pod" -- cat /etc/bulrush/tls/tls.crt /etc/bulrush/tls/ca.crt)" = "$expected" ] && continue
+      [ "$(k exec "$pod" -- cat "$files/tls.crt" "$files/ca.crt")" = "$expected" ] && continue
       echo "$pod"
       # The kubelet updates a pod's files once a minute, and whenever the pod changes.
       k annotate --overwrite "$pod" "refreshed=$RANDOM"

@@ -370,6 +370,28 @@ export const MIRROR_POD_CASES: readonly Case[] = [
   [POD_KUBELET, create(mirrorPod({}, "edge", false))],
 ];
 
+function podWithPort(port: object, list = "containers", hostNetwork = false): KubeObject {
+  const { spec, ...header } = pod();
+  const containers = [{ name: "p", image: "none", ports: [{ containerPort: 9087, ...port }] }];
+  return { ...header, spec: { ...(spec as object), [list]: containers, hostNetwork } };
+}
+
+export const HOST_PORT_CASES: readonly Case[] = [
+  ...[5473, 5474, 5475, 5476, 9086, 9087, 9097, 9098, 9099].map(
+    (hostPort): Case => [TENANT, create(podWithPort({ hostPort })), /Choose another hostPort/],
+  ),
+  ...["127.0.0.1", "::", "192.0.2.1"].map(
+    (hostIP): Case => [TENANT, create(podWithPort({ hostPort: 9099, hostIP })), /Choose another hostPort/],
+  ),
+  [TENANT, create(podWithPort({ hostPort: 9087 }, "initContainers")), /Choose another hostPort/],
+  [TENANT, create(podWithPort({}))],
+  [TENANT, create(podWithPort({ hostPort: 9100 }))],
+  // Without monitoring, Bulrush does not listen on its metrics ports.
+  [TENANT, create(podWithPort({ hostPort: 9093 }))],
+  [TENANT, create(podWithPort({ hostPort: 9087, protocol: "UDP" }))],
+  [TENANT, create(podWithPort({ hostPort: 9087 }, "containers", true))],
+];
+
 const EVENT_WRITER: User = {
   username: "system:serviceaccount:guest:bulrush-manager",
   grants: [{ group: "", resource: "events" }],

@@ -21,15 +21,35 @@ export function assertUsableCertificates(objects: readonly KubeObject[]): void {
   }
 }
 
-/** Asserts that the registration among `objects` trusts the certificate for both webhooks, and has their token. */
+/** Asserts that the agents trust the manager's certificate for uploads, and that no client of Typha does. */
+export function assertSeparateManager(objects: readonly KubeObject[]): void {
+  const certificate = new X509Certificate(keyPairOf(objects, "bulrush-manager-certs").cert);
+  const isTrustedBy = (name: string): boolean =>
+    certificate.verify(new X509Certificate(dataOf(find(objects, "ConfigMap", name))["caBundle"] ?? "").publicKey);
+  assert.equal(certificate.subject, `CN=${envOf(containerOf(objects, "bulrush-agent"))["FELIX_MANAGERCN"] ?? ""}`);
+  assert.deepEqual([isTrustedBy("bulrush-manager-ca"), isTrustedBy("typha-ca")], [true, false]);
+}
+
+/** Asserts that each webhook among `objects` has its own server's token, and trusts that server's certificate alone. */
 export function assertUsableWebhook(objects: readonly KubeObject[], namespace: string): void {
-  const certificate = new X509Certificate(keyPairOf(objects, "typha-webhook-certs").cert);
-  const token = atob(dataOf(find(objects, "Secret", "typha-webhook-token"))["token"] ?? "");
-  for (const [verb, name] of Object.entries({ validate: "calico-typha", advise: "bulrush-manager" })) {
-    const { caBundle = "", service } = webhookOf(objects, verb).clientConfig;
+  const servers = [
+    { name: "calico-typha", verb: "validate", secrets: "typha-webhook" },
+    { name: "bulrush-manager", verb: "advise", secrets: "bulrush-manager-webhook" },
+  ];
+  const webhooks = find(objects, "ValidatingWebhookConfiguration", "bulrush")["webhooks"] as V1ValidatingWebhook[];
+  for (const { name, verb, secrets } of servers) {
+    const certificate = new X509Certificate(keyPairOf(objects, `${secrets}-certs`).cert);
+    const token = atob(dataOf(find(objects, "Secret", `${secrets}-token`))["token"] ?? "");
     assert.ok(certificate.checkHost(`${name}.${namespace}.svc`), name);
-    assert.ok(certificate.verify(new X509Certificate(atob(caBundle)).publicKey), name);
-    assert.deepEqual([service?.name, service?.path], [name, `/${verb}/${token}`]);
+    assert.equal(webhookOf(objects, verb).clientConfig.service?.name, name);
+    for (const webhook of webhooks) {
+      const { caBundle = "", service } = webhook.clientConfig;
+      const isTrusted = certificate.verify(new X509Certificate(atob(caBundle)).publicKey);
+      const isOwn = service?.name === name;
+      assert.equal(isTrusted, isOwn, `${webhook.name} trusts ${name}`);
+      assert.equal(service?.path?.endsWith(token), isOwn, `${webhook.name} has the token of ${name}`);
+      if (isOwn) assert.equal(service.path, `/${verb}/${token}`);
+    }
   }
 }
 

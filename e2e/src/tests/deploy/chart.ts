@@ -98,3 +98,11 @@ export function containerOf(objects: readonly KubeObject[], name: string): V1Con
 export function envOf({ env = [] }: V1Container): Record<string, string> {
   return Object.fromEntries(env.flatMap(({ name, value }) => (value === undefined ? [] : [[name, value]])));
 }
+
+/** Returns the names of the Secrets that the pod of a workload mounts. */
+export function secretsOf(objects: readonly KubeObject[], workload: string): Set<string> {
+  const volumes = podsOf(objects).get(workload)?.volumes ?? [];
+  const direct = volumes.map(({ secret }) => secret?.secretName);
+  const projected = volumes.flatMap((volume) => volume.projected?.sources ?? []).map(({ secret }) => secret?.name);
+  return new Set([...direct, ...projected].filter((name) => name !== undefined));
+}

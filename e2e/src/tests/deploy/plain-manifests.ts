@@ -17,7 +17,10 @@ const FILES = {
 };
 
 /** deploy/certificates/make-webhook.sh replaces these values. */
-const PLACEHOLDERS = "--set=webhook.caBundle=placeholder,webhook.token=tokenplaceholder";
+const PLACEHOLDERS = [
+  "--set=webhook.caBundle=placeholder,webhook.token=tokenplaceholder",
+  "--set=manager.webhookCaBundle=placeholder,manager.webhookToken=managerplaceholder",
+];
 
 /** Renders the files of `deploy/manifests` from `chart`, keyed by absolute path. The files contain no certificates. */
 export async function plainManifests(
@@ -27,8 +30,10 @@ export async function plainManifests(
   const files = new Map<string, string>();
   for (const [name, templates] of Object.entries(FILES)) {
     const selection = templates.map((path) => `--show-only=templates/${path}`);
-    const args = ["--set=certs.from=existing", "--kube-version=1.30.0", PLACEHOLDERS, ...selection];
-    const text = await template(args, helmBinary, chart);
+    const args = ["--set=certs.from=existing", "--kube-version=1.30.0", ...PLACEHOLDERS, ...selection];
+    const documents = (await template(args, helmBinary, chart)).split(/^(?=---$)/m);
+    // Only Helm runs a rollback.
+    const text = documents.filter((document) => !document.includes("helm.sh/hook: pre-rollback")).join("");
     files.set(join(deploy, "manifests", name), `${HEADER}${text.replaceAll(HELM_METADATA, "").trim()}\n`);
   }
   return files;

@@ -26,6 +26,7 @@ import {
   parseObjects,
   podsOf,
   render,
+  secretsOf,
   template,
   VALUES_FILES,
   VARIANTS,
@@ -48,6 +49,7 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["certs.from=values", /certs.node.cert is required/],
   ["certs.typha.key=secret", /certs.typha.key/],
   ["certs.node.commonName=typha-server", /certs.node.commonName/],
+  ["certs.typha.commonName=bulrush-manager", /the manager's name/],
   ["nodeCount=0", /nodeCount/],
   ["agent.resources.requests.memory=lots", /agent.resources.requests.memory/],
   ["agent.resources.limits.memory=auto", /agent.resources.limits.memory/],
@@ -129,6 +131,30 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       }
     });
 
+    test("gives the manager no key of Typha, and no permission on Secrets", () => {
+      const typha = secretsOf(objects, "calico-typha");
+      assert.ok(typha.has("typha-certs"));
+      assert.deepEqual(secretsOf(objects, "bulrush-manager").intersection(typha), new Set());
+      const roles = objects
+        .filter(({ subjects }) => JSON.stringify(subjects ?? []).includes('"bulrush-manager"'))
+        .map(({ roleRef }) => roleRef as { kind: string; name: string })
+        .map(({ kind, name }) => find(objects, kind, name)["rules"] as V1PolicyRule[]);
+      assert.ok(roles.length > 0);
+      for (const { resources = [] } of roles.flat()) assert.doesNotMatch(resources.join(), /secrets|exec|webhook|\*/);
+    });
+
+    test("reserves the servers' loopback ports, and lets no pod keep the agent off its node with its health port", () => {
+      const portsOf = (name: string): unknown[] =>
+        (containerOf(objects, name).ports ?? []).map((it) => it.containerPort);
+      const probed = (name: string): unknown => containerOf(objects, name).livenessProbe?.httpGet?.port;
+      for (const [name, adminPort] of [
+        ["calico-typha", TYPHA_TABLE.AdminPort.default],
+        ["bulrush-manager", MANAGER_TABLE.AdminPort.default],
+      ] as const)
+        for (const port of [adminPort, probed(name)]) assert.ok(portsOf(name).includes(port), name);
+      assert.ok(!portsOf("bulrush-agent").includes(probed("bulrush-agent")));
+    });
+
     test("runs every pod unprivileged and without cluster DNS, and only the probes on the pod network", () => {
       for (const [name, { hostNetwork, dnsPolicy }] of podsOf(objects)) {
         const isProbe = name === "bulrush-probe";
@@ -201,12 +227,14 @@ test("networking.mode=bgp alone provides the network, and grants only the named 
     containers.map(({ securityContext }) => securityContext?.capabilities?.add),
     [["NET_ADMIN"], ["NET_ADMIN", "NET_BIND_SERVICE", "NET_RAW"]],
   );
-  const secretsOf = (rendered: typeof objects): unknown[] =>
+  const grantedSecrets = (rendered: typeof objects): unknown[] =>
     (find(rendered, "Role", "bulrush-agent")["rules"] as V1PolicyRule[])
       .filter(({ resources }) => resources?.includes("secrets"))
       .map(({ resourceNames }) => resourceNames);
-  assert.deepEqual(secretsOf(objects), []);
-  assert.deepEqual(secretsOf(await render(["--set=networking.mode=bgp,networking.bgp.secrets={a,b}"])), [["a", "b"]]);
+  assert.deepEqual(grantedSecrets(objects), []);
+  assert.deepEqual(grantedSecrets(await render(["--set=networking.mode=bgp,networking.bgp.secrets={a,b}"])), [
+    ["a", "b"],
+  ]);
 });
 
 test("gives the manager the agent's SELinux type only while it exports to a host path", async () => {
@@ -350,6 +378,34 @@ test("both webhooks fail open, and only the manager's sees deletions", async () 
   for (const verb of ["validate", "advise"]) {
     const { failurePolicy, rules } = webhookOf(objects, verb);
     assert.deepEqual([failurePolicy, JSON.stringify(rules).includes("DELETE")], ["Ignore", verb === "advise"]);
+  }
+});
+
+test("only the hardened profile requires validation, also with the values that an upgrade from 0.1.0 reuses", async () => {
+  const isRequired = async (...args: string[]): Promise<boolean> =>
+    JSON.stringify(await render(args)).includes("require-validation.bulrush.io");
+  const reused = "--set=agent.terminateDeniedConnections=true,admissionPolicies.mirrorPodConsent=true";
+  assert.equal(await isRequired(), false);
+  assert.equal(await isRequired(reused), true);
+  assert.equal(await isRequired(reused, "--set=webhook.failClosed=false"), false);
+});
+
+test("refuses as a hostPort every port that a pod of the release declares or is probed at", async () => {
+  const moved = "--set-json=manager.extraEnv=" + JSON.stringify([{ name: "MANAGER_ADMINPORT", value: "9187" }]);
+  for (const args of [["--set=networking.mode=bgp"], [...MIGRATION, "--set=admissionPolicies.enabled=true"]]) {
+    const objects = await render([...args, "--set=monitoring.enabled=true", moved]);
+    const used = [...podsOf(objects).values()]
+      .filter(({ hostNetwork }) => hostNetwork)
+      .flatMap(({ containers }) => containers)
+      .flatMap(({ ports = [], livenessProbe }) => [
+        ...ports.map((it) => it.containerPort),
+        livenessProbe?.httpGet?.port,
+      ])
+      .filter((port) => port !== undefined);
+    const policy = find(objects, "ValidatingAdmissionPolicy", "bulrush-host-ports");
+    const [reserved] = (policy["spec"] as { variables: { expression: string }[] }).variables;
+    assert.deepEqual(new Set(JSON.parse(reserved?.expression ?? "") as number[]), new Set(used));
+    assert.ok(used.includes(9187));
   }
 });
 

@@ -14,15 +14,19 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { CRDS } from "../../harness/paths.ts";
 import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
-import { assertUsableCertificates, assertUsableWebhook, keyPairOf } from "./certificates.ts";
+import { assertSeparateManager, assertUsableCertificates, assertUsableWebhook, keyPairOf } from "./certificates.ts";
 import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, parseObjects, render } from "./chart.ts";
 import { runHook, withHooks } from "./run-hook.ts";
 
 /** The release name 456 and the namespace 123 would parse as numbers if a template left them unquoted. */
 const [RELEASE, NAMESPACE] = ["456", "123"];
+/** The generated objects that release 0.1 lacks. */
+const MANAGER_OBJECTS = ["certs", "webhook-certs", "webhook-token"]
+  .map((name) => `secret/bulrush-manager-${name}`)
+  .concat("configmap/bulrush-manager-ca");
 const GENERATED = ["typha-certs", "node-certs", "typha-webhook-certs", "typha-webhook-token"]
   .map((name) => `secret/${name}`)
-  .concat("configmap/typha-ca");
+  .concat("configmap/typha-ca", MANAGER_OBJECTS);
 const QUICK = "--set=admissionPolicies.enabled=false,crds.install=false";
 
 describe("generated certificates", { skip: skipWithoutKube() }, () => {
@@ -45,6 +49,7 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
     const others = ["deployment/calico-typha", "daemonset/bulrush-agent", "validatingwebhookconfiguration/bulrush"];
     const { items } = JSON.parse(await kubectl("get", ...GENERATED, ...others, "-o=json")) as { items: KubeObject[] };
     assertUsableCertificates(items);
+    assertSeparateManager(items);
     assertUsableWebhook(items, NAMESPACE);
     return { objects: items, files: items.flatMap((object) => Object.values(dataOf(object))) };
   }
@@ -69,7 +74,15 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
         await assert.rejects(second, /exists and cannot be imported/, "a second release must be refused");
         assert.deepEqual(await upgrade(), first);
         const owners = await kubectl("get", ...GENERATED, "-o=jsonpath={..ownerReferences[*].name}");
-        assert.deepEqual(owners.split(" "), Array<string>(5).fill("bulrush-typha"));
+        assert.deepEqual(owners.split(" "), Array<string>(GENERATED.length).fill("bulrush-typha"));
+
+        // As in an upgrade from 0.1, the manager's objects are added without the key of Typha's CA.
+        const typhaFiles = (): Promise<string> =>
+          kubectl("get", ...GENERATED.filter((id) => !MANAGER_OBJECTS.includes(id)), "-o=jsonpath={..data}");
+        const original = await typhaFiles();
+        await kubectl("delete", ...MANAGER_OBJECTS);
+        await upgrade("--set=webhook.failClosed=true");
+        assert.equal(await typhaFiles(), original);
 
         await kubectl("delete", "secret/node-certs", "secret/typha-webhook-certs");
         const kept = (await upgrade()).filter((file) => first.includes(file));
@@ -97,7 +110,7 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
       const first = await timeOut();
       assert.deepEqual(await timeOut(), first);
 
-      // A certificate that lacks the manager's name is replaced.
+      // A certificate that lacks the Service's name is replaced.
       const { cert, key } = keyPairOf((await usable()).objects, "typha-certs");
       const data = { "tls.crt": btoa(cert), "tls.key": btoa(key) };
       await kubectl("patch", "secret/typha-webhook-certs", `--patch=${JSON.stringify({ data })}`);
@@ -118,12 +131,29 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
       await helm("rollback", RELEASE, "1");
       assert.deepEqual((await usable()).files, first);
 
-      await kubectl("delete", "secret/typha-certs", "secret/typha-webhook-certs", "secret/typha-webhook-token");
+      await kubectl(
+        "delete",
+        "secret/typha-certs",
+        "secret/typha-webhook-certs",
+        "secret/typha-webhook-token",
+        ...MANAGER_OBJECTS,
+      );
       const rotated = await upgrade();
       assert.ok(!rotated.some((file) => first.includes(file)));
       assert.deepEqual(await upgrade(), rotated);
     });
   }
+
+  test("keeps a manager's certificate that the user provides with its CA", async (t) => {
+    t.after(() => kubectl("delete", ...MANAGER_OBJECTS, "--ignore-not-found"));
+    const args = ["initialize", `--namespace=${NAMESPACE}`, "--generate=manager-certificate"];
+    const initialize = () => runCli(args, "", { KUBECONFIG: kube.kubeconfig });
+    await kubectl("create", "secret", "generic", "bulrush-manager-certs", "--from-literal=a=b");
+    assert.match((await initialize()).err, /Cannot replace Secret 123\/bulrush-manager-certs.*provide both/);
+    await kubectl("create", "configmap", "bulrush-manager-ca", "--from-literal=caBundle=c");
+    assert.match((await initialize()).out, /bulrush-manager-certs unchanged/);
+    assert.equal(await kubectl("get", "secret/bulrush-manager-certs", "-o=jsonpath={.data}"), '{"a":"Yg=="}');
+  });
 
   test("refuses to replace a Secret that Bulrush did not create, and rejects an unknown group", async () => {
     await kubectl("create", "secret", "generic", "node-certs", "--from-literal=a=b");

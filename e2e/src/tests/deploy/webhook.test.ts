@@ -26,7 +26,6 @@ import { CHART, dataOf, DEPLOY, find, MIGRATION, parseObjects, render } from "./
 const REGISTRATION = "ValidatingWebhookConfiguration";
 const DENIED = /admission webhook "validate.bulrush.io" denied the request/;
 const BUDGET = { BULRUSH_BUDGET: "addresses=1000" };
-const DNS_NAMES = ["calico-typha.kube-system.svc", "bulrush-manager.kube-system.svc"];
 const EDGE_CASES: readonly unknown[] = [null, "", [], {}, true, 0, 70_000, "(((", "10.0.0.1/8", [null], { a: 1 }];
 
 function isCovered({ rules = [] }: V1ValidatingWebhook, apiVersion: string, plural: string): boolean {
@@ -55,7 +54,13 @@ test("the script and cert-manager give the API server a certificate for the Serv
   const objects = parseObjects((await execa(join(DEPLOY, "certificates", "make-webhook.sh"))).stdout);
   assertUsableWebhook(objects, "kube-system");
   const managed = await render(["--set=certs.from=cert-manager"]);
-  assert.partialDeepStrictEqual(find(managed, "Certificate", "typha-webhook-certs")["spec"], { dnsNames: DNS_NAMES });
+  // One CA issues all of these, so only their names tell them apart.
+  const namesOf = (name: string): unknown => (find(managed, "Certificate", name)["spec"] as KubeObject)["dnsNames"];
+  assert.deepEqual(["typha-webhook-certs", "bulrush-manager-webhook-certs", "bulrush-manager-certs"].map(namesOf), [
+    ["calico-typha.kube-system.svc"],
+    ["bulrush-manager.kube-system.svc"],
+    ["bulrush-manager"],
+  ]);
   assert.deepEqual(find(managed, REGISTRATION, "bulrush").metadata["annotations"], {
     "cert-manager.io/inject-ca-from": "kube-system/typha-webhook-certs",
   });
@@ -239,7 +244,7 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
     for (const path of ["/validate", "/validate/", "/validate/wrong", "/", "/advise", "/advise/wrong"])
       assert.equal((await webhook.post("", path, 1000)).status, 403);
     assert.equal((await webhook.post("{")).status, 400);
-    rmSync(join(webhook.directory, "token"));
+    for (const file of ["token", "manager/token"]) rmSync(join(webhook.directory, file));
     for (const path of ["/validate", "/advise"])
       assert.match((await webhook.post(body, path)).body, /"allowed":true,"warnings":\[\]/);
   });
@@ -296,5 +301,40 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
     await assert.rejects(apply(globalPolicy(`selector: "app = 'db'"`)), DENIED);
     await typha.stop();
     await apply(globalPolicy(`selector: "app = 'db'"`));
+  });
+
+  test("the hardened profile refuses a cluster-scoped policy while Typha is down, but not its deletion", async () => {
+    const kubectl = (...args: string[]): Promise<string> => run(kubectlBinary, args);
+    const deadline = (time: string): string => `bulrush.io/confirm-by=2100-01-01T${time}Z`;
+    await apply(globalPolicy("order: 1", "finalizers: [example.com/a]"));
+    await kubectl("annotate", "gnp/g", deadline("00:00:00"));
+    const values = [`--values=${join(CHART, "values/hardened.yaml")}`, `--set=webhook.port=${port},crds.install=false`];
+    const objects = await render(values);
+    const runJob = async (name: string): Promise<void> => {
+      const { code, output } = await runHook(kube, objects, name);
+      assert.equal(code, 0, output);
+    };
+    await kube.admin.delete(webhook.registration);
+    await kube.admin.create(find(objects, REGISTRATION, "bulrush"));
+    await runJob("bulrush-register");
+
+    const unvalidated = /failed calling webhook "require-validation.bulrush.io"/;
+    const changed = globalPolicy("order: 2");
+    await waitFor(() => assert.rejects(apply(changed, "--dry-run=server"), unvalidated));
+    await assert.rejects(kubectl("annotate", "--overwrite", "gnp/g", deadline("01:00:00")), unvalidated);
+    await kubectl("annotate", "gnp/g", "bulrush.io/confirm-by-");
+    await apply("{apiVersion: crd.projectcalico.org/v1, kind: NetworkPolicy, metadata: {name: local}, spec: {}}");
+    await kubectl("delete", "gnp/g", "--wait=false");
+    await kubectl("patch", "gnp/g", "--type=merge", '--patch={"metadata":{"finalizers":null}}');
+    assert.deepEqual(await kube.admin.list("crd.projectcalico.org/v1", "GlobalNetworkPolicy"), []);
+    await assert.rejects(apply(changed), unvalidated);
+    for (const hook of ["bulrush-initialize", "bulrush-rollback"]) {
+      await kubectl("delete", "tiers.crd.projectcalico.org/kube-admin");
+      await runJob(hook);
+    }
+
+    typha = await TyphaProcess.start({ kubeconfig: kube.kubeconfig, env: webhook.env });
+    await typha.until("a valid policy is admitted", () => apply(changed));
+    await assert.rejects(apply(globalPolicy(`selector: "app = 'db'"`)), /denied the request: spec.selector/);
   });
 });

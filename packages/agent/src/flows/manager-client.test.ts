@@ -56,6 +56,37 @@ test("an upload carries the manager's token only to a server with Typha's identi
   }
 });
 
+test("an agent uploads to a manager with its own CA or with Typha's certificate, and to no other server", async (t) => {
+  const [typhaCa, managerCa, otherCa] = [
+    new CertificateAuthority(),
+    new CertificateAuthority(),
+    new CertificateAuthority(),
+  ];
+  const client = typhaCa.issue({ commonName: "agent" });
+  const env = {
+    FELIX_MANAGERCN: "manager",
+    FELIX_MANAGERCAFILE: managerCa.issue({ commonName: "any" }).caFile,
+    FELIX_TYPHACAFILE: client.caFile,
+    FELIX_TYPHACERTFILE: client.certFile,
+    FELIX_TYPHAKEYFILE: client.keyFile,
+    FELIX_TYPHACN: "typha",
+  };
+  for (const [authority, commonName, outcome] of [
+    [managerCa, "manager", /^stored/],
+    [typhaCa, "manager", /^stored/],
+    [typhaCa, "typha", /^stored/],
+    [typhaCa, "agent", /^retry: .*identity mismatch/],
+    [managerCa, "manager2", /^retry: .*identity mismatch/],
+    [otherCa, "manager", /^retry: .*ManagerCAFile/],
+  ] as const) {
+    const server = createServer(authority.issue({ commonName }), (_, response) => response.writeHead(204).end());
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close());
+    const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    assert.match(await upload({ ...env, FELIX_MANAGERADDR: address }), outcome);
+  }
+});
+
 test("a failure names the address and the port, and an invalid setting fails only the upload", async () => {
   assert.match(
     await upload({ FELIX_MANAGERADDR: "127.0.0.1:1" }),

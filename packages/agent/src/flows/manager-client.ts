@@ -1,11 +1,14 @@
+import { readFile } from "node:fs/promises";
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import type { ConnectionOptions } from "node:tls";
 import { formatList, messageOf, readAtMost, truncate, withTimeout } from "@bulrush/base";
 import type { NodeProblem } from "@bulrush/proto";
 import {
   formatServerAddress,
   parseServerAddress,
   type ServerAddress,
+  type TLSMaterial,
   tlsOptions,
   typhaDiscovery,
   typhaTls,
@@ -23,7 +26,7 @@ const FINAL_STATUSES: ReadonlySet<number> = new Set([400, 413, 422]);
 const REMEDIES = {
   settings: "Check that bulrush-manager is running, and the agent's ManagerAddr or ManagerK8sServiceName",
   network: "Check that bulrush-manager is running, and that firewalls and the failsafe ports allow this TCP port",
-  tls: "Check that the manager has Typha's certificate and CA, and that both sides use TLS or neither does",
+  tls: "Check the manager's certificate against ManagerCN and ManagerCAFile, and that both sides use TLS or neither does",
   token: "Check the agent's ManagerTokenFile, and the manager's AgentServiceAccount",
   manager: "Check the manager's log and storage",
 };
@@ -104,14 +107,31 @@ export class ManagerClient {
     return typhaDiscovery({ ...this.#options, config: settings }, () => kubernetesOf(config, env), PORT_NAME)();
   }
 
+  /** Accepts the manager's identity, and also Typha's, which a manager of release 0.1 presents. */
+  async #tlsOptions(typha: TLSMaterial): Promise<ConnectionOptions> {
+    const { ManagerCAFile, ManagerCN } = this.#options.config;
+    const ca = ManagerCAFile === "" ? typha.ca : [typha.ca, await readFile(ManagerCAFile)].join("\n");
+    const asTypha = tlsOptions({ ...typha, ca });
+    if (ManagerCN === "") return asTypha;
+    const asManager = tlsOptions({ ...typha, ca, serverCN: ManagerCN });
+    return {
+      ...asManager,
+      checkServerIdentity(host, certificate) {
+        const isTypha = asTypha.checkServerIdentity?.(host, certificate) === undefined;
+        return isTypha ? undefined : asManager.checkServerIdentity?.(host, certificate);
+      },
+    };
+  }
+
   async #post({ host, port }: ServerAddress, body: () => string, signal: AbortSignal) {
     const { config } = this.#options;
     const tls = await typhaTls({ ...config, TyphaTokenFile: config.ManagerTokenFile })?.();
+    const secure = tls && (await this.#tlsOptions(tls));
     const headers = { "content-type": "application/json", ...(tls?.token && { authorization: `Bearer ${tls.token}` }) };
     const options = { host, port, path: "/v1/flows", method: "POST", headers, signal, timeout: CONNECT_TIMEOUT_MS };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const request = tls
-        ? httpsRequest({ ...options, ...tlsOptions(tls), agent: this.#agents.https })
+      const request = secure
+        ? httpsRequest({ ...options, ...secure, agent: this.#agents.https })
         : httpRequest({ ...options, agent: this.#agents.http });
       request.on("timeout", () => {
         if (request.socket?.connecting) request.destroy(new Error("the connection timed out, as at a blocked port"));

@@ -50,6 +50,16 @@ const STARTUP = settings(
       critical: false,
       doc: "Name of the manager's Service in `TyphaK8sNamespace`. The agent watches its ready endpoints.",
     },
+    ManagerCN: {
+      type: text(),
+      critical: false,
+      doc: "Common name of the manager's certificate. A certificate with Typha's identity is also accepted.",
+    },
+    ManagerCAFile: {
+      type: text("path"),
+      critical: false,
+      doc: "CA of the manager's certificate, in addition to `TyphaCAFile`. It is never trusted for Typha. Read before each upload.",
+    },
     ManagerTokenFile: {
       type: text("path"),
       critical: false,

@@ -10,7 +10,14 @@ import type { SecretGroup, SecretOptions } from "../install/secrets.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 
-const SECRET_GROUPS: readonly SecretGroup[] = ["certificates", "webhook-certificate", "webhook-token"];
+const SECRET_GROUPS: readonly SecretGroup[] = [
+  "certificates",
+  "webhook-certificate",
+  "webhook-token",
+  "manager-certificate",
+  "manager-webhook-certificate",
+  "manager-webhook-token",
+];
 const CLAIM_MODES = ["create", "update"] as const;
 
 export const initialize: Command = {

@@ -1,4 +1,4 @@
-/** The certificates and the token that the chart's hooks create in the cluster, so that no render contains them. */
+/** The certificates and the tokens that the chart's hooks create in the cluster, so that no render contains them. */
 import { randomBytes } from "node:crypto";
 import { systemClock } from "@bulrush/base";
 import {
@@ -15,7 +15,13 @@ import { createAuthority, isIssued } from "./certificates.ts";
 import { connect, FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
 
 /** Objects that are replaced together. */
-export type SecretGroup = "certificates" | "webhook-certificate" | "webhook-token";
+export type SecretGroup =
+  | "certificates"
+  | "webhook-certificate"
+  | "webhook-token"
+  | "manager-certificate"
+  | "manager-webhook-certificate"
+  | "manager-webhook-token";
 
 export interface SecretOptions {
   readonly groups: readonly SecretGroup[];
@@ -31,23 +37,41 @@ type Files = Readonly<Record<string, string>>;
 interface Group {
   /** The names of the objects. The two functions list their files in this order. */
   readonly names: readonly string[];
+  /** Completes "To use your own, ...". */
+  readonly howToProvide: string;
+  /** Whether objects that the user provides are kept unchecked. They may have intermediate CAs, or be in a rotation. */
+  readonly mayBeProvided?: boolean;
   isUsable(files: readonly (Files | undefined)[], nowMs: number): boolean;
   generate(nowMs: number): Promise<Files[]>;
 }
 
-/** The only ConfigMap among the objects. */
-const CA = "typha-ca";
-const WEBHOOK_CERTIFICATE = "typha-webhook-certs";
-const WEBHOOK_TOKEN = "typha-webhook-token";
+const TYPHA_CA = "typha-ca";
+const MANAGER_CA = "bulrush-manager-ca";
+const MANAGER_NAME = "bulrush-manager";
+/** `secrets` is the prefix of the Secrets' names, and the certificate's common name. */
+const TYPHA_WEBHOOK = {
+  service: "calico-typha",
+  verb: "validate",
+  secrets: "typha-webhook",
+  values: "webhook.caBundle and webhook.token",
+} as const;
+const MANAGER_WEBHOOK = {
+  service: "bulrush-manager",
+  verb: "advise",
+  secrets: "bulrush-manager-webhook",
+  values: "manager.webhookCaBundle and manager.webhookToken",
+} as const;
+type WebhookServer = typeof TYPHA_WEBHOOK | typeof MANAGER_WEBHOOK;
+const REGISTRATION = "bulrush";
 const NAME_LABEL = "app.kubernetes.io/name";
 /** The ServiceAccount that owns the objects. Unlike a workload, it is never deleted to be restarted or replaced. */
 const OWNER = "bulrush-typha";
 
 function groupsOf({ namespace, typhaName, nodeName }: SecretOptions): Record<SecretGroup, Group> {
-  const dnsNames = ["calico-typha", "bulrush-manager"].map((service) => `${service}.${namespace}.svc`);
   return {
     certificates: {
-      names: [CA, "typha-certs", "node-certs"],
+      names: [TYPHA_CA, "typha-certs", "node-certs"],
+      howToProvide: "set certs.from=existing",
       isUsable: ([ca, typha, node], nowMs) =>
         isIssued(typha, typhaName, ca?.["caBundle"], nowMs) && isIssued(node, nodeName, ca?.["caBundle"], nowMs),
       async generate(nowMs) {
@@ -55,20 +79,48 @@ function groupsOf({ namespace, typhaName, nodeName }: SecretOptions): Record<Sec
         return [{ caBundle: ca.certificate }, await ca.issue(typhaName), await ca.issue(nodeName)];
       },
     },
-    "webhook-certificate": {
-      names: [WEBHOOK_CERTIFICATE],
-      isUsable: ([files], nowMs) => isIssued(files, "typha-webhook", files?.["ca.crt"], nowMs, dnsNames),
+    // A CA of its own can be added to a running cluster, and no client of Typha trusts it.
+    "manager-certificate": {
+      names: [MANAGER_CA, "bulrush-manager-certs"],
+      howToProvide: `provide both the ConfigMap ${MANAGER_CA} and the Secret bulrush-manager-certs`,
+      mayBeProvided: true,
+      isUsable: ([ca, manager], nowMs) => isIssued(manager, MANAGER_NAME, ca?.["caBundle"], nowMs),
       async generate(nowMs) {
-        const ca = await createAuthority("bulrush-webhook-ca", nowMs);
-        return [{ "ca.crt": ca.certificate, ...(await ca.issue("typha-webhook", dnsNames)) }];
+        const ca = await createAuthority(MANAGER_CA, nowMs);
+        return [{ caBundle: ca.certificate }, await ca.issue(MANAGER_NAME)];
       },
     },
-    "webhook-token": {
-      names: [WEBHOOK_TOKEN],
-      isUsable: ([files]) => Boolean(files?.["token"]),
-      generate: () => Promise.resolve([{ token: randomBytes(20).toString("hex") }]),
+    "webhook-certificate": webhookCertificate(TYPHA_WEBHOOK, namespace),
+    "webhook-token": webhookToken(TYPHA_WEBHOOK),
+    "manager-webhook-certificate": webhookCertificate(MANAGER_WEBHOOK, namespace),
+    "manager-webhook-token": webhookToken(MANAGER_WEBHOOK),
+  };
+}
+
+function webhookCertificate({ service, secrets, values }: WebhookServer, namespace: string): Group {
+  const dnsNames = [`${service}.${namespace}.svc`];
+  return {
+    names: [`${secrets}-certs`],
+    howToProvide: `set ${values}`,
+    isUsable: ([files], nowMs) => isIssued(files, secrets, files?.["ca.crt"], nowMs, dnsNames),
+    async generate(nowMs) {
+      const ca = await createAuthority(`${secrets}-ca`, nowMs);
+      return [{ "ca.crt": ca.certificate, ...(await ca.issue(secrets, dnsNames)) }];
     },
   };
+}
+
+function webhookToken({ secrets, values }: WebhookServer): Group {
+  return {
+    names: [`${secrets}-token`],
+    howToProvide: `set ${values}`,
+    isUsable: ([files]) => Boolean(files?.["token"]),
+    generate: () => Promise.resolve([{ token: randomBytes(20).toString("hex") }]),
+  };
+}
+
+function isConfigMap(name: string): boolean {
+  return name === TYPHA_CA || name === MANAGER_CA;
 }
 
 /**
@@ -84,12 +136,13 @@ export async function generateSecrets(io: CommandIo, options: SecretOptions): Pr
   for (const group of options.groups.map((name) => groupsOf(options)[name])) {
     const stored = await Promise.all(group.names.map((name) => store.read(name)));
     const existing = stored.map((object) => object?.files);
-    const isUsable = group.isUsable(existing, nowMs);
     const foreign = group.names.filter((_, i) => stored[i]?.isOwn === false);
+    const isProvided = group.mayBeProvided === true && foreign.length === group.names.length;
+    const isUsable = isProvided || group.isUsable(existing, nowMs);
     if (!isUsable && foreign.length > 0)
       throw inputError(
         `Cannot replace ${foreign.map((name) => store.describe(name)).join(", ")}, which Bulrush did not create. ` +
-          "To use your own, set certs.from=existing, or webhook.caBundle and webhook.token. Otherwise delete them.",
+          `To use your own, ${group.howToProvide}. Otherwise delete them.`,
       );
     const wanted = isUsable ? existing : await group.generate(nowMs);
     for (const [i, name] of group.names.entries()) {
@@ -100,7 +153,7 @@ export async function generateSecrets(io: CommandIo, options: SecretOptions): Pr
 }
 
 /**
- * Makes the release the owner of the generated objects, and adds the webhooks' CA and token to their registration.
+ * Makes the release the owner of the generated objects, and adds each webhook's CA and token to its registration.
  *
  * @throws CtlError if a request fails or an object is missing.
  */
@@ -114,30 +167,37 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
     core.readNamespacedServiceAccount({ namespace, name: OWNER }),
   );
   const ownerReferences = [{ apiVersion: "v1", kind: "ServiceAccount", name: OWNER, uid: owner.metadata?.uid }];
-  let caBundle: string | undefined, token: string | undefined;
+  const generated = new Map<string, Files>();
   for (const name of options.groups.flatMap((group) => groupsOf(options)[group].names)) {
     const stored = await store.read(name);
     if (stored === undefined) throw inputError(`${store.describe(name)} is missing. Run helm upgrade to create it.`);
     if (stored.isOwn) await store.patch(name, { metadata: { ownerReferences } }, PatchStrategy.MergePatch);
-    if (name === WEBHOOK_CERTIFICATE) caBundle = btoa(stored.files["ca.crt"] ?? "");
-    if (name === WEBHOOK_TOKEN) token = stored.files["token"];
+    generated.set(name, stored.files);
   }
-  if (caBundle === undefined && token === undefined) return;
+  const clientConfigs = new Map<string | undefined, object>();
+  for (const { service, verb, secrets } of [TYPHA_WEBHOOK, MANAGER_WEBHOOK]) {
+    const ca = generated.get(`${secrets}-certs`)?.["ca.crt"];
+    const token = generated.get(`${secrets}-token`)?.["token"];
+    if (ca === undefined && token === undefined) continue;
+    clientConfigs.set(service, { caBundle: ca && btoa(ca), service: token && { path: `/${verb}/${token}` } });
+  }
+  if (clientConfigs.size === 0) return;
   const admission = kube.makeApiClient(AdmissionregistrationV1Api);
   const patch = (body: object, strategy: PatchStrategy) =>
     request(
       "patch ValidatingWebhookConfiguration bulrush",
       admission.patchValidatingWebhookConfiguration(
-        { name: "bulrush", body, fieldManager: FIELD_MANAGER },
+        { name: REGISTRATION, body, fieldManager: FIELD_MANAGER },
         setHeaderOptions("Content-Type", strategy),
       ),
     );
-  const webhooks = Object.entries({ validate: "validate", advise: "advise", restore: "validate" }).map(
-    ([name, verb]) => ({
-      name: `${name}.bulrush.io`,
-      clientConfig: { caBundle, service: token && { path: `/${verb}/${token}` } },
-    }),
+  const registration = await request(
+    `get ValidatingWebhookConfiguration ${REGISTRATION}`,
+    admission.readValidatingWebhookConfiguration({ name: REGISTRATION }),
   );
+  const webhooks = (registration.webhooks ?? [])
+    .map(({ name, clientConfig }) => ({ name, clientConfig: clientConfigs.get(clientConfig.service?.name) }))
+    .filter(({ clientConfig }) => clientConfig !== undefined);
   const { metadata } = await patch({ webhooks }, PatchStrategy.StrategicMergePatch);
   // Give up the fields, or Helm 4's server-side apply would conflict once the values provide a CA or a token.
   const index = metadata?.managedFields?.findIndex(({ manager }) => manager === FIELD_MANAGER) ?? -1;
@@ -149,7 +209,7 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
   await io.out.write("ValidatingWebhookConfiguration bulrush configured\n");
 }
 
-/** Reads and writes the Secrets and the ConfigMap of one namespace. Methods throw CtlError if a request fails. */
+/** Reads and writes the Secrets and the ConfigMaps of one namespace. Methods throw CtlError if a request fails. */
 class Store {
   readonly #core: CoreV1Api;
   readonly #namespace: string;
@@ -160,7 +220,7 @@ class Store {
   }
 
   describe(name: string): string {
-    return `${name === CA ? "ConfigMap" : "Secret"} ${this.#namespace}/${name}`;
+    return `${isConfigMap(name) ? "ConfigMap" : "Secret"} ${this.#namespace}/${name}`;
   }
 
   /** `isOwn` is true if the chart or its hook created the object. */
@@ -168,11 +228,14 @@ class Store {
     const id = { namespace: this.#namespace, name };
     const object = await requestIfFound<{ metadata?: V1ObjectMeta; data?: Files }>(
       `get ${this.describe(name)}`,
-      name === CA ? this.#core.readNamespacedConfigMap(id) : this.#core.readNamespacedSecret(id),
+      isConfigMap(name) ? this.#core.readNamespacedConfigMap(id) : this.#core.readNamespacedSecret(id),
     );
     if (object === undefined) return undefined;
     const { data = {}, metadata } = object;
-    return { files: name === CA ? data : mapValues(data, atob), isOwn: metadata?.labels?.[NAME_LABEL] === "bulrush" };
+    return {
+      files: isConfigMap(name) ? data : mapValues(data, atob),
+      isOwn: metadata?.labels?.[NAME_LABEL] === "bulrush",
+    };
   }
 
   /** Uses server-side apply, because RBAC can restrict its creations by name, unlike those of a POST. */
@@ -180,10 +243,9 @@ class Store {
     // Argo CD would prune an object with the release's instance label. The annotation keeps Helm from deleting an
     // object that the previous revision rendered from its values.
     const metadata = { name, labels: { [NAME_LABEL]: "bulrush" }, annotations: { "helm.sh/resource-policy": "keep" } };
-    const object =
-      name === CA
-        ? { kind: "ConfigMap", data: files }
-        : { kind: "Secret", type: "tls.crt" in files ? "kubernetes.io/tls" : "Opaque", data: mapValues(files, btoa) };
+    const object = isConfigMap(name)
+      ? { kind: "ConfigMap", data: files }
+      : { kind: "Secret", type: "tls.crt" in files ? "kubernetes.io/tls" : "Opaque", data: mapValues(files, btoa) };
     return this.patch(name, { apiVersion: "v1", metadata, ...object }, PatchStrategy.ServerSideApply);
   }
 
@@ -193,7 +255,7 @@ class Store {
     const headers = setHeaderOptions("Content-Type", strategy);
     await request<unknown>(
       `write ${this.describe(name)}`,
-      name === CA
+      isConfigMap(name)
         ? this.#core.patchNamespacedConfigMap(patch, headers)
         : this.#core.patchNamespacedSecret(patch, headers),
     );

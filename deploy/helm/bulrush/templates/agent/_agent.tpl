@@ -104,6 +104,10 @@ resources:
 - {name: FELIX_TYPHATOKENFILE, value: /etc/bulrush/token/token}
 - {name: FELIX_MANAGERK8SSERVICENAME, value: bulrush-manager}
 - {name: FELIX_MANAGERTOKENFILE, value: /etc/bulrush/token/manager}
+- {name: FELIX_MANAGERCN, value: bulrush-manager}
+{{- if ne .Values.certs.from "cert-manager" }}
+- {name: FELIX_MANAGERCAFILE, value: /etc/bulrush/tls/manager-ca.crt}
+{{- end }}
 {{ include "bulrush.clientTlsEnv" . }}
 {{- if not .Values.agent.flowLogs }}
 - {name: FELIX_FLOWLOGSLOCALREPORTER, value: Disabled}
@@ -171,6 +175,14 @@ resources:
 {{/* The volumes with the credentials for Typha and the manager. */}}
 {{- define "bulrush.agent.credentials" -}}
 {{ include "bulrush.tlsVolume" (list . "node-certs") }}
+      {{- if ne .Values.certs.from "cert-manager" }}
+      # Enforcement must not wait for the manager's CA.
+      - configMap:
+          name: bulrush-manager-ca
+          optional: true
+          items:
+            - {key: caBundle, path: manager-ca.crt}
+      {{- end }}
 {{ include "bulrush.tokenVolume" (dict "token" "bulrush-typha" "manager" "bulrush-manager") }}
 {{- end }}
 

@@ -16,7 +16,7 @@ Helm does not always get this far, so with access to the cluster, the chart also
 - apiGroups: [admissionregistration.k8s.io]
   resources: [validatingwebhookconfigurations]
   resourceNames: [bulrush]
-  verbs: [patch]
+  verbs: [get, patch]
 {{- end }}
 {{- end }}
 {{- with include "bulrush.secrets.args" . | fromYamlArray }}

@@ -82,7 +82,7 @@ that has the claim too, and that states its class only if the target does. Such 
 - {name: MANAGER_TYPHATOKENFILE, value: /etc/bulrush/token/typha}
 {{ include "bulrush.clientTlsEnv" . | replace "FELIX_" "MANAGER_" | replace "/etc/bulrush/tls/" "/etc/bulrush/client-tls/" }}
 - {name: MANAGER_SERVERPORT, value: {{ $manager.port | quote }}}
-{{ include "bulrush.serverEnv" (list . "MANAGER") }}
+{{ include "bulrush.serverEnv" (list . "MANAGER" "client-tls") }}
 {{- if include "bulrush.webhook.enabled" . }}
 - {name: MANAGER_WEBHOOKPORT, value: {{ $manager.webhookPort | quote }}}
 {{- end }}

@@ -64,13 +64,7 @@ spec:
           env:
             {{- include "bulrush.mergeEnv" (list (include "bulrush.manager.env" .) $manager.extraEnv) | nindent 12 }}
           ports:
-            - {name: uploads, containerPort: {{ $manager.port }}, protocol: TCP}
-            {{- if $hasWebhook }}
-            - {name: webhook, containerPort: {{ $manager.webhookPort }}, protocol: TCP}
-            {{- end }}
-            {{- if .Values.monitoring.enabled }}
-            - {name: metrics, containerPort: {{ .Values.monitoring.managerPort }}, protocol: TCP}
-            {{- end }}
+            {{- include "bulrush.manager.ports" . | nindent 12 }}
           {{- include "bulrush.probes" 9086 | nindent 10 }}
           resources:
             {{- include "bulrush.resources" (list . "manager") | nindent 12 }}
@@ -93,11 +87,12 @@ spec:
             - {name: otlp, mountPath: /etc/bulrush/otlp, readOnly: true}
             {{- end }}
       volumes:
-        {{- include "bulrush.tlsVolume" (list . "typha-certs") | nindent 8 }}
+        - name: tls
+          secret: {secretName: bulrush-manager-certs, defaultMode: 288} # 0440
         {{- include "bulrush.tlsVolume" (list . "node-certs") | replace "- name: tls" "- name: client-tls" | nindent 8 }}
         {{- include "bulrush.tokenVolume" (dict "token" "bulrush-admin" "typha" "bulrush-typha") | nindent 8 }}
         {{- if $hasWebhook }}
-        {{- include "bulrush.webhookVolume" . | nindent 8 }}
+        {{- include "bulrush.webhookVolume" "bulrush-manager-webhook" | nindent 8 }}
         {{- end }}
         {{- if eq $storage "volume" }}
         - name: state

@@ -58,7 +58,7 @@ scheduler would put an evicted replica back on the node that is being drained, a
 # The shutdown timeout is shorter than the grace period, so that Typha drains its clients before it is killed.
 - {name: TYPHA_SHUTDOWNTIMEOUTSECS, value: "280"}
 - {name: TYPHA_MANAGERSERVICEACCOUNT, value: bulrush-manager}
-{{ include "bulrush.serverEnv" (list . "TYPHA") }}
+{{ include "bulrush.serverEnv" (list . "TYPHA" "tls") }}
 {{- if include "bulrush.webhook.enabled" . }}
 - {name: TYPHA_WEBHOOKPORT, value: {{ .Values.webhook.port | quote }}}
 {{- end }}

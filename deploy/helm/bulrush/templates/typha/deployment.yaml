@@ -56,19 +56,7 @@ spec:
           env:
             {{- include "bulrush.mergeEnv" (list (include "bulrush.typha.env" .) $typha.extraEnv) | nindent 12 }}
           ports:
-            - name: calico-typha
-              containerPort: {{ $typha.port }}
-              protocol: TCP
-            {{- if $hasWebhook }}
-            - name: webhook
-              containerPort: {{ .Values.webhook.port }}
-              protocol: TCP
-            {{- end }}
-            {{- if .Values.monitoring.enabled }}
-            - name: metrics
-              containerPort: {{ .Values.monitoring.typhaPort }}
-              protocol: TCP
-            {{- end }}
+            {{- include "bulrush.typha.ports" . | nindent 12 }}
           {{- include "bulrush.probes" $typha.healthPort | nindent 10 }}
           resources:
             {{- include "bulrush.resources" (list . "typha") | nindent 12 }}
@@ -83,7 +71,7 @@ spec:
         {{- include "bulrush.tlsVolume" (list . "typha-certs") | nindent 8 }}
         {{- include "bulrush.tokenVolume" (dict "token" "bulrush-admin") | nindent 8 }}
         {{- if $hasWebhook }}
-        {{- include "bulrush.webhookVolume" . | nindent 8 }}
+        {{- include "bulrush.webhookVolume" "typha-webhook" | nindent 8 }}
         {{- end }}
 {{- if and $typha.podDisruptionBudget.enabled (or $scalesItself (ge (int $replicas) 3)) }}
 ---
