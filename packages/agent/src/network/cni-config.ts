@@ -16,7 +16,7 @@ export const NETWORK_CONFIG = "10-bulrush.conflist";
  * File name suffix of the agent's copy of another CNI's configuration. The copy adds the plugin that blocks new pods
  * until policy is programmed. "-" sorts before ".", so the copy takes precedence.
  */
-export const GATED_SUFFIX = `-${GATE_PLUGIN}.conflist`;
+export const GATED_SUFFIX: string = `-${GATE_PLUGIN}.conflist`;
 
 /** The settings that locate the CNI files. */
 export type CniPaths = Pick<FelixConfig, "CNIBinDir" | "CNIConfDir" | "CNIGateFile">;

@@ -9,7 +9,7 @@
 import { rename, stat, symlink } from "node:fs/promises";
 import { join, parse } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { messageOf } from "@bulrush/base";
+import { messageOf, pushAll } from "@bulrush/base";
 import { isObject } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
 import {
@@ -168,7 +168,7 @@ async function retireCopies(confDir: string, files: readonly ConfigFile[], keep?
   const removed: string[] = [];
   for (const copy of files)
     if (copy.name.endsWith(GATED_SUFFIX) && copy.name !== keep)
-      removed.push(...(await retireCopy(confDir, copy, foreign)));
+      pushAll(removed, await retireCopy(confDir, copy, foreign));
   return removed;
 }
 
