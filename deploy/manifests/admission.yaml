@@ -2221,6 +2221,40 @@ spec:
       message: The object has an unknown field; run bulrushctl validate to find it
       messageExpression: variables.root.substring(1)
 ---
+# Source: bulrush/templates/admission/host-ports.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-host-ports
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      # The ports of a pod cannot change.
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods]
+  matchConditions:
+    - name: pod-network
+      expression: "!object.spec.?hostNetwork.orValue(false)"
+  variables:
+    - name: reserved
+      expression: "[9099,5473,5475,9098,9097,5474,5476,9086,9087]"
+  validations:
+    - expression: >-
+        [object.spec.containers, object.spec.?initContainers.orValue([])].all(containers, containers.all(container,
+        container.?ports.orValue([]).all(port,
+        port.?protocol.orValue('TCP') != 'TCP' || !(port.?hostPort.orValue(0) in variables.reserved))))
+      message: Bulrush listens on the nodes' TCP ports 5473, 5474, 5475, 5476, 9086, 9087, 9097, 9098, 9099. Choose another hostPort
+      reason: Forbidden
+---
 # Source: bulrush/templates/admission/manager.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -2470,18 +2504,25 @@ spec:
         operations: [UPDATE]
         resources: [nodes, nodes/status]
   matchConditions:
+    # Matches the account in any namespace, so that the agent stays confined if a tool such as Kustomize moves it.
     - name: agent
-      expression: request.userInfo.username == 'system:serviceaccount:kube-system:bulrush-agent'
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-agent$')
   variables:
     - name: before
       expression: oldObject.metadata.?annotations.orValue({})
     - name: after
       expression: object.metadata.?annotations.orValue({})
+    # The permission to patch the Node itself is only for the startup taint.
     - name: writable
       expression: >-
+        request.?subResource.orValue('') != 'status' ? [] :
         ['BulrushNetworking', 'IPv4Address', 'IPv6Address', 'IPv4IPIPTunnelAddr', 'IPv4VXLANTunnelAddr',
         'IPv6VXLANTunnelAddr', 'IPv4WireguardInterfaceAddr', 'IPv6WireguardInterfaceAddr', 'WireguardPublicKey',
         'WireguardPublicKeyV6'].map(name, 'projectcalico.org/' + name)
+    - name: taintsBefore
+      expression: dyn(oldObject.spec).?taints.orValue([])
+    - name: taintsAfter
+      expression: dyn(object.spec).?taints.orValue([])
   validations:
     - expression: object.metadata.name in request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])
       message: An agent may change only the Node that its ServiceAccount token is bound to
@@ -2503,6 +2544,15 @@ spec:
         object.status.?conditions.orValue([]).filter(condition, condition.type != 'NetworkUnavailable') ==
         oldObject.status.?conditions.orValue([]).filter(condition, condition.type != 'NetworkUnavailable')
       message: An agent may change only the condition NetworkUnavailable in the status of its Node
+      reason: Forbidden
+    # Applies even without startupTaint.enabled, because an upgrade that enables it grants the permission first.
+    - expression: >-
+        [dyn(oldObject.spec), dyn(object.spec)].all(fields, fields.all(field,
+        field in ['taints'] ||
+        dyn(object.spec)[?field] == dyn(oldObject.spec)[?field])) &&
+        (variables.taintsAfter == variables.taintsBefore || variables.taintsAfter ==
+        variables.taintsBefore.filter(taint, taint.key != 'startup-taint.cluster-autoscaler.kubernetes.io/bulrush'))
+      message: An agent may change the spec of its Node only by removing the startup taint
       reason: Forbidden
 ---
 # Source: bulrush/templates/admission/performance-hints.yaml
@@ -3115,6 +3165,21 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 spec:
   policyName: bulrush-fields-tiers
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/host-ports.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-host-ports
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-host-ports
   validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/manager.yaml

@@ -106,6 +106,7 @@ rules:
     - hostendpoints
     - ipamblocks
     - ippools
+    - kubecontrollersconfigurations
     - networkpolicies
     - networksets
     - stagedglobalnetworkpolicies
@@ -157,6 +158,7 @@ rules:
     - hostendpoints
     - ipamblocks
     - ippools
+    - kubecontrollersconfigurations
     - networkpolicies
     - networksets
     - stagedglobalnetworkpolicies
@@ -363,6 +365,8 @@ spec:
         - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists}
         - {key: node.kubernetes.io/network-unavailable, operator: Exists}
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+        - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+          operator: Exists
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       topologySpreadConstraints:
         - maxSkew: 1
@@ -450,12 +454,10 @@ spec:
             - name: TYPHA_WEBHOOKPORT
               value: "5475"
           ports:
-            - name: calico-typha
-              containerPort: 5473
-              protocol: TCP
-            - name: webhook
-              containerPort: 5475
-              protocol: TCP
+            - {name: calico-typha, containerPort: 5473, protocol: TCP}
+            - {name: webhook, containerPort: 5475, protocol: TCP}
+            - {name: health, containerPort: 9098, protocol: TCP}
+            - {name: admin, containerPort: 9097, protocol: TCP}
           livenessProbe:
             httpGet:
               host: localhost
@@ -597,6 +599,8 @@ spec:
         kubernetes.io/os: linux
       tolerations:
         - operator: Exists
+        - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+          operator: Exists
       securityContext:
         runAsUser: 0
         seLinuxOptions:
@@ -661,6 +665,10 @@ spec:
               value: bulrush-manager
             - name: FELIX_MANAGERTOKENFILE
               value: /etc/bulrush/token/manager
+            - name: FELIX_MANAGERCN
+              value: bulrush-manager
+            - name: FELIX_MANAGERCAFILE
+              value: /etc/bulrush/tls/manager-ca.crt
             - name: FELIX_TYPHACAFILE
               value: /etc/bulrush/tls/ca.crt
             - name: FELIX_TYPHACERTFILE
@@ -718,6 +726,12 @@ spec:
                   name: typha-ca
                   items:
                     - {key: caBundle, path: ca.crt}
+              # Enforcement must not wait for the manager's CA.
+              - configMap:
+                  name: bulrush-manager-ca
+                  optional: true
+                  items:
+                    - {key: caBundle, path: manager-ca.crt}
         - name: token
           projected:
             sources:
@@ -968,6 +982,8 @@ spec:
           key: node.kubernetes.io/unreachable
           operator: Exists
           tolerationSeconds: 30
+        - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+          operator: Exists
       containers:
         - name: bulrush-manager
           image: "bulrush-typha:0.1.0"
@@ -1024,7 +1040,7 @@ spec:
             - name: BULRUSH_ADMIN_TOKEN_FILE
               value: /etc/bulrush/token/token
             - name: MANAGER_CAFILE
-              value: /etc/bulrush/tls/ca.crt
+              value: /etc/bulrush/client-tls/ca.crt
             - name: MANAGER_SERVERCERTFILE
               value: /etc/bulrush/tls/tls.crt
             - name: MANAGER_SERVERKEYFILE
@@ -1056,6 +1072,8 @@ spec:
           ports:
             - {name: uploads, containerPort: 5474, protocol: TCP}
             - {name: webhook, containerPort: 5476, protocol: TCP}
+            - {name: health, containerPort: 9086, protocol: TCP}
+            - {name: admin, containerPort: 9087, protocol: TCP}
           livenessProbe:
             httpGet:
               host: localhost
@@ -1085,18 +1103,7 @@ spec:
             - {name: state, mountPath: /var/lib/bulrush-manager}
       volumes:
         - name: tls
-          projected:
-            defaultMode: 288 # 0440
-            sources:
-              - secret:
-                  name: typha-certs
-                  items:
-                    - {key: tls.crt, path: tls.crt}
-                    - {key: tls.key, path: tls.key}
-              - configMap:
-                  name: typha-ca
-                  items:
-                    - {key: caBundle, path: ca.crt}
+          secret: {secretName: bulrush-manager-certs, defaultMode: 288} # 0440
         - name: client-tls
           projected:
             defaultMode: 288 # 0440
@@ -1120,7 +1127,7 @@ spec:
           projected:
             defaultMode: 288 # 0440
             sources:
-              - secret: {name: typha-webhook-certs, optional: true}
-              - secret: {name: typha-webhook-token, optional: true}
+              - secret: {name: bulrush-manager-webhook-certs, optional: true}
+              - secret: {name: bulrush-manager-webhook-token, optional: true}
         - name: state
           emptyDir: {}

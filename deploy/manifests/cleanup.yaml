@@ -67,6 +67,8 @@ data:
             kubernetes.io/os: linux
           tolerations:
             - operator: Exists
+            - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+              operator: Exists
           securityContext:
             runAsUser: 0
             seLinuxOptions:
@@ -323,6 +325,8 @@ spec:
           key: node.kubernetes.io/unreachable
           operator: Exists
           tolerationSeconds: 30
+        - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+          operator: Exists
         - key: node.kubernetes.io/unschedulable
           operator: Exists
         - key: node.kubernetes.io/not-ready

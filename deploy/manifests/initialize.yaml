@@ -31,6 +31,14 @@ rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [tiers]
     verbs: [get, create]
+  # Finds out whether an earlier release ignored autoCreate.
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [kubecontrollersconfigurations]
+    resourceNames: [default]
+    verbs: [get]
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [hostendpoints]
+    verbs: [list]
   # Converts the settings of Calico v2.
   - apiGroups: [crd.projectcalico.org]
     resources: [globalconfigs, globalfelixconfigs, globalbgpconfigs]
@@ -123,6 +131,49 @@ subjects:
     namespace: "kube-system"
 ---
 # Source: bulrush/templates/hooks/initialize.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-initialize
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-initialize
+  name: bulrush-initialize
+  namespace: kube-system
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [bulrush-manager-ca]
+    verbs: [get, create, patch]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [bulrush-manager-certs]
+    verbs: [get, create, patch]
+---
+# Source: bulrush/templates/hooks/initialize.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-initialize
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-initialize
+  name: bulrush-initialize
+  namespace: kube-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: bulrush-initialize
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-initialize
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/hooks/initialize.yaml
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -177,6 +228,8 @@ spec:
           key: node.kubernetes.io/unreachable
           operator: Exists
           tolerationSeconds: 30
+        - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+          operator: Exists
         - key: node.kubernetes.io/unschedulable
           operator: Exists
         - key: node.kubernetes.io/not-ready
@@ -185,7 +238,7 @@ spec:
         - name: bulrushctl
           image: "bulrush-typha:0.1.0"
           command: [bulrushctl]
-          args: ["initialize","--preflight","--install-crds"]
+          args: ["initialize","--preflight","--install-crds","--namespace=kube-system","--generate=manager-certificate"]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

@@ -76,7 +76,10 @@ webhooks:
           - bgppeers
           - felixconfigurations
           - hostendpoints
+          - ipamconfigs
+          - ipamconfigurations
           - ippools
+          - kubecontrollersconfigurations
           - stagedglobalnetworkpolicies
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
@@ -86,7 +89,7 @@ webhooks:
     failurePolicy: Ignore
     timeoutSeconds: 3
     clientConfig:
-      service: {namespace: "kube-system", name: bulrush-manager, port: 5476, path: /advise/tokenplaceholder}
+      service: {namespace: "kube-system", name: bulrush-manager, port: 5476, path: /advise/managerplaceholder}
       caBundle: cGxhY2Vob2xkZXI=
     # "helm test" creates its policies before their pods, which is no mistake.
     objectSelector:
@@ -127,7 +130,10 @@ webhooks:
           - bgppeers
           - felixconfigurations
           - hostendpoints
+          - ipamconfigs
+          - ipamconfigurations
           - ippools
+          - kubecontrollersconfigurations
           - stagedglobalnetworkpolicies
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
