@@ -62,6 +62,8 @@ export interface Node {
 export interface HostNetwork {
   /** The interface of each subnet that the kernel reaches without a gateway. */
   readonly subnets: ReadonlyMap<string, string>;
+  /** The parts of those subnets that a longer route sends to a gateway. */
+  readonly routed: ReadonlySet<string>;
   /** The prefixes of the host's addresses. BIRD regards only the hosts within them as its neighbors. */
   readonly prefixes: ReadonlySet<string>;
 }
@@ -82,6 +84,8 @@ export interface Cluster {
   readonly nodes: readonly Node[];
   /** The attached subnets of `self`, longest prefix first. */
   readonly links: readonly { readonly subnet: Cidr; readonly device: string }[];
+  /** The parts of `links` that are behind a gateway. */
+  readonly routed: readonly Cidr[];
   /** The prefixes of the addresses of `self`. */
   readonly prefixes: readonly Cidr[];
   readonly serviceRanges: readonly Cidr[];
@@ -94,8 +98,13 @@ export function isRoutable(address: Address): boolean {
 }
 
 /** Returns the interface on which the kernel reaches `address` without a gateway. */
-export function deviceOf({ links }: Cluster, address: Address): string | undefined {
-  return links.find(({ subnet }) => containsAddress(subnet, address))?.device;
+export function deviceOf({ links, routed }: Cluster, address: Address): string | undefined {
+  const link = links.find(({ subnet }) => containsAddress(subnet, address));
+  if (link === undefined) return undefined;
+  const isRouted = routed.some(
+    (cidr) => cidr.prefixLength > link.subnet.prefixLength && containsAddress(cidr, address),
+  );
+  return isRouted ? undefined : link.device;
 }
 
 /** Returns whether both the kernel and BIRD regard `address` as a neighbor. */
@@ -140,6 +149,7 @@ export function readCluster(resources: Resources, host: Host, versions: Versions
     .flatMap(([text, device]) => networksOf([text]).map((subnet) => ({ subnet, device })))
     .filter(({ subnet }) => isRoutable(subnet))
     .sort((a, b) => b.subnet.prefixLength - a.subnet.prefixLength);
+  const routed = networksOf([...host.network.routed]);
   const prefixes = networksOf([...host.network.prefixes]).filter(isRoutable);
   // Peers may not send routes within these. A Node names its subnet only once its agent has started.
   const attached = [...self.subnets, ...prefixes, ...links.map(({ subnet }) => subnet)];
@@ -171,6 +181,7 @@ export function readCluster(resources: Resources, host: Host, versions: Versions
     self,
     nodes,
     links,
+    routed,
     prefixes,
     serviceRanges: [...internal, ...external],
     sharedServices,

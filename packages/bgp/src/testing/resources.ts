@@ -48,7 +48,7 @@ export function renderFor(
 ): Rendered {
   const password = (_: string, key: string) => (key === "good" ? (secret ?? undefined) : undefined);
   const subnets = new Map(["192.0.2.0/24", "2001:db8::/64", ...otherSubnets].map((cidr) => [cidr, "eth0"]));
-  const network = { subnets, prefixes: new Set(subnets.keys()) };
+  const network = { subnets, routed: new Set<string>(), prefixes: new Set(subnets.keys()) };
   const working = JSON.parse(JSON.stringify(after?.working ?? {})) as JsonObject;
   return render({ node: `n${id}`, updates, network, password, working });
 }
