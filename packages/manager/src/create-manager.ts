@@ -41,9 +41,11 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
   const flows = flowRoutes(auth, record);
   const uploads = serveUploads(context, record, (app) => flows.addForTenants(app));
   const election = new TaskHealth(deps.clock);
+  const statusWrites = new TaskHealth(deps.clock);
   const restores = new TaskHealth(deps.clock);
   const status = trackStatus(context, state, {
     election,
+    statusWrites,
     restores,
     lastError: () => source.lastError(),
     problems: () => record.problems(),
@@ -56,7 +58,7 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
   const leadership =
     typha && config.PolicyStatus !== "off"
       ? runAsLeader(context, election, (term) =>
-          Promise.all([writeStatus(context, typha, term), restore?.(term.signal)]),
+          Promise.all([writeStatus(context, typha, term, statusWrites), restore?.(term.signal)]),
         )
       : restore?.(stopping.signal);
 

@@ -44,6 +44,7 @@ export function trackStatus(
   state: ClusterStore,
   components: {
     readonly election: TaskHealth;
+    readonly statusWrites: TaskHealth;
     readonly restores: TaskHealth;
     readonly lastError: () => string | undefined;
     readonly problems: () => readonly Problem[];
@@ -80,6 +81,7 @@ export function trackStatus(
     const blocker = components.election.lastingFailure ?? (lacksState ? `it is not in sync with ${source}` : undefined);
     const problems = [
       ...taskFailing("write policy status or restore expired changes", blocker),
+      ...taskFailing("write policy status", components.statusWrites.lastingFailure),
       // Outside a cluster, the datastore may be read-only on purpose.
       ...taskFailing("restore an expired change", isInCluster ? components.restores.lastingFailure : undefined),
       ...warnings,

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CodedError } from "@bulrush/base";
 import type { PolicyVersion, Rollout } from "@bulrush/proto/admin";
 import { testReport } from "@bulrush/proto/testing";
 import { type PolicyObject, StatusWriter, TICK_MS } from "./status-writer.ts";
@@ -18,6 +19,8 @@ class Cluster {
   nowMs = 0;
   revision = 0;
   isTyphaUp = true;
+  denial: string | undefined;
+  warn: (error: unknown) => void = assert.ifError;
   writer = this.restart();
   readonly #versions = new Map<string, PolicyVersion>();
 
@@ -28,7 +31,14 @@ class Cluster {
   /** Starts a writer that finds the stored statuses. */
   restart(): StatusWriter {
     const clock = { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs, after: () => assert.fail("No timers") };
-    this.writer = new StatusWriter({ clock, warn: assert.ifError, observe: async (paths) => [this.#rollout(paths)] });
+    this.writer = new StatusWriter({
+      clock,
+      warn: (error) => this.warn(error),
+      report: (denial) => {
+        this.denial = denial;
+      },
+      observe: async (paths) => [this.#rollout(paths)],
+    });
     this.writer.replace("NetworkPolicy", [...this.policies.values()], true);
     return this.writer;
   }
@@ -248,4 +258,48 @@ test("neither a namespace's rewriting nor a backlog in 500 namespaces delays ano
   await cluster.run(600, rewrite);
   assert.equal(cluster.writes.filter(({ name }) => name.startsWith("shop/")).length, 10);
   assert.ok(cluster.writes.length <= 60, "at most 100 writes per second");
+});
+
+const NO_PERMISSION = 'events "e" is forbidden: User "manager" cannot update resource "events" in API group ""';
+
+test("reports a missing permission until it is granted or the policy is gone", async () => {
+  const cluster = new Cluster(1);
+  cluster.warn = () => {};
+  let isGranted = false;
+  const write = () =>
+    isGranted ? Promise.resolve() : Promise.reject(new CodedError(NO_PERMISSION, { code: "KUBE_UNAUTHORIZED" }));
+  cluster.apply("a/denied", {}, { write });
+  cluster.apply("b/written");
+  await cluster.run(1000);
+  await cluster.run(30_000, () => assert.equal(cluster.denial, NO_PERMISSION));
+  isGranted = true;
+  await cluster.run(11_000);
+  assert.equal(cluster.denial, undefined);
+
+  isGranted = false;
+  cluster.apply("a/denied", {}, { write });
+  await cluster.run(1000);
+  assert.equal(cluster.denial, NO_PERMISSION);
+  cluster.writer.replace("NetworkPolicy", [], false);
+  await cluster.run(TICK_MS);
+  assert.equal(cluster.denial, undefined);
+});
+
+test("does not report an object that refuses its write or is gone", async () => {
+  for (const [code, message] of [
+    [
+      "KUBE_UNAUTHORIZED",
+      'events "e" is forbidden: unable to create new content in namespace a because it is being terminated',
+    ],
+    ["KUBE_UNAUTHORIZED", 'events "e" is forbidden: exceeded quota: events'],
+    ["KUBE_INVALID", "metadata.annotations: Too long"],
+    ["KUBE_NOT_FOUND", 'networkpolicies "b" not found'],
+  ] as const) {
+    const cluster = new Cluster(1);
+    const warnings: unknown[] = [];
+    cluster.warn = (error) => void warnings.push(error);
+    cluster.apply("a/b", {}, { write: () => Promise.reject(new CodedError(message, { code })) });
+    await cluster.run(30_000, () => assert.equal(cluster.denial, undefined));
+    assert.ok(warnings.length > 0);
+  }
 });

@@ -1,4 +1,4 @@
-import { type Clock, hasCode, must, putRecent } from "@bulrush/base";
+import { type Clock, hasCode, messageOf, must, putRecent } from "@bulrush/base";
 import type { PolicyKind } from "@bulrush/model";
 import { ANY_NAMESPACE, type PolicyStatus, type Rollout, RolloutAssessment } from "@bulrush/proto/admin";
 
@@ -45,6 +45,8 @@ interface Entry {
   /** The latest message, and since when it has been the same. */
   observed: { readonly message: string; readonly sinceMs: number };
   dueMs: number;
+  /** Set while the status needs a write for which the manager lacks the permission. */
+  denial: string | undefined;
 }
 
 export interface StatusWriterOptions {
@@ -52,6 +54,8 @@ export interface StatusWriterOptions {
   /** Asks every replica about these key paths. Never rejects; a replica that does not respond is undefined. */
   readonly observe: (paths: readonly string[]) => Promise<readonly (Rollout | undefined)[]>;
   readonly warn: (error: unknown) => void;
+  /** Called at each tick with the missing permission that keeps a status from being written, or undefined. */
+  readonly report: (denial: string | undefined) => void;
 }
 
 /** The interval at which `tick` is called, and the limits per tick. One namespace gets at most half of each. */
@@ -128,6 +132,7 @@ export class StatusWriter {
       observed: { message: "", sinceMs: nowMs },
       // A controller that owns the object may undo each write at once.
       dueMs: overwrites > 1 ? nowMs + Math.min(REFRESH_MS, TICK_MS * 4 ** overwrites) : 0,
+      denial: undefined,
     };
     this.#entries.set(name, entry);
     this.#active.set(name, entry);
@@ -140,7 +145,8 @@ export class StatusWriter {
 
   /** Checks the policies that are due, and starts the writes that they need. Calls must not overlap. */
   async tick(): Promise<void> {
-    const { clock, observe } = this.#options;
+    const { clock, observe, report } = this.#options;
+    report(this.#active.values().find(({ denial }) => denial !== undefined)?.denial);
     const startMs = clock.nowMs();
     const due = this.#active
       .values()
@@ -163,6 +169,7 @@ export class StatusWriter {
       const found = assessment.statusOf(name, versions, nowMs);
       const status = { ...found, message: `${found.message} (generation ${generation})` };
       if (this.#needsWrite(entry, status, nowMs)) statuses.set(entry, status);
+      else entry.denial = undefined;
     }
     const selected = fairShare([...statuses.keys()], MAX_WRITES, this.#servedAtMs);
     for (const entry of selected.slice(0, MAX_WRITES - this.#writing.size))
@@ -194,12 +201,14 @@ export class StatusWriter {
     putRecent(this.#servedAtMs, namespace, clock.nowMs(), MAX_NAMESPACES);
     try {
       await entry.policy.write(status);
+      entry.denial = undefined;
       entry.writes++;
       entry.isSettled = isFinal(status);
       // The policy may have changed during the write.
       const current = this.#entries.get(name);
       if (current?.policy.uid === uid) current.written = { ...status, atMs: clock.nowMs() };
     } catch (error) {
+      entry.denial = lacksPermission(error) ? messageOf(error) : undefined;
       // After a conflict, the watch is about to deliver the newer object.
       const isConflict = hasCode(error, "KUBE_CONFLICT");
       if (!isConflict) warn(error);
@@ -225,6 +234,16 @@ export class StatusWriter {
       this.#active.set(name, entry);
     }
   }
+}
+
+/**
+ * Returns whether the API server's authorizer refused a request. A quota, an admission policy or a terminating namespace
+ * causes the same status code and reason for a single tenant, so only the message tells them apart.
+ */
+function lacksPermission(error: unknown): boolean {
+  return (
+    hasCode(error, "KUBE_UNAUTHORIZED") && /is forbidden: User "[^"]*" cannot \w+ resource /.test(messageOf(error))
+  );
 }
 
 function awaitsFirstStatus({ changedAtMs, writes, isSettled }: Entry): boolean {

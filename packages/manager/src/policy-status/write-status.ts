@@ -5,6 +5,7 @@ import { isCalicoKind, isClusterKind, KIND_BY_KEY, POLICY_KINDS, type PolicyKind
 import { kubernetesConfig } from "@bulrush/server";
 import type { Context } from "../context.ts";
 import type { ClusterAccess } from "../leader/lease.ts";
+import type { TaskHealth } from "../leader/task-health.ts";
 import type { TyphaLink } from "../typha/typha-link.ts";
 import { type PolicySource, watchPolicies } from "./policy-objects.ts";
 import { StatusWriter, TICK_MS } from "./status-writer.ts";
@@ -18,13 +19,17 @@ export async function writeStatus(
   { config, env, datastore }: Context,
   typha: TyphaLink,
   term: ClusterAccess,
+  health: TaskHealth,
 ): Promise<void> {
   const { clock, signal, warn } = term;
-  const writer = new StatusWriter({ clock, warn, observe: typhaObserver(typha, warn) });
+  const report = (denial: string | undefined): void => health.report(denial);
+  const writer = new StatusWriter({ clock, warn, report, observe: typhaObserver(typha, warn) });
   for (const source of kubernetesSources(config.PolicyStatus === "annotations"))
     void watchPolicies(term, source, writer);
   void watchCalicoPolicies(term, kubernetesConfig(env, datastore).apiGroup, writer);
   while (!signal.aborted) await Promise.all([writer.tick(), sleep(clock, TICK_MS)]);
+  // The next leader reports its own failures.
+  health.report(undefined);
 }
 
 /** Watches Calico's policies in the API group in use, also after a migration. Never rejects. */
