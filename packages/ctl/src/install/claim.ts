@@ -11,8 +11,12 @@ import { connect, FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
 
 const NAME = "bulrush-manager";
 const DEFAULT_SIZE = "10Gi";
-/** Argo CD has applied the claim of version 0.1, and would prune it now that the chart no longer renders it. */
+/**
+ * Version 0.1 had the claim in its manifest. Once the chart no longer renders it, Helm and Argo CD delete the claim of that
+ * name unless the live object has these annotations, even if the hook has only just created it.
+ */
 const KEEP = {
+  "helm.sh/resource-policy": "keep",
   "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
   "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
 };
@@ -27,7 +31,10 @@ interface ClaimOptions {
   readonly size: string | undefined;
 }
 
-/** Creates the claim if it is missing. Never shrinks it. @throws CtlError if a request fails or the class differs. */
+/**
+ * Creates the claim if it is missing. Never shrinks it.
+ * @throws CtlError if a request fails, or if the claim to update is being deleted or has another class.
+ */
 export async function ensureClaim(io: CommandIo, { namespace, mode, className, size }: ClaimOptions): Promise<void> {
   const core = (await connect(kubernetesSettings(io))).makeApiClient(CoreV1Api);
   const id = { namespace, name: NAME };
@@ -41,7 +48,7 @@ export async function ensureClaim(io: CommandIo, { namespace, mode, className, s
 
   const claim = await requestIfFound(`get ${subject}`, core.readNamespacedPersistentVolumeClaim(id));
   if (claim === undefined) {
-    const metadata = { name: NAME, labels: { "app.kubernetes.io/name": "bulrush" } };
+    const metadata = { name: NAME, labels: { "app.kubernetes.io/name": "bulrush" }, annotations: KEEP };
     const resources = { requests: { storage: size ?? DEFAULT_SIZE } };
     const spec = { accessModes: ["ReadWriteOnce"], storageClassName: className, resources };
     // RBAC can restrict the creations of server-side apply by name, unlike those of a POST.
@@ -50,6 +57,9 @@ export async function ensureClaim(io: CommandIo, { namespace, mode, className, s
   }
   if (mode === "create") return;
 
+  // The Job retries, and creates a new claim once this one is gone.
+  if (claim.metadata?.deletionTimestamp !== undefined)
+    throw inputError(`${subject} is being deleted. Delete the manager's pod if it still uses the claim, and try again`);
   const currentClass = claim.spec?.storageClassName;
   if (className !== undefined && currentClass !== undefined && className !== currentClass)
     throw inputError(
