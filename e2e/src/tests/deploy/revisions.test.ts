@@ -82,7 +82,9 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
 
     test("only a first install stops for a CNI plugin that is proved to be unsupported", async () => {
       await setNetworkPlugin("cilium-agent", 1);
-      await assert.rejects(deploy(), /Cilium forwards pod traffic outside nftables.*skipPreflight=true/);
+      const refusal = /Cilium forwards pod traffic outside nftables.*upgrade --install.*skipPreflight=true.*--no-hooks/;
+      await assert.rejects(helm("install", "bulrush", CHART, QUICK), refusal);
+      await assert.rejects(deploy(), refusal, "a retry without the override");
       assert.doesNotMatch(await kubectl("get", "daemonsets,crds,pvc", "-o=name"), /bulrush|calico/);
 
       // Without CRDs, the command fails after the check, and so leaves the datastore new.
@@ -96,6 +98,8 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       await setNetworkPlugin("kube-flannel", 0);
       await addNode("second");
       assert.equal(await stops(), false, "on only some nodes");
+      await setNetworkPlugin("openvswitch", 2);
+      assert.equal(await stops(), false, "for Open vSwitch alone");
       await setNetworkPlugin("cilium-agent", 2);
       assert.equal(await stops(), true);
 
@@ -151,6 +155,23 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
         assert.equal(await claimUid(), uid);
         await kubectl("get", "lease/bulrush-manager");
       });
+
+    test("an upgrade from 0.1.0 replaces a deleted claim once it is gone", async (t) => {
+      t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
+      await kubectl("delete", "pvc", "--all");
+      await run(binary, "install", "bulrush", await chartOf(VERSION_0_1), QUICK, "--no-hooks");
+      await kube.admin.patch(CLAIM, { metadata: { finalizers: ["example.com/in-use"] } });
+      await kubectl("delete", "pvc/bulrush-manager", "--wait=false");
+      const objects = await render([QUICK, "--set=manager.storage.type=volume"]);
+      const { code, output } = await runHook(kube, objects, "bulrush-initialize");
+      assert.notEqual(code, 0);
+      assert.match(output, /bulrush-manager is being deleted/);
+
+      await kube.admin.patch(CLAIM, { metadata: { finalizers: null } });
+      assert.equal(await claimUid(), undefined);
+      await deploy("--set=skipPreflight=true");
+      assert.ok(await claimUid());
+    });
 
     test("a sync without Helm keeps Argo CD from pruning the claim of 0.1.0", async () => {
       const objects = await render([QUICK, `--values=${join(CHART, "values/gitops.yaml")}`]);

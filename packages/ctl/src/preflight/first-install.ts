@@ -15,6 +15,12 @@ import type { Finding } from "./finding.ts";
 import { type NodeContainer, readNodeContainers, readNodes } from "./read-cluster.ts";
 
 const CALICO_GROUPS = ["projectcalico.org/v3", "crd.projectcalico.org/v1"];
+/** Open vSwitch also runs beside other CNI plugins, such as for the secondary networks of virtual machines. */
+const INCONCLUSIVE_CONTAINER = "openvswitch";
+/** The failed release keeps its name, so `helm install` cannot be repeated. Its uninstall hook would run on every node. */
+const NEXT_STEPS =
+  "To install anyway, repeat the command as `helm upgrade --install ... --set skipPreflight=true`, or omit --preflight. " +
+  "To remove the failed release, run `helm uninstall --no-hooks` with its name and namespace";
 
 /**
  * Prints the findings, unless Bulrush or Calico has initialized the datastore before. What cannot be read proves nothing.
@@ -41,10 +47,7 @@ export async function checkFirstInstall(io: CommandIo): Promise<void> {
   for (const { status, message, remedy } of findings)
     await io.out.write(`Preflight ${status}: ${message}${remedy && `. ${remedy}`}\n`);
   const proof = provedIncompatibility(nodes, containers);
-  if (proof !== undefined)
-    throw inputError(
-      `${proof.message}. No node was changed. ${proof.remedy}. To install anyway, set the chart value skipPreflight=true, or omit --preflight`,
-    );
+  if (proof !== undefined) throw inputError(`${proof.message}. No node was changed. ${proof.remedy}. ${NEXT_STEPS}`);
 }
 
 async function isInitialized(config: KubernetesDatastoreConfig): Promise<boolean> {
@@ -70,5 +73,6 @@ function provedIncompatibility(nodes: readonly V1Node[], containers: readonly No
   const everywhere = running.filter(
     ({ daemonSet }) => (daemonSet.status?.desiredNumberScheduled ?? 0) >= linuxNodes.length,
   );
-  return checkCni(everywhere).find(({ status }) => status === "fail");
+  const conclusive = everywhere.filter(({ container }) => container.name !== INCONCLUSIVE_CONTAINER);
+  return checkCni(conclusive).find(({ status }) => status === "fail");
 }
