@@ -16,7 +16,6 @@ const EXEMPT = {
   "kernel/nftables/probe.ts": "uses a dormant table",
   "kernel/nftables/ruleset-programmer.ts": "hand-over, and the last resort of a rebuild",
   "kernel/nftables/table-swap.ts": "plans for the programmer",
-  "preflight/inspect-kernel.ts": "only probes",
 };
 
 test("no feature plans its own deletion of chains or tables, which could drop queued packets", () => {
