@@ -117,8 +117,8 @@ export {
 } from "./v3/bgp.ts";
 export {
   AUTO_HOST_ENDPOINTS_ANNOTATION,
+  autoCreateChoiceOf,
   CREATED_BY_LABEL,
-  honorsAutoCreate,
   type HostEndpointSettings,
   hostEndpointSettingsOf,
   type HostEndpointTemplate,

@@ -103,7 +103,7 @@ export class AutoHostEndpoints {
     if (key.type === "ReadyFlag") {
       // Agents wait while the flag is missing, and must still have their endpoints when it returns.
       if (value === undefined) return undefined;
-      this.#isRecordedAsHonored = update.honorsAutoCreate === true;
+      this.#isRecordedAsHonored = update.isRecordedAsHonored === true;
       return this.#nodes.keys();
     }
     if (key.type === "Resource" && key.kind === "Node") {

@@ -1,9 +1,9 @@
 import { compareStrings, copyString, messageOf, truncate } from "@bulrush/base";
 import {
+  autoCreateChoiceOf,
   errorAt,
   formatIssue,
   formatKey,
-  honorsAutoCreate,
   hostEndpointSettingsOf,
   isBlocking,
   isPolicyKind,
@@ -287,7 +287,7 @@ function lifetimeOf({ kind, value }: ConvertedItem): Details | undefined {
 }
 
 function hostEndpointInputsOf({ kind, value }: ConvertedItem): Details | undefined {
-  if (kind === "ClusterInformation") return honorsAutoCreate(value) ? { honorsAutoCreate: true } : undefined;
+  if (kind === "ClusterInformation") return autoCreateChoiceOf(value) ? { isRecordedAsHonored: true } : undefined;
   if (kind === "Node") {
     const interfaces = (value as NodeResource | undefined)?.spec?.interfaces;
     return interfaces ? { interfaces } : undefined;

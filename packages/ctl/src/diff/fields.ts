@@ -10,7 +10,7 @@ import { FELIX_TABLE, felixParametersOf, type Setting } from "@bulrush/config";
 import { convertResources, identityOf } from "@bulrush/convert";
 import { FELIX_SYNCER_KINDS } from "@bulrush/datastore";
 import {
-  honorsAutoCreate,
+  autoCreateChoiceOf,
   isObject,
   lookupKind,
   policyKeyOf,
@@ -47,7 +47,7 @@ const COVERED_WITH_OBJECT: typeof COVERED = {
   Node: "*",
 };
 
-const AUTO_HOST_ENDPOINT_FIELDS = /^(?:controllers\.node\.hostEndpoint\.|honorsAutoCreate$)/;
+const AUTO_HOST_ENDPOINT_FIELDS = /^(?:controllers\.node\.hostEndpoint\.|optIn$)/;
 
 /** The annotations with which the CNI plugin changes a pod's addresses. No converter reads most of them. */
 const CNI_ANNOTATION = /^cni\.projectcalico\.org\/(?!podIPs?$|containerID$)/;
@@ -156,8 +156,8 @@ function objectsOf({ updates, resources }: ClusterState): ReadonlyMap<string, St
   const objects = new Map(updates.map((update) => [update.path, objectOf(update)]));
   for (const resource of resources.map((entry) => entry.resource).filter(isOutsideState)) {
     const { kind, metadata, spec } = resource;
-    const optIn = honorsAutoCreate(resource);
-    const value = optIn === undefined ? spec : { ...(spec as object), honorsAutoCreate: optIn };
+    const optIn = autoCreateChoiceOf(resource);
+    const value = optIn === undefined ? spec : { ...(spec as object), optIn };
     objects.set(`${kind} ${metadata.name}`, { type: kind, name: metadata.name, value });
   }
   return objects;

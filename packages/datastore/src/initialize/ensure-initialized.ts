@@ -1,6 +1,6 @@
 import { type Clock, sleep } from "@bulrush/base";
 import { resourceIdOf } from "@bulrush/convert";
-import { BUILT_IN_TIERS, CALICO_V3, honorsAutoCreate, type Resource } from "@bulrush/model";
+import { BUILT_IN_TIERS, CALICO_V3, autoCreateChoiceOf, type Resource } from "@bulrush/model";
 import type { DatastoreWriter } from "../api/writer.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
 import { isAutoCreateSafe, withAutoCreateRecord } from "./auto-create.ts";
@@ -45,7 +45,7 @@ export async function ensureInitialized(writer: DatastoreWriter, options: Initia
 
 async function recordAutoCreate(writer: DatastoreWriter, signal: AbortSignal): Promise<void> {
   const stored = await writer.get(CLUSTER_INFORMATION_ID, signal);
-  if (stored === undefined || honorsAutoCreate(stored.resource) !== undefined) return;
+  if (stored === undefined || autoCreateChoiceOf(stored.resource) !== undefined) return;
   const isSafe = await isAutoCreateSafe(writer, signal);
   await writer.update(withAutoCreateRecord(stored.resource, isSafe), stored.revision, signal);
 }
@@ -75,7 +75,7 @@ async function ensureClusterInformation(writer: DatastoreWriter, options: Initia
       // A directory has a built-in ClusterInformation, which lacks a GUID.
       const isNew =
         existing === undefined || (writer.type === "file" && !clusterInformationSpec(existing.resource).clusterGUID);
-      const written = isNew && honorsAutoCreate(next) === undefined ? withAutoCreateRecord(next, true) : next;
+      const written = isNew && autoCreateChoiceOf(next) === undefined ? withAutoCreateRecord(next, true) : next;
       if (existing === undefined) await writer.create(written, signal);
       else await writer.update(written, existing.revision, signal);
       return;

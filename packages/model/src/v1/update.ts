@@ -33,7 +33,7 @@ export interface Update {
   /** For a Node, its interfaces. Like the next two, they decide the automatic host endpoints, and are not sent to agents. */
   readonly interfaces?: NonNullable<NodeSpec["interfaces"]>;
   /** Set for the keys of a ClusterInformation that says to honor `autoCreate`. */
-  readonly honorsAutoCreate?: true;
+  readonly isRecordedAsHonored?: true;
   readonly hostEndpointSettings?: HostEndpointSettings;
   /** Set for a host endpoint that is derived from a Node. Not sent to agents. */
   readonly isAutomatic?: true;

@@ -64,7 +64,7 @@ export function isControllersConfiguration({ kind, metadata }: Resource): boolea
 }
 
 /** Reads {@link AUTO_HOST_ENDPOINTS_ANNOTATION}. Returns undefined if it is absent, and false for an unknown value. */
-export function honorsAutoCreate(resource: Resource | undefined): boolean | undefined {
+export function autoCreateChoiceOf(resource: Resource | undefined): boolean | undefined {
   const choice = resource?.metadata.annotations?.[AUTO_HOST_ENDPOINTS_ANNOTATION];
   return choice === undefined ? undefined : choice === "Enabled";
 }
@@ -79,6 +79,6 @@ export function hostEndpointSettingsOf(resource: Resource | undefined): HostEndp
   return {
     hasDefault: !createDefaultHostEndpoint || createDefaultHostEndpoint === "Enabled",
     templates: written.filter((each): each is HostEndpointTemplate => validate(template, each).length === 0),
-    isHonored: honorsAutoCreate(resource),
+    isHonored: autoCreateChoiceOf(resource),
   };
 }
