@@ -6,6 +6,7 @@ import { formatList, getOrInsert, setOrDelete } from "@bulrush/base";
 import {
   AUTO_HOST_ENDPOINTS_ANNOTATION,
   CREATED_BY_LABEL,
+  type FieldPath,
   formatKey,
   type HostEndpoint,
   type HostEndpointSettings,
@@ -69,8 +70,14 @@ export class AutoHostEndpoints {
     return out;
   }
 
-  /** Describes why nodes lack the endpoints that the settings ask for. */
+  /** Describes the settings that are ignored, and why nodes lack the endpoints that the settings ask for. */
   problems(): Problem[] {
+    const message = 'Ignoring the value: must be "Enabled" or "Disabled"';
+    const invalid = (this.#settings?.invalidSwitches ?? []).map((path) => problemAt(path, message));
+    return [...invalid, ...this.#missingEndpoints()];
+  }
+
+  #missingEndpoints(): Problem[] {
     if (this.#settings === undefined) return [];
     const nodes = [...this.#nodes].flatMap(([name, update]) => (this.#isLeftToCalico(name) ? [] : update));
     if (nodes.length === 0 || this.#settings.isHonored === false) return [];
@@ -166,7 +173,10 @@ export class AutoHostEndpoints {
 }
 
 function settingProblem(field: string, message: string): Problem {
-  const path = ["spec", "controllers", "node", "hostEndpoint", field];
+  return problemAt(["spec", "controllers", "node", "hostEndpoint", field], message);
+}
+
+function problemAt(path: FieldPath, message: string): Problem {
   return { severity: "warning", kind: "KubeControllersConfiguration", name: "default", path, message };
 }
 

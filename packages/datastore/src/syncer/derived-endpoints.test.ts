@@ -201,3 +201,22 @@ test("the endpoints stay when the right to list the configuration is withdrawn",
   assert.deepEqual(summary(), ["n1-auto-hep * 192.0.2.1"]);
   assert.match(problems(), /Cannot be read/);
 });
+
+for (const typo of ["enabled", "true", "disabled"])
+  test(`the value ${typo} counts as unset, and is reported`, async (t) => {
+    const { send, summary, problems } = await start(t, [...HONORED, N1]);
+    assert.deepEqual(await send("modified", configuration({}, typo)), []);
+    assert.match(problems(), /auto-host-endpoints\]: Ignoring the value/);
+    assert.deepEqual(await send("modified", configuration({ createDefaultHostEndpoint: typo })), []);
+    assert.match(problems(), /createDefaultHostEndpoint: Ignoring the value/);
+    assert.deepEqual(summary(), ["n1-auto-hep * 192.0.2.1"]);
+    await send("modified", configuration({ autoCreate: typo }));
+    assert.deepEqual(summary(), []);
+    assert.match(problems(), /autoCreate: .*"Enabled", "Disabled"/);
+  });
+
+test("a misspelled opt-in does not opt in", async (t) => {
+  const { summary, problems } = await start(t, [information("Disabled"), configuration({}, "enabled"), N1]);
+  assert.deepEqual(summary(), []);
+  assert.match(problems(), /Ignoring the value.*\n.*Ignored until you opt in/);
+});

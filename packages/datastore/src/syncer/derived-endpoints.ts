@@ -67,7 +67,9 @@ export class DerivedEndpoints implements SyncerCallbacks {
     if (sameValue(problems, this.#problems)) return;
     this.#problems = problems;
     for (const problem of problems)
-      this.#options.logger?.warn("Automatic host endpoints are missing", { problem: formatProblem(problem) });
+      this.#options.logger?.warn("Automatic host endpoints may not be as configured", {
+        problem: formatProblem(problem),
+      });
     this.#options.onProblems();
   }
 }

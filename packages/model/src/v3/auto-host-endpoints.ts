@@ -1,4 +1,5 @@
 /** The part of KubeControllersConfiguration that gives every Node host endpoints. See docs/how-to/protect-nodes.md. */
+import type { FieldPath } from "../issue.ts";
 import { expect, type Infer, list, object, record, string } from "../schema/builders.ts";
 import { enabledOrDisabled, maxLength, net, selector } from "../schema/formats.ts";
 import { validate } from "../schema/validate.ts";
@@ -56,6 +57,8 @@ export interface HostEndpointSettings {
   readonly templates: readonly HostEndpointTemplate[];
   /** The administrator's choice in {@link AUTO_HOST_ENDPOINTS_ANNOTATION}, if any. */
   readonly isHonored: boolean | undefined;
+  /** The switches that are neither `Enabled` nor `Disabled`. They count as unset. */
+  readonly invalidSwitches: readonly FieldPath[];
 }
 
 /** Returns whether a resource is the one KubeControllersConfiguration that is read. */
@@ -63,10 +66,15 @@ export function isControllersConfiguration({ kind, metadata }: Resource): boolea
   return kind === "KubeControllersConfiguration" && metadata.name === "default";
 }
 
-/** Reads {@link AUTO_HOST_ENDPOINTS_ANNOTATION}. Returns undefined if it is absent, and false for an unknown value. */
+/** Returns undefined for an unknown value, so that a typo does not remove the nodes' protection. */
+function parseSwitch(value: unknown): boolean | undefined {
+  if (value === "Enabled") return true;
+  return value === "Disabled" ? false : undefined;
+}
+
+/** Reads {@link AUTO_HOST_ENDPOINTS_ANNOTATION}. Returns undefined if it is absent or has an unknown value. */
 export function autoCreateChoiceOf(resource: Resource | undefined): boolean | undefined {
-  const choice = resource?.metadata.annotations?.[AUTO_HOST_ENDPOINTS_ANNOTATION];
-  return choice === undefined ? undefined : choice === "Enabled";
+  return parseSwitch(resource?.metadata.annotations?.[AUTO_HOST_ENDPOINTS_ANNOTATION]);
 }
 
 /** Returns undefined unless the resource enables `autoCreate`. The resource may be invalid. */
@@ -76,9 +84,16 @@ export function hostEndpointSettingsOf(resource: Resource | undefined): HostEndp
   const { autoCreate, createDefaultHostEndpoint, templates } = fieldsOf(fieldsOf(controllers["node"])["hostEndpoint"]);
   if (autoCreate !== "Enabled") return undefined;
   const written: readonly unknown[] = Array.isArray(templates) ? templates : [];
+  const choice = resource.metadata.annotations?.[AUTO_HOST_ENDPOINTS_ANNOTATION];
+  const switches: readonly [FieldPath, unknown][] = [
+    [["metadata", "annotations", AUTO_HOST_ENDPOINTS_ANNOTATION], choice],
+    [["spec", "controllers", "node", "hostEndpoint", "createDefaultHostEndpoint"], createDefaultHostEndpoint],
+  ];
+  const invalid = switches.filter(([, value]) => (value ?? "") !== "" && parseSwitch(value) === undefined);
   return {
-    hasDefault: !createDefaultHostEndpoint || createDefaultHostEndpoint === "Enabled",
+    hasDefault: parseSwitch(createDefaultHostEndpoint) ?? true,
     templates: written.filter((each): each is HostEndpointTemplate => validate(template, each).length === 0),
-    isHonored: autoCreateChoiceOf(resource),
+    isHonored: parseSwitch(choice),
+    invalidSwitches: invalid.map(([path]) => path),
   };
 }
