@@ -11,6 +11,7 @@ import {
   type HostEndpoint,
   type HostEndpointSettings,
   hostEndpointSettingsOf,
+  type HostEndpointTemplate,
   type Key,
   type NodeResource,
   sameValue,
@@ -18,7 +19,8 @@ import {
 } from "@bulrush/model";
 import type { Problem } from "../item/problem.ts";
 import type { Converter } from "../v1/converter.ts";
-import { endpointsOfNode, selectsNode } from "./node-endpoints.ts";
+import { endpointsOfNode, missesNode } from "./node-endpoints.ts";
+import { SharedAddresses } from "./shared-addresses.ts";
 
 /** The key whose updates bring the settings to {@link AutoHostEndpoints}, which does not pass them on. */
 const SETTINGS_KEY = { type: "GlobalConfig", name: "automatic host endpoints" } as const satisfies Key;
@@ -36,6 +38,7 @@ export const convertControllersConfiguration: Converter = (resource) =>
  */
 export class AutoHostEndpoints {
   readonly #nodes = new Map<string, Update>();
+  readonly #shared = new SharedAddresses();
   /** The HostEndpoints of the datastore, by node and path. */
   readonly #stored = new Map<string, Map<string, HostEndpoint>>();
   /** The endpoints that have been emitted, by node and path. */
@@ -86,14 +89,7 @@ export class AutoHostEndpoints {
       const message = `Ignored until you opt in, because existing global policies could cut off the nodes. See docs/how-to/protect-nodes.md, then run: ${optIn}`;
       return [settingProblem("autoCreate", message)];
     }
-    const withPattern = this.#settings.templates.filter(({ interfacePattern }) => interfacePattern);
-    const unlisted = nodes
-      .flatMap(({ interfaces, value }) => (interfaces?.length ? [] : (value as NodeResource)))
-      .filter((node) => withPattern.some((template) => selectsNode(template, node)))
-      .map(({ metadata }) => metadata.name);
-    if (unlisted.length === 0) return [];
-    const message = `interfacePattern matches nothing on ${formatList(unlisted.sort())}, because only calico-node lists a Node's interfaces. Use interfaceCIDRs instead`;
-    return [settingProblem("templates", message)];
+    return this.#settings.templates.flatMap((template) => templateProblems(template, nodes));
   }
 
   get #isHonored(): boolean {
@@ -115,7 +111,7 @@ export class AutoHostEndpoints {
     }
     if (key.type === "Resource" && key.kind === "Node") {
       setOrDelete(this.#nodes, key.name, value === undefined ? undefined : update);
-      return [key.name];
+      return this.#shared.set(key.name, update);
     }
     if (key.type !== "HostEndpoint") return undefined;
     const stored = getOrInsert(this.#stored, key.hostname, () => new Map<string, HostEndpoint>());
@@ -158,7 +154,9 @@ export class AutoHostEndpoints {
     const stored = this.#stored.get(name);
     // An interface has one endpoint. If ours won, its default-allow profile would replace the administrator's policy.
     const taken = new Set(stored?.values().flatMap((endpoint) => (endpoint.name ? [endpoint.name] : [])));
-    for (const { key, value } of endpointsOfNode(node.value as NodeResource, node.interfaces ?? [], this.#settings)) {
+    const ceded = this.#shared.cededBy(name);
+    const endpoints = endpointsOfNode(node.value as NodeResource, node.interfaces ?? [], this.#settings, ceded);
+    for (const { key, value } of endpoints) {
       const path = formatKey(key);
       if (stored?.has(path) || taken.has((value as HostEndpoint).name)) continue;
       wanted.set(path, { key, path, value, revision, type: "new", isAutomatic: true });
@@ -170,6 +168,20 @@ export class AutoHostEndpoints {
     const endpoints = [...(this.#stored.get(node)?.values() ?? [])];
     return endpoints.some(({ labels }) => labels.get(CREATED_BY_LABEL.name) === CREATED_BY_LABEL.value);
   }
+}
+
+/** Names the nodes that a template selects and leaves without an endpoint. */
+function templateProblems(template: HostEndpointTemplate, nodes: readonly Update[]): Problem[] {
+  const missed = nodes
+    .filter(({ value, interfaces }) => missesNode(template, value as NodeResource, interfaces ?? []))
+    .map(({ value }) => (value as NodeResource).metadata.name);
+  if (missed.length === 0) return [];
+  const names = formatList(missed.sort());
+  const cause = template.interfacePattern
+    ? `interfacePattern matches nothing on ${names}, among the interfaces that only calico-node lists`
+    : `interfaceCIDRs matches nothing on ${names}, among the Node's internal, BGP and tunnel addresses`;
+  const remedy = "Create a HostEndpoint for the interface, and exclude those nodes with nodeSelector";
+  return [settingProblem("templates", `Template "${template.generateName ?? ""}": ${cause}. ${remedy}`)];
 }
 
 function settingProblem(field: string, message: string): Problem {

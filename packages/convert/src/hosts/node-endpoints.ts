@@ -1,5 +1,6 @@
 /** The host endpoints that the settings give one Node. Names, labels and addresses are those that Calico would use. */
 import { createHash } from "node:crypto";
+import { pushAll } from "@bulrush/base";
 import { containsAddress, formatAddress, parseCidr } from "@bulrush/ip";
 import {
   allNodeAddresses,
@@ -34,32 +35,56 @@ interface Plan {
  * Returns a node's endpoints in v1 form. Of two with the same name, the later one is used.
  *
  * @param node The Node after address ownership has removed the addresses that it does not own.
+ * @param ceded The addresses that it shares with a Node that has precedence.
  */
 export function endpointsOfNode(
   node: NodeResource,
   interfaces: Interfaces,
   settings: HostEndpointSettings,
+  ceded: ReadonlySet<string>,
 ): KeyValue[] {
-  // Nothing checks the addresses in the list of interfaces, so they count only if the Node owns them otherwise.
-  const owned = new Set(allNodeAddresses(node));
-  const ownedAmong = (texts: readonly (string | undefined)[]): string[] => {
-    const addresses = texts.flatMap((text) => parseCidr(text ?? "") ?? []).map(formatAddress);
-    return [...new Set(addresses)].filter((address) => owned.has(address));
-  };
-  const all = ownedAmong([...internalAddresses(node), ...interfaces.flatMap(({ addresses }) => addresses ?? [])]);
-
+  const all = endpointAddresses(node, interfaces);
   const plans: Plan[] = settings.hasDefault ? [{ template: {}, interfaceName: "*", addresses: all }] : [];
-  for (const template of settings.templates.filter((each) => selectsNode(each, node))) {
-    const inRange = all.filter((address) => isInAny(address, template.interfaceCIDRs ?? []));
-    if (!template.interfacePattern && inRange.length > 0)
-      plans.push({ template, interfaceName: "", addresses: inRange });
-    for (const { name, addresses } of matchingInterfaces(template, interfaces))
-      plans.push({ template, interfaceName: name, addresses: ownedAmong([...inRange, ...(addresses ?? [])]) });
-  }
-  return plans.flatMap((plan) => convertPlan(node, plan));
+  for (const template of settings.templates.filter((each) => selectsNode(each, node)))
+    pushAll(plans, plansOf(template, interfaces, all));
+  return plans.flatMap((plan) => {
+    // Without its addresses, such an endpoint would protect no interface, so a rival could remove a node's firewall.
+    const isFoundByAddress = plan.interfaceName === "";
+    const addresses = plan.addresses.filter((address) => isFoundByAddress || !ceded.has(address));
+    return convertPlan(node, { ...plan, addresses });
+  });
 }
 
-export function selectsNode({ nodeSelector }: HostEndpointTemplate, { metadata }: NodeResource): boolean {
+/** Returns the addresses that a node's endpoints can have, in canonical form. */
+export function endpointAddresses(node: NodeResource, interfaces: Interfaces): string[] {
+  // Nothing checks the addresses in the list of interfaces, so they count only if the Node owns them otherwise.
+  const listed = interfaces.flatMap(({ addresses }) => addresses ?? []);
+  return addressesAmong([...internalAddresses(node), ...listed], allNodeAddresses(node));
+}
+
+/** Returns whether a template selects a node, but gives it no endpoint. */
+export function missesNode(template: HostEndpointTemplate, node: NodeResource, interfaces: Interfaces): boolean {
+  return selectsNode(template, node) && plansOf(template, interfaces, endpointAddresses(node, interfaces)).length === 0;
+}
+
+function plansOf(template: HostEndpointTemplate, interfaces: Interfaces, all: readonly string[]): Plan[] {
+  const inRange = all.filter((address) => isInAny(address, template.interfaceCIDRs ?? []));
+  if (!template.interfacePattern) return inRange.length > 0 ? [{ template, interfaceName: "", addresses: inRange }] : [];
+  return matchingInterfaces(template, interfaces).map(({ name, addresses }) => ({
+    template,
+    interfaceName: name,
+    addresses: addressesAmong([...inRange, ...(addresses ?? [])], all),
+  }));
+}
+
+/** Returns the distinct addresses of `texts` that are in `allowed`, in canonical form. */
+function addressesAmong(texts: readonly (string | undefined)[], allowed: readonly string[]): string[] {
+  const addresses = texts.flatMap((text) => parseCidr(text ?? "") ?? []).map(formatAddress);
+  const allowedSet = new Set(allowed);
+  return [...new Set(addresses)].filter((address) => allowedSet.has(address));
+}
+
+function selectsNode({ nodeSelector }: HostEndpointTemplate, { metadata }: NodeResource): boolean {
   return !nodeSelector || parseSelector(nodeSelector).evaluate(new Map(Object.entries(metadata.labels ?? {})));
 }
 

@@ -104,6 +104,8 @@ test("templates select nodes, addresses and interfaces, and override labels", as
   ]);
   assert.equal(endpoints().get("n1-disk-auto-hep")?.labels.get("role"), "disk");
   assert.match(problems(), /interfacePattern matches nothing on n2,/);
+  assert.match(problems(), /"disk": interfaceCIDRs matches nothing on n2,/);
+  assert.doesNotMatch(problems(), /"other"/);
   assert.match(problems(), /templates\[3\]\.nodeSelector/);
 });
 
@@ -219,4 +221,47 @@ test("a misspelled opt-in does not opt in", async (t) => {
   const { summary, problems } = await start(t, [information("Disabled"), configuration({}, "enabled"), N1]);
   assert.deepEqual(summary(), []);
   assert.match(problems(), /Ignoring the value.*\n.*Ignored until you opt in/);
+});
+
+test("a template that matches only an interface whose address the Node does not own is reported", async (t) => {
+  const annotations = { "projectcalico.org/Interfaces": '[{"name":"eth1","addresses":["10.1.0.1"]}]' };
+  const templates = [{ generateName: "disk", interfaceCIDRs: ["10.1.0.0/16"] }];
+  const { send, problems } = await start(t, [
+    information("Enabled"),
+    configuration({ templates }),
+    node("n1", ["192.0.2.1"], { annotations }),
+  ]);
+  assert.match(problems(), /interfaceCIDRs matches nothing on n1,.*Create a HostEndpoint/);
+  await send("modified", node("n1", ["192.0.2.1", "10.1.0.1"], { annotations }));
+  assert.equal(problems(), "");
+});
+
+const nodeOfYear = (year: number, address: string, status: object = {}): Resource =>
+  node(`y${year}`, [address], { creationTimestamp: `${year}-01-01T00:00:00Z` }, status);
+
+test("a shared address goes to the endpoint of the oldest live Node", async (t) => {
+  const old = nodeOfYear(2020, "192.0.2.1");
+  const { send, summary } = await start(t, [...HONORED, nodeOfYear(2021, "192.0.2.1"), old]);
+  const withOld = ["y2020-auto-hep * 192.0.2.1", "y2021-auto-hep *"];
+  assert.deepEqual(summary(), withOld);
+  await send("modified", nodeOfYear(2020, "192.0.2.1", { conditions: [{ type: "Ready", status: "Unknown" }] }));
+  assert.deepEqual(summary(), ["y2020-auto-hep *", "y2021-auto-hep * 192.0.2.1"]);
+  await send("modified", old);
+  assert.deepEqual(summary(), withOld);
+  await send("modified", nodeOfYear(2020, "192.0.2.2"));
+  assert.deepEqual(summary(), ["y2020-auto-hep * 192.0.2.2", "y2021-auto-hep * 192.0.2.1"]);
+  await send("modified", old);
+  await send("deleted", old);
+  assert.deepEqual(summary(), ["y2021-auto-hep * 192.0.2.1"]);
+});
+
+test("an older Node cannot remove an endpoint that is found by its address", async (t) => {
+  const templates = [{ generateName: "lan", interfaceCIDRs: ["192.0.2.0/24"] }];
+  const { summary } = await start(t, [
+    information("Enabled"),
+    configuration({ createDefaultHostEndpoint: "Disabled", templates }),
+    nodeOfYear(2020, "192.0.2.1"),
+    nodeOfYear(2021, "192.0.2.1"),
+  ]);
+  assert.ok(summary().includes("y2021-lan-auto-hep - 192.0.2.1"));
 });
