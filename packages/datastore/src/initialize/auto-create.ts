@@ -29,7 +29,7 @@ export function withAutoCreateRecord(information: Resource, isHonored: boolean):
 }
 
 /**
- * Returns whether a datastore that was already in use has no ignored `autoCreate`: the field is off, or Calico's
+ * Returns whether a datastore has no ignored `autoCreate`: the field is off, or Calico's
  * controller has acted on it.
  *
  * @throws DatastoreError if the datastore cannot be read.

@@ -4,12 +4,7 @@ import { BUILT_IN_TIERS, CALICO_V3, autoCreateChoiceOf, type Resource } from "@b
 import type { DatastoreWriter } from "../api/writer.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
 import { isAutoCreateSafe, withAutoCreateRecord } from "./auto-create.ts";
-import {
-  CLUSTER_INFORMATION_ID,
-  type ClusterAttributes,
-  clusterInformationSpec,
-  nextClusterInformation,
-} from "./cluster-information.ts";
+import { CLUSTER_INFORMATION_ID, type ClusterAttributes, nextClusterInformation } from "./cluster-information.ts";
 
 /** Options for {@link ensureInitialized}. */
 export interface InitializeOptions extends ClusterAttributes {
@@ -45,9 +40,23 @@ export async function ensureInitialized(writer: DatastoreWriter, options: Initia
 
 async function recordAutoCreate(writer: DatastoreWriter, signal: AbortSignal): Promise<void> {
   const stored = await writer.get(CLUSTER_INFORMATION_ID, signal);
-  if (stored === undefined || autoCreateChoiceOf(stored.resource) !== undefined) return;
-  const isSafe = await isAutoCreateSafe(writer, signal);
-  await writer.update(withAutoCreateRecord(stored.resource, isSafe), stored.revision, signal);
+  if (stored === undefined) return;
+  const decided = await withDecision(stored.resource, writer, signal);
+  if (decided !== stored.resource) await writer.update(decided, stored.revision, signal);
+}
+
+/**
+ * Adds the record of whether to honor `autoCreate`. Returns `information` itself if it has one, or if reading the
+ * configuration is refused. A new ClusterInformation does not imply a new cluster: the rest may have been restored.
+ */
+async function withDecision(information: Resource, writer: DatastoreWriter, signal: AbortSignal): Promise<Resource> {
+  if (autoCreateChoiceOf(information) !== undefined) return information;
+  try {
+    return withAutoCreateRecord(information, await isAutoCreateSafe(writer, signal));
+  } catch (error) {
+    if (REFUSALS.has(datastoreCodeOf(error))) return information;
+    throw error;
+  }
 }
 
 /** Runs a write to the annotations of the ClusterInformation until it does not conflict. A refusal is not an error. */
@@ -72,10 +81,7 @@ async function ensureClusterInformation(writer: DatastoreWriter, options: Initia
       const existing = await writer.get(CLUSTER_INFORMATION_ID, signal);
       const next = nextClusterInformation(existing?.resource, { version, clusterType }, newGuid);
       if (next === undefined) return;
-      // A directory has a built-in ClusterInformation, which lacks a GUID.
-      const isNew =
-        existing === undefined || (writer.type === "file" && !clusterInformationSpec(existing.resource).clusterGUID);
-      const written = isNew && autoCreateChoiceOf(next) === undefined ? withAutoCreateRecord(next, true) : next;
+      const written = await withDecision(next, writer, signal);
       if (existing === undefined) await writer.create(written, signal);
       else await writer.update(written, existing.revision, signal);
       return;

@@ -207,7 +207,9 @@ const hostEndpoint = (creator: string): Resource => ({
 });
 
 for (const [title, stored, record] of [
-  ["a new datastore", [controllers("Enabled")], "Enabled"],
+  ["an empty datastore", [], "Enabled"],
+  ["a restore without a ClusterInformation", [controllers("Enabled")], "Disabled"],
+  ["a first install beside Calico", [controllers("Enabled"), hostEndpoint("calico-kube-controllers")], "Enabled"],
   ["an upgrade without autoCreate", [information(FULL), controllers("Disabled")], "Enabled"],
   [
     "an upgrade with an ignored autoCreate",
@@ -225,3 +227,27 @@ for (const [title, stored, record] of [
       writer.put(controllers(later));
     }
   });
+
+for (const [autoCreate, record] of [
+  ["Enabled", "Disabled"],
+  ["Disabled", "Enabled"],
+] as const)
+  test(`ensureInitialized() records ${record} for a directory without a GUID if autoCreate is ${autoCreate}`, async () => {
+    const writer = memoryWriter({ type: "file" });
+    writer.put(information({ datastoreReady: true }));
+    writer.put(controllers(autoCreate));
+    await ensureInitialized(writer, options());
+    assert.equal(writer.find("ClusterInformation", "default")?.metadata.annotations?.[RECORD], record);
+  });
+
+test("ensureInitialized() records nothing if it may not read the configuration", async () => {
+  const writer = memoryWriter({ type: "kubernetes" });
+  const get: typeof writer.get = (id, signal) =>
+    id.kind === "KubeControllersConfiguration"
+      ? Promise.reject(new DatastoreError("Forbidden", { code: "DATASTORE_UNAUTHORIZED" }))
+      : writer.get(id, signal);
+  await ensureInitialized({ ...writer, get }, options());
+  const stored = writer.find("ClusterInformation", "default");
+  assert.equal(clusterInformationSpec(stored).clusterGUID, GUID);
+  assert.equal(stored?.metadata.annotations, undefined);
+});
