@@ -68,7 +68,33 @@ const automatic = (fields: object): object => ({
   controllers: { node: { hostEndpoint: { autoCreate: "Enabled", ...fields } } },
 });
 
+const PERIOD = { reconcilerPeriod: "5m0s" };
+/** What Calico's kube-controllers stores when it finds no configuration. */
+const CALICO_DEFAULTS = {
+  logSeverityScreen: "Info",
+  healthChecks: "Enabled",
+  etcdV3CompactionPeriod: "10m0s",
+  prometheusMetricsPort: 9094,
+  controllers: {
+    node: {
+      ...PERIOD,
+      syncLabels: "Enabled",
+      leakGracePeriod: "15m0s",
+      hostEndpoint: { autoCreate: "Disabled", createDefaultHostEndpoint: "Enabled" },
+    },
+    policy: PERIOD,
+    workloadEndpoint: PERIOD,
+    serviceAccount: PERIOD,
+    namespace: PERIOD,
+    loadBalancer: { assignIPs: "AllServices" },
+    migration: { policyNameMigrator: "Enabled" },
+  },
+};
+
 for (const [kind, name, spec, fields] of [
+  [CONTROLLERS, "default", CALICO_DEFAULTS, []],
+  ["IPAMConfiguration", "default", { kubeVirtVMAddressPersistence: "Enabled" }, []],
+  ["IPAMConfiguration", "default", { kubeVirtVMAddressPersistence: "Disabled" }, []],
   [CONTROLLERS, "default", { healthChecks: "Enabled", etcdV3CompactionPeriod: "10m0s", debugProfilePort: 0 }, []],
   [CONTROLLERS, "default", { etcdV3CompactionPeriod: "1m" }, ["spec.etcdV3CompactionPeriod"]],
   [CONTROLLERS, "default", { controllers: { node: { syncLabels: "Disabled" } } }, ["spec.controllers.node.syncLabels"]],

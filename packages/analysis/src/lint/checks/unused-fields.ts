@@ -7,17 +7,17 @@ import type { Warning } from "../warning.ts";
 interface UnusedField {
   /** Completes "This setting has no effect in Bulrush: ". */
   readonly reason: string;
-  /** Calico's default, which asks for nothing. So do empty values. */
-  readonly neutral?: string | number;
+  /** The values that ask for nothing, such as Calico's default. So do empty values. */
+  readonly neutral?: readonly (string | number)[];
 }
 
-function ofControllers(neutral?: string | number): UnusedField {
-  return { reason: "only Calico's kube-controllers reads it", ...(neutral !== undefined && { neutral }) };
+function ofControllers(...neutral: (string | number)[]): UnusedField {
+  return { reason: "only Calico's kube-controllers reads it", neutral };
 }
 
 const IPAM_PLUGIN = "only Calico's IPAM plugin reads it";
 const POD_PEERING: UnusedField = { reason: "BGP peering with pods is not supported" };
-const IPAM_FIELDS = { kubeVirtVMAddressPersistence: { reason: IPAM_PLUGIN, neutral: "Disabled" } };
+const IPAM_FIELDS = { kubeVirtVMAddressPersistence: { reason: IPAM_PLUGIN, neutral: ["Enabled", "Disabled"] } };
 
 /**
  * The fields below `spec` that Calico's kinds accept and Bulrush does not act on. FelixConfiguration has a table of its
@@ -29,8 +29,8 @@ export const UNUSED_FIELDS: Readonly<Record<string, Readonly<Record<string, Unus
   IPAMConfig: IPAM_FIELDS,
   IPAMConfiguration: IPAM_FIELDS,
   IPPool: {
-    namespaceSelector: { reason: IPAM_PLUGIN, neutral: "all()" },
-    assignmentMode: { reason: IPAM_PLUGIN, neutral: "Automatic" },
+    namespaceSelector: { reason: IPAM_PLUGIN, neutral: ["all()"] },
+    assignmentMode: { reason: IPAM_PLUGIN, neutral: ["Automatic"] },
   },
   KubeControllersConfiguration: {
     logSeverityScreen: ofControllers("Info"),
@@ -82,12 +82,16 @@ function valueAt(spec: unknown, path: readonly string[]): unknown {
   return path.reduce((value, name) => (isObject(value) ? value[name] : undefined), spec);
 }
 
-function asksForSomething(value: unknown, neutral?: string | number): boolean {
+function asksForSomething(value: unknown, neutral: UnusedField["neutral"] = []): boolean {
   if (Array.isArray(value)) return value.length > 0;
-  if (!value || value === neutral) return false;
+  return Boolean(value) && !neutral.some((each) => isSameSetting(value, each));
+}
+
+function isSameSetting(value: unknown, neutral: string | number): boolean {
+  if (value === neutral) return true;
   // Go writes "5m" as "5m0s".
   const neutralNs = typeof neutral === "string" ? parseDurationNs(neutral) : undefined;
-  return neutralNs === undefined || typeof value !== "string" || parseDurationNs(value) !== neutralNs;
+  return neutralNs !== undefined && typeof value === "string" && parseDurationNs(value) === neutralNs;
 }
 
 function withoutEffect(entry: ManifestResource, path: FieldPath, reason: string): Warning {
