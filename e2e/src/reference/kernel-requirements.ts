@@ -10,7 +10,13 @@ const REQUIRED = `## Required features
 
 Without one of these, the agent stays up and unready, and reports [\`UnsupportedKernel\`](problem-codes.md#unsupportedkernel).
 It changes nothing on a host that has never enforced policy. Any other host keeps failing closed as far as its kernel allows.
-From Linux 5.17, counters are part of \`CONFIG_NF_TABLES\`.`;
+To unblock its pods, stop the agent and run \`bulrush-agent cleanup\`. An agent that programs nothing probes again every minute,
+and restarts once the features are there. From Linux 5.17, counters are part of \`CONFIG_NF_TABLES\`.`;
+
+const CONDITIONAL = `## Features that some nodes require
+
+Without one of these, the agent on such a node enforces what it can, but is unready and reports \`UnsupportedKernel\`.
+On other nodes, the feature is optional.`;
 
 const OPTIONAL = `## Optional features
 
@@ -35,8 +41,11 @@ const name = (option: string): string => option.replace(/^CONFIG_\w+/, code);
 export function kernelRequirementsPage(): Page {
   const rows = Object.values(KERNEL_FEATURES);
   const required = rows.filter(({ isRequired }) => isRequired).map(({ loss, option }) => [name(option), loss]);
+  const conditional = rows.flatMap(({ loss, option, weakens }) =>
+    weakens?.allowsBypass ? [[name(option), loss, `A node ${weakens.where}`]] : [],
+  );
   const optional = rows
-    .filter(({ isRequired }) => !isRequired)
+    .filter(({ isRequired, weakens }) => !isRequired && !weakens?.allowsBypass)
     .map(({ loss, option, weakens }) => [name(option), loss, weakens ? `A node ${weakens.where}` : "None"]);
   return {
     source: "packages/dataplane/src/config/kernel-features.ts",
@@ -44,6 +53,8 @@ export function kernelRequirementsPage(): Page {
       INTRODUCTION,
       REQUIRED,
       table(["Feature", "Without it"], required),
+      CONDITIONAL,
+      table(["Feature", "Without it", "Required on"], conditional),
       OPTIONAL,
       table(["Feature", "Without it", "Unready if hardened"], optional),
       DEVICES,

@@ -676,8 +676,14 @@ export class Agent {
       },
       onLog: (level, message, fields) => logger[level](message, fields),
       onFatal: (error) => {
+        const code = error instanceof CodedError ? error.data["code"] : undefined;
+        if (code === "DATAPLANE_RESTART") {
+          logger.info("The kernel now has the required features; restarting");
+          this.#options.shutdown.request({ reason: "kernel features changed", exitCode: EXIT_RESTART });
+          return;
+        }
         // The saved state has no influence on whether the kernel can be read.
-        const isReadFailure = error instanceof CodedError && error.data["code"] === "DATAPLANE_MONITOR";
+        const isReadFailure = code === "DATAPLANE_MONITOR" || code === "DATAPLANE_PROBE";
         this.#hasFailed ||= !isReadFailure;
         logger.fatal("The dataplane failed", { error });
         this.#options.shutdown.request({ reason: "dataplane failed", exitCode: 1 });

@@ -58,6 +58,8 @@ export interface NftConnection {
    * empty list if the table does not exist. Throws a NetlinkError if a dump fails.
    */
   timeoutSets(family: TableFamily, name: string): SetReadback[];
+  /** Returns whether a table exists and is not dormant. Throws a NetlinkError. */
+  isActive(family: TableFamily, name: string): boolean;
   /** Lists the tables of every supported family. Throws a NetlinkError if the listing fails. */
   tables(): TableRef[];
   /** Closes the netlink socket. The connection cannot be used afterward. */

@@ -1,3 +1,4 @@
+import { CodedError } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import {
   dataplaneConfig,
@@ -22,6 +23,7 @@ import { StartupTaint } from "../startup-taint.ts";
 import { closeWorkloads, recordAbsenceOfPolicy, recordWorkloadScope } from "../state/cold-start.ts";
 import { StateStore } from "../state/state-store.ts";
 import type { Mode } from "./mode.ts";
+import { reportOnlyMode } from "./report-only-mode.ts";
 
 /**
  * Enters the mode in which the agent enforces policy. Every component that writes to the kernel, the datastore or the
@@ -30,10 +32,11 @@ import type { Mode } from "./mode.ts";
  * A host that has never enforced policy and cannot do so is left as it is.
  *
  * @param local The local settings, which may still be invalid.
+ * @throws DataplaneError DATAPLANE_PROBE if it cannot tell whether a new host can enforce policy.
  */
 export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
   markAgentRunning(logger);
-  if (isUnsupported(local, logger)) return reportOnly(local);
+  if (isUnsupported(local, logger)) return reportOnlyMode(local);
   const hadRules = kernelHasRules(logger);
   if (!hadRules) closeWorkloads(local, logger);
   const hasRules = (): boolean => hadRules;
@@ -97,23 +100,12 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
   };
 }
 
-/**
- * Returns a mode without controllers or saved state. Its dataplane finds the same missing feature, writes nothing and
- * reports the problem.
- */
-function reportOnly({ Ipv6Support }: FelixConfig): Mode {
-  return () => ({
-    // A FelixConfiguration that turns IPv6 off must not start enforcement without the other components.
-    startDataplane: (config, events) =>
-      startDataplaneWorker({ config: { ...config, ipv6Support: Ipv6Support } }, events),
-    attach: () => ({ inspect: () => undefined }),
-  });
-}
-
 function isUnsupported(local: FelixConfig, logger: Logger): boolean {
   try {
     return isUnsupportedHost(dataplaneConfig(local));
   } catch (error) {
+    // Going on would block the pods of a host that may be unable to unblock them.
+    if (error instanceof CodedError && error.code === "DATAPLANE_PROBE") throw error;
     logger.warn("Failed to probe the kernel's features", { error });
     return false;
   }

@@ -13,6 +13,7 @@ import {
   inspectHostFirewall,
   inspectKernel,
   type KernelInspection,
+  unreadyCondition,
 } from "@bulrush/dataplane";
 import { readYamlDocument } from "@bulrush/kube/yaml";
 import { isObject } from "@bulrush/model";
@@ -34,7 +35,7 @@ export function hostChecks(env: Readonly<Record<string, string | undefined>>): C
   const firewall = asRoot(() => inspectHostFirewall(settings.InterfacePrefix));
   return {
     kernel: async () => checkKernel(await kernel(), settings),
-    cni: async () => [...checkCni(settings.CNIConfDir || "/etc/cni/net.d"), ...(await checkGate(settings))],
+    cni: async () => [...checkCni(cniDirectory(settings)), ...(await checkGate(settings))],
     "kube-proxy": async () => checkKubeProxy(await kernel()),
     "other-enforcers": async () => checkEnforcers(await kernel()),
     ebpf: async () => checkEbpf(await kernel()),
@@ -103,26 +104,47 @@ function checkKernel({ optional, required }: KernelInspection, settings: FelixCo
     findings.push(warn(`Linux ${release()} is not supported`, `Upgrade to Linux ${MIN_KERNEL} or later`));
   for (const row of optional) {
     const { message, remedy } = describeMissing([row]);
-    const where = settings.AlwaysFailClosed ? row.weakens?.where : undefined;
-    findings.push(warn(where === undefined ? message : `${message}. The agent is unready on a node ${where}`, remedy));
+    const condition = unreadyCondition(row, settings);
+    const text = condition === undefined ? message : `${message}. The agent is unready on a node ${condition.where}`;
+    const isNeeded = row.probe.family === "bridge" && attachesToBridge(cniDirectory(settings));
+    findings.push(isNeeded ? fail(text, remedy) : warn(text, remedy));
   }
   return findings;
 }
 
+function cniDirectory({ CNIConfDir }: FelixConfig): string {
+  return CNIConfDir || "/etc/cni/net.d";
+}
+
+/** Returns true if the CNI configuration puts pods on a bridge, as flannel does unless it names another delegate. */
+function attachesToBridge(directory: string): boolean {
+  const [plugin] = readCniConfig(directory)?.plugins ?? [];
+  if (!isObject(plugin)) return false;
+  if (plugin["type"] !== "flannel") return plugin["type"] === "bridge";
+  const delegate = isObject(plugin["delegate"]) ? plugin["delegate"]["type"] : undefined;
+  return delegate === undefined || delegate === "bridge";
+}
+
 /** Container runtimes use the first configuration file in lexical order, and its first plugin attaches the pod. */
-function checkCni(directory: string): readonly Finding[] {
+function readCniConfig(directory: string): { readonly path: string; readonly plugins: readonly unknown[] } | undefined {
   const name = listDirectory(directory)
     .filter((file) => /\.(conf|conflist|json)$/.test(file))
     .sort()[0];
-  if (name === undefined)
+  if (name === undefined) return undefined;
+  const path = join(directory, name);
+  const document = readYamlDocument(readFileSync(path, "utf8"));
+  const config = "value" in document && isObject(document.value) ? document.value : {};
+  return { path, plugins: Array.isArray(config["plugins"]) ? config["plugins"] : [config] };
+}
+
+function checkCni(directory: string): readonly Finding[] {
+  const config = readCniConfig(directory);
+  if (config === undefined)
     return notChecked(
       `${directory} has no CNI configuration`,
       "Set FELIX_CNICONFDIR to the container runtime's directory",
     );
-  const path = join(directory, name);
-  const document = readYamlDocument(readFileSync(path, "utf8"));
-  const config = "value" in document && isObject(document.value) ? document.value : {};
-  const plugins: unknown[] = Array.isArray(config["plugins"]) ? config["plugins"] : [config];
+  const { path, plugins } = config;
   const types = plugins.map((plugin) => (isObject(plugin) ? String(plugin["type"]) : ""));
   // A chained plugin, such as Cilium, can also take the traffic away from nftables.
   const findings = types.flatMap((type, i) =>

@@ -6,6 +6,10 @@ export const DATAPLANE_ERROR_CODES = [
   "DATAPLANE_PROGRAM",
   /** Network interfaces or their addresses cannot be listed or watched. */
   "DATAPLANE_MONITOR",
+  /** Every probe of the kernel's features failed for an unrelated reason, such as a lack of memory. */
+  "DATAPLANE_PROBE",
+  /** The kernel has gained a required feature that it lacked. Only a new process can start to enforce policy. */
+  "DATAPLANE_RESTART",
   /** The worker thread failed or exited unexpectedly. */
   "DATAPLANE_WORKER",
 ] as const;

@@ -84,6 +84,8 @@ export interface DataplaneEvents {
 export interface DataplaneWorkerOptions {
   /** The configuration, which cannot change while the dataplane runs. */
   readonly config: DataplaneConfig;
+  /** If true, the dataplane never writes. It reports the missing required features, or asks for a restart. */
+  readonly isReportOnly?: boolean;
   /** Seed for timer and retry jitter. Random by default. */
   readonly seed?: number;
 }

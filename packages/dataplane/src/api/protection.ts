@@ -67,8 +67,9 @@ export const PROTECTION_PROBLEM_KINDS = [
   "InvalidManifest",
   /**
    * The kernel lacks a feature that policy requires or, with `AlwaysFailClosed`, one whose loss weakens this node's
-   * protection. The message names the build option. Remedy: Install the kernel's modules or use another kernel, then
-   * restart the agent. See docs/reference/kernel-requirements.md.
+   * protection. Pods on a bridge require the bridge family. The message names the build option. Remedy: Install the
+   * kernel's modules or use another kernel, then restart the agent. To unblock pods without enforcing policy, stop the
+   * agent and run `bulrush-agent cleanup` on the node. See docs/reference/kernel-requirements.md.
    */
   "UnsupportedKernel",
 ] as const;

@@ -10,7 +10,7 @@ import type { ReplyResult } from "./resolution.ts";
 export interface DataplaneStatus {
   /**
    * Lifecycle phase. `retrying` replaces `in-sync` while the latest apply had a failure. `shadow` replaces it in shadow
-   * mode, where nothing is programmed. `unsupported` lasts until a restart: the kernel lacks a required feature.
+   * mode, where nothing is programmed. `unsupported` means that the kernel lacks a required feature.
    */
   readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "shadow" | "unsupported" | "stopped";
   /** Human-readable explanation of the dataplane's lifecycle phase, such as the latest failure. */

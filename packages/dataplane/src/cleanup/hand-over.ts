@@ -3,10 +3,14 @@ import { closing } from "@bulrush/base";
 import type { NftConnection, TableRef } from "@bulrush/nftables";
 import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { ARP_TABLE } from "../features/policy/render/arp-chains.ts";
+import { HOOK_CHAIN, layered } from "../features/policy/render/layer.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import { stageTableDeletion } from "../kernel/nftables/stage-transaction.ts";
-import { isLive, planDeletion, standbyName } from "../kernel/nftables/table-swap.ts";
+import { planDeletion, standbyName } from "../kernel/nftables/table-swap.ts";
 import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
+
+/** The base chains through which both the agent and Felix apply policy. Reading a whole table can take seconds. */
+const FILTER_CHAINS = [HOOK_CHAIN.forward, HOOK_CHAIN.input, HOOK_CHAIN.output].map((name) => layered("filter", name));
 
 /**
  * Returns true if this network namespace has the policy rules of a previous agent or of Felix.
@@ -16,11 +20,14 @@ import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
 export function hasPolicyRules(): boolean {
   using kernel = closing(openHostKernel());
   // A failed install or a completed rebuild leaves a table that filters nothing.
-  const filters = (name: string): boolean => {
-    const table = kernel.nft.readTable("ip", name, () => new Set());
-    return table !== undefined && isLive(table);
-  };
+  const filters = (name: string): boolean =>
+    kernel.nft.isActive("ip", name) && FILTER_CHAINS.some((chain) => hasHookedRules(kernel.nft, name, chain));
   return filters(TABLE_NAME) || filters(standbyName(TABLE_NAME)) || hasFelixIptablesRules(kernel);
+}
+
+function hasHookedRules(nft: NftConnection, table: string, name: string): boolean {
+  const chain = nft.readChain("ip", table, name);
+  return chain?.base !== undefined && chain.rules.length > 0;
 }
 
 /** Lists the dataplane's tables that a Felix neither uses nor removes. Throws a NetlinkError if the listing fails. */

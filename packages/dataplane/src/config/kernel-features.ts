@@ -13,7 +13,6 @@ export interface NodeUsage {
   readonly discoveredPods: boolean;
   readonly podBridges: boolean;
   readonly tunnels: boolean;
-  readonly packetRates: boolean;
   readonly connectionLimits: boolean;
   readonly dscp: boolean;
 }
@@ -29,10 +28,17 @@ export interface FeatureRow {
   };
   /** Set if no pod can be policed without the feature. */
   readonly isRequired?: true;
+  /** The IPv4 feature that this row repeats for IPv6. If both are missing, only that one is named. */
+  readonly ipv6Of?: KernelFeature;
   /** What is lost without the feature, as full sentences. */
   readonly loss: string;
   /** Set if the loss weakens the protection of some nodes. `where` completes "on a node ...". */
-  readonly weakens?: { readonly where: string; readonly test: (node: NodeUsage) => boolean };
+  readonly weakens?: {
+    readonly where: string;
+    readonly test: (node: NodeUsage) => boolean;
+    /** Set if known pods can then bypass policy, so that such a node is unready even without `AlwaysFailClosed`. */
+    readonly allowsBypass?: true;
+  };
   /** If set, the loss is reported only on the nodes for which this returns true. */
   readonly isUsed?: (node: NodeUsage) => boolean;
 }
@@ -40,6 +46,11 @@ export interface FeatureRow {
 const filter = (hook: BaseChain["hook"]): BaseChain => ({ type: "filter", hook, priority: 0, policy: "accept" });
 const isZero = (left: Operand): Statement => ({ kind: "match", left, op: "==", right: { kind: "value", value: 0 } });
 const inIpv4 = (...statements: Statement[]): FeatureRow["probe"] => ({ family: "ip", statements });
+const inIpv6 = (...statements: Statement[]): FeatureRow["probe"] => ({ family: "ip6", statements });
+const NAT_CHAIN: BaseChain = { ...filter("postrouting"), type: "nat" };
+const MASQUERADE: Statement = { kind: "masquerade", fullyRandom: true };
+const REJECT: Statement = { kind: "reject", with: "icmpx-port-unreachable" };
+const LOG: Statement = { kind: "log", prefix: "probe", level: "info" };
 const ROUTE_LOOKUP = isZero({ kind: "fib", result: "oif", flags: ["saddr", "iif"] });
 const NO_POLICY = "No policy can be enforced.";
 const NO_QUEUE = "Starting pods lose their first packets, and rules with domain names open no addresses.";
@@ -48,13 +59,16 @@ function fibRow(family: 4 | 6): FeatureRow {
   return {
     option: `CONFIG_NFT_FIB_IPV${family}`,
     probe: { family: family === 4 ? "ip" : "ip6", statements: [ROUTE_LOOKUP] },
-    loss: `Forged IPv${family} sources are not detected on a veth whose pod is still unknown, or from hosts that bypass a tunnel. A pod on a routed veth can send only from its own addresses.`,
+    loss: `Forged IPv${family} sources are not detected on a veth whose pod is still unknown, or from hosts that bypass a tunnel. A pod on a routed veth can send only from its own addresses. A bridged pod can send from all of a subnet that is routed through it, even the parts that are routed to another device.`,
     weakens: {
       where: `with IPv${family} pods, and either a tunnel or a CNI plugin whose interfaces do not match InterfacePrefix`,
       test: ({ discoveredPods, pods, tunnels }) => pods[family] && (discoveredPods || tunnels),
     },
   };
 }
+
+/** The statements that the kernel implements separately for each IP family. */
+type PerFamily = "nat" | "masquerade" | "reject" | "log";
 
 /** The name of a row of {@link KERNEL_FEATURES}. */
 export type KernelFeature =
@@ -65,12 +79,10 @@ export type KernelFeature =
   | "fib-ip"
   | "fib-ip6"
   | "fib-inet"
-  | "nat"
-  | "masquerade"
-  | "reject"
+  | PerFamily
+  | `${PerFamily}-ip6`
   | "connlimit"
   | "limit"
-  | "log"
   | "nflog"
   | "queue"
   | "xt-queue"
@@ -91,7 +103,7 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
     option: "CONFIG_NF_TABLES_IPV6",
     probe: { family: "ip6", base: filter("forward") },
     isRequired: true,
-    loss: "No IPv6 policy can be enforced. Not needed if the kernel has no IPv6, or with FELIX_IPV6SUPPORT=false.",
+    loss: "No IPv6 policy can be enforced. Not needed if the kernel has no IPv6, or with FELIX_IPV6SUPPORT=false in the agent's environment (Helm: agent.extraEnv). A new node ignores ipv6Support in a FelixConfiguration.",
   },
   counter: { option: "CONFIG_NFT_COUNTER", probe: inIpv4({ kind: "counter" }), isRequired: true, loss: NO_POLICY },
   conntrack: {
@@ -115,8 +127,8 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
   bridge: {
     option: "CONFIG_NF_TABLES_BRIDGE",
     probe: { family: "bridge", base: filter("forward") },
-    loss: "Pods on a bridge are policed by address only, so one with NET_RAW can pose as another or send non-IP frames. While the cluster has a policy, they receive no multicast or broadcast.",
-    weakens: { where: "with pods on a bridge", test: ({ podBridges }) => podBridges },
+    loss: "Pods on a bridge are policed by address only, so one with NET_RAW can bypass policy: it can forge its source, take a neighbor's addresses, or send VLAN-tagged or non-IP frames. Their packet rate limits are ignored. While the cluster has a policy, they receive no multicast or broadcast.",
+    weakens: { where: "with pods on a bridge", test: ({ podBridges }) => podBridges, allowsBypass: true },
   },
   arp: {
     option: "CONFIG_NF_TABLES_ARP",
@@ -134,20 +146,38 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
     option: "CONFIG_NFT_NAT",
     probe: {
       family: "ip",
-      base: { ...filter("postrouting"), type: "nat" },
+      base: NAT_CHAIN,
       statements: [{ kind: "nat", type: "snat", address: "192.0.2.1" }],
     },
     loss: "The agent applies no outgoing NAT, and does not translate the host's packets that enter a tunnel.",
   },
+  "nat-ip6": {
+    option: "CONFIG_NFT_NAT for IPv6",
+    probe: { family: "ip6", base: NAT_CHAIN },
+    ipv6Of: "nat",
+    loss: "The agent translates no IPv6 packets.",
+  },
   masquerade: {
     option: "CONFIG_NFT_MASQ",
-    probe: inIpv4({ kind: "masquerade", fullyRandom: true }),
+    probe: inIpv4(MASQUERADE),
     loss: "Outgoing NAT needs NATOutgoingAddress, and the host's packets that enter a tunnel are not translated.",
+  },
+  "masquerade-ip6": {
+    option: "CONFIG_NFT_MASQ for IPv6",
+    probe: inIpv6(MASQUERADE),
+    ipv6Of: "masquerade",
+    loss: "The agent translates no IPv6 packets.",
   },
   reject: {
     option: "CONFIG_NFT_REJECT",
-    probe: inIpv4({ kind: "reject", with: "icmpx-port-unreachable" }),
+    probe: inIpv4(REJECT),
     loss: "Packets are dropped instead of rejected.",
+  },
+  "reject-ip6": {
+    option: "CONFIG_NFT_REJECT_IPV6",
+    probe: inIpv6(REJECT),
+    ipv6Of: "reject",
+    loss: "IPv6 packets are dropped instead of rejected.",
   },
   connlimit: {
     option: "CONFIG_NFT_CONNLIMIT",
@@ -163,8 +193,14 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
   },
   log: {
     option: "CONFIG_NFT_LOG",
-    probe: inIpv4({ kind: "log", prefix: "probe", level: "info" }),
+    probe: inIpv4(LOG),
     loss: "Log rules write nothing to the kernel log.",
+  },
+  "log-ip6": {
+    option: "CONFIG_NF_LOG_IPV6",
+    probe: inIpv6(LOG),
+    ipv6Of: "log",
+    loss: "Log rules write no IPv6 packets to the kernel log.",
   },
   nflog: {
     option: "CONFIG_NETFILTER_NETLINK_LOG",
@@ -202,6 +238,9 @@ type Needs<T extends { readonly kind: string }> = {
 
 const builtIn = (_: unknown, family: TableFamily): KernelFeature => family;
 
+const perFamily = ({ kind }: { readonly kind: PerFamily }, family: TableFamily): KernelFeature =>
+  family === "ip6" ? `${kind}-ip6` : kind;
+
 // The compiler requires an entry for every kind of operand and statement, and a row for every feature.
 const OPERAND_NEEDS: Needs<Operand> = {
   payload: builtIn,
@@ -222,12 +261,12 @@ const STATEMENT_NEEDS: Needs<Statement> = {
   "set-mark": ({ of }, family) => (of === "ct" ? "conntrack-mark" : family),
   counter: () => "counter",
   notrack: () => "conntrack",
-  nat: () => "nat",
-  masquerade: () => "masquerade",
-  reject: () => "reject",
+  nat: perFamily,
+  masquerade: perFamily,
+  reject: perFamily,
   connlimit: () => "connlimit",
   limit: () => "limit",
-  log: () => "log",
+  log: perFamily,
   nflog: () => "nflog",
   queue: ({ xt }) => (xt ? "xt-queue" : "queue"),
   "xt-udp": () => "xt-udp",

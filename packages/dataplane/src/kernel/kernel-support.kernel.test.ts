@@ -114,6 +114,12 @@ kernelTests(import.meta.filename, () => {
     test("does not take a table that filters nothing for policy rules", () => {
       lab.nft("table ip calico { chain filter-cali-FORWARD { drop; }; }");
       assert.equal(hasPolicyRules(), false);
+      lab.nft("table ip calico { chain filter-FORWARD { type filter hook forward priority 0; }; }");
+      assert.equal(hasPolicyRules(), false);
+      lab.nft("add rule ip calico filter-FORWARD jump filter-cali-FORWARD");
+      assert.equal(hasPolicyRules(), true);
+      lab.nft("table ip calico { flags dormant; }");
+      assert.equal(hasPolicyRules(), false);
       lab.nft("delete table ip calico");
     });
 
@@ -148,10 +154,16 @@ kernelTests(import.meta.filename, () => {
         try {
           await dataplane.send(...MESSAGES);
           const { notices = [], protection, ready } = dataplane.status() ?? assert.fail("No status");
-          assert.deepEqual([ready, protection], [true, { workloads: 6, problems: [] }]);
+          // Bridged pods can forge their source without the bridge family, so the node must not count as protected.
+          const problems = options.includes("NF_TABLES_BRIDGE") ? ["UnsupportedKernel"] : [];
+          const kinds = protection.problems.map(({ kind }) => kind);
+          assert.deepEqual([ready, protection.workloads, kinds], [true, 6, problems]);
           assert.ok(!dataplane.warnings.includes("Failed to apply nftables transaction"));
           const notice = notices.find(({ kind }) => kind === "MissingKernelFeature");
-          for (const option of options) assert.match(notice?.message ?? "", new RegExp(`CONFIG_${option}\\b`));
+          for (const option of options) {
+            const report = option === "NF_TABLES_BRIDGE" ? protection.problems[0] : notice;
+            assert.match(report?.message ?? "", new RegExp(`CONFIG_${option}\\b`));
+          }
 
           for (const each of senders) assert.equal(await deliver(each, "genuine"), "genuine", each.to);
           const checked = senders.filter(({ plugin }) => plugin === "ptp" || !options.includes("NF_TABLES_BRIDGE"));

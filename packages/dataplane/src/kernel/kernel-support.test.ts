@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { formatRuleset, NFT_ERROR_CODES, NftError } from "@bulrush/nftables";
+import { formatRuleset, NFT_ERROR_CODES, type NftConnection, NftError } from "@bulrush/nftables";
 import { FakeNft } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
+import { enforcementRecord } from "../features/flow-recheck/first-install.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import { testConfig } from "../testing/config.ts";
 import { FakeHost } from "../testing/fake-host.ts";
@@ -169,15 +170,61 @@ describe("a kernel without optional features", () => {
         await dataplane.stop();
       }
     });
+});
 
-  it("takes no feature for missing after a passing error", () => {
-    const nft = withRun(new FakeNft(), () => {
-      const failures = [
-        { index: 0, operation: "add-table ip", errno: 12, errnoName: "ENOMEM" },
-        { index: 1, operation: "add-chain ip", errno: 2, errnoName: "ENOENT" },
-      ];
-      throw new NftError("Transaction refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction", failures });
-    });
-    assert.deepEqual([...probeKernel(nft)], []);
+describe("probeKernel()", () => {
+  const outOfMemory = withRun(new FakeNft(), () => {
+    const failures = [
+      { index: 0, operation: "add-table ip", errno: 12, errnoName: "ENOMEM" },
+      { index: 1, operation: "add-chain ip", errno: 2, errnoName: "ENOENT" },
+    ];
+    throw new NftError("Transaction refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction", failures });
+  });
+
+  /** Returns a kernel without NFT_LIMIT, whose first transaction goes to `first`. */
+  function failingOnce(first: NftConnection): NftConnection {
+    const nft = withoutOptions(new FakeNft(), ["NFT_LIMIT"]);
+    const pending = [first];
+    return withRun(nft, (transaction) => (pending.pop() ?? nft).run(transaction));
+  }
+
+  it("finds exactly the missing features after a passing error", () => {
+    assert.deepEqual([...probeKernel(failingOnce(outOfMemory))], ["limit"]);
+  });
+
+  it("does not take a module that failed to load once for missing", () => {
+    assert.deepEqual([...probeKernel(failingOnce(withoutOptions(new FakeNft(), ["NFT_CT"])))], ["limit"]);
+  });
+
+  it("throws if no attempt is conclusive", () => {
+    assert.throws(() => probeKernel(outOfMemory), { code: "DATAPLANE_PROBE" });
+  });
+});
+
+describe("a kernel without a required feature", () => {
+  it("stops the dataplane for a restart once the feature appears", async () => {
+    const options: KernelOption[] = ["NFT_CT"];
+    const host = hostWithout();
+    host.missingOptions = options;
+    const dataplane = host.start();
+    await host.send(dataplane, ...INITIAL_MESSAGES);
+    await host.clock.advance(60_000);
+    assert.deepEqual([host.status?.phase, host.fatal.length], ["unsupported", 0]);
+    assert.doesNotMatch(host.status?.protection.problems[0]?.remedy ?? "", /cleanup/);
+    options.pop();
+    await host.clock.advance(60_000);
+    await host.settle();
+    assert.match(host.fatal[0]?.message ?? "", /now has the required features/);
+    assert.deepEqual(host.nft.transactions, []);
+    await dataplane.stop();
+  });
+
+  it("names the cleanup command on a host that blocks its pods at startup", async () => {
+    const host = hostWithout("NFT_CT");
+    host.files.write(enforcementRecord("/state"), "");
+    const dataplane = host.start({ StateDir: "/state" });
+    await host.send(dataplane, ...INITIAL_MESSAGES);
+    assert.match(host.status?.protection.problems[0]?.remedy ?? "", /bulrush-agent cleanup/);
+    await dataplane.stop();
   });
 });

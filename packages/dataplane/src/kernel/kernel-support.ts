@@ -11,6 +11,8 @@ export interface KernelSupport {
   readonly config: DataplaneConfig;
   /** The missing features without which pods cannot be policed. */
   readonly required: readonly FeatureRow[];
+  /** Whether the kernel has everything that IPv4 policy requires. */
+  readonly canPoliceIpv4: boolean;
   /** The other missing features, except those that another one replaces or that the settings do not need. */
   readonly optional: readonly FeatureRow[];
 }
@@ -21,7 +23,7 @@ export function enabledFamilies({ ipv6Support }: DataplaneConfig): Family[] {
 }
 
 /**
- * Probes the kernel. It commits nothing.
+ * Probes the kernel. It commits nothing. Throws like {@link probeKernel}.
  *
  * IPv6 stays enabled if the kernel accepts its rules while IPv6 is off (ipv6.disable=1) or not loaded yet. If the kernel
  * has IPv6 but rejects the rules, they count as required, because pods could bypass policy over link-local addresses.
@@ -37,21 +39,33 @@ export function checkKernelSupport(requested: DataplaneConfig, kernel: Pick<Kern
     packetLog: requested.packetLog && !missing.has("nflog") && !missing.has("limit"),
   };
   const matters = (feature: KernelFeature): boolean => {
-    const { family } = KERNEL_FEATURES[feature].probe;
+    const { ipv6Of, probe } = KERNEL_FEATURES[feature];
+    const { family } = probe;
     if (feature === "ip6") return requested.ipv6Support && mayHaveIpv6(kernel.sysctls);
     if (family === "ip6" && !ipv6Support) return false;
     // These probes fail for lack of another feature, which is the one to name.
     if (feature !== family && missing.has(family)) return false;
+    if (ipv6Of !== undefined) return !missing.has(ipv6Of);
     if (feature === "conntrack-mark") return !missing.has("conntrack");
     if (feature === "queue" || feature === "xt-queue") return missing.has("queue") && missing.has("xt-queue");
     return true;
   };
   const rows = [...missing].filter(matters).map((feature) => KERNEL_FEATURES[feature]);
+  const required = rows.filter(({ isRequired }) => isRequired);
   return {
     config,
-    required: rows.filter(({ isRequired }) => isRequired),
+    required,
+    canPoliceIpv4: required.every(({ probe }) => probe.family === "ip6"),
     optional: rows.filter(({ isRequired }) => !isRequired),
   };
+}
+
+/** Returns the nodes on which the agent is unready without an optional feature, or `undefined` if there are none. */
+export function unreadyCondition(
+  { weakens }: FeatureRow,
+  { AlwaysFailClosed }: Pick<DataplaneConfig, "AlwaysFailClosed">,
+): FeatureRow["weakens"] {
+  return AlwaysFailClosed || weakens?.allowsBypass ? weakens : undefined;
 }
 
 /** Describes missing features. The options come first, because a report may truncate the message. */

@@ -3,16 +3,16 @@ import { type Clock, messageOf, Throttle } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
+import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents, LocalDataplane } from "../api/handle.ts";
 import { NOT_ASSESSED, type ProtectionProblem, protectionSummary } from "../api/protection.ts";
 import type { Resolution } from "../api/resolution.ts";
 import { type DataplaneStatus, zeroCounters } from "../api/status.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
-import { KERNEL_FEATURES } from "../config/kernel-features.ts";
 import { Alarm } from "../core/alarm.ts";
 import { repeat } from "../core/repeat.ts";
 import { hasEnforcedPolicy } from "../features/flow-recheck/first-install.ts";
-import { checkKernelSupport, describeMissing } from "../kernel/kernel-support.ts";
+import { checkKernelSupport, describeMissing, type KernelSupport } from "../kernel/kernel-support.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { type ApplyResult, Pipeline } from "./pipeline.ts";
 import { RetryPolicy } from "./retry-policy.ts";
@@ -23,10 +23,15 @@ const HEARTBEAT_MS = 10_000;
 const APPLY_BURST = 10;
 const APPLY_INTERVAL_MS = 100;
 const MAX_LOGGED_FAILURES = 10;
+/** Interval between probes of a kernel that lacks a required feature. */
+const PROBE_INTERVAL_MS = 60_000;
+const CLEANUP_REMEDY = "To unblock pods without enforcing policy, stop the agent and run bulrush-agent cleanup";
 
 /** Dependencies of the apply loop. With fakes, the loop is deterministic. */
 interface DataplaneOptions {
   readonly config: DataplaneConfig;
+  /** See `DataplaneWorkerOptions.isReportOnly`. */
+  readonly isReportOnly?: boolean;
   /** Kernel connections. The caller owns them and closes them after `stop`. */
   readonly kernel: Kernel;
   readonly clock: Clock;
@@ -44,7 +49,7 @@ export function createDataplane(options: DataplaneOptions): LocalDataplane {
  * Lifecycle of the apply loop:
  *
  *     idle ──first message──> waiting-datastore ──InSync──> programming ──first apply──> ready
- *                 └─────────> unsupported, if the kernel lacks a required feature
+ *                 └─────────> unsupported, if the kernel lacks a required feature; stops once a probe finds it
  *
  * `stop()` or a fatal error leads from any state to `stopped`, which is final.
  */
@@ -204,13 +209,8 @@ class DataplaneLoop implements LocalDataplane {
     const { config, events, kernel } = this.#options;
     const support = checkKernelSupport(config, kernel);
     const { required } = support;
-    // A host that relies on policy keeps as much of it as it can.
-    const keepsIpv4 = (): boolean =>
-      required.every((row) => row === KERNEL_FEATURES.ip6) && hasEnforcedPolicy(this.#options);
-    if (required.length > 0 && !keepsIpv4()) {
-      this.#state = { kind: "unsupported", problem: { kind: "UnsupportedKernel", ...describeMissing(required) } };
-      return;
-    }
+    if (!this.#canEnforce(support)) return this.#enterUnsupported(support);
+    if (this.#options.isReportOnly) return this.#requestRestart();
     if (config.ipv6Support && !support.config.ipv6Support && required.length === 0)
       events.onLog?.("warn", "Disabling IPv6: the kernel does not support it (CONFIG_IPV6)", {
         setting: "Ipv6Support",
@@ -229,6 +229,34 @@ class DataplaneLoop implements LocalDataplane {
     });
     this.#state = { kind: "waiting-datastore", pipeline };
     pipeline.start();
+  }
+
+  #canEnforce({ canPoliceIpv4, required }: KernelSupport): boolean {
+    if (required.length === 0) return true;
+    // A host that relies on policy keeps as much of it as it can.
+    return canPoliceIpv4 && !this.#options.isReportOnly && hasEnforcedPolicy(this.#options);
+  }
+
+  #enterUnsupported({ required }: KernelSupport): void {
+    const { clock, config, events, kernel } = this.#options;
+    const missing = describeMissing(required);
+    // Such a host blocks its pods at startup, even if no agent has ever managed to write the ruleset.
+    const remedy = hasEnforcedPolicy(this.#options) ? `${missing.remedy}. ${CLEANUP_REMEDY}` : missing.remedy;
+    this.#state = { kind: "unsupported", problem: { kind: "UnsupportedKernel", ...missing, remedy } };
+    const probe = (): void => {
+      try {
+        if (this.#canEnforce(checkKernelSupport(config, kernel))) this.#requestRestart();
+      } catch (error) {
+        events.onLog?.("warn", "Failed to probe the kernel's features; will retry", { error: messageOf(error) });
+      }
+    };
+    repeat(clock, this.#abort.signal, () => PROBE_INTERVAL_MS, probe);
+  }
+
+  /** Stops the loop. It cannot start to enforce policy, because it has discarded its messages or must not write. */
+  #requestRestart(): void {
+    const message = "The kernel now has the required features";
+    void this.#shutDown(new DataplaneError(message, { code: "DATAPLANE_RESTART", op: "Probe the kernel" }));
   }
 
   async #apply(pipeline: Pipeline): Promise<void> {

@@ -114,7 +114,7 @@ export function createReconcilers(
       sockets,
       policy: recheck.policy,
       replyTable: policy.managers.replyTable,
-      copiesReplies: () => policy.programmer.isSupported(policy.managers.replyTable),
+      copiesReplies: () => policy.programmer.programs(policy.managers.replyTable),
       domainNames,
       drops,
       replacedByStaged,

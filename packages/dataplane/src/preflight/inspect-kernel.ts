@@ -18,7 +18,7 @@ export interface KernelInspection extends Pick<KernelSupport, "required" | "opti
 /**
  * Returns true if this host has never enforced policy, and its kernel lacks a required feature. It commits nothing.
  *
- * @throws CodedError if the kernel cannot be read.
+ * @throws CodedError if the kernel cannot be read, with the code DATAPLANE_PROBE if the probe is inconclusive.
  */
 export function isUnsupportedHost(config: DataplaneConfig): boolean {
   using kernel = closing(openHostKernel());

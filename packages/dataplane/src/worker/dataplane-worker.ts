@@ -16,6 +16,7 @@ const relay = (name: RelayedEvent, ...args: unknown[]): void => post({ kind: "ev
 const kernel = openHostKernel();
 const dataplane = createDataplane({
   config: options.config,
+  isReportOnly: options.isReportOnly === true,
   kernel,
   clock: systemClock({ keepAlive: true }),
   random: options.seed === undefined ? Math.random : seededRandom(options.seed),

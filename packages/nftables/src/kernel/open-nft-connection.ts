@@ -23,6 +23,7 @@ import { CommitObserver, type Generation } from "../watch/commit-observer.ts";
 import { listChainNames } from "./read-chains.ts";
 import {
   readOneChain,
+  isTableActive,
   listCountedRules,
   listSetElements,
   listTables,
@@ -132,6 +133,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
       read("rules", { family, name }, (table) => listCountedRules(socket, table, likelyChains, chain)),
     setElements: (family, name, set) => listSetElements(socket, { family, name }, set),
     timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
+    isActive: (family, name) => isTableActive(socket, { family, name }),
     tables: () => listTables(socket),
     close() {
       socket.close();

@@ -68,6 +68,11 @@ export function readTableOnce(
   };
 }
 
+/** Returns whether a table exists and is not dormant. */
+export function isTableActive(socket: NetlinkSocket, { family, name }: TableRef): boolean {
+  return getTable(socket, FAMILY_NUMBER[family], name)?.dormant === false;
+}
+
 /** Lists the sets with timeouts of a table. The list is empty if the table does not exist. */
 export function listTimeoutSets(socket: NetlinkSocket, table: TableRef): SetReadback[] {
   const family = FAMILY_NUMBER[table.family];

@@ -63,6 +63,13 @@ export function connectionCompliance(open: () => NftConnection): void {
     assert.deepEqual(new Set(nft.tables()), new Set(tables));
     nft.close();
   });
+  void test("isActive() is false for a missing or dormant table", () => {
+    const nft = open();
+    nft.run(build((tx) => tx.addTable(T).addTable({ family: T.family, name: "dormant" }, true)));
+    const results = [T.name, "dormant", "missing"].map((name) => nft.isActive(T.family, name));
+    assert.deepEqual(results, [true, false, false]);
+    nft.close();
+  });
   readbackCompliance(open);
 }
 

@@ -89,6 +89,11 @@ export class FakeNft implements NftConnection {
     return [...(this.#tables.get(tableKey({ family, name }))?.chains.keys() ?? [])];
   }
 
+  isActive(family: TableFamily, name: string): boolean {
+    const table = this.#tables.get(tableKey({ family, name }));
+    return table !== undefined && !table.dormant;
+  }
+
   tables(): TableRef[] {
     return [...this.#tables.values()].map(({ ref: { family, name } }) => ({ family, name }));
   }

@@ -2,12 +2,13 @@ import { familyOf } from "@bulrush/ip";
 import type { NodeUsage } from "../../config/kernel-features.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf } from "../../core/workload-endpoints.ts";
-import { describeMissing, type KernelSupport } from "../../kernel/kernel-support.ts";
+import { describeMissing, type KernelSupport, unreadyCondition } from "../../kernel/kernel-support.ts";
 import type { RulesetManagers } from "./managers/ruleset-managers.ts";
 
 /**
- * Reports the features that the kernel lacks. An optional one leaves the agent ready, unless `AlwaysFailClosed` is set
- * and the loss weakens this node's protection. Must run after the rules are rendered.
+ * Reports the features that the kernel lacks. An optional one leaves the agent ready, unless this node's pods can
+ * bypass policy without it, or `AlwaysFailClosed` is set and the loss weakens this node's protection.
+ * Must run after the rules are rendered.
  */
 export class KernelCheck implements Reconciler {
   readonly #host: Host;
@@ -24,7 +25,7 @@ export class KernelCheck implements Reconciler {
     const { optional, required } = this.#support;
     if (optional.length + required.length === 0) return;
     const node = this.#usage();
-    const weakening = this.#host.config.AlwaysFailClosed ? optional.filter(({ weakens }) => weakens?.test(node)) : [];
+    const weakening = optional.filter((row) => unreadyCondition(row, this.#host.config)?.test(node));
     const unacceptable = [...required, ...weakening];
     const accepted = optional.filter((row) => !weakening.includes(row) && row.isUsed?.(node) !== false);
     if (unacceptable.length > 0)
@@ -35,7 +36,7 @@ export class KernelCheck implements Reconciler {
   #usage(): NodeUsage {
     const { config, endpoints } = this.#host;
     const { fixed, pods } = this.#managers;
-    const { connectionLimits, discoveredPods, dscp, ipip, packetRates, podBridges, vxlan } = fixed.topology;
+    const { connectionLimits, discoveredPods, dscp, ipip, podBridges, vxlan } = fixed.topology;
     const nets = [...pods.cidrs, ...[...endpoints.all()].flatMap(({ endpoint }) => addressesOf(endpoint))];
     const families = new Set(nets.map(familyOf));
     const hasOwnTunnel = ipip || vxlan[4] || vxlan[6] || config.wireguard[4] || config.wireguard[6];
@@ -45,7 +46,6 @@ export class KernelCheck implements Reconciler {
       dscp: dscp[4] || dscp[6],
       connectionLimits,
       discoveredPods,
-      packetRates,
       podBridges,
     };
   }

@@ -124,7 +124,7 @@ describe("an on-demand table", () => {
         table.registerBaseChain(baseChain("input"));
         table.registerBaseChain(baseChain("output", "nets"));
         await apply();
-        assert.deepEqual([programmer.isSupported(table), chains()], [true, ["input", "output"]]);
+        assert.deepEqual([programmer.programs(table), chains()], [true, ["input", "output"]]);
       });
 
   it("leaves no standby copy if a restarted process rebuilds the ruleset without it", async () => {

@@ -1,32 +1,55 @@
-import { CodedError } from "@bulrush/base";
+import { CodedError, messageOf } from "@bulrush/base";
 import { failedWith, type NftConnection, NftError, Transaction } from "@bulrush/nftables";
+import { DataplaneError } from "../../api/errors.ts";
 import { KERNEL_FEATURES, type KernelFeature, type MissingFeatures } from "../../config/kernel-features.ts";
 
 const TABLE_NAME = "calico-probe";
 /** The errors by which the kernel refuses an operation for good. Any other, such as ENOMEM, proves nothing. */
 const REFUSALS: ReadonlySet<string> = new Set(["ENOENT", "EOPNOTSUPP", "EAFNOSUPPORT", "EINVAL", "EPERM"]);
+const MAX_ATTEMPTS = 3;
 
 /**
- * Returns the features that the kernel refuses. It commits nothing, but can load kernel modules. A feature whose probe
- * fails for an unrelated reason counts as present, so that a passing error cannot weaken the rules.
+ * Returns the features that the kernel refuses. It commits nothing, but can load kernel modules.
  *
  * If no rule uses conntrack yet, the rollback unregisters its hooks, which drops the packets in other programs' queues.
  * The agent has no queue of its own on such a host.
+ *
+ * @throws DataplaneError DATAPLANE_PROBE if every attempt fails for an unrelated reason.
  */
 export function probeKernel(nft: NftConnection): MissingFeatures {
   const all = Object.keys(KERNEL_FEATURES) as KernelFeature[];
+  // A module that fails to load once looks like one that does not exist, so every refusal must be confirmed.
+  const suspects = findMissing(nft, all);
+  return findMissing(nft, [...suspects]);
+}
+
+function findMissing(nft: NftConnection, features: readonly KernelFeature[]): Set<KernelFeature> {
   const missing = new Set<KernelFeature>();
   // An aborted transaction is slow, so the features share one. It is repeated in case one refusal has hidden another.
-  while (missing.size < all.length) {
-    const remaining = all.filter((feature) => !missing.has(feature));
+  while (missing.size < features.length) {
+    const remaining = features.filter((feature) => !missing.has(feature));
     const refused = findRefused(nft, remaining);
     if (refused.length === 0) break;
     for (const feature of refused) missing.add(feature);
   }
-  return missing;
+  return new Set(features.filter((feature) => missing.has(feature)));
 }
 
 function findRefused(nft: NftConnection, features: readonly KernelFeature[]): readonly KernelFeature[] {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return probeOnce(nft, features);
+    } catch (cause) {
+      if (!(cause instanceof CodedError)) throw cause;
+      if (attempt < MAX_ATTEMPTS) continue;
+      const message = `Failed to probe the kernel's features: ${messageOf(cause)}`;
+      throw new DataplaneError(message, { code: "DATAPLANE_PROBE", op: "Probe the kernel", cause });
+    }
+  }
+}
+
+/** Returns the refused features. Throws the transaction's error if it proves nothing. */
+function probeOnce(nft: NftConnection, features: readonly KernelFeature[]): readonly KernelFeature[] {
   const transaction = new Transaction();
   /** The feature that each operation tests. */
   const owners: KernelFeature[] = [];
@@ -42,14 +65,18 @@ function findRefused(nft: NftConnection, features: readonly KernelFeature[]): re
     // This last operation always fails, so nothing is written.
     nft.run(transaction.deleteChain({ family: "ip", name: TABLE_NAME }, "none"));
   } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
     const failures = error instanceof NftError ? error.failures.filter(({ index }) => index >= 0) : [];
-    // A kernel without nftables refuses the batch as a whole.
-    if (failures.length === 0) return failedWith(error, "EOPNOTSUPP") ? features : [];
+    if (failures.length === 0) {
+      // A kernel without nftables refuses the batch as a whole.
+      if (failedWith(error, "EOPNOTSUPP")) return features;
+      // A process without CAP_NET_ADMIN can write nothing, and its first read reports that.
+      if (failedWith(error, "EPERM")) return [];
+      throw error;
+    }
     const ofProbes = failures.filter(({ index }) => index < owners.length);
     // The operations that depend on one that failed in passing also fail, with ENOENT.
-    if (ofProbes.every(({ errnoName }) => REFUSALS.has(errnoName)))
-      return ofProbes.flatMap(({ index }) => owners[index] ?? []);
+    if (!ofProbes.every(({ errnoName }) => REFUSALS.has(errnoName))) throw error;
+    return ofProbes.flatMap(({ index }) => owners[index] ?? []);
   }
   return [];
 }

@@ -134,8 +134,8 @@ export class RulesetProgrammer {
     this.#tables = options.tables;
   }
 
-  /** Returns false if the table was left out because the kernel does not support it. */
-  isSupported(table: DesiredTable): boolean {
+  /** Returns false if the table was never passed in, or is skipped because the kernel keeps rejecting it. */
+  programs(table: DesiredTable): boolean {
     return this.#tables.includes(table);
   }
 

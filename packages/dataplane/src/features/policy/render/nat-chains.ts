@@ -20,7 +20,7 @@ export const POOL_SETS = {
 
 /** Returns true if the IP family needs a NAT postrouting chain. */
 export function hasPostrouting(config: DataplaneConfig, topology: Topology, family: Family): boolean {
-  if (config.missingFeatures.has("nat")) return false;
+  if (config.missingFeatures.has(family === 4 ? "nat" : "nat-ip6")) return false;
   return topology.masquerade[family] || tunnelDevices(config, topology, family).length > 0;
 }
 
