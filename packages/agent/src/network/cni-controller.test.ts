@@ -268,16 +268,20 @@ describe("CNI files", { timeout: 120_000 }, () => {
         assert.deepEqual([started.notices(), health.summary().ready], [[], true]);
       });
 
-  test("stays in use behind Multus, even if Multus fails a sandbox by itself", async () => {
+  test("stays in use behind Multus, and reports a failed sandbox until the gate is called", async () => {
     await startOpen();
     const multus = { ...MULTUS, clusterNetwork: `/host/etc/cni/net.d/${COPY}` };
     write("00-multus.conf", multus);
     await settle();
     failSandbox();
     await settle();
+    await reports(/and open; a new pod failed before Multus called the gate.*cni.binDir/);
+    assert.deepEqual([controller?.notices().map(({ kind }) => kind), health.summary().ready], [["GateInactive"], true]);
+
     callGate();
     writeResult("a", multus, 60);
     await reports(/and open; used by the runtime/);
+    assert.deepEqual(controller?.notices(), []);
     assert.deepEqual(list("conf"), ["00-multus.conf", COPY, "10-flannel.conflist"]);
   });
 

@@ -56,7 +56,8 @@ const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
 
 /**
  * @problem GateInactive The CNI gate is enabled, but new pods on the node do not pass it, so they are unprotected between
- * a reboot and the agent's start. With `AlwaysFailClosed`, the agent is not ready. Remedy: Follow the message, or set
+ * a reboot and the agent's start. With `AlwaysFailClosed`, the agent is not ready. Behind Multus, it can instead mean
+ * that a pod failed before it reached the gate, and the agent then stays ready. Remedy: Follow the message, or set
  * `cniGate.enabled=false`. See docs/reference/cni.md.
  */
 function gateInactive(reason: string, remedy = 'See "CNI problems" in docs/how-to/troubleshooting.md'): NodeProblem {
@@ -250,17 +251,32 @@ export class CniController implements AgentListener {
     }
 
     const { isDirect, original, path } = placement;
-    const observed = await this.#monitor.observe(path);
-    // Multus fails without calling any delegate while its daemon or the API server is down, as after a reboot.
-    const use = observed === "unreachable" && !isDirect ? "idle" : observed;
-    if (use === "unreachable") {
+    const use = await this.#monitor.observe(path);
+    if (use === "unreachable" && isDirect) {
       const state = this.#readiness(`Gate removed from ${original} until the agent restarts`, use);
       return this.#withdraw({ ...state, notice: gateInactive(state.detail) });
     }
     if (!this.#rulesApplied) return WAITING_FOR_RULES;
     await openGate(CNIGateFile);
-    const state = this.#readiness(`Gate added to ${original} and open`, use);
+    const gated = `Gate added to ${original} and open`;
+    if (use === "unreachable") return this.#unreachedBehindMultus(gated);
+    const state = this.#readiness(gated, use);
     return use === "bypassed" ? { ...state, notice: gateInactive(state.detail) } : state;
+  }
+
+  /**
+   * Returns the state after a pod failed behind Multus without a call of the gate. Multus also fails in this way while
+   * its daemon or the API server is down, as after a reboot, so the gate stays and the agent is ready.
+   */
+  #unreachedBehindMultus(gated: string): Readiness {
+    const observed = "a new pod failed before Multus called the gate";
+    const remedy = `If pods still fail to start, check Multus, and that cni.binDir (${this.#config.CNIBinDir}) is its plugin directory`;
+    const message = `The CNI gate may be unable to run: ${observed}`;
+    return {
+      ready: true,
+      detail: `${gated}; ${observed}. ${remedy}`,
+      notice: { kind: "GateInactive", subject: GATE_PLUGIN, message, remedy },
+    };
   }
 
   /** Returns the state of a gate that yields to another installer. Only a hardened agent is unready because of it. */
