@@ -42,12 +42,15 @@ admission/host-ports.yaml refuses such pods instead.
 {{- $port }}
 {{- end }}
 
-{{/* The TCP ports on which Typha, the manager and the DaemonSets serve this release, as a JSON list. */}}
+{{/*
+The TCP ports that no pod may have as its hostPort, as a JSON list. The metrics ports of Typha and the manager carry no
+token or probe, and other nodes may need them: 9093 is also Alertmanager's. Those of the DaemonSets are in use on every node.
+*/}}
 {{- define "bulrush.hostPorts" -}}
 {{- $monitoring := .Values.monitoring }}
 {{- $ports := list 9099 }}
 {{- range print (include "bulrush.typha.ports" .) "\n" (include "bulrush.manager.ports" .) | fromYamlArray }}
-  {{- $ports = append $ports .containerPort }}
+  {{- if ne .name "metrics" }}{{ $ports = append $ports .containerPort }}{{ end }}
 {{- end }}
 {{- if $monitoring.enabled }}{{ $ports = append $ports $monitoring.agentPort }}{{ end }}
 {{- if .Values.migration.enabled }}{{ $ports = append $ports 9096 }}{{ end }}

@@ -31,7 +31,7 @@ advise:
 {{- $failClosed := .Values.webhook.failClosed }}
 {{- if kindIs "invalid" $failClosed }}
   {{- /* An upgrade reuses the hardened values of 0.1.0, which lack this value. */}}
-  {{- $failClosed = and .Values.agent.terminateDeniedConnections .Values.admissionPolicies.mirrorPodConsent }}
+  {{- $failClosed = include "bulrush.isHardened" . }}
 {{- end }}
 {{- if $failClosed }}true{{ end }}
 {{- end }}

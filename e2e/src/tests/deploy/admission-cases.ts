@@ -386,7 +386,7 @@ export const HOST_PORT_CASES: readonly Case[] = [
   [TENANT, create(podWithPort({ hostPort: 9087 }, "initContainers")), /Choose another hostPort/],
   [TENANT, create(podWithPort({}))],
   [TENANT, create(podWithPort({ hostPort: 9100 }))],
-  // Without monitoring, Bulrush does not listen on its metrics ports.
+  // Typha's metrics port is also Alertmanager's.
   [TENANT, create(podWithPort({ hostPort: 9093 }))],
   [TENANT, create(podWithPort({ hostPort: 9087, protocol: "UDP" }))],
   [TENANT, create(podWithPort({ hostPort: 9087 }, "containers", true))],

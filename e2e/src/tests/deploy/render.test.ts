@@ -390,7 +390,26 @@ test("only the hardened profile requires validation, also with the values that a
   assert.equal(await isRequired(reused, "--set=webhook.failClosed=false"), false);
 });
 
-test("refuses as a hostPort every port that a pod of the release declares or is probed at", async () => {
+test("manager.useTyphaCertificate gives the manager Typha's certificate, and none of its webhook's Secrets", async () => {
+  const pems = [
+    ...["typha.cert", "typha.caBundle", "node.cert"].map((field) => `certs.${field}=-----BEGIN CERTIFICATE-----`),
+    ...["typha.key", "node.key"].map((field) => `certs.${field}=-----BEGIN PRIVATE KEY-----`),
+  ].join();
+  for (const from of ["generated", "cert-manager", "existing", `values,${pems}`]) {
+    const objects = await render([`--set=manager.useTyphaCertificate=true,certs.from=${from}`]);
+    const { volumes = [] } = podsOf(objects).get("bulrush-manager") ?? {};
+    assert.equal(volumes.find(({ name }) => name === "tls")?.secret?.secretName, "typha-certs", from);
+    const shared = secretsOf(objects, "bulrush-manager").intersection(secretsOf(objects, "calico-typha"));
+    assert.deepEqual(shared, new Set(["typha-certs"]), from);
+  }
+});
+
+test("the hardened profile refuses manager.useTyphaCertificate", async () => {
+  const args = [`--values=${join(CHART, "values/hardened.yaml")}`, "--set=manager.useTyphaCertificate=true"];
+  await assert.rejects(render(args), /manager.useTyphaCertificate.*hardened profile/);
+});
+
+test("refuses as a hostPort every port that a pod of the release declares or is probed at, except the servers' metrics", async () => {
   const moved = "--set-json=manager.extraEnv=" + JSON.stringify([{ name: "MANAGER_ADMINPORT", value: "9187" }]);
   for (const args of [["--set=networking.mode=bgp"], [...MIGRATION, "--set=admissionPolicies.enabled=true"]]) {
     const objects = await render([...args, "--set=monitoring.enabled=true", moved]);
@@ -404,7 +423,12 @@ test("refuses as a hostPort every port that a pod of the release declares or is 
       .filter((port) => port !== undefined);
     const policy = find(objects, "ValidatingAdmissionPolicy", "bulrush-host-ports");
     const [reserved] = (policy["spec"] as { variables: { expression: string }[] }).variables;
-    assert.deepEqual(new Set(JSON.parse(reserved?.expression ?? "") as number[]), new Set(used));
+    const serverMetrics = ["calico-typha", "bulrush-manager"].map(
+      (name) => containerOf(objects, name).ports?.find((port) => port.name === "metrics")?.containerPort,
+    );
+    assert.ok(!serverMetrics.includes(undefined));
+    const expected = new Set(used).difference(new Set(serverMetrics));
+    assert.deepEqual(new Set(JSON.parse(reserved?.expression ?? "") as number[]), expected);
     assert.ok(used.includes(9187));
   }
 });
