@@ -69,7 +69,8 @@ export function missesNode(template: HostEndpointTemplate, node: NodeResource, i
 
 function plansOf(template: HostEndpointTemplate, interfaces: Interfaces, all: readonly string[]): Plan[] {
   const inRange = all.filter((address) => isInAny(address, template.interfaceCIDRs ?? []));
-  if (!template.interfacePattern) return inRange.length > 0 ? [{ template, interfaceName: "", addresses: inRange }] : [];
+  if (!template.interfacePattern)
+    return inRange.length > 0 ? [{ template, interfaceName: "", addresses: inRange }] : [];
   return matchingInterfaces(template, interfaces).map(({ name, addresses }) => ({
     template,
     interfaceName: name,
