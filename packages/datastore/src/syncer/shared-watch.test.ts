@@ -191,5 +191,5 @@ test("all kinds are listed again if a probe finds a lower revision than any watc
   driver.probeRevision = "899";
   driver.takeLog();
   await clock.advance(31_000);
-  assert.equal(driver.takeLog().filter((request) => request.startsWith("list ")).length, 27);
+  assert.equal(driver.takeLog().filter((request) => request.startsWith("list ")).length, 28);
 });
