@@ -187,13 +187,15 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
 
   test("covers every policy kind in every version, and no kind that machines write", () => {
     const registered = webhookOf([webhook.registration]);
+    // An administrator writes these, and is warned about their fields that have no effect.
+    const settings = /^(FelixConfiguration|IPAMConfig|IPAMConfiguration|KubeControllersConfiguration)$/;
     for (const { kind, plural, apiVersion, apiVersions = [apiVersion] } of KINDS)
       for (const version of apiVersion === "projectcalico.org/v3"
         ? [apiVersion, "crd.projectcalico.org/v1"]
         : apiVersions)
         assert.equal(
           isCovered(registered, version, plural),
-          /NetworkPolicy|NetworkSet|^BGP|^(Tier|HostEndpoint|IPPool|FelixConfiguration)$/.test(kind),
+          /NetworkPolicy|NetworkSet|^BGP|^(Tier|HostEndpoint|IPPool)$/.test(kind) || settings.test(kind),
           `${version} ${kind}`,
         );
   });
