@@ -168,7 +168,7 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       assert.match(output, /bulrush-manager is being deleted/);
 
       await kube.admin.patch(CLAIM, { metadata: { finalizers: null } });
-      assert.equal(await claimUid(), undefined);
+      await assert.rejects(claimUid(), { status: 404 });
       await deploy("--set=skipPreflight=true");
       assert.ok(await claimUid());
     });
