@@ -89,7 +89,8 @@ export class StartupTaint implements AgentListener {
       return;
     }
     if (this.#isTainted) await this.#remove();
-    // Only the stream ends the checks, also after a removal. It shows no change if the taint is put back at once.
+    // Keep checking after a removal, until the stream shows the Node without the taint. If the taint is put back at once,
+    // the stream may report no change, so nothing else would start the next check.
     this.#schedule(this.#isTainted ? this.#backoff.nextMs() : 0);
   }
 

@@ -215,7 +215,7 @@ const EVENTS = [
 ] as const;
 type Event = (typeof EVENTS)[number];
 
-/** What happened on the node before the upgrade. */
+/** The sequences of events on the node before the upgrade. */
 const HISTORIES = [
   [],
   ["0.1.0"],

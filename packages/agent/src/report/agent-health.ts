@@ -77,7 +77,10 @@ export class AgentHealth {
     return this.#options.health.rows().some(({ live, name }) => name === DATAPLANE_REPORTER && !live);
   }
 
-  /** Returns why the dataplane or another component, such as the CNI gate, might not police a new pod, if one might not. */
+  /**
+   * Returns the reason why a new pod might not be policed, or undefined if it would be. It considers the dataplane and
+   * every other component that reports its health, such as the CNI gate.
+   */
   enforcementProblem(): string | undefined {
     const status = this.#status;
     if (status?.ready !== true) return "the first ruleset is not in the kernel";

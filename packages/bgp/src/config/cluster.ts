@@ -58,7 +58,7 @@ export interface Node {
   readonly localServices: Cidr[];
 }
 
-/** What the kernel says about the host's links. All CIDRs are canonical. */
+/** The host's subnets and address prefixes, as read from the kernel. All CIDRs are canonical. */
 export interface HostNetwork {
   /** The interface of each subnet that the kernel reaches without a gateway. */
   readonly subnets: ReadonlyMap<string, string>;

@@ -23,7 +23,8 @@ const NEXT_STEPS =
   "To remove the failed release, run `helm uninstall --no-hooks` with its name and namespace";
 
 /**
- * Prints the findings, unless Bulrush or Calico has initialized the datastore before. What cannot be read proves nothing.
+ * Prints the findings, unless Bulrush or Calico has initialized the datastore before.
+ * A check that cannot read its objects does not stop the install.
  *
  * @throws CtlError if Bulrush cannot enforce policy on any node.
  */

@@ -20,7 +20,10 @@ export interface NodeUsage {
 export interface FeatureRow {
   /** The kernel's build option. */
   readonly option: string;
-  /** What the kernel must accept: a chain in a table of this family, and one rule of the statements if there are any. */
+  /**
+   * The objects that test for the feature: a chain in a table of `family` and, if `statements` is set, a rule with those
+   * statements. The kernel has the feature if it accepts them.
+   */
   readonly probe: {
     readonly family: TableFamily;
     readonly base?: BaseChain;
@@ -30,7 +33,7 @@ export interface FeatureRow {
   readonly isRequired?: true;
   /** The IPv4 feature that this row repeats for IPv6. If both are missing, only that one is named. */
   readonly ipv6Of?: KernelFeature;
-  /** What is lost without the feature, as full sentences. */
+  /** Describes the effect of the feature's absence to the user, in full sentences. */
   readonly loss: string;
   /** Set if the loss weakens the protection of some nodes. `where` completes "on a node ...". */
   readonly weakens?: {

@@ -49,7 +49,7 @@ export const autoHostEndpointsSpec = object({
   templates: list(template),
 });
 
-/** What a KubeControllersConfiguration with `autoCreate: Enabled` asks for. */
+/** The host endpoint settings of a KubeControllersConfiguration that has `autoCreate: Enabled`. */
 export interface HostEndpointSettings {
   /** Whether each node gets an endpoint for all its interfaces. */
   readonly hasDefault: boolean;

@@ -69,7 +69,7 @@ const automatic = (fields: object): object => ({
 });
 
 const PERIOD = { reconcilerPeriod: "5m0s" };
-/** What Calico's kube-controllers stores when it finds no configuration. */
+/** The default configuration that Calico's kube-controllers creates if none exists. */
 const CALICO_DEFAULTS = {
   logSeverityScreen: "Info",
   healthChecks: "Enabled",

@@ -74,7 +74,8 @@ function probeOnce(nft: NftConnection, features: readonly KernelFeature[]): read
       throw error;
     }
     const ofProbes = failures.filter(({ index }) => index < owners.length);
-    // The operations that depend on one that failed in passing also fail, with ENOENT.
+    // After a transient error such as ENOMEM, the operations that depend on the failed one fail with ENOENT, which
+    // looks like a refusal. So one transient error invalidates the whole result.
     if (!ofProbes.every(({ errnoName }) => REFUSALS.has(errnoName))) throw error;
     return ofProbes.flatMap(({ index }) => owners[index] ?? []);
   }
