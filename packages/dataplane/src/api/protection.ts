@@ -68,8 +68,9 @@ export const PROTECTION_PROBLEM_KINDS = [
   /**
    * The kernel lacks a feature that policy requires or, with `AlwaysFailClosed`, one whose loss weakens this node's
    * protection. Pods on a bridge require the bridge family. The message names the build option. Remedy: Install the
-   * kernel's modules or use another kernel, then restart the agent. To unblock pods without enforcing policy, stop the
-   * agent and run `bulrush-agent cleanup` on the node. See docs/reference/kernel-requirements.md.
+   * kernel's modules or use another kernel, then restart the agent. To unblock pods without enforcing policy, uninstall
+   * Bulrush. On a standalone host, stop the agent and run `bulrush-agent cleanup`.
+   * See docs/reference/kernel-requirements.md.
    */
   "UnsupportedKernel",
 ] as const;

@@ -25,7 +25,8 @@ const APPLY_INTERVAL_MS = 100;
 const MAX_LOGGED_FAILURES = 10;
 /** Interval between probes of a kernel that lacks a required feature. */
 const PROBE_INTERVAL_MS = 60_000;
-const CLEANUP_REMEDY = "To unblock pods without enforcing policy, stop the agent and run bulrush-agent cleanup";
+const CLEANUP_REMEDY =
+  "To unblock pods without enforcing policy, uninstall Bulrush. On a standalone host, stop the agent and run bulrush-agent cleanup";
 
 /** Dependencies of the apply loop. With fakes, the loop is deterministic. */
 interface DataplaneOptions {
