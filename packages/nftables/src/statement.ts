@@ -33,13 +33,15 @@ export type MetaKey = "mark" | "priority" | "iif" | "iifname" | "oifname" | "sku
 /**
  * A field of the packet's conntrack entry. `state` and `status` are bitmasks of {@link CT_STATE} and {@link CT_STATUS};
  * `direction` is "original" or "reply". The original destination is the one before DNAT, and the reply source the one
- * after it.
+ * after it. The status and the mark have no direction, so the kernel refuses `original status` and `original mark`.
+ * Those keys only serve to probe it.
  */
 export type CtKey =
   | "state"
   | "status"
   | "mark"
   | "direction"
+  | `original ${"status" | "mark"}`
   | `original ${"ip" | "ip6"} daddr`
   | `reply ${"ip" | "ip6"} saddr`
   | "original proto-dst";

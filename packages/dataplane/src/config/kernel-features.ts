@@ -28,6 +28,8 @@ export interface FeatureRow {
     readonly family: TableFamily;
     readonly base?: BaseChain;
     readonly statements?: readonly Statement[];
+    /** Set by {@link withoutStartingConntrack}. A kernel that has the feature refuses the rule with EINVAL. */
+    readonly usesConntrack?: true;
   };
   /** Set if no pod can be policed without the feature. */
   readonly isRequired?: true;
@@ -57,6 +59,20 @@ const LOG: Statement = { kind: "log", prefix: "probe", level: "info" };
 const ROUTE_LOOKUP = isZero({ kind: "fib", result: "oif", flags: ["saddr", "iif"] });
 const NO_POLICY = "No policy can be enforced.";
 const NO_QUEUE = "Starting pods lose their first packets, and rules with domain names open no addresses.";
+
+/**
+ * Returns a probe for statements that use conntrack. A valid rule would register conntrack's hooks, and the rollback
+ * would unregister them, which drops the packets in every program's queues.
+ *
+ * The kernel looks up all expressions of a rule before it initializes the first one (nf_tables_newrule). So the rule
+ * starts with a conntrack key that has a needless direction (nft_ct_get_init). The answer is ENOENT if an expression is
+ * missing, EOPNOTSUPP if the key is missing, and otherwise EINVAL.
+ */
+function withoutStartingConntrack(probe: FeatureRow["probe"], key: "status" | "mark" = "status"): FeatureRow["probe"] {
+  const invalidMatch = isZero({ kind: "ct", key: `original ${key}` });
+  const statements = [invalidMatch, ...(probe.statements ?? [])];
+  return { ...probe, statements, usesConntrack: true };
+}
 
 function fibRow(family: 4 | 6): FeatureRow {
   return {
@@ -111,13 +127,13 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
   counter: { option: "CONFIG_NFT_COUNTER", probe: inIpv4({ kind: "counter" }), isRequired: true, loss: NO_POLICY },
   conntrack: {
     option: "CONFIG_NFT_CT",
-    probe: inIpv4(isZero({ kind: "ct", key: "status" }), { kind: "notrack" }),
+    probe: withoutStartingConntrack(inIpv4({ kind: "notrack" })),
     isRequired: true,
     loss: NO_POLICY,
   },
   "conntrack-mark": {
     option: "CONFIG_NF_CONNTRACK_MARK",
-    probe: inIpv4(isZero({ kind: "ct", key: "mark" })),
+    probe: withoutStartingConntrack(inIpv4(), "mark"),
     isRequired: true,
     loss: NO_POLICY,
   },
@@ -147,11 +163,11 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
   },
   nat: {
     option: "CONFIG_NFT_NAT",
-    probe: {
+    probe: withoutStartingConntrack({
       family: "ip",
       base: NAT_CHAIN,
       statements: [{ kind: "nat", type: "snat", address: "192.0.2.1" }],
-    },
+    }),
     loss: "The agent applies no outgoing NAT, and does not translate the host's packets that enter a tunnel.",
   },
   "nat-ip6": {
@@ -162,12 +178,12 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
   },
   masquerade: {
     option: "CONFIG_NFT_MASQ",
-    probe: inIpv4(MASQUERADE),
+    probe: withoutStartingConntrack(inIpv4(MASQUERADE)),
     loss: "Outgoing NAT needs NATOutgoingAddress, and the host's packets that enter a tunnel are not translated.",
   },
   "masquerade-ip6": {
     option: "CONFIG_NFT_MASQ for IPv6",
-    probe: inIpv6(MASQUERADE),
+    probe: withoutStartingConntrack(inIpv6(MASQUERADE)),
     ipv6Of: "masquerade",
     loss: "The agent translates no IPv6 packets.",
   },
@@ -184,7 +200,7 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
   },
   connlimit: {
     option: "CONFIG_NFT_CONNLIMIT",
-    probe: inIpv4({ kind: "connlimit", count: 1, over: true }),
+    probe: withoutStartingConntrack(inIpv4({ kind: "connlimit", count: 1, over: true })),
     loss: "Connection limits are ignored.",
     weakens: { where: "with a pod that has a connection limit", test: ({ connectionLimits }) => connectionLimits },
   },

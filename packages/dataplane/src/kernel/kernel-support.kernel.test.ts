@@ -166,13 +166,18 @@ kernelTests(import.meta.filename, () => {
           }
 
           for (const each of senders) assert.equal(await deliver(each, "genuine"), "genuine", each.to);
-          const checked = senders.filter(({ plugin }) => plugin === "ptp" || !options.includes("NF_TABLES_BRIDGE"));
+          // A node is reported as unprotected if, and only if, a forged datagram really arrives.
+          const assertForgery = async (each: Senders): Promise<void> => {
+            const isUnprotected = each.plugin === "bridge" && kinds.includes("UnsupportedKernel");
+            if (isUnprotected) assert.equal(await deliver(each, "forged"), "forged", each.to);
+            else assert.equal(await deliver(each, "forged", 1000), "", each.to);
+          };
           await Promise.all([
             assertPaths(lab, {
               open: GROUPS.map(({ client, server }) => [`p${client}`, server]),
               closed: GROUPS.map(({ other, server }) => [`p${other}`, server]),
             }),
-            ...checked.map(async (each) => assert.equal(await deliver(each, "forged", 1000), "", each.to)),
+            ...senders.map(assertForgery),
           ]);
         } finally {
           await dataplane.stop();

@@ -45,8 +45,8 @@ export function checkKernelSupport(requested: DataplaneConfig, kernel: Pick<Kern
     if (family === "ip6" && !ipv6Support) return false;
     // These probes fail for lack of another feature, which is the one to name.
     if (feature !== family && missing.has(family)) return false;
+    if (feature !== "conntrack" && probe.usesConntrack && missing.has("conntrack")) return false;
     if (ipv6Of !== undefined) return !missing.has(ipv6Of);
-    if (feature === "conntrack-mark") return !missing.has("conntrack");
     if (feature === "queue" || feature === "xt-queue") return missing.has("queue") && missing.has("xt-queue");
     return true;
   };

@@ -68,6 +68,12 @@ kernelTests(import.meta.filename, () => {
     skip: queueStatement(probeKernel(probing), QUEUE) === undefined && "this kernel cannot queue packets",
   };
 
+  test("a queued packet survives the probe on a host where no rule uses conntrack", options, async (t) => {
+    await holdPacket(t);
+    assert.deepEqual(inspectKernel(testConfig(), []).required, []);
+    assertHeld("the probe");
+  });
+
   for (const Ipv6Support of ["false", "true"])
     test(`a queued packet survives a cold start and the last endpoints (IPv6: ${Ipv6Support})`, options, async (t) => {
       const { nft } = await holdPacket(t);
@@ -85,9 +91,7 @@ kernelTests(import.meta.filename, () => {
     });
 
   test("a queued packet survives restarts between the states of all transcripts", options, async (t) => {
-    const { nft } = await holdPacket(t);
-    // The first start is a cold one. On a host where no rule uses conntrack, the probe would unregister its hooks.
-    blockWorkloads(nft, { interfacePrefixes: ["cali"], podCidrs: [] });
+    await holdPacket(t);
     for (const file of readdirSync(TRANSCRIPTS)) {
       const { messages } = transcriptInput(readFileSync(new URL(file, TRANSCRIPTS), "utf8"));
       const dataplane = startKernelDataplane();

@@ -36,7 +36,7 @@ const OPTIONS = {
   NF_TABLES_BRIDGE: family("bridge"),
   NFT_COUNTER: text(/\bcounter\b/),
   NFT_CT: text(/\bct (?!count)|\bnotrack\b/),
-  NF_CONNTRACK_MARK: text(/\bct mark\b/),
+  NF_CONNTRACK_MARK: text(/\bct (?:original )?mark\b/),
   NFT_FIB_IPV4: text(/\bfib /, "ip"),
   NFT_FIB_IPV6: text(/\bfib /, "ip6"),
   NFT_FIB_INET: text(/\bfib /, "inet"),

@@ -153,6 +153,13 @@ const CTS: Readonly<Record<CtKey, OperandShape>> = {
     DATATYPE.ct_dir,
     enumEncoder("ct direction", { original: 0, reply: 1 }, 1, "host"),
   ),
+  "original status": ct(
+    { key: CT_KEY.status, tuple: 0 },
+    4,
+    DATATYPE.ct_status,
+    unsignedEncoder("ct status", 4, "host"),
+  ),
+  "original mark": ct({ key: CT_KEY.mark, tuple: 0 }, 4, DATATYPE.mark, unsignedEncoder("ct mark", 4, "host")),
   "original ip daddr": ct({ key: CT_KEY.daddr4, tuple: 0 }, 4, DATATYPE.ipv4_addr, ipv4Address),
   "original ip6 daddr": ct({ key: CT_KEY.daddr6, tuple: 0 }, 16, DATATYPE.ipv6_addr, ipv6Address),
   "reply ip saddr": ct({ key: CT_KEY.saddr4, tuple: 1 }, 4, DATATYPE.ipv4_addr, ipv4Address),

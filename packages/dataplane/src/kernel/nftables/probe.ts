@@ -1,4 +1,4 @@
-import { CodedError, messageOf } from "@bulrush/base";
+import { CodedError, messageOf, must } from "@bulrush/base";
 import { failedWith, type NftConnection, NftError, Transaction } from "@bulrush/nftables";
 import { DataplaneError } from "../../api/errors.ts";
 import { KERNEL_FEATURES, type KernelFeature, type MissingFeatures } from "../../config/kernel-features.ts";
@@ -9,10 +9,7 @@ const REFUSALS: ReadonlySet<string> = new Set(["ENOENT", "EOPNOTSUPP", "EAFNOSUP
 const MAX_ATTEMPTS = 3;
 
 /**
- * Returns the features that the kernel refuses. It commits nothing, but can load kernel modules.
- *
- * If no rule uses conntrack yet, the rollback unregisters its hooks, which drops the packets in other programs' queues.
- * The agent has no queue of its own on such a host.
+ * Returns the features that the kernel refuses. It commits nothing and registers no hook, but can load kernel modules.
  *
  * @throws DataplaneError DATAPLANE_PROBE if every attempt fails for an unrelated reason.
  */
@@ -77,7 +74,11 @@ function probeOnce(nft: NftConnection, features: readonly KernelFeature[]): read
     // After a transient error such as ENOMEM, the operations that depend on the failed one fail with ENOENT, which
     // looks like a refusal. So one transient error invalidates the whole result.
     if (!ofProbes.every(({ errnoName }) => REFUSALS.has(errnoName))) throw error;
-    return ofProbes.flatMap(({ index }) => owners[index] ?? []);
+    return ofProbes.flatMap(({ index, errnoName }) => {
+      const feature = must(owners[index], "the feature of a probe");
+      const isExpected = errnoName === "EINVAL" && KERNEL_FEATURES[feature].probe.usesConntrack;
+      return isExpected ? [] : [feature];
+    });
   }
   return [];
 }
