@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { programVersion } from "@bulrush/service";
 import { execa } from "execa";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { cached, progress } from "../../harness/real-cluster/cache.ts";
@@ -9,11 +10,8 @@ import { offlineRelease } from "../../harness/real-cluster/images.ts";
 import { cosignBinary, craneBinary, helmBinary } from "../../harness/real-cluster/tools.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
 
-/**
- * The release that the upgrade starts from. After each release, set it to that release's commit and version. The
- * version must differ from the one in package.json.
- */
-const EARLIER = { commit: "7a535143e767cab972756e32e1870b5fae6e980e", version: "0.0.1" };
+/** The release that the upgrade starts from. After each release, set it to that release's commit and version. */
+const EARLIER = { commit: "e0c904f0f5653dbbe0f56fe1f7093724d70ede28", version: "0.1.0" };
 
 /** The images that the upgrade runs. A release may have more. */
 export const COMPONENTS = ["typha", "agent"] as const;
@@ -71,6 +69,14 @@ export async function buildRelease(
     stderr: "inherit",
   })`npm run --silent release -- ${args} ${target} ${flags}`;
   return readRelease(directory);
+}
+
+/** Returns the version to build from this checkout. Until package.json is raised, it is a prerelease of the next one. */
+export function currentVersion(): string {
+  const version = programVersion();
+  if (version !== EARLIER.version) return version;
+  const [major, minor] = version.split(".");
+  return `${major}.${Number(minor) + 1}.0-dev`;
 }
 
 async function extractEarlierCommit(checkout: string): Promise<void> {
