@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { programVersion } from "@bulrush/service";
+import { programVersion } from "@bulrush/base/version";
 import { execa } from "execa";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { cached, progress } from "../../harness/real-cluster/cache.ts";
