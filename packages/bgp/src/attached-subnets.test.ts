@@ -29,11 +29,11 @@ function networkOf(addresses: readonly string[], routes: readonly string[]): Hos
 
 test("a VPN's route that spans the host's network is not a subnet", () => {
   for (const vpn of ["wg0", "tap0"])
-    for (const others of [[], ["10.96.0.1/32 kube-ipvs0"], ["10.8.0.2/32 wg0"]]) {
+    for (const others of [[], ["10.96.0.1/32 kube-ipvs0"], [`10.8.0.2/32 ${vpn}`], ["10.0.9.1/32 lo"]]) {
       const { subnets } = networkOf(["10.0.1.5/24 eth0", ...others], ["10.0.1.0/24 eth0", `10.0.0.0/8 ${vpn}`]);
       assert.deepEqual([...subnets], [["10.0.1.0/24", "eth0"]], `${vpn} ${others.join()}`);
     }
-  assert.equal(networkOf(["10.0.1.5/32 lo"], ["10.0.0.0/8 wg0"]).subnets.size, 0);
+  for (const vpn of ["wg0", "tap0"]) assert.equal(networkOf(["10.0.1.5/32 lo"], [`10.0.0.0/8 ${vpn}`]).subnets.size, 0);
 });
 
 test("an on-link route is the subnet of a host address on its device, on lo or on a dummy", () => {
@@ -42,6 +42,7 @@ test("an on-link route is the subnet of a host address on its device, on lo or o
     ["lo", "eth0"],
     ["dummy0", "eth0"],
     ["wg0", "wg0"],
+    ["tap0", "tap0"],
   ]) {
     const addresses = [`192.0.2.1/32 ${holder}`, `2001:db8::1/128 ${holder}`];
     const { subnets } = networkOf(addresses, [`192.0.2.0/24 ${device}`, `2001:db8::/64 ${device}`]);

@@ -29,8 +29,8 @@ function isLoopback({ name, kind }: Device): boolean {
  */
 function isSubnetOf(device: Device, holders: readonly Device[]): boolean {
   const isSame = ({ name }: Device): boolean => name === device.name;
-  // The route of a VPN often spans the host's other networks.
-  const isTunnel = device.mac === undefined;
+  // The route of a VPN often spans the host's other networks. A tap device has a MAC address, and the kind "tun".
+  const isTunnel = device.mac === undefined || device.kind === "tun";
   if (isTunnel) return holders.length > 0 && holders.every(isSame);
   return holders.some((holder) => isSame(holder) || isLoopback(holder));
 }
