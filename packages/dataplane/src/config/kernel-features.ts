@@ -78,7 +78,7 @@ function fibRow(family: 4 | 6): FeatureRow {
   return {
     option: `CONFIG_NFT_FIB_IPV${family}`,
     probe: { family: family === 4 ? "ip" : "ip6", statements: [ROUTE_LOOKUP] },
-    loss: `Forged IPv${family} sources are not detected on a veth whose pod is still unknown, or from hosts that bypass a tunnel. A pod on a routed veth can send only from its own addresses. A bridged pod can send from all of a subnet that is routed through it, even the parts that are routed to another device.`,
+    loss: `Forged IPv${family} sources are not detected on a veth whose pod is still unknown, or from hosts that bypass a tunnel. A pod can send only from its own addresses, so one that routes a subnet, such as a VPN gateway, must masquerade it.`,
     weakens: {
       where: `with IPv${family} pods, and either a tunnel or a CNI plugin whose interfaces do not match InterfacePrefix`,
       test: ({ discoveredPods, pods, tunnels }) => pods[family] && (discoveredPods || tunnels),

@@ -4,9 +4,9 @@ import { must } from "@bulrush/base";
 import { addressBytes, parseAddress } from "@bulrush/ip";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { CniLab, SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
-import { assertPaths, cniPod, startCniDataplane } from "../../testing/cni-suite.ts";
-import type { KernelDataplane } from "../../testing/kernel-dataplane.ts";
-import { policy, policyId, rule, tier, workload, workloadRemove } from "../../testing/messages.ts";
+import { assertPaths, BASE, cniPod, SETTINGS, startCniDataplane } from "../../testing/cni-suite.ts";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
+import { IN_SYNC, policy, policyId, rule, tier, workload, workloadRemove } from "../../testing/messages.ts";
 import { checksum, ipv4Packet } from "../../testing/raw-packets.ts";
 
 /** Padding that makes forged frames larger than all others, so that the victim pod can count them by length. */
@@ -187,6 +187,26 @@ kernelTests(import.meta.filename, () => {
       for (const address of behind)
         lab.run(`ip -n attacker addr del ${address}/${address.includes(":") ? 128 : 32} dev eth0`);
       await dataplane.send(...pods);
+    });
+
+    void test("cannot forge a source that its subnet encloses on a kernel without fib", async (t) => {
+      const routes = ["10.0.0.0/8 via 10.65.0.3", "fd00::/8 via fd65::3", "10.66.0.0/24 via 192.168.7.2"];
+      await dataplane.stop();
+      for (const route of routes) lab.run(`ip route add ${route}`);
+      dataplane = startKernelDataplane(SETTINGS, ["NFT_FIB_IPV4", "NFT_FIB_IPV6", "NFT_FIB_INET"]);
+      t.after(async () => {
+        await dataplane.stop();
+        for (const route of routes) lab.run(`ip route del ${route}`);
+        dataplane = await startCniDataplane(...pods);
+      });
+      await dataplane.send(...BASE, ...pods, cniPod("victim", 4, "open"), IN_SYNC);
+      const frames: ReturnType<typeof attacks> = {
+        "its own IPv4 address": [udp4("10.65.0.3", "10.65.0.4")],
+        "its own IPv6 address": [ipv6("fd65::3", "fd65::4", "11", UDP)],
+        "a remote pod": [udp4("10.66.0.9", "10.65.0.4")],
+        "the node": [ipv6("fd07::1", "fd65::4", "11", UDP)],
+      };
+      assert.deepEqual(delivered("attacker", frames), ["its own IPv4 address", "its own IPv6 address"]);
     });
 
     void test("leaves another bridge with the same addresses alone, but keeps them on it", async (t) => {

@@ -94,10 +94,17 @@ export function rawFromWorkloadChain(config: DataplaneConfig, topology: Topology
     ...(topology.podBridges
       ? [rule(isPodBridge("in"), notInSet(address("src", family), POD_SETS.subnets), verdict(RETURN))]
       : []),
-    hasFib(config.missingFeatures, family)
-      ? commented("Reverse path check failed", RPF_FAILED, ...dropAs("spoofed-source"))
-      : rule({ kind: "vmap", key: meta("iifname"), map: POD_SOURCES }),
+    ...(hasFib(config.missingFeatures, family)
+      ? [commented("Reverse path check failed", RPF_FAILED, ...dropAs("spoofed-source"))]
+      : ownSourcesOnly(topology)),
   ]);
+}
+
+/** Replaces the reverse path check on a kernel that cannot look up routes: no pod may send from a subnet behind it. */
+function ownSourcesOnly({ podBridges }: Topology): RuleState[] {
+  const fromSubnet = commented("Source is behind a bridged pod", isPodBridge("in"), ...dropAs("spoofed-source"));
+  const byInterface = rule({ kind: "vmap", key: meta("iifname"), map: POD_SOURCES });
+  return podBridges ? [fromSubnet, byInterface] : [byInterface];
 }
 
 export function podSourcesChainName(interfaceName: string): string {
