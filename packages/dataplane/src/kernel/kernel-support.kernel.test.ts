@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { kernelTests, ManualClock } from "@bulrush/testkit";
 import { hasPolicyRules } from "../cleanup/hand-over.ts";
-import { CniLab, podAddresses, SKIP_WITHOUT_CNI } from "../testing/cni-lab.ts";
+import { blockWorkloads } from "../features/policy/startup-block.ts";
+import { CniLab, POD_CIDRS, podAddresses, SKIP_WITHOUT_CNI } from "../testing/cni-lab.ts";
 import { assertPaths, BASE, cniPod, SETTINGS } from "../testing/cni-suite.ts";
 import { testConfig } from "../testing/config.ts";
 import { startKernelDataplane } from "../testing/kernel-dataplane.ts";
@@ -147,6 +148,16 @@ kernelTests(import.meta.filename, () => {
         }
       });
 
+    for (const option of ["NFT_CT", "NF_CONNTRACK_MARK", "NFT_COUNTER"] as const)
+      test(`blocks pods after a reboot into a kernel without ${option}`, async (t) => {
+        const kernel = openHostKernel();
+        t.after(() => kernel.close());
+        lab.nft("flush ruleset");
+        blockWorkloads(withoutOptions(kernel.nft, [option]), { interfacePrefixes: ["cali"], podCidrs: POD_CIDRS });
+        const [{ other, server }] = GROUPS;
+        await assertPaths(lab, { closed: [[`p${other}`, server]] });
+      });
+
     for (const [name, options] of Object.entries(SMALLER_KERNELS))
       test(`enforces policy and names what is missing on ${name}`, async () => {
         lab.nft("flush ruleset");
@@ -160,7 +171,9 @@ kernelTests(import.meta.filename, () => {
           assert.deepEqual([ready, protection.workloads, kinds], [true, 6, problems]);
           assert.ok(!dataplane.warnings.includes("Failed to apply nftables transaction"));
           const notice = notices.find(({ kind }) => kind === "MissingKernelFeature");
-          for (const option of options) {
+          // The loss of these two is reported only on a node with a tunnel or a DSCP mark.
+          const reported = options.filter((option) => option !== "NFT_COMPAT" && option !== "PAYLOAD_WRITES");
+          for (const option of reported) {
             const report = option === "NF_TABLES_BRIDGE" ? protection.problems[0] : notice;
             assert.match(report?.message ?? "", new RegExp(`CONFIG_${option}\\b`));
           }

@@ -1,4 +1,12 @@
-import { type ChainState, type NftConnection, type Statement } from "@bulrush/nftables";
+import {
+  type ChainState,
+  failedWith,
+  type NftConnection,
+  planTable,
+  type Statement,
+  type TableState,
+} from "@bulrush/nftables";
+import { statementNeeds } from "../../config/kernel-features.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import { secondVethCidrs } from "../../kernel/interface-names.ts";
 import { planEmptying, planSync } from "../../kernel/nftables/keep-hooks.ts";
@@ -32,7 +40,7 @@ export interface WorkloadScope {
 
 /**
  * Drops new connections from and to local workloads until the dataplane has programmed policy. Connections that the
- * host opens are not affected. Idempotent.
+ * host opens are not affected, unless the kernel lacks a required feature. Idempotent.
  *
  * @throws NftError if the scope is invalid or the kernel rejects the rules.
  */
@@ -47,22 +55,42 @@ export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs
     ...matches,
     verdict(ACCEPT),
   ]);
-  const chain = (hook: "input" | "forward" | "postrouting", drops: Statement[][]): [string, ChainState] => [
-    hook,
-    {
-      name: hook,
-      base: { type: "filter", hook, priority: 0, policy: "accept" },
-      rules: [...accept, ...drops].map((statements) => ({ statements })),
-    },
-  ];
-  const chains = new Map<string, ChainState>([
-    [DROP_CHAIN.name, DROP_CHAIN],
+  const chain = (hook: "input" | "forward" | "postrouting", drops: Statement[][]): ChainState => ({
+    name: hook,
+    base: { type: "filter", hook, priority: 0, policy: "accept" },
+    rules: [...accept, ...drops].map((statements) => ({ statements })),
+  });
+  const chains = [
+    DROP_CHAIN,
     chain("input", drop("src")),
     chain("forward", [...drop("src"), ...drop("dst")]),
     // IPVS relays packets past the forward hook. Unlike the host's own packets, they have an input interface.
     chain("postrouting", [[equals(meta("iif"), 0), verdict(ACCEPT)], ...drop("dst")]),
-  ]);
-  nft.run(planSync({ ...TABLE, chains, sets: new Map(), maps: new Map() }, nft.readTable(TABLE.family, TABLE.name)));
+  ];
+  const actual = nft.readTable(TABLE.family, TABLE.name);
+  try {
+    nft.run(planSync(tableOf(chains), actual));
+  } catch (error) {
+    const lacksFeature = failedWith(error, "ENOENT") || failedWith(error, "EOPNOTSUPP");
+    if (!lacksFeature) throw error;
+    // A host that relies on policy must also fail closed after a reboot into a kernel that cannot enforce it.
+    // `planSync` would add a rule that uses conntrack.
+    nft.run(planTable(tableOf(chains.map(withoutConntrackOrCounters)), actual));
+  }
+}
+
+function tableOf(chains: readonly ChainState[]): TableState {
+  const byName = new Map(chains.map((chain) => [chain.name, chain]));
+  return { ...TABLE, chains: byName, sets: new Map(), maps: new Map() };
+}
+
+/** Returns a chain of the startup block that also drops established connections, and counts nothing. */
+function withoutConntrackOrCounters(chain: ChainState): ChainState {
+  const usesConntrack = (statement: Statement): boolean => statementNeeds(statement, TABLE.family) === "conntrack";
+  const rules = chain.rules
+    .filter(({ statements }) => !statements.some(usesConntrack))
+    .map(({ statements }) => ({ statements: statements.filter(({ kind }) => kind !== "counter") }));
+  return { ...chain, rules };
 }
 
 /** Removes the rules of a table of the inet family that stood in for policy, once. Must run after policy is programmed. */

@@ -12,6 +12,7 @@ const EXEMPT = {
   "features/flow-recheck/flow-blocklist.ts": "deletes its table only if that has no base chains or is damaged",
   "features/iptables/accept-rules.ts": "deletes only regular chains",
   "features/iptables/felix-rules.ts": "takeover",
+  "features/policy/startup-block.ts": "only on a kernel that cannot enforce policy",
   "kernel/nftables/keep-hooks.ts": "the mechanism",
   "kernel/nftables/probe.ts": "uses a dormant table",
   "kernel/nftables/ruleset-programmer.ts": "hand-over, and the last resort of a rebuild",
