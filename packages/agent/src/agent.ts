@@ -8,6 +8,7 @@ import {
   type DataplaneEvents,
   type FlowBatch,
   type FromDataplane,
+  missingBridgeFamilyProblem,
   NOT_ASSESSED,
   type StandaloneReport,
   type Resolution,
@@ -245,7 +246,10 @@ export class Agent {
     const syncProblem = this.syncProblem();
     if (syncProblem !== undefined) return `the agent is not in sync (${syncProblem})`;
     if (this.#driver.hasSequence && !this.#hasApplied) return "the kernel does not have the current policy";
-    return this.#health.enforcementProblem();
+    const healthProblem = this.#health.enforcementProblem();
+    if (healthProblem !== undefined) return healthProblem;
+    if (this.#health.dataplaneStatus?.lacksBridgeFamily !== true) return undefined;
+    return missingBridgeFamilyProblem(this.#options.settings.current.values);
   }
 
   /** Returns the state of a standalone host, with digests if `withKeys` is set. Returns undefined for any other host. */

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import type { ProtectionProblem } from "@bulrush/dataplane";
 import type { Update } from "@bulrush/model";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import { StartupTaint } from "./startup-taint.ts";
-import { type AgentRig, agentRig, readyFlag, update } from "./testing/agent-rig.ts";
+import { type AgentRig, agentRig, COUNTERS, readyFlag, update } from "./testing/agent-rig.ts";
 
 function node(name: string, isTainted: boolean): Update {
   const status = isTainted ? { hasStartupTaint: true } : {};
@@ -13,7 +15,7 @@ function node(name: string, isTainted: boolean): Update {
 }
 
 /** Starts an agent for the node "h" with a StartupTaint, whose removals are counted. */
-async function start(t: TestContext, { isEnabled = true, stateDirectory = "" } = {}) {
+async function start(t: TestContext, { isEnabled = true, stateDirectory = "", env = {} } = {}) {
   const clock = new ManualClock();
   const api = { removals: 0, error: undefined as Error | undefined };
   const taint: StartupTaint = new StartupTaint({
@@ -30,7 +32,7 @@ async function start(t: TestContext, { isEnabled = true, stateDirectory = "" } =
     },
     onNotices: () => rig.agent.reportNode(),
   });
-  const rig: AgentRig = agentRig({}, undefined, {
+  const rig: AgentRig = agentRig(env, undefined, {
     listeners: [taint],
     notices: () => taint.notices(),
     hasRules: () => false,
@@ -115,6 +117,28 @@ test("an unprotected pod holds the startup taint, and a problem that only cuts t
   assert.match(reason(), /About UnprotectedPod/);
   report("DomainNamesUnavailable", "ForwardingBlocked");
   assert.equal(rig.health.summary().ready, false);
+  assert.equal(await removes(), true);
+});
+
+test("keeps the startup taint on a kernel without the bridge family until the CNI configuration rules out a bridge", async (t) => {
+  const directory = tempDirectory();
+  const configure = (text: string): void => writeFileSync(join(directory, "10-pods.conflist"), text);
+  const { rig, enforce, reason, removes } = await start(t, { env: { FELIX_CNICONFDIR: directory } });
+  await enforce(node("h", true));
+  const protection = { workloads: 0, problems: [] };
+  const status = { phase: "in-sync", reason: "In sync", ready: true, protection, counters: COUNTERS } as const;
+  rig.dataplane.events?.onStatus?.({ ...status, lacksBridgeFamily: true });
+  assert.equal(await removes(), false);
+  assert.match(reason(), /CONFIG_NF_TABLES_BRIDGE.*cni\.confDir/);
+  configure('{"plugins": [');
+  assert.equal(await removes(), false);
+
+  for (const type of ["bridge", "flannel"]) {
+    configure(JSON.stringify({ plugins: [{ type }] }));
+    assert.equal(await removes(), false);
+    assert.match(reason(), /CONFIG_NF_TABLES_BRIDGE.*puts pods on a bridge/);
+  }
+  configure(JSON.stringify({ plugins: [{ type: "ptp" }] }));
   assert.equal(await removes(), true);
 });
 

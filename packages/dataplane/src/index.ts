@@ -32,6 +32,7 @@ export { renderRuleset } from "./features/policy/render-ruleset.ts";
 export type { DataplaneCounters, DataplaneStatus, EndpointStatus, FromDataplane } from "./api/status.ts";
 export { VXLAN_DEVICE } from "./kernel/interface-names.ts";
 export { describeMissing, unreadyCondition } from "./kernel/kernel-support.ts";
+export { attachesToBridge, cniDirectory, missingBridgeFamilyProblem, readCniConfig } from "./preflight/cni-config.ts";
 export { inspectKernel, isUnsupportedHost, type KernelInspection } from "./preflight/inspect-kernel.ts";
 export { readWireguardDevices } from "./features/wireguard/read-wireguard.ts";
 export { startDataplaneWorker } from "./worker/start-worker.ts";

@@ -1,11 +1,10 @@
 /** Checks of the network namespace in which the command runs. */
-import { readFileSync } from "node:fs";
 import { release } from "node:os";
-import { join } from "node:path";
 import { messageOf } from "@bulrush/base";
-import { listDirectory } from "@bulrush/base/files";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import {
+  attachesToBridge,
+  cniDirectory,
   dataplaneConfig,
   describeMissing,
   type HostFirewallReport,
@@ -13,9 +12,9 @@ import {
   inspectHostFirewall,
   inspectKernel,
   type KernelInspection,
+  readCniConfig,
   unreadyCondition,
 } from "@bulrush/dataplane";
-import { readYamlDocument } from "@bulrush/kube/yaml";
 import { isObject } from "@bulrush/model";
 import { queryAgent } from "../agent/agent-client.ts";
 import { inputError } from "../errors.ts";
@@ -106,35 +105,11 @@ function checkKernel({ optional, required }: KernelInspection, settings: FelixCo
     const { message, remedy } = describeMissing([row]);
     const condition = unreadyCondition(row, settings);
     const text = condition === undefined ? message : `${message}. The agent is unready on a node ${condition.where}`;
-    const isNeeded = row.probe.family === "bridge" && attachesToBridge(cniDirectory(settings));
+    const isNeeded =
+      row.probe.family === "bridge" && attachesToBridge(readCniConfig(cniDirectory(settings))?.plugins[0]);
     findings.push(isNeeded ? fail(text, remedy) : warn(text, remedy));
   }
   return findings;
-}
-
-function cniDirectory({ CNIConfDir }: FelixConfig): string {
-  return CNIConfDir || "/etc/cni/net.d";
-}
-
-/** Returns true if the CNI configuration puts pods on a bridge, as flannel does unless it names another delegate. */
-function attachesToBridge(directory: string): boolean {
-  const [plugin] = readCniConfig(directory)?.plugins ?? [];
-  if (!isObject(plugin)) return false;
-  if (plugin["type"] !== "flannel") return plugin["type"] === "bridge";
-  const delegate = isObject(plugin["delegate"]) ? plugin["delegate"]["type"] : undefined;
-  return delegate === undefined || delegate === "bridge";
-}
-
-/** Container runtimes use the first configuration file in lexical order, and its first plugin attaches the pod. */
-function readCniConfig(directory: string): { readonly path: string; readonly plugins: readonly unknown[] } | undefined {
-  const name = listDirectory(directory)
-    .filter((file) => /\.(conf|conflist|json)$/.test(file))
-    .sort()[0];
-  if (name === undefined) return undefined;
-  const path = join(directory, name);
-  const document = readYamlDocument(readFileSync(path, "utf8"));
-  const config = "value" in document && isObject(document.value) ? document.value : {};
-  return { path, plugins: Array.isArray(config["plugins"]) ? config["plugins"] : [config] };
 }
 
 function checkCni(directory: string): readonly Finding[] {

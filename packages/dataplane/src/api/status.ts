@@ -28,6 +28,8 @@ export interface DataplaneStatus {
   readonly notices?: readonly PodNotice[];
   /** True if no flows of a released address awaited deletion after the latest apply. Absent while not ready. */
   readonly isClean?: boolean;
+  /** Set if the kernel lacks nftables' bridge family, even if the node has no pod bridge yet. */
+  readonly lacksBridgeFamily?: true;
   readonly counters: Readonly<DataplaneCounters>;
 }
 

@@ -93,6 +93,7 @@ class DataplaneLoop implements LocalDataplane {
   readonly #queue: Request[] = [];
   #state: State = { kind: "idle" };
   #dirty = false;
+  #lacksBridgeFamily = false;
   #isInputStale = false;
   #controlAddresses: readonly ControlAddress[] = [];
   #replacedByStaged: ReadonlySet<string> = new Set();
@@ -210,6 +211,7 @@ class DataplaneLoop implements LocalDataplane {
     const { config, events, kernel } = this.#options;
     const support = checkKernelSupport(config, kernel);
     const { required } = support;
+    this.#lacksBridgeFamily = support.config.missingFeatures.has("bridge");
     if (!this.#canEnforce(support)) return this.#enterUnsupported(support);
     if (this.#options.isReportOnly) return this.#requestRestart();
     if (config.ipv6Support && !support.config.ipv6Support && required.length === 0)
@@ -320,6 +322,7 @@ class DataplaneLoop implements LocalDataplane {
         notices: state.lastApply.notices,
         isClean: state.lastApply.isClean,
       }),
+      ...(this.#lacksBridgeFamily && { lacksBridgeFamily: true }),
       counters: structuredClone(this.#counters),
     };
     if (!force && isDeepStrictEqual(status, this.#lastStatus)) return;
