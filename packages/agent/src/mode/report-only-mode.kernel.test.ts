@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { openNftConnection } from "@bulrush/nftables";
-import { kernelTests, waitFor } from "@bulrush/testkit";
+import { openNftConnection, Transaction } from "@bulrush/nftables";
+import { kernelTests, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import { EXIT_RESTART } from "../agent.ts";
+import { EffectiveSettings } from "../config/effective-settings.ts";
+import { readLocalSettings } from "../config/local-settings.ts";
 import { agentRig, readyFlag } from "../testing/agent-rig.ts";
+import { enterEnforcingMode } from "./enforcing-mode.ts";
 import { reportOnlyMode } from "./report-only-mode.ts";
 
 kernelTests(import.meta.filename, () => {
@@ -21,5 +25,25 @@ kernelTests(import.meta.filename, () => {
     });
     assert.deepEqual(rig.requests, [{ reason: "kernel features changed", exitCode: EXIT_RESTART }]);
     assert.deepEqual([nft.generation(), nft.tables()], [generation, []]);
+  });
+
+  test("blocks no pod at startup on a new host whose kernel lacks a required feature", (t) => {
+    const nft = openNftConnection();
+    t.after(() => nft.close());
+    const logger = recordingLogger();
+    const env = { FELIX_FELIXHOSTNAME: "h", FELIX_STATEDIR: tempDirectory() };
+    const { values } = new EffectiveSettings(readLocalSettings({ env, configFile: "/dev/null" }), logger).current;
+    // The kernel answers ENOENT for a rule in a missing chain, as it does for a missing expression.
+    const addRule: Transaction["addRule"] = function (this: Transaction, table, chain, rule) {
+      const isRefused = rule.statements.some(({ kind }) => kind === "notrack");
+      return this.push({ kind: "add-rule", table, chain: isRefused ? "missing" : chain, rule });
+    };
+    const smallerKernel = t.mock.method(Transaction.prototype, "addRule", addRule);
+    enterEnforcingMode(values, logger);
+    assert.deepEqual([nft.tables(), readdirSync(env.FELIX_STATEDIR)], [[], []]);
+
+    smallerKernel.mock.restore();
+    enterEnforcingMode(values, logger);
+    assert.notDeepEqual(nft.tables(), []);
   });
 });

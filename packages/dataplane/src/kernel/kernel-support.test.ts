@@ -3,13 +3,20 @@ import { describe, it } from "node:test";
 import { formatRuleset, NFT_ERROR_CODES, type NftConnection, NftError } from "@bulrush/nftables";
 import { FakeNft } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
+import { KERNEL_FEATURES } from "../config/kernel-features.ts";
 import { enforcementRecord } from "../features/flow-recheck/first-install.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import { testConfig } from "../testing/config.ts";
 import { FakeHost } from "../testing/fake-host.ts";
 import { hostEndpoint, IN_SYNC, ipSetDelta, policy, policyId, rule, workload } from "../testing/messages.ts";
 import { INITIAL_MESSAGES, POD, POLICY, PROFILE, SET } from "../testing/single-pod-fixture.ts";
-import { type KernelOption, SMALLER_KERNELS, withoutOptions, withRun } from "../testing/smaller-kernel.ts";
+import {
+  type KernelOption,
+  REQUIRED_OPTIONS,
+  SMALLER_KERNELS,
+  withoutOptions,
+  withRun,
+} from "../testing/smaller-kernel.ts";
 import { checkKernelSupport } from "./kernel-support.ts";
 import { probeKernel } from "./nftables/probe.ts";
 
@@ -114,19 +121,15 @@ describe("a kernel without optional features", () => {
     }),
     IN_SYNC,
   ];
-  const kernels = {
-    ...SMALLER_KERNELS,
-    "a user namespace": ["PAYLOAD_WRITES"],
-    "no iptables": ["NFT_COMPAT"],
-  } as const;
 
-  for (const [name, options] of Object.entries(kernels))
+  for (const [name, options] of Object.entries(SMALLER_KERNELS))
     it(`accepts the rules of tunnels, host endpoints, limits and logging: ${name}`, async () => {
       const host = hostWithout(...options);
       const dataplane = host.start(SETTINGS);
       await host.send(dataplane, ...EVERYTHING);
       assert.deepEqual([host.status?.ready, host.status?.rejectedPolicies], [true, []]);
       assert.ok(!host.logs.includes("warn Failed to apply nftables transaction"));
+      assert.equal(host.status?.lacksBridgeFamily === true, options.includes("NF_TABLES_BRIDGE"));
       assert.ok(host.status?.notices?.some(({ kind }) => kind === "MissingKernelFeature"));
       await dataplane.stop();
     });
@@ -187,6 +190,17 @@ describe("probeKernel()", () => {
     const pending = [first];
     return withRun(nft, (transaction) => (pending.pop() ?? nft).run(transaction));
   }
+
+  it("finds each feature missing on one of the kernels that are tested with real packets", () => {
+    const kernels = [...Object.values(SMALLER_KERNELS), ...REQUIRED_OPTIONS.map((option) => [option])];
+    const results = kernels.map((options) => [...probeKernel(withoutOptions(new FakeNft(), options))]);
+    // A refused kernel enforces nothing, so it does not test the optional features that it also lacks.
+    const tested = results.flatMap((missing) => {
+      const required = missing.filter((feature) => KERNEL_FEATURES[feature].isRequired);
+      return required.length > 0 ? required : missing;
+    });
+    assert.deepEqual(new Set(tested), new Set(Object.keys(KERNEL_FEATURES)));
+  });
 
   it("finds exactly the missing features after a passing error", () => {
     assert.deepEqual([...probeKernel(failingOnce(outOfMemory))], ["limit"]);

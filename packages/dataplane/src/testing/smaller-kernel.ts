@@ -111,6 +111,8 @@ const SINGLE = [
 export const SMALLER_KERNELS: Readonly<Record<string, readonly KernelOption[]>> = {
   ...Object.fromEntries(SINGLE.map((option) => [`a kernel without ${option}`, [option]])),
   "a kernel that cannot queue packets": QUEUES,
+  "a kernel without iptables extensions": ["NFT_COMPAT"],
+  "a user namespace": ["PAYLOAD_WRITES"],
   "Azure Linux 3": ["NFT_FIB_IPV6", "NFT_FIB_INET", "NF_TABLES_BRIDGE"],
   "Azure Linux 2 and Photon OS 5": [...FIB, "NF_TABLES_BRIDGE", "NF_TABLES_ARP", "NFT_CONNLIMIT"],
   "Container-Optimized OS 6.1": [...FIB, "NF_TABLES_BRIDGE", "NF_TABLES_ARP"],
