@@ -20,14 +20,17 @@ export function closeWorkloads({ AlwaysFailClosed, InterfacePrefix, StateDir }: 
   if (hadNoPolicy && !AlwaysFailClosed) return;
   try {
     using nft = closing(openNftConnection());
-    // Block by the configured interface prefixes first, in case the file of saved prefixes and pod CIDRs is corrupt.
-    blockWorkloads(nft, { interfacePrefixes: InterfacePrefix, podCidrs: [] });
-    const saved = readScope(StateDir);
-    if (saved !== undefined)
-      blockWorkloads(nft, {
-        ...saved,
-        interfacePrefixes: [...new Set([...InterfacePrefix, ...saved.interfacePrefixes])],
-      });
+    const configured = { interfacePrefixes: InterfacePrefix, podCidrs: [] };
+    try {
+      // One transaction has the whole scope, so that a restart never lifts a part of the previous process's block.
+      const saved = readScope(StateDir) ?? configured;
+      const interfacePrefixes = [...new Set([...InterfacePrefix, ...saved.interfacePrefixes])];
+      blockWorkloads(nft, { interfacePrefixes, podCidrs: saved.podCidrs });
+    } catch (error) {
+      // The saved scope may be corrupt. Block what is known without it.
+      blockWorkloads(nft, configured);
+      throw error;
+    }
     logger.info("Blocked new workload connections until policy is programmed");
   } catch (error) {
     logger.error("Failed to block workload connections at startup", { error });
