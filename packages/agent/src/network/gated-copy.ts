@@ -3,11 +3,11 @@
  *
  * Some CNIs rewrite their file at boot, before the agent runs, so the gate is in a copy that sorts first. Other
  * installers take that copy for the primary network: Multus embeds it or stores its path, and service meshes append
- * their plugin to it. This module keeps what they added, and never deletes a copy that one of them depends on.
+ * their plugin to it. This module keeps what they added, and returns them to the original when the copy goes.
  * See docs/design/networking.md#other-cni-installers.
  */
-import { rename, stat, symlink } from "node:fs/promises";
-import { join, parse } from "node:path";
+import { stat } from "node:fs/promises";
+import { basename, dirname, join, parse } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf, pushAll } from "@bulrush/base";
 import { isObject } from "@bulrush/model";
@@ -32,8 +32,8 @@ import { GATE_PLUGIN } from "./gate.ts";
 const GATE_VERSIONS = /^(?:|0\.[1-4]\.0|0\.3\.1|1\.[01]\.0)$/;
 
 /**
- * The plugin whose installer picks the first configuration when it starts, and then maintains only that file. The
- * directory does not show which file it picked.
+ * The plugin whose installer picks the first configuration when it starts, moves its entry to the end, and then
+ * maintains only that file. So an entry behind the gate means that it picked the copy.
  */
 const ISTIO = "istio-cni";
 
@@ -60,11 +60,11 @@ export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<P
   const foreign = files.filter(({ name }) => !isOwn(name));
   if (foreign[0] === undefined) return { state: "empty" };
   // Version 0.1.0 also copied Multus's configuration, which made Multus delegate to itself.
-  await editForeignConfigs(confDir, foreign, withoutNesting);
+  await editForeignConfigs(confDir, withoutNesting);
 
-  const primary = foreign.find((file) => !isDelegating(file) && !leadsToGate(file.text));
+  const primary = foreign.find((file) => !isDelegating(file) && !isIstioCopy(file, foreign) && !leadsToGate(file.text));
   if (primary === undefined) {
-    await retireCopies(confDir, files);
+    await retireCopies(confDir);
     const reason = `${foreign[0].name} delegates to a network that has no configuration in ${confDir}`;
     return { state: "aside", reason, remedy: "Let Multus discover the primary network" };
   }
@@ -78,12 +78,6 @@ export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<P
 
   const name = copyNameOf(primary);
   const copy = files.find((file) => file.name === name);
-  if (hasType(original.plugins, ISTIO) && copy === undefined && !isNamedIn(foreign, name)) {
-    await retireCopies(confDir, files);
-    const reason = `${ISTIO} maintains ${primary.name}, and a copy with the gate would hide that file from the runtime`;
-    return { state: "aside", reason, remedy: `Uninstall ${ISTIO} and install it again while the agent runs` };
-  }
-
   const desired = await gatedList(paths, original, copy?.list);
   const obstacle = await findObstacle(desired, original, paths.CNIBinDir);
   if (obstacle !== undefined) {
@@ -94,7 +88,7 @@ export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<P
     await writeConfig(join(confDir, name), desired);
     onWrite();
   }
-  await retireCopies(confDir, files, name);
+  await retireCopies(confDir, name);
 
   const [active] = await readConfigs(confDir);
   if (active !== undefined && !leadsToGate(active.text)) {
@@ -109,13 +103,10 @@ export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<P
  * the pod network's configuration. Idempotent. Returns a description of each removed item.
  */
 export async function removeGate(confDir: string): Promise<string[]> {
-  const files = await readConfigs(confDir);
-  const foreign = files.filter(({ name }) => !isOwn(name));
   // Copies go first, so that an installer that watches one does not embed the gate again.
-  const retired = await retireCopies(confDir, files);
-  await restoreNamedCopies(confDir, files);
+  const retired = await retireCopies(confDir);
   const network = await removeFiles([join(confDir, NETWORK_CONFIG)]);
-  const edited = await editForeignConfigs(confDir, foreign, withoutGate);
+  const edited = await editForeignConfigs(confDir, withoutGate);
   return [...retired, ...network, ...edited.map((path) => `the gate from ${path}`)];
 }
 
@@ -125,12 +116,18 @@ export function isDelegating({ list }: ConfigFile): boolean {
   return plugins.some((plugin) => "delegates" in plugin || "clusterNetwork" in plugin);
 }
 
+/** Returns whether `file` is the copy of a later network that Istio keeps with its setting `istioOwnedCNIConfig`. */
+function isIstioCopy({ list, name }: ConfigFile, foreign: readonly ConfigFile[]): boolean {
+  if (list === undefined || !hasType(list.plugins, ISTIO)) return false;
+  return foreign.some((other) => other.name > name && other.list?.["name"] === list["name"]);
+}
+
 /** Returns the original's plugins, the gate, and then the plugins that other installers appended to `copy`. */
 async function gatedList(paths: CniPaths, original: ConfigList, copy: ConfigList | undefined): Promise<ConfigList> {
   // An installer that edits every file moves its plugin behind the gate. Moving it back would start a rewrite loop.
   const appended = appendedTo(copy, original);
   // If Istio picked the copy, its uninstall leaves a stale entry in the original.
-  const isIstioGone = (await modifiedAtMs(join(paths.CNIBinDir, ISTIO))) === undefined;
+  const isIstioGone = copy !== undefined && (await modifiedAtMs(join(paths.CNIBinDir, ISTIO))) === undefined;
   const copied = original.plugins.filter((plugin) => {
     const type = typeOf(plugin);
     return !hasType(appended, type) && !(type === ISTIO && isIstioGone);
@@ -163,71 +160,85 @@ async function findObstacle(list: ConfigList, original: ConfigList, binDir: stri
 }
 
 /** Retires every copy except the one named `keep`. Returns a description of each removed item. */
-async function retireCopies(confDir: string, files: readonly ConfigFile[], keep?: string): Promise<string[]> {
-  const foreign = files.filter(({ name }) => !isOwn(name));
+async function retireCopies(confDir: string, keep?: string): Promise<string[]> {
+  const files = await readConfigs(confDir);
   const removed: string[] = [];
   for (const copy of files)
     if (copy.name.endsWith(GATED_SUFFIX) && copy.name !== keep)
-      pushAll(removed, await retireCopy(confDir, copy, foreign));
-  return removed;
+      pushAll(removed, await retireCopy(confDir, copy, files));
+  const redirected = await editForeignConfigs(confDir, withoutDeletedCopy);
+  return [...removed, ...redirected.map((path) => `the reference to the gate from ${path}`)];
 }
 
-/** Deletes a copy. If another installer may depend on it, only the gate is removed. */
-async function retireCopy(confDir: string, copy: ConfigFile, foreign: readonly ConfigFile[]): Promise<string[]> {
+/** Deletes a copy. If another installer maintains its plugin only there, just the gate is removed. */
+async function retireCopy(confDir: string, copy: ConfigFile, files: readonly ConfigFile[]): Promise<string[]> {
   const path = join(confDir, copy.name);
-  const source = foreign.find((file) => copyNameOf(file) === copy.name);
+  const source = files.find((file) => copyNameOf(file) === copy.name);
   if (source?.list === undefined || copy.list === undefined) return removeFiles([path]);
 
-  const original = source.list;
+  let original = source.list;
+  if (hasAbandonedIstioEntry(original, copy.list)) {
+    original = { ...original, plugins: original.plugins.filter((plugin) => typeOf(plugin) !== ISTIO) };
+    await replaceForeignConfig(join(confDir, source.name), original);
+  }
   const hasOwnPlugins = appendedTo(copy.list, original).some((plugin) => !hasType(original.plugins, typeOf(plugin)));
-  const hasIstio = [copy, ...foreign].some(({ list }) => hasType(list?.plugins ?? [], ISTIO));
-  if (!hasOwnPlugins && !hasIstio && !isNamedIn(foreign, copy.name)) return removeFiles([path]);
+  if (!hasOwnPlugins) return removeFiles([path]);
   if (!hasType(copy.list.plugins, GATE_PLUGIN)) return [];
-
-  const lacksIstio = hasType(original.plugins, ISTIO) && !hasType(copy.list.plugins, ISTIO);
-  if (hasOwnPlugins || lacksIstio) await writeConfig(path, withoutGate(copy.list));
-  else await writeAlias(confDir, source);
+  await writeConfig(path, withoutGate(copy.list));
   return [`the gate from ${path}. Another CNI installer uses this file: delete it, then restart that installer's pod`];
 }
 
-/** Version 0.1.0 deleted copies whose path Multus had stored, and no pod starts until they exist again. */
-async function restoreNamedCopies(confDir: string, files: readonly ConfigFile[]): Promise<void> {
-  for (const source of files) {
-    const name = copyNameOf(source);
-    const exists = files.some((file) => file.name === name);
-    if (!exists && source.list !== undefined && isNamedIn(files, name)) await writeAlias(confDir, source);
-  }
+/**
+ * Returns whether Istio left its entry in the original when it moved to the copy. Istio's uninstall does not remove
+ * that entry, which then stops every pod.
+ */
+function hasAbandonedIstioEntry(original: ConfigList, copy: ConfigList): boolean {
+  const gateIndex = copy.plugins.findIndex((plugin) => typeOf(plugin) === GATE_PLUGIN);
+  if (gateIndex < 0) return false;
+  const copied = copy.plugins.slice(0, gateIndex);
+  return hasType(original.plugins, ISTIO) && !hasType(copied, ISTIO);
 }
 
-/** Makes the name of the copy stand for `source`, if possible with a link, which follows later changes. */
-async function writeAlias(confDir: string, source: ConfigFile): Promise<void> {
-  const path = join(confDir, copyNameOf(source));
-  if (!source.name.endsWith(".conflist")) return writeConfig(path, withoutGate(source.list));
-  const temporary = `${path}.tmp`;
-  await removeFiles([temporary]);
-  // The target is relative, because containers mount the directory at other paths.
-  await symlink(source.name, temporary);
-  await rename(temporary, path);
-}
-
-/** Applies `edit` to the files that have embedded the gate. Returns the paths of those that changed. */
+/** Applies `edit` to the other installers' files that lead to the gate. Returns the paths of those that changed. */
 async function editForeignConfigs(
   confDir: string,
-  foreign: readonly ConfigFile[],
-  edit: (config: unknown) => unknown,
+  edit: (config: unknown, files: readonly ConfigFile[]) => unknown,
 ): Promise<string[]> {
+  const files = await readConfigs(confDir);
   const changed: string[] = [];
-  for (const { list, name, text } of foreign) {
-    if (list === undefined || !text.includes(`"${GATE_PLUGIN}"`)) continue;
+  for (const { list, name, text } of files) {
+    if (isOwn(name) || list === undefined || !leadsToGate(text)) continue;
     const config: unknown = JSON.parse(text);
-    const edited = edit(config);
+    const edited = edit(config, files);
     if (isDeepStrictEqual(edited, config)) continue;
     const path = join(confDir, name);
-    const { mode } = await stat(path);
-    await writeConfig(path, edited, mode);
+    await replaceForeignConfig(path, edited);
     changed.push(path);
   }
   return changed;
+}
+
+/** Replaces another installer's file, and keeps its permissions. */
+async function replaceForeignConfig(path: string, config: unknown): Promise<void> {
+  const { mode } = await stat(path);
+  await writeConfig(path, config, mode);
+}
+
+/**
+ * Returns a configuration or a list in which Multus's path of a copy that is not among `files` is that of the original.
+ * Multus's daemon keeps this change, because it rewrites its file only when the copy is written.
+ */
+function withoutDeletedCopy(config: unknown, files: readonly ConfigFile[]): unknown {
+  if (!isObject(config)) return config;
+  const { clusterNetwork, plugins } = config;
+  if (Array.isArray(plugins)) return { ...config, plugins: plugins.map((plugin) => withoutDeletedCopy(plugin, files)) };
+  if (typeof clusterNetwork !== "string" || !clusterNetwork.endsWith(GATED_SUFFIX)) return config;
+  const copyName = basename(clusterNetwork);
+  if (files.some(({ name }) => name === copyName)) return config;
+  const source = files.find((file) => copyNameOf(file) === copyName);
+  // Some CNIs delete their file while they restart.
+  const sourceName = source?.name ?? copyName.replace(GATED_SUFFIX, ".conflist");
+  return { ...config, clusterNetwork: join(dirname(clusterNetwork), sourceName) };
 }
 
 /** Returns a configuration or a list without the gate, at any depth. */
@@ -253,10 +264,6 @@ function withoutNesting(config: unknown): unknown {
 
 function copyNameOf({ name }: ConfigFile): string {
   return parse(name).name + GATED_SUFFIX;
-}
-
-function isNamedIn(files: readonly ConfigFile[], name: string): boolean {
-  return files.some(({ text }) => text.includes(name));
 }
 
 function hasType(plugins: readonly unknown[], type: unknown): boolean {

@@ -3,18 +3,7 @@
  * describe what each installer does to the configuration directory; the agent's side is the production code.
  */
 import assert from "node:assert/strict";
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  lstatSync,
-  readFileSync,
-  readlinkSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
@@ -26,6 +15,8 @@ import { removeCniFiles } from "./remove-cni-files.ts";
 const GATE = "bulrush-gate";
 const PRIMARY = "10-primary.conflist";
 const MULTUS = "00-multus.conf";
+const COPY = "10-primary-bulrush-gate.conflist";
+const ISTIO_OWNED = "02-istio-cni.conflist";
 const DEFAULTS = loadFelixConfig({ env: {}, fileText: undefined, fileName: "" }).values;
 
 interface Config {
@@ -38,9 +29,9 @@ interface Config {
   readonly isOutdated?: boolean;
 }
 
-/** The content of a node's CNI directories. A string in `configs` is the target of a link. */
+/** The content of a node's CNI directories. */
 interface Files {
-  readonly configs: Readonly<Record<string, Config | string>>;
+  readonly configs: Readonly<Record<string, Config>>;
   readonly executables: readonly string[];
 }
 
@@ -62,9 +53,7 @@ class Host {
   }
 
   save(): Files {
-    const contentOf = (name: string): Config | string =>
-      lstatSync(this.path(name)).isSymbolicLink() ? readlinkSync(this.path(name)) : this.read(name);
-    const configs = Object.fromEntries(this.names().map((name) => [name, contentOf(name)]));
+    const configs = Object.fromEntries(this.names().map((name) => [name, this.read(name)]));
     return { configs, executables: readdirSync(this.config.CNIBinDir).sort() };
   }
 
@@ -73,9 +62,7 @@ class Host {
     for (const type of readdirSync(this.config.CNIBinDir))
       if (!executables.includes(type)) rmSync(this.executable(type));
     for (const type of executables) writeFileSync(this.executable(type), "");
-    for (const [name, content] of Object.entries(configs))
-      if (typeof content === "string") symlinkSync(content, this.path(name));
-      else this.write(name, content);
+    for (const [name, content] of Object.entries(configs)) this.write(name, content);
   }
 
   executable(type: string): string {
@@ -94,10 +81,8 @@ class Host {
     return JSON.parse(readFileSync(this.path(name), "utf8"));
   }
 
-  /** Renames a new file into place, which replaces a link. */
   write(name: string, config: Config): void {
-    writeFileSync(this.path("next"), JSON.stringify(config));
-    renameSync(this.path("next"), this.path(name));
+    writeFileSync(this.path(name), JSON.stringify(config));
   }
 
   /** Changes the primary network's settings, which makes every copy of them outdated. */
@@ -123,11 +108,27 @@ class Host {
   }
 }
 
+const RESTARTED_UNDER_010 = ["other", "0.1.0", "other", "0.1.0", "other", "0.1.0"];
+
+/** The sequences of events on the node before the upgrade. */
+const HISTORIES = [
+  [],
+  ["0.1.0"],
+  ["0.1.0", "other"],
+  ["0.1.0", "other", "0.1.0"],
+  ["other", "0.1.0"],
+  RESTARTED_UNDER_010,
+];
+
 /** `picked` is the file that a running installer took for the primary network. */
 interface Installer {
   readonly type: string;
   /** Whether a change of the primary network takes effect only when the installer restarts. */
   readonly isStatic?: boolean;
+  /** Whether it writes a file of its own that sorts first, so that it reaches the gate only if it picked the copy. */
+  readonly hasOwnFile?: boolean;
+  /** Replaces {@link HISTORIES}. */
+  readonly histories?: readonly string[][];
   /** Whether its pod can be replaced without `stop`. */
   readonly canLeaveFiles?: boolean;
   /** Returns `picked`. */
@@ -142,6 +143,7 @@ interface Installer {
 function multus(ownPrefix: string, refer: (host: Host, picked: string) => Config): Installer {
   return {
     type: "multus",
+    hasOwnFile: true,
     canLeaveFiles: true,
     start(host) {
       const picked = host.names().find((name) => !name.startsWith(ownPrefix)) ?? "";
@@ -158,7 +160,10 @@ function istio(followsFirst: boolean): Installer {
   return {
     type: "istio-cni",
     canLeaveFiles: true,
-    start: first,
+    start(host) {
+      host.edit(first(host), "istio-cni", true);
+      return first(host);
+    },
     react(host, previous) {
       const picked = followsFirst ? first(host) : previous;
       if (!existsSync(host.path(picked))) return picked;
@@ -172,10 +177,34 @@ function istio(followsFirst: boolean): Installer {
   };
 }
 
+/** With `istioOwnedCNIConfig`, Istio keeps its own copy of the first other file, and rewrites it until it sorts first. */
+const ISTIO_WITH_OWN_FILE: Installer = {
+  type: "istio-cni",
+  // Version 0.1.0 kept Istio rewriting this file, so there is no settled state to upgrade from.
+  histories: [[]],
+  hasOwnFile: true,
+  canLeaveFiles: true,
+  start: (host) => host.names().find((name) => name !== ISTIO_OWNED) ?? "",
+  react(host, picked) {
+    if (!existsSync(host.path(picked))) return picked;
+    host.write(ISTIO_OWNED, host.read(picked));
+    host.edit(ISTIO_OWNED, "istio-cni", true);
+    return picked;
+  },
+  stop: (host) => rmSync(host.path(ISTIO_OWNED)),
+};
+
+const THICK_MULTUS = multus("00-multus", (_, picked) => ({ clusterNetwork: `/host/etc/cni/net.d/${picked}` }));
+
 const INSTALLERS: Record<string, Installer> = {
   "Multus's thin plugin": { ...multus(MULTUS, (host, picked) => ({ delegates: [host.read(picked)] })), isStatic: true },
-  "Multus's thick plugin": multus("00-multus", (_, picked) => ({ clusterNetwork: `/host/etc/cni/net.d/${picked}` })),
-  "istio-cni": istio(false),
+  "Multus's thick plugin": THICK_MULTUS,
+  "istio-cni with its own file": ISTIO_WITH_OWN_FILE,
+  "istio-cni": {
+    ...istio(false),
+    // Version 0.1.0 moved Istio's entry back before the gate, which hides the file that Istio picked until it restarts.
+    histories: HISTORIES.map((history) => (history === RESTARTED_UNDER_010 ? [...history, "other"] : history)),
+  },
   "an older istio-cni": istio(true),
   "linkerd-cni": {
     type: "linkerd-cni",
@@ -214,16 +243,6 @@ const EVENTS = [
   "rewrite primary",
 ] as const;
 type Event = (typeof EVENTS)[number];
-
-/** The sequences of events on the node before the upgrade. */
-const HISTORIES = [
-  [],
-  ["0.1.0"],
-  ["0.1.0", "other"],
-  ["0.1.0", "other", "0.1.0"],
-  ["other", "0.1.0"],
-  ["other", "0.1.0", "other", "0.1.0", "other", "0.1.0"],
-];
 
 /** Everything that determines a node's future, so that equal states need to be explored only once. */
 interface State {
@@ -282,7 +301,13 @@ async function next(host: Host, installer: Installer, previous: State, event: Ev
   if (state.isGateCached) assert.ok(state.files.executables.includes(GATE), "Multus cannot delete its pods");
   if (state.isEnabled && !isGated) {
     assert.equal(placement?.state, "aside");
-    assert.ok(isInstalled && installer.type !== "linkerd-cni", "The gate steps aside without a reason");
+    assert.ok(isInstalled && installer.hasOwnFile === true, "The gate steps aside without a reason");
+  }
+  if (isInstalled && installer === ISTIO_WITH_OWN_FILE) assert.equal(host.names()[0], ISTIO_OWNED);
+  if (event === "disable" || event === "uninstall") {
+    const isMaintainedByOther = state.picked === COPY && installer.hasOwnFile !== true;
+    const left = host.names().filter((name) => name.includes(GATE));
+    assert.deepEqual(left, isMaintainedByOther ? [COPY] : []);
   }
   // Once the gate is off, nothing updates the file that Istio keeps using.
   const mayBeOutdated =
@@ -308,7 +333,8 @@ describe("the gate beside another CNI installer", { timeout: 120_000 }, () => {
   for (const [title, installer] of Object.entries(INSTALLERS))
     test(`calls every plugin once in any order of events with ${title}`, async () => {
       const host = new Host(tempDirectory());
-      const queue = HISTORIES.map((history) => ({
+      const { histories = HISTORIES } = installer;
+      const queue = histories.map((history) => ({
         state: stateAfter(host, installer, history),
         path: history,
         // An upgraded node first runs the new agent or its cleanup.
@@ -325,4 +351,46 @@ describe("the gate beside another CNI installer", { timeout: 120_000 }, () => {
           seen.add(key);
         }
     });
+
+  async function gatedBehindThickMultus(): Promise<Host> {
+    const host = new Host(tempDirectory());
+    const enabled = await next(host, THICK_MULTUS, stateAfter(host, THICK_MULTUS, []), "enable");
+    await next(host, THICK_MULTUS, enabled, "start other");
+    return host;
+  }
+
+  test("lets the primary network be replaced after an uninstall", async () => {
+    const host = await gatedBehindThickMultus();
+    await removeCniFiles(host.config);
+    rmSync(host.path(PRIMARY));
+    host.write("20-successor.conflist", { ...TEMPLATE, plugins: [{ type: "successor" }] });
+    THICK_MULTUS.start(host);
+    assert.deepEqual(host.calls().slice(1), [{ type: "successor" }]);
+  });
+
+  test("returns Multus to a primary network that was restarting during the uninstall", async () => {
+    const host = await gatedBehindThickMultus();
+    rmSync(host.path(PRIMARY));
+    await removeCniFiles(host.config);
+    host.write(PRIMARY, TEMPLATE);
+    assert.deepEqual(host.calls().slice(1), TEMPLATE.plugins);
+  });
+
+  test("still calls Istio after an uninstall if version 0.1.0 has hidden that Istio picked the copy", async () => {
+    const host = new Host(tempDirectory());
+    stateAfter(host, istio(false), RESTARTED_UNDER_010);
+    await removeCniFiles(host.config);
+    assert.deepEqual(
+      host.calls().map(({ type }) => type),
+      ["primary", "portmap", "istio-cni"],
+    );
+  });
+
+  test("does not hide Istio's plugin if its executable is in another directory", async () => {
+    const host = new Host(tempDirectory());
+    stateAfter(host, istio(false), ["other"]);
+    rmSync(host.executable("istio-cni"));
+    await placeGate(host.config, () => {});
+    assert.deepEqual(host.names(), [PRIMARY]);
+  });
 });
