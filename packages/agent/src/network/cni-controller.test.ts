@@ -242,6 +242,12 @@ describe("CNI files", { timeout: 120_000 }, () => {
   for (const [title, name, network, reason] of [
     ["Multus embeds the original", "00-multus.conf", { ...MULTUS, delegates: [FLANNEL] }, /00-multus.conf takes prec/],
     [
+      "Istio maintains the original",
+      "10-flannel.conflist",
+      { ...FLANNEL, plugins: [...FLANNEL.plugins, { type: "istio-cni" }] },
+      /istio-cni maintains 10-flannel.conflist/,
+    ],
+    [
       "Istio has its own copy of the original",
       "02-istio-cni.conflist",
       { ...FLANNEL, plugins: [...FLANNEL.plugins, { type: "istio-cni" }] },

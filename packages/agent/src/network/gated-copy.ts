@@ -78,6 +78,13 @@ export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<P
 
   const name = copyNameOf(primary);
   const copy = files.find((file) => file.name === name);
+  // A copy would keep Istio's entry if Istio were removed while the agent is down, and then no pod could start.
+  if (copy === undefined && hasType(original.plugins, ISTIO)) {
+    await retireCopies(confDir);
+    const reason = `${ISTIO} maintains ${primary.name}, and a copy with the gate would hide that file from the runtime`;
+    return { state: "aside", reason, remedy: `Uninstall ${ISTIO} and install it again while the agent runs` };
+  }
+
   const desired = await gatedList(paths, original, copy?.list);
   const obstacle = await findObstacle(desired, original, paths.CNIBinDir);
   if (obstacle !== undefined) {
@@ -127,7 +134,7 @@ async function gatedList(paths: CniPaths, original: ConfigList, copy: ConfigList
   // An installer that edits every file moves its plugin behind the gate. Moving it back would start a rewrite loop.
   const appended = appendedTo(copy, original);
   // If Istio picked the copy, its uninstall leaves a stale entry in the original.
-  const isIstioGone = copy !== undefined && (await modifiedAtMs(join(paths.CNIBinDir, ISTIO))) === undefined;
+  const isIstioGone = (await modifiedAtMs(join(paths.CNIBinDir, ISTIO))) === undefined;
   const copied = original.plugins.filter((plugin) => {
     const type = typeOf(plugin);
     return !hasType(appended, type) && !(type === ISTIO && isIstioGone);

@@ -301,7 +301,8 @@ async function next(host: Host, installer: Installer, previous: State, event: Ev
   if (state.isGateCached) assert.ok(state.files.executables.includes(GATE), "Multus cannot delete its pods");
   if (state.isEnabled && !isGated) {
     assert.equal(placement?.state, "aside");
-    assert.ok(isInstalled && installer.hasOwnFile === true, "The gate steps aside without a reason");
+    const maintainsOriginal = installer.type === "istio-cni" && state.picked === PRIMARY;
+    assert.ok(isInstalled && (installer.hasOwnFile === true || maintainsOriginal), "The gate steps aside without a reason");
   }
   if (isInstalled && installer === ISTIO_WITH_OWN_FILE) assert.equal(host.names()[0], ISTIO_OWNED);
   if (event === "disable" || event === "uninstall") {
@@ -385,6 +386,21 @@ describe("the gate beside another CNI installer", { timeout: 120_000 }, () => {
       ["primary", "portmap", "istio-cni"],
     );
   });
+
+  for (const order of [
+    ["start other", "enable"],
+    ["enable", "start other"],
+  ] as const)
+    test(`starts pods if Istio is removed while the agent is down, after ${order.join(", ")}`, async () => {
+      const host = new Host(tempDirectory());
+      const installer = istio(false);
+      let state = stateAfter(host, installer, []);
+      for (const event of order) state = await next(host, installer, state, event);
+      installer.stop(host, state.picked ?? assert.fail("Istio is not running"));
+      rmSync(host.executable("istio-cni"));
+      const called = host.calls().filter(({ type }) => type !== GATE);
+      assert.deepEqual(called, TEMPLATE.plugins);
+    });
 
   test("does not hide Istio's plugin if its executable is in another directory", async () => {
     const host = new Host(tempDirectory());
