@@ -301,3 +301,16 @@ test("marks an address as unconfirmed only if it comes from an annotation", () =
     assert.equal(v1Of({ annotations, status: POD_IP })?.["annotations"], undefined);
   }
 });
+
+test("warns about a running pod whose host port is the agent's health port, and still converts it", () => {
+  const issuesOf = (port: object, phase = "Running"): string => {
+    const containers = [{ ports: [{ containerPort: 9099, ...port }] }];
+    const { resource, issues } = convertPod(pod({ spec: { containers }, status: { phase } }));
+    assert.ok(resource);
+    return issues.map(({ severity, message }) => `${severity}: ${message}`).join();
+  };
+  assert.match(issuesOf({ hostPort: 9099 }), /^warning: With hostPort 9099/);
+  assert.equal(issuesOf({ hostPort: 9099 }, "Succeeded"), "");
+  assert.equal(issuesOf({ hostPort: 9099, protocol: "UDP" }), "");
+  assert.equal(issuesOf({ hostPort: 9100 }), "");
+});

@@ -1,4 +1,5 @@
 import { tryParseJson, type Writable } from "@bulrush/base";
+import { FELIX_TABLE } from "@bulrush/config";
 import { canonicalCidr, type Cidr, formatCidr, parseCidr, isHostCidr } from "@bulrush/ip";
 import {
   CALICO_V3,
@@ -16,6 +17,7 @@ import {
   SERVICE_ACCOUNT_PROFILE_PREFIX,
   MIRROR_ANNOTATION,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
+  warningAt,
   type WorkloadEndpointResource,
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
@@ -42,6 +44,13 @@ const MAX_COPIED_ANNOTATION = 4096;
  * length.
  */
 const MAX_SERVICE_ACCOUNT_LABEL = 62;
+
+const AGENT_HEALTH_PORT = FELIX_TABLE.HealthPort.default;
+/** Admission refuses this host port, but not for a pod that is older than the installation. */
+const HEALTH_PORT_WARNING = warningAt(
+  ["spec"],
+  `With hostPort ${AGENT_HEALTH_PORT}, this pod can receive the probes of its node's agent, and get the agent restarted. Choose another hostPort`,
+);
 
 export interface PodConversionOptions {
   /** Comma-separated interface prefixes (FELIX_INTERFACEPREFIX), of which the first is used. Defaults to "cali". */
@@ -115,6 +124,7 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
   const { networks, unconfirmed } = isFinishedPod(pod) ? FINISHED : addressesOf(pod, options);
   const prefixes = prefixesOf(annotations[ANNOTATIONS.allowedSourcePrefixes]);
   const ports = portsOf(pod);
+  if (ports.some(isAgentHealthPort) && !isFinishedPod(pod)) issues.push(HEALTH_PORT_WARNING);
   const qosControls = qosControlsOf(annotations, issues);
   const containerID = annotations[ANNOTATIONS.containerID];
   const profiles = [NAMESPACE_PROFILE_PREFIX + namespace];
@@ -255,4 +265,8 @@ function portsOf({ spec }: PodResource): readonly EndpointPortSpec[] {
     }
   }
   return out;
+}
+
+function isAgentHealthPort({ protocol, hostPort }: EndpointPortSpec): boolean {
+  return protocol === "TCP" && hostPort === AGENT_HEALTH_PORT;
 }
