@@ -73,11 +73,20 @@ export class AutoHostEndpoints {
     return out;
   }
 
-  /** Describes the settings that are ignored, and why nodes lack the endpoints that the settings ask for. */
+  /** Describes the settings that are ignored, and why nodes lack the endpoints or addresses that the settings ask for. */
   problems(): Problem[] {
     const message = 'Ignoring the value: must be "Enabled" or "Disabled"';
     const invalid = (this.#settings?.invalidSwitches ?? []).map((path) => problemAt(path, message));
-    return [...invalid, ...this.#missingEndpoints()];
+    return [...invalid, ...this.#missingEndpoints(), ...this.#missingAddresses()];
+  }
+
+  /** Address ownership does not report a shared secondary address, because it takes that from no Node. */
+  #missingAddresses(): Problem[] {
+    const live = [...this.#derived.keys()].filter((name) => !this.#nodes.get(name)?.isUnreachable);
+    const ceded = live.flatMap((name) => Array.from(this.#shared.cededBy(name), (address) => `${address} of ${name}`));
+    if (ceded.length === 0) return [];
+    const message = `Rules match ${formatList(ceded.sort())} by the labels of an older Node that reports the same address. Correct the Nodes' addresses, for example with the kubelet's --node-ip`;
+    return [settingProblem("autoCreate", message)];
   }
 
   #missingEndpoints(): Problem[] {

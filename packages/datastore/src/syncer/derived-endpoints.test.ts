@@ -265,3 +265,18 @@ test("an older Node cannot remove an endpoint that is found by its address", asy
   ]);
   assert.ok(summary().includes("y2021-lan-auto-hep - 192.0.2.1"));
 });
+
+test("a live Node that loses a secondary address to an older one is reported", async (t) => {
+  const older = node("older", ["192.0.2.1", "10.1.0.2"], { creationTimestamp: "2020-01-01T00:00:00Z" });
+  const newer = (status: object = {}): Resource =>
+    node("newer", ["192.0.2.2", "10.1.0.2"], { creationTimestamp: "2021-01-01T00:00:00Z" }, status);
+  const { send, problems } = await start(t, [...HONORED, newer()]);
+  assert.equal(problems(), "");
+  await send("modified", older);
+  assert.match(problems(), /Rules match 10\.1\.0\.2 of newer by the labels of an older Node/);
+  await send("modified", newer({ conditions: [{ type: "Ready", status: "Unknown" }] }));
+  assert.equal(problems(), "", "a replaced machine, and the shared external address, are normal");
+  await send("modified", newer());
+  await send("modified", configuration({}, "Disabled"));
+  assert.equal(problems(), "");
+});
