@@ -76,3 +76,11 @@ for (const [title, stored, change, expected] of [
       if (expected) assert.match(out, expected);
     }
   });
+
+test("diff names the annotation of an opt-in that it cannot evaluate without Nodes", async () => {
+  const before = directory([configuration("Enabled", "Disabled")]);
+  const after = directory([configuration("Enabled", "Enabled")]);
+  const { code, out } = await runCli(["diff", "--against", before, "-f", after]);
+  assert.equal(code, 2);
+  assert.match(out, /a change to bulrush\.io\/auto-host-endpoints of KubeControllersConfiguration default/);
+});

@@ -10,6 +10,7 @@ import { FELIX_TABLE, felixParametersOf, type Setting } from "@bulrush/config";
 import { convertResources, identityOf } from "@bulrush/convert";
 import { FELIX_SYNCER_KINDS } from "@bulrush/datastore";
 import {
+  AUTO_HOST_ENDPOINTS_ANNOTATION,
   autoCreateChoiceOf,
   isObject,
   lookupKind,
@@ -46,8 +47,6 @@ const COVERED_WITH_OBJECT: typeof COVERED = {
   IPPool: "*",
   Node: "*",
 };
-
-const AUTO_HOST_ENDPOINT_FIELDS = /^(?:controllers\.node\.hostEndpoint\.|optIn$)/;
 
 /** The annotations with which the CNI plugin changes a pod's addresses. No converter reads most of them. */
 const CNI_ANNOTATION = /^cni\.projectcalico\.org\/(?!podIPs?$|containerID$)/;
@@ -114,7 +113,7 @@ export function fieldChanges(
     const isCovered = (field: string): boolean => {
       if (type === "FelixConfiguration") return !UNEVALUATED_SETTINGS.has(field.toLowerCase().replace(/\..*/, ""));
       // The endpoints of the Nodes are compared. Without Nodes, nothing shows the change.
-      if (type === "KubeControllersConfiguration" && AUTO_HOST_ENDPOINT_FIELDS.test(field)) return hasNodes;
+      if (type === "KubeControllersConfiguration" && isAutoHostEndpointField(field)) return hasNodes;
       if (!followsServices && a && b && /^selector\.|\.targetPort$/.test(field)) return false;
       return covered.some((path) => path === "*" || `${field}.`.startsWith(`${path}.`));
     };
@@ -131,6 +130,10 @@ export function fieldChanges(
     );
   });
   return [...changes, ...annotations].map((change) => `a change to ${change} was not evaluated`);
+}
+
+function isAutoHostEndpointField(field: string): boolean {
+  return field === AUTO_HOST_ENDPOINTS_ANNOTATION || field.startsWith("controllers.node.hostEndpoint.");
 }
 
 /** Returns what matters although no converter reads it. `withEdits` adds what a new object may have without a warning. */
@@ -157,7 +160,7 @@ function objectsOf({ updates, resources }: ClusterState): ReadonlyMap<string, St
   for (const resource of resources.map((entry) => entry.resource).filter(isOutsideState)) {
     const { kind, metadata, spec } = resource;
     const optIn = autoCreateChoiceOf(resource);
-    const value = optIn === undefined ? spec : { ...(spec as object), optIn };
+    const value = optIn === undefined ? spec : { ...(spec as object), [AUTO_HOST_ENDPOINTS_ANNOTATION]: optIn };
     objects.set(`${kind} ${metadata.name}`, { type: kind, name: metadata.name, value });
   }
   return objects;
