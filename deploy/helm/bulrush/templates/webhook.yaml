@@ -75,6 +75,14 @@ data: {token: {{ b64enc $token | quote }}}
 {{- end }}
 {{- $_ := set $clients $verb (dict "service" $server.service "port" $server.port "caBundle" $caBundle "token" $token) }}
 {{- end }}
+{{- $annotations := dict }}
+{{- if $isInjected }}
+  {{- $_ := set $annotations "cert-manager.io/inject-ca-from" (printf "%s/typha-webhook-certs" .Release.Namespace) }}
+{{- end }}
+{{- if include "bulrush.seesCluster" . }}
+  {{- /* A rollback can restore a CA or token from before a rotation. The register hook corrects that, which Flux must not undo. */}}
+  {{- $_ := set $annotations "helm.toolkit.fluxcd.io/driftDetection" "disabled" }}
+{{- end }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
@@ -82,9 +90,9 @@ metadata:
   name: bulrush
   labels:
     {{- include "bulrush.labels" (list . "calico-typha") | nindent 4 }}
-  {{- if $isInjected }}
+  {{- with $annotations }}
   annotations:
-    cert-manager.io/inject-ca-from: {{ printf "%s/typha-webhook-certs" .Release.Namespace | quote }}
+    {{- toYaml . | nindent 4 }}
   {{- end }}
 webhooks:
   {{- range $verb := list "validate" "advise" }}

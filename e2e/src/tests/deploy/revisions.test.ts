@@ -13,7 +13,7 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { helm3Binary, helmBinary, kubectlBinary, kubernetesDirectory } from "../../harness/real-cluster/tools.ts";
-import { CHART, find, render } from "./chart.ts";
+import { CHART, find, parseObjects, render } from "./chart.ts";
 import { runHook, withHooks } from "./run-hook.ts";
 
 const VERSION_0_1 = "e0c904f0";
@@ -40,6 +40,11 @@ async function chartOf(commit: string): Promise<string> {
   return join(directory, "deploy/helm/bulrush");
 }
 
+function isCheckedByFlux({ metadata }: KubeObject): boolean {
+  const annotations = metadata["annotations"] as Record<string, string> | undefined;
+  return annotations?.["helm.toolkit.fluxcd.io/driftDetection"] !== "disabled";
+}
+
 for (const { name: platform, apiServer, binary } of PLATFORMS)
   describe(platform, { skip: skipWithoutKube() }, () => {
     let kube: KubeServer;
@@ -60,6 +65,14 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
     const helm = (...args: string[]): Promise<void> => withHooks(kube, run(binary, ...args));
     const deploy = (...args: string[]): Promise<void> => helm("upgrade", "--install", "bulrush", CHART, QUICK, ...args);
     const claimUid = async (): Promise<unknown> => (await kube.admin.get(CLAIM))?.metadata["uid"];
+
+    /** Flux corrects whatever a server-side apply of the manifest would change. kubectl then exits with 1. */
+    async function assertNoDrift(): Promise<void> {
+      const items = parseObjects(await run(binary, "get", "manifest", "bulrush")).filter(isCheckedByFlux);
+      const manifest = join(kube.directory, "manifest.json");
+      writeFileSync(manifest, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+      await kubectl("diff", "--server-side", "--force-conflicts", "-f", manifest);
+    }
 
     function addNode(name: string): Promise<KubeObject> {
       const status = { conditions: [{ type: "Ready", status: "True" }] };
@@ -130,14 +143,26 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
 
       await helm("uninstall", "bulrush");
       await deploy();
-      // Flux corrects whatever a server-side apply of the manifest would change. kubectl then exits with 1.
       await kubectl("scale", "deployment/calico-typha", "--replicas=3");
-      const manifest = join(kube.directory, "manifest.yaml");
-      writeFileSync(manifest, await run(binary, "get", "manifest", "bulrush"));
-      await kubectl("diff", "--server-side", "--force-conflicts", "-f", manifest);
+      await assertNoDrift();
       assert.equal(await claimUid(), uid);
       const spec = { storageClassName: "standard", resources: { requests: { storage: "20Gi" } } };
       assert.partialDeepStrictEqual(await kube.admin.get(CLAIM), { spec });
+    });
+
+    test("a rollback across a rotation registers the current CA, and Flux leaves it there", async (t) => {
+      t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
+      const registeredCa = (): Promise<string> =>
+        kubectl("get", "validatingwebhookconfiguration/bulrush", "-o=jsonpath={.webhooks[0].clientConfig.caBundle}");
+      await deploy();
+      const oldCa = await registeredCa();
+      await kubectl("delete", "secret/typha-webhook-certs", "secret/typha-webhook-token");
+      await deploy();
+      const newCa = await registeredCa();
+      assert.notEqual(newCa, oldCa);
+      await helm("rollback", "bulrush", "1");
+      assert.equal(await registeredCa(), newCa);
+      await assertNoDrift();
     });
 
     for (const revisions of [1, 2])
