@@ -48,6 +48,7 @@ const VM_PROGRAMS = {
   depmod: "kmod",
   mke2fs: "e2fsprogs",
   mmdebstrap: "mmdebstrap",
+  "qemu-system-aarch64": "qemu-system-arm",
   "qemu-system-x86_64": "qemu-system-x86",
   // The libraries of ipvsadm, which is only unpacked.
   "/lib/x86_64-linux-gnu/libnl-genl-3.so.200": "libnl-genl-3-200",

@@ -3,17 +3,35 @@
  *
  *     host root ──9p, read-only──> overlay in guest memory ──> command ──virtio ports──> standard output, exit status
  */
-import { chmodSync, copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, copyFileSync, mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
-import type { GuestKernel } from "./kernel.ts";
+import type { Architecture, GuestKernel } from "./kernel.ts";
 
 /** The modules that init.sh needs to mount the root. The kernel loads all others from there on demand. */
-const BOOT_MODULES = ["9pnet_virtio", "9p", "overlay"];
+const BOOT_MODULES = ["virtio_pci", "virtio_console", "virtio_rng", "9pnet_virtio", "9p", "overlay"];
 const CONSOLE_TAIL_LINES = 30;
 
+/** Per architecture: QEMU's program, the serial console, and a machine whose processor is cheap to emulate. */
+const EMULATORS: Readonly<Record<Architecture, { program: string; serial: string; model: readonly string[] }>> = {
+  amd64: { program: "qemu-system-x86_64", serial: "ttyS0", model: ["-cpu", "Nehalem"] },
+  arm64: { program: "qemu-system-aarch64", serial: "ttyAMA0", model: ["-machine", "virt", "-cpu", "neoverse-n1"] },
+};
+/** Kernel options that save work. With `norandmaps`, QEMU can reuse the code that it translated for another process. */
+const FAST_EMULATION = "mitigations=off cryptomgr.notests init_on_alloc=0 norandmaps";
+const BARE_MACHINE = ["-smp", "1", "-nodefaults", "-display", "none"];
+
 export interface GuestJob {
+  /** The host's directories that form the guest's root, from top to bottom. */
+  readonly layers: readonly string[];
+  /** Shell commands that run first. Afterward, the kernel's modules must be in /lib/modules. */
+  readonly setup: readonly string[];
+  /**
+   * Emulates the processor, and advances the guest's clock by 1 ns per instruction, so that deadlines in the guest hold
+   * on a busy machine. Required for arm64.
+   */
+  readonly countsInstructions?: boolean;
   readonly command: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
@@ -31,17 +49,21 @@ export async function runInGuest(kernel: GuestKernel, job: GuestJob): Promise<nu
     const consoleLog = join(directory, "console.log");
     const statusFile = join(directory, "status");
     for (const file of [consoleLog, statusFile]) writeFileSync(file, "");
-    const contents = { init: "init.sh", modules: BOOT_MODULES, files: { job: jobScript(kernel, job) } };
+    const layers = job.layers.map((layer) => join("/host", realpathSync(layer))).join(":");
+    const contents = { init: "init.sh", modules: BOOT_MODULES, files: { job: jobScript(job), layers } };
+    const { model, program, serial } = EMULATORS[kernel.architecture];
+    const machine = job.countsInstructions ? [...BARE_MACHINE, ...model, "-icount", "shift=0"] : machineOptions();
+    const commandLine = `console=${serial} quiet panic=-1 no_timer_check ${FAST_EMULATION}`;
     const options = [
-      [...machineOptions(), "-m", "3G", "-nic", "none", "-no-reboot"],
+      [...machine, "-m", "3G", "-nic", "none", "-no-reboot"],
       ["-kernel", kernel.image, "-initrd", await buildInitramfs(kernel, directory, contents)],
-      ["-append", "console=ttyS0 quiet panic=-1 mitigations=off", "-serial", `file:${consoleLog}`],
+      ["-append", commandLine, "-serial", `file:${consoleLog}`],
       ["-virtfs", "local,path=/,mount_tag=host,readonly=on,security_model=none,multidevs=remap"],
-      ["-device", "virtio-serial"],
+      ["-device", "virtio-serial", "-device", "virtio-rng-pci"],
       ["-chardev", "stdio,id=output,signal=off", "-device", "virtserialport,chardev=output,nr=1"],
       ["-chardev", `file,id=status,path=${statusFile}`, "-device", "virtserialport,chardev=status,nr=2"],
     ].flat();
-    const qemu = await execa("setpriv", ["--pdeathsig", "SIGKILL", "qemu-system-x86_64", ...options], {
+    const qemu = await execa("setpriv", ["--pdeathsig", "SIGKILL", program, ...options], {
       // At the end of its input, QEMU disconnects the output port.
       stdin: "pipe",
       timeout: job.timeoutMs,
@@ -65,7 +87,7 @@ export async function runInGuest(kernel: GuestKernel, job: GuestJob): Promise<nu
 export function machineOptions(): string[] {
   const hasHardware = /^flags.* (?:vmx|svm)\b/m.test(readFileSync("/proc/cpuinfo", "utf8"));
   const accelerators = [...(hasHardware ? ["-accel", "kvm"] : []), "-accel", "tcg"];
-  return [...accelerators, "-cpu", "max", "-smp", "1", "-nodefaults", "-display", "none"];
+  return [...accelerators, "-cpu", "max", ...BARE_MACHINE];
 }
 
 interface InitramfsContents {
@@ -94,19 +116,20 @@ export async function buildInitramfs(
   }
   const { stdout } = await execa`modprobe -d ${root} -S ${release} --show-depends --all ${modules}`;
   // The file names preserve modprobe's order, in which each module follows its dependencies.
-  for (const [i, module] of [...new Set(stdout.match(/(?<=^insmod )\S+/gm))].entries())
-    await execa({ stdout: { file: join(cwd, "modules", `${100 + i}.ko`) } })`${busybox} xzcat ${module}`;
+  for (const [i, module] of [...new Set(stdout.match(/(?<=^insmod )\S+/gm))].entries()) {
+    const reader = module.endsWith(".xz") ? "xzcat" : "cat";
+    await execa({ stdout: { file: join(cwd, "modules", `${100 + i}.ko`) } })`busybox ${reader} ${module}`;
+  }
   const archive = join(directory, "initramfs.cpio");
-  await execa({ cwd })`${busybox} find .`.pipe({ cwd })`${busybox} cpio -o -H newc -F ${archive}`;
+  await execa({ cwd })`busybox find .`.pipe({ cwd })`busybox cpio -o -H newc -F ${archive}`;
   return archive;
 }
 
-function jobScript({ release, root }: GuestKernel, { command, cwd, env }: GuestJob): string {
+function jobScript({ command, cwd, env, setup }: GuestJob): string {
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   return `
     export PATH=/usr/sbin:/usr/bin:/sbin:/bin
-    mkdir -p /lib/modules/${release}
-    mount --bind ${quote(join(root, "lib/modules", release))} /lib/modules/${release}
+    ${setup.join("\n")}
     cd ${quote(cwd)}
     # The pipe lets several processes share the port, which can be opened only once.
     { status=0; env ${[...variables, ...command].map(quote).join(" ")} 2>&1 || status=$?; echo $status >/run/status; } |

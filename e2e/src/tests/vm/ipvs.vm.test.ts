@@ -15,15 +15,16 @@ import { type Flow, openConntrack } from "@bulrush/netlink";
 import { openNftConnection } from "@bulrush/nftables";
 import { type ExpectedProbe, mismatches } from "../../harness/lab/cells.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import { NetNamespace } from "../../harness/lab/namespace.ts";
 import { calico } from "../../harness/resources.ts";
 import { type Service, serviceOf, startIpvsProxy } from "./ipvs-proxy.ts";
 import {
+  attachment,
   cidrsOf,
   type Connection,
   FAMILIES,
   NAMESPACE,
   type Peer,
+  podPeer,
   podResource,
   type Protocol,
   VmLab,
@@ -35,16 +36,6 @@ const NODE = host("node", 1);
 const REMOTE = host("remote", 2);
 const OUTSIDE = host("outside", 3);
 
-const pod = (name: string, subnet: number, n: number): Peer => ({
-  name,
-  addresses: { 4: `10.65.${subnet}.${n}`, 6: `fd65:${subnet}::${n}` },
-});
-const attachment = (plugin: string, subnet: number) => ({
-  plugin,
-  gateway: pod("gateway", subnet, 1),
-  client: pod(`${plugin}-client`, subnet, 2),
-  server: pod(`${plugin}-server`, subnet, 3),
-});
 const CALI = attachment("cali", 1);
 const ATTACHMENTS = [CALI, attachment("ptp", 2), attachment("bridge", 3)];
 const CLIENTS = ATTACHMENTS.map(({ client }) => client);
@@ -110,25 +101,6 @@ function defineTests(): void {
       ...pods,
       ...resources,
     ]);
-
-  function attach({ client, gateway, plugin, server }: typeof CALI): void {
-    for (const { addresses, name } of [client, server]) {
-      const namespace = NetNamespace.create(name);
-      lab.register(name, namespace);
-      lab.shell({ name, addresses }, "sysctl -qw net.ipv6.conf.default.accept_dad=0");
-      const ipam = {
-        type: "static",
-        addresses: FAMILIES.map((family) => ({
-          address: `${addresses[family]}/${family === 4 ? 24 : 64}`,
-          gateway: gateway.addresses[family],
-        })),
-        routes: [{ dst: "0.0.0.0/0" }, { dst: "::/0" }],
-      };
-      const config = { cniVersion: "0.4.0", name: plugin, type: plugin, isGateway: true, hairpinMode: true, ipam };
-      const env = `CNI_COMMAND=ADD CNI_CONTAINERID=${name} CNI_NETNS=${namespace.path} CNI_IFNAME=eth0`;
-      lab.shell(NODE, `${env} CNI_PATH=/usr/lib/cni /usr/lib/cni/${plugin}`, JSON.stringify(config));
-    }
-  }
 
   /**
    * Returns probes of a backend's port through its ClusterIP, or for outside clients its load balancer, and node port.
@@ -207,7 +179,7 @@ function defineTests(): void {
     execFileSync("modprobe", ["br_netfilter"]);
     lab = new VmLab([NODE, REMOTE, OUTSIDE]);
     lab.addPods(podsOf(CALI));
-    for (const pods of ATTACHMENTS.slice(1)) attach(pods);
+    for (const pods of ATTACHMENTS.slice(1)) lab.attach(NODE, pods);
     const [ipv4, ipv6] = [`via ${NODE.addresses[4]} dev h1 onlink`, `via ${NODE.addresses[6]} dev h1 onlink`];
     const routes = [`10.65.0.0/16 ${ipv4}`, `203.0.113.0/24 ${ipv4}`, `fd65::/16 ${ipv6}`, `2001:db8:1::/64 ${ipv6}`];
     execFileSync("ip", ["-batch", "-"], { input: routes.map((route) => `route add ${route}\n`).join("") });
@@ -315,7 +287,7 @@ function defineTests(): void {
 
   test("a connection limit counts connections through a Service", async () => {
     const annotations = { "qos.projectcalico.org/egressMaxConnections": "1" };
-    const client = pod("limited", 1, 9);
+    const client = podPeer("limited", 1, 9);
     const resource = podResource(client, NODE.name, "client");
     lab.addPods([resource]);
     configure([{ ...resource, metadata: { ...resource.metadata, annotations } }]);

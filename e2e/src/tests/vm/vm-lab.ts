@@ -7,7 +7,7 @@ import { type Address, type Family, parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import type { ExpectedProbe } from "../../harness/lab/cells.ts";
-import type { NetNamespace } from "../../harness/lab/namespace.ts";
+import { NetNamespace } from "../../harness/lab/namespace.ts";
 import { type HostPlan, planLab } from "../../harness/lab/plan.ts";
 import {
   accept,
@@ -19,7 +19,7 @@ import {
   pollSockets,
   startConnect,
 } from "../../harness/lab/posix.ts";
-import { openTransportSocket } from "../../harness/lab/prober.ts";
+import { openTransportSocket, type ProberOptions } from "../../harness/lab/prober.ts";
 import { StandaloneAgentLab } from "../../harness/lab/standalone-agent.ts";
 import { runningPod } from "../../harness/resources.ts";
 
@@ -33,6 +33,28 @@ export type Addresses = Readonly<Record<Family, string>>;
 export interface Peer {
   readonly name: string;
   readonly addresses: Addresses;
+}
+
+/** A client and a server pod in a subnet of their own, and the CNI plugin that attaches them. */
+export interface Attachment {
+  readonly plugin: string;
+  readonly gateway: Peer;
+  readonly client: Peer;
+  readonly server: Peer;
+}
+
+/** Returns a pod with the `n`th address of a numbered subnet. */
+export function podPeer(name: string, subnet: number, n: number): Peer {
+  return { name, addresses: { 4: `10.65.${subnet}.${n}`, 6: `fd65:${subnet}::${n}` } };
+}
+
+export function attachment(plugin: string, subnet: number): Attachment {
+  return {
+    plugin,
+    gateway: podPeer("gateway", subnet, 1),
+    client: podPeer(`${plugin}-client`, subnet, 2),
+    server: podPeer(`${plugin}-server`, subnet, 3),
+  };
 }
 
 /** Timeouts for a guest under software emulation, which is about 20 times slower than its host. */
@@ -64,8 +86,12 @@ function hostPlan({ addresses, name }: Peer): HostPlan {
 export class VmLab extends StandaloneAgentLab {
   readonly #namespaces = new Map<string, NetNamespace>();
 
-  constructor([first, ...others]: readonly [Peer, ...Peer[]], env: Readonly<Record<string, string>> = {}) {
-    super([hostPlan(first), ...others.map(hostPlan)], env, { ...PROBE_TIMEOUTS, wait: WAIT });
+  constructor(
+    [first, ...others]: readonly [Peer, ...Peer[]],
+    env: Readonly<Record<string, string>> = {},
+    timeouts: ProberOptions = {},
+  ) {
+    super([hostPlan(first), ...others.map(hostPlan)], env, { ...PROBE_TIMEOUTS, ...timeouts, wait: WAIT });
     for (const { namespace, plan } of this.network.hosts) this.register(plan.name, namespace);
   }
 
@@ -82,6 +108,26 @@ export class VmLab extends StandaloneAgentLab {
   addPods(pods: readonly Resource[]): void {
     for (const plan of planLab(pods, convertResources([NAMESPACE, ...pods]).updates).pods)
       this.register(plan.name.replace("world/", ""), this.network.addPod(plan).namespace);
+  }
+
+  /** Creates both pods on `node` with the real CNI plugin. */
+  attach(node: Peer, { client, gateway, plugin, server }: Attachment): void {
+    for (const { addresses, name } of [client, server]) {
+      const namespace = NetNamespace.create(name);
+      this.register(name, namespace);
+      this.shell({ name, addresses }, "sysctl -qw net.ipv6.conf.default.accept_dad=0");
+      const ipam = {
+        type: "static",
+        addresses: FAMILIES.map((family) => ({
+          address: `${addresses[family]}/${family === 4 ? 24 : 64}`,
+          gateway: gateway.addresses[family],
+        })),
+        routes: [{ dst: "0.0.0.0/0" }, { dst: "::/0" }],
+      };
+      const config = { cniVersion: "0.4.0", name: plugin, type: plugin, isGateway: true, hairpinMode: true, ipam };
+      const env = `CNI_COMMAND=ADD CNI_CONTAINERID=${name} CNI_NETNS=${namespace.path} CNI_IFNAME=eth0`;
+      this.shell(node, `${env} CNI_PATH=/usr/lib/cni /usr/lib/cni/${plugin}`, JSON.stringify(config));
+    }
   }
 
   /** Starts the agents and waits until they are ready. One at a time, so that the first fills the compile cache. */
@@ -103,10 +149,10 @@ export class VmLab extends StandaloneAgentLab {
     return this.namespaceOf(peer).run(() => execFileSync("sh", ["-ec", script], { encoding: "utf8", input }));
   }
 
-  /** Listens on the ports with all {@link PROTOCOLS}. */
-  serve(peer: Peer, ports: readonly number[]): void {
+  /** Listens on the ports with each protocol. */
+  serve(peer: Peer, ports: readonly number[], protocols: readonly Protocol[] = PROTOCOLS): void {
     for (const port of ports)
-      for (const protocol of PROTOCOLS) this.prober.serve(this.namespaceOf(peer), protocol, port);
+      for (const protocol of protocols) this.prober.serve(this.namespaceOf(peer), protocol, port);
   }
 
   /** Returns a probe for each protocol and IP family. */
