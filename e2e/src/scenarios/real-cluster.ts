@@ -31,6 +31,7 @@ import {
   uninstall,
 } from "../harness/real-cluster/lifecycle.ts";
 import type { ProxyMode } from "../harness/real-cluster/node.ts";
+import { IS_OLDEST_PLATFORM } from "../harness/real-cluster/tools.ts";
 import { expectKubeletProbes } from "../harness/real-cluster/traffic.ts";
 import { withCluster } from "../harness/real-cluster/with-cluster.ts";
 import { deployWorkloads } from "../harness/real-cluster/workloads.ts";
@@ -81,7 +82,8 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   const gate = isBuiltIn(network) ? "" : ",cniGate.enabled=true";
   const rolloutConnections = await reconfigureUnderTraffic(cluster, `monitoring.enabled=true${gate}`);
   await startPrometheus(cluster);
-  paths += await checkPolicies(cluster, "nftables");
+  // Before Kubernetes 1.31, kube-proxy's nftables mode is alpha and disabled.
+  paths += await checkPolicies(cluster, IS_OLDEST_PLATFORM ? "iptables" : "nftables");
   await expectNoAlerts(cluster);
   await expectQuietLogs(cluster);
   // Typha logs a warning for the client that this check gets rejected, so it must follow the check of the logs.
