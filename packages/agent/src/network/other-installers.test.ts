@@ -302,7 +302,10 @@ async function next(host: Host, installer: Installer, previous: State, event: Ev
   if (state.isEnabled && !isGated) {
     assert.equal(placement?.state, "aside");
     const maintainsOriginal = installer.type === "istio-cni" && state.picked === PRIMARY;
-    assert.ok(isInstalled && (installer.hasOwnFile === true || maintainsOriginal), "The gate steps aside without a reason");
+    assert.ok(
+      isInstalled && (installer.hasOwnFile === true || maintainsOriginal),
+      "The gate steps aside without a reason",
+    );
   }
   if (isInstalled && installer === ISTIO_WITH_OWN_FILE) assert.equal(host.names()[0], ISTIO_OWNED);
   if (event === "disable" || event === "uninstall") {
