@@ -3,6 +3,8 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 
 export const MAIN: string = join(import.meta.dirname, "main.ts");
+/** Only catches a hung demo. It exceeds the demo's own timeouts, whose errors name the step that failed. */
+export const DEMO_TIMEOUT_MS = 480_000;
 
 interface DemoFlow {
   readonly from: string;
@@ -25,11 +27,13 @@ export function runDemoWithEnv(
   env: Readonly<Record<string, string>>,
   ...args: string[]
 ): { status: number | null; stdout: string; stderr: string } {
-  return spawnSync(process.execPath, ["--conditions=bulrush-source", MAIN, ...args], {
+  const result = spawnSync(process.execPath, ["--conditions=bulrush-source", MAIN, ...args], {
     encoding: "utf8",
-    timeout: 120_000,
+    timeout: DEMO_TIMEOUT_MS,
     env: { ...process.env, ...env },
   });
+  assert.equal(result.error, undefined, `The demo did not finish (${result.error?.message}):\n${result.stderr}`);
+  return result;
 }
 
 /** Asserts that real connections match both `explain` and the verdicts documented in the sample manifests. */
