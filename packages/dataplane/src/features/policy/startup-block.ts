@@ -74,7 +74,7 @@ export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs
     const lacksFeature = failedWith(error, "ENOENT") || failedWith(error, "EOPNOTSUPP");
     if (!lacksFeature) throw error;
     // A host that relies on policy must also fail closed after a reboot into a kernel that cannot enforce it.
-    // `planSync` would add a rule that uses conntrack.
+    // Use `planTable`, because `planSync` adds a rule that keeps conntrack's hooks, which this kernel may refuse.
     nft.run(planTable(tableOf(chains.map(withoutConntrackOrCounters)), actual));
   }
 }

@@ -76,6 +76,7 @@ function probeOnce(nft: NftConnection, features: readonly KernelFeature[]): read
     if (!ofProbes.every(({ errnoName }) => REFUSALS.has(errnoName))) throw error;
     return ofProbes.flatMap(({ index, errnoName }) => {
       const feature = must(owners[index], "the feature of a probe");
+      // A probe that uses conntrack is invalid on purpose, so EINVAL means that the kernel has the feature.
       const isExpected = errnoName === "EINVAL" && KERNEL_FEATURES[feature].probe.usesConntrack;
       return isExpected ? [] : [feature];
     });
