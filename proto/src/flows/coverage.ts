@@ -1,11 +1,14 @@
 /** The one definition of a complete record, for bulrushctl, the advice webhook and the console. */
-import { formatList } from "@bulrush/base";
+import { formatList, pluralize } from "@bulrush/base";
 import type { FlowCoverage, FlowRecord } from "./schemas.ts";
 
 /** The coverage below which a check is incomplete, in percent. */
 export const MIN_COVERAGE_PERCENT = 95;
 /** A loss that amounts to this much time for all pods never counts, so that a young record survives a restart. */
 const NEGLIGIBLE_MS = 5000;
+
+/** A record younger than this has not seen the daily jobs. */
+const YOUNG_RECORD_MS = 86_400_000;
 
 type Answer = Pick<FlowRecord, "toMs" | "coverage" | "gaps">;
 
@@ -33,6 +36,23 @@ export function whyIncomplete(
       : []),
     ...(cut ? [`the record is truncated: ${cut.message}`] : []),
   ];
+}
+
+/**
+ * Returns what a user must know before trusting the default period, which starts with the present record: that the
+ * record is young, or has replaced a lost one. Neither fails a check, because a new install must be usable at once.
+ */
+export function recordWarnings(answer: Pick<FlowRecord, "toMs" | "recordStartMs" | "lostFromMs">): string[] {
+  const { toMs, recordStartMs, lostFromMs } = answer;
+  if (recordStartMs === undefined) return [];
+  const ageMs = Math.max(0, toMs - recordStartMs);
+  const minutes = Math.max(1, Math.round(ageMs / 60_000));
+  const age = minutes < 120 ? pluralize(minutes, "minute") : pluralize(Math.round(minutes / 60), "hour");
+  if (lostFromMs !== undefined)
+    return [`An earlier flow record was lost. The present one covers only ${age}, so it may lack rarer connections`];
+  if (ageMs < YOUNG_RECORD_MS)
+    return [`The flow record covers only ${age}, so it may lack rarer connections, such as those of daily jobs`];
+  return [];
 }
 
 /** Returns "coverage 99.2%", and names the least covered namespace if it differs. */

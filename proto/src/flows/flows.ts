@@ -30,7 +30,7 @@ export function peerKey(peer: FlowPeer): string {
 
 /**
  * Returns a string that is equal for flows that {@link addFlows} may sum. A sum keeps the details of only one flow, so
- * unlike a row of the record, it also tells label sets and deciding rules apart.
+ * unlike a row of the record, it also tells label sets apart.
  */
 export function flowKey(flow: RecordedFlow): string {
   const rules = [flow.decision, flow.staged].map((it) => [it?.verdict, it?.tier, it?.builtIn ?? it?.policy, it?.rule]);
@@ -40,8 +40,16 @@ export function flowKey(flow: RecordedFlow): string {
 /** Sums two flows with the same key. The details, such as the pod's name, are those of the later one. */
 export function addFlows(a: RecordedFlow | undefined, b: RecordedFlow): RecordedFlow {
   if (a === undefined) return b;
+  const timeline = a.timeline?.map((count, i) => count + (b.timeline?.[i] ?? 0));
+  const undated = {
+    count: (a.undated?.count ?? 0) + (b.undated?.count ?? 0),
+    answered: (a.undated?.answered ?? 0) + (b.undated?.answered ?? 0),
+  };
   return {
     ...(a.lastMs > b.lastMs ? a : b),
+    ...(timeline && { timeline }),
+    ...(undated.count > 0 && { undated }),
+    ...((a.isOpen || b.isOpen) && { isOpen: true }),
     count: a.count + b.count,
     answered: a.answered + b.answered,
     firstMs: Math.min(a.firstMs, b.firstMs),
@@ -58,9 +66,12 @@ export function endsOf<Peer>({ source, destination }: Readonly<Record<"source" |
   return [source, destination];
 }
 
-/** Returns true for the drops that every rollout causes: late packets of a closed connection or for a deleted pod. */
-export function isRoutineDrop({ decision: { builtIn } }: RecordedFlow): boolean {
-  return builtIn === "conntrack-invalid" || builtIn === "unknown-pod";
+/** The built-in drops that every rollout causes: late packets of a closed connection, or for a deleted pod. */
+export const ROUTINE_DROPS: readonly string[] = ["conntrack-invalid", "unknown-pod"];
+
+/** Returns whether one of the {@link ROUTINE_DROPS} decided a flow. */
+export function isRoutineDrop({ decision }: Pick<RecordedFlow, "decision">): boolean {
+  return decision.builtIn !== undefined && ROUTINE_DROPS.includes(decision.builtIn);
 }
 
 /** Returns true if a flow meets every condition of a query. */
@@ -116,7 +127,9 @@ export function connectionsOf(all: readonly RecordedFlow[]): Connection[] {
   return [...groups.values()].flatMap((flows) => {
     const sides = ["egress", "ingress"].flatMap((side) => flows.find(({ direction }) => direction === side) ?? []);
     const [one = [], other = []] = Map.groupBy(flows, ({ direction }) => direction).values();
-    const latest = [one[0], other[0]].find((flow) => flow?.decision.verdict === "deny") ?? one[0];
+    const isUnfixed = (flow: RecordedFlow | undefined): boolean =>
+      flow?.decision.verdict === "deny" && flow.denial?.state !== "fixed";
+    const latest = flows.find(isStillDenied) ?? [one[0], other[0]].find(isUnfixed) ?? one[0];
     if (latest === undefined) return [];
     const answered = Math.max(sum(one, "allow", "answered"), sum(other, "allow", "answered"));
     const denied = sum(flows, "deny", "count");
@@ -130,6 +143,11 @@ export function connectionsOf(all: readonly RecordedFlow[]): Connection[] {
 export function endName({ flows }: Connection, side: "source" | "destination"): string {
   const names = flows.map((flow) => (isOwnNode(flow, flow[side]) ? "(own node)" : peerName(flow[side])));
   return [...new Set(names)].sort().join(", ");
+}
+
+/** During a rollout, the old pods' connections are allowed while those of the new pods are denied. */
+function isStillDenied({ decision, denial }: RecordedFlow): boolean {
+  return decision.verdict === "deny" && denial?.policyVerdict === "deny";
 }
 
 function sum(flows: readonly RecordedFlow[], verdict: "allow" | "deny", field: "count" | "answered"): number {

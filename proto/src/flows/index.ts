@@ -1,5 +1,5 @@
 /** The entry point `@bulrush/proto/flows`. The schemas are in `@bulrush/proto/admin`, so that agents need not load them. */
-export { coverageText, MIN_COVERAGE_PERCENT, whyIncomplete } from "./coverage.ts";
+export { coverageText, MIN_COVERAGE_PERCENT, recordWarnings, whyIncomplete } from "./coverage.ts";
 export {
   addFlows,
   type Connection,
@@ -14,21 +14,28 @@ export {
   matchesQuery,
   peerKey,
   peerName,
+  ROUTINE_DROPS,
 } from "./flows.ts";
+export { BUCKET_MS, floorTo, MAX_REPEAT_DELAY_MS } from "./buckets.ts";
 export type {
+  DenialChange,
   FlowCoverage,
   FlowDecision,
+  FlowDenial,
   FlowGap,
   FlowPeer,
   FlowQuery,
   FlowRecord,
   FlowUpload,
   RecordedFlow,
+  RepeatedFlow,
   UploadedFlow,
+  UploadReceipt,
 } from "./schemas.ts";
 export {
   connectionKey,
   identifyingLabels,
+  isOwnNode,
   isStableLabel,
   labelVariants,
   networkOf,
