@@ -163,7 +163,8 @@ manager:
     type: auto
     # Empty uses the default StorageClass.
     className: ""
-    # Empty requests 10Gi, and keeps the size of an existing volume.
+    # The record evicts history to stay below this size. Empty is 10Gi or the size of an existing volume, and 40Gi for
+    # PostgreSQL.
     size: ""
   postgresql:
     # A Secret whose key "uri" is the URL of a PostgreSQL database. If set, the database replaces SQLite.

@@ -1,5 +1,6 @@
 import { createAuth, stateDirectory } from "@bulrush/server";
 import { serveAdvice } from "./advice/serve-advice.ts";
+import { StoredIndex } from "./advice/stored-index.ts";
 import { flowRoutes } from "./api/flow-routes.ts";
 import { serveApi } from "./api/serve-api.ts";
 import { ClusterStore } from "./cluster-state.ts";
@@ -37,8 +38,9 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
 
   const typha = usesTypha(config) ? linkToTypha(context) : undefined;
 
-  const record = createRecord(context);
-  const flows = flowRoutes(auth, record);
+  const index = new StoredIndex(state);
+  const record = createRecord(context, index);
+  const flows = flowRoutes(auth, record, deps.clock);
   const uploads = serveUploads(context, record, (app) => flows.addForTenants(app));
   const election = new TaskHealth(deps.clock);
   const statusWrites = new TaskHealth(deps.clock);
@@ -51,7 +53,7 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
     problems: () => record.problems(),
   });
   const api = serveApi(context, { state, typha, flows, status });
-  const advice = serveAdvice(context, auth.reviewer, record);
+  const advice = serveAdvice(context, auth.reviewer, record, index);
 
   const restore = config.RestoreExpired ? createRestorer(context, restores) : undefined;
   // Only the status needs a Lease. Without one, as on etcd or a directory, every replica restores, which is safe.

@@ -42,8 +42,8 @@ export class Ledger {
   }
 
   /**
-   * Asserts that both ends of every connection have counted it once, under the right names and in one row. Only a far
-   * end that `mayBeUnknown` may be unknown. Returns the number of such ends.
+   * Asserts that both ends of every connection have counted it once, under the right names and in one row per rule.
+   * Only a far end that `mayBeUnknown` may be unknown. Returns the number of such ends.
    *
    * @param only Limits the check to these ports.
    */
@@ -84,7 +84,8 @@ export class Ledger {
     if (sum(rows) !== sum(entries)) return `expected ${sum(entries)} connections`;
     if (rows.some(({ count, answered }) => count !== answered)) return "expected an answer to every connection";
     if (sum(unknown) > sum(doubtful)) return `expected at most ${sum(doubtful)} with an unknown peer`;
-    return named.length > 1 ? "expected one row" : undefined;
+    const rules = new Set(named.map(({ decision }) => decision.by));
+    return named.length > rules.size ? "expected one row for each deciding rule" : undefined;
   }
 }
 

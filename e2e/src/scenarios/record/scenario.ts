@@ -78,7 +78,7 @@ async function killDuringUpload(site: Site, when: "beforeCommit" | "afterCommit"
     await (lock?.reached() ?? status);
     await site.stopManager(node, "SIGKILL");
     await lock?.release();
-    assert.equal((await status) === 204, when === "afterCommit", `The upload ended with status ${await status}`);
+    assert.equal((await status) === 200, when === "afterCommit", `The upload ended with status ${await status}`);
   });
   await callAll(site, PORTS[when]);
   await Promise.race([intercepted, sleep(120_000).then(() => assert.fail("No agent uploaded the new flows"))]);

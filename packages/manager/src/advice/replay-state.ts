@@ -4,24 +4,16 @@ import { isStaged } from "@bulrush/calc";
 import { convertResources } from "@bulrush/convert";
 import {
   formatKey,
-  type HostEndpoint,
   isObject,
-  NAMESPACE_LABEL,
-  NAMESPACE_PROFILE_PREFIX,
   type Policy,
   type PolicyKind,
   type Resource,
-  type Rule,
   sameValue,
-  SERVICE_ACCOUNT_PROFILE_PREFIX,
-  serviceOfSlice,
-  type ServiceResource,
   stateInEffect,
   type Update,
 } from "@bulrush/model";
 import { endsOf, type FlowPeer, labelVariants, type RecordedFlow } from "@bulrush/proto/flows";
-import { parseSelector } from "@bulrush/selector";
-import { isKubernetesPolicy } from "@bulrush/verdict";
+import { peerNodesOf, profilesOf, readState } from "./read-state.ts";
 import type { ReadStored, Ref } from "./stored-index.ts";
 
 /** A cluster-scoped write is replayed for this many namespaces, so that a large cluster gets a partial answer in time. */
@@ -111,61 +103,17 @@ export async function replayWrite(
   if (flows.length === 0) return { broken: [], unknown: [], isPartial };
 
   const nodes = [...new Set(flows.flatMap((flow) => [...guardsOf(flow), ...peerNodesOf(flow)]))];
-  const policies = stateInEffect(await read(scopes.values().map((scope): Ref => ["policy", scope])), nowMs);
-  const others = await read([
-    ["tier"],
-    ["pool"],
-    ...profilesOf(flows.flatMap(endsOf)),
-    ...["", ...nodes].flatMap((node): Ref[] => [
-      ["host", node],
-      ["hostEndpoint", node],
-    ]),
-  ]);
-  const stored = [...others, ...policies, ...(await readReferenced([...written, ...policies, ...others], read))];
+  const stored = await readState({ flows, scopes, nodes, written }, read, nowMs);
   const paths = new Set(written.map(({ path }) => path));
   const kept = stored.filter(({ path }) => !paths.has(path));
   // Staged policies are written one by one, but enforced together.
-  const staged = policies
+  const staged = stored
     .filter(({ key }) => write.isStaged && key.type === "Policy" && isStaged(key))
     .filter(({ key }) => key.type === "Policy" && key.namespace === (namespace ?? key.namespace))
     .map(asEnforced)
     .filter(({ path }) => !paths.has(path));
   const [before, after] = [stateOf([...kept, ...write.before]), stateOf([...kept, ...staged, ...write.after])];
   return { ...replayChange(before, after, flows, namespace), isPartial };
-}
-
-/** Reads the Services, network sets and profiles that policies and host endpoints may refer to. */
-async function readReferenced(updates: readonly Update[], read: ReadStored): Promise<Update[]> {
-  const refs = new Map<string, Ref>();
-  const add = (ref: Ref): unknown => refs.set(JSON.stringify(ref), ref);
-  const services = new Set<string | undefined>();
-  for (const { key, value } of updates) {
-    for (const name of key.type === "HostEndpoint" ? (value as HostEndpoint).profile_ids : [])
-      [profilePath(name), formatKey({ type: "ProfileRules", name })].forEach(add);
-    if (key.type !== "Policy") continue;
-    for (const rule of [...(value as Policy).inbound_rules, ...(value as Policy).outbound_rules])
-      for (const end of ["src", "dst"] as const) {
-        // The peers of Kubernetes policies are never network sets.
-        if (!isKubernetesPolicy(key.kind)) setsOf(rule, end).forEach(add);
-        const [name, namespace = ""] = [rule[`${end}_service`], rule[`${end}_service_ns`]];
-        if (!name) continue;
-        services.add(`${namespace}/${name}`);
-        add(formatKey({ type: "Resource", kind: "KubernetesService", namespace, name }));
-        add(["slice", namespace]);
-      }
-  }
-  const isSlice = ({ key }: Update): boolean => key.type === "Resource" && key.kind === "KubernetesEndpointSlice";
-  const found = await read(refs.values());
-  return found.filter((update) => !isSlice(update) || services.has(serviceOfSlice(update.value as ServiceResource)));
-}
-
-/** Leaves out the namespaces that a selector excludes, so that their large sets do not slow this replay. */
-function setsOf(rule: Rule, end: "src" | "dst"): Ref[] {
-  const selector = rule[`${end}_selector`] || rule[`!${end}_selector`];
-  if (!selector) return [];
-  const { mustBeAbsent, mustHaveOneOfValues } = parseSelector(selector).restrictions.get(NAMESPACE_LABEL) ?? {};
-  const scopes = mustBeAbsent ? [""] : mustHaveOneOfValues;
-  return scopes?.map((scope) => ["set", scope]) ?? [["set"]];
 }
 
 /** Of two updates of one key, the later one counts. */
@@ -177,21 +125,4 @@ function asEnforced(update: Update): Update {
   if (update.key.type !== "Policy") return update;
   const key = { ...update.key, kind: update.key.kind.replace(/^Staged/, "") as PolicyKind };
   return { ...update, key, path: formatKey(key) };
-}
-
-function peerNodesOf(flow: RecordedFlow): string[] {
-  return endsOf(flow).flatMap(({ kind, name }) => (kind === "node" ? name : []));
-}
-
-function profilePath(name: string): string {
-  return formatKey({ type: "Resource", kind: "Profile", namespace: "", name });
-}
-
-function profilesOf(peers: readonly FlowPeer[]): string[] {
-  const names = peers.flatMap(({ namespace, serviceAccount = "" }) =>
-    namespace === undefined
-      ? []
-      : [NAMESPACE_PROFILE_PREFIX + namespace, `${SERVICE_ACCOUNT_PROFILE_PREFIX}${namespace}.${serviceAccount}`],
-  );
-  return [...new Set(names)].map(profilePath);
 }

@@ -16,6 +16,7 @@ import { CertificateAuthority, ManualClock, tempDirectory } from "@bulrush/testk
 import { ClusterStore } from "../cluster-state.ts";
 import { loadManagerConfig } from "../config/load-manager-config.ts";
 import { serveAdvice } from "./serve-advice.ts";
+import { StoredIndex } from "./stored-index.ts";
 
 const { ca, certFile, keyFile } = new CertificateAuthority().issue({ ips: ["127.0.0.1"] });
 const RECORD = testRecord([testFlow(testPeer("shop/web"), testPeer("shop/db"), { direction: "ingress" })]);
@@ -52,7 +53,7 @@ async function start(
   const config = { ...loadManagerConfig({ env: {} }).values, ...files, ServerHost: "127.0.0.1", WebhookPort: -1 };
   const cluster = { datastore: { type: "kubernetes" }, auth: { connect: async () => api }, signal: t.signal } as const;
   const context = { ...cluster, config, state, clock, logger: silentLogger, metrics: createMetrics() };
-  const server = serveAdvice(context, { canReadFlows }, { query }) ?? assert.fail();
+  const server = serveAdvice(context, { canReadFlows }, { query }, new StoredIndex(context.state)) ?? assert.fail();
   t.after(() => server.close());
   state.onUpdates(convertResources([]).updates);
   state.onStatusUpdated("in-sync");

@@ -10,7 +10,7 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { messageOf, withTimeout } from "@bulrush/base";
-import type { FlowQuery } from "@bulrush/proto/flows";
+import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import {
   type AccessReviewer,
   type Decision,
@@ -23,9 +23,10 @@ import {
 import type { HttpServerHandle } from "@bulrush/service";
 import { queryAs } from "../api/tenant-view.ts";
 import type { Context } from "../context.ts";
-import type { FlowRecorder, QueryOptions } from "../record/create-record.ts";
-import { chunks } from "../record/chunks.ts";
-import { type Ref, StoredIndex } from "./stored-index.ts";
+import type { FlowRecorder } from "../record/create-record.ts";
+import type { QueryOptions } from "../record/query-runner.ts";
+import { chunks } from "../record/storage/chunks.ts";
+import type { Ref, StoredIndex } from "./stored-index.ts";
 import { followUnusedGroup, type GroupContext } from "./unused-group.ts";
 
 export interface AdviceInput {
@@ -49,15 +50,15 @@ const WORKER_HEAP_MIB = 256;
 const SLICE_MS = 5;
 const UNFINISHED = "This change was not checked for broken connections in time; run bulrushctl diff --live";
 
-/** Call before the state starts to load. Returns undefined if no certificate is configured. */
+/** Returns undefined if no certificate is configured. */
 export function serveAdvice(
-  context: GroupContext & Pick<Context, "config" | "state" | "metrics">,
+  context: GroupContext & Pick<Context, "config" | "metrics">,
   reviewer: Pick<AccessReviewer, "canReadFlows">,
   record: Pick<FlowRecorder, "query">,
+  index: StoredIndex,
 ): HttpServerHandle | undefined {
   const { config, clock, logger, metrics } = context;
   if (config.WebhookCertFile === "") return undefined;
-  const index = new StoredIndex(context.state);
   const getUnusedGroup = followUnusedGroup(context);
   const results = metrics.counterFamily({
     name: "bulrush_manager_admission_reviews",
@@ -73,12 +74,12 @@ export function serveAdvice(
     const query: FlowQuery = { verdict: "allow", ...(namespace !== undefined && { namespaces: [namespace] }) };
     // A review must not wait behind its user's own queries.
     const caller = `advice ${tenantOf(user.username ?? "")}`;
-    const { flows, ...rest } = await queryAs(user, query, reviewer, (authorized, readable) =>
-      // A database that hangs must leave time for lint.
+    // A database that hangs must leave time for lint.
+    const read = (authorized: FlowQuery, readable?: ReadonlySet<string>): Promise<FlowRecord> =>
       withTimeout(clock, review.timeoutMs / 2, (expiry) =>
         record.query(authorized, { readable, selectors, caller, signal: AbortSignal.any([expiry, review.signal]) }),
-      ),
-    );
+      );
+    const { flows, ...rest } = await queryAs(user, query, reviewer, read, clock.nowMs());
     return [rest, ...chunks(flows)].values().map((part) => JSON.stringify(part));
   }
 

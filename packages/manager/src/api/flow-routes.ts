@@ -2,6 +2,7 @@ import type { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { FastifyReply } from "fastify";
+import type { Clock } from "@bulrush/base";
 import { ROUTES, TOKEN_HEADER } from "@bulrush/proto/admin";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import { type Auth, type HttpApp, httpError, tenantOf, type UserInfo } from "@bulrush/server";
@@ -15,9 +16,13 @@ export type FlowRoutes = ReturnType<typeof flowRoutes>;
 /** Each query keeps its answer in memory until the caller has read it. */
 const MAX_QUERIES = 8;
 const STALLED_READER_MS = 30_000;
-const FLOWS_PER_CHUNK = 500;
+const FLOWS_PER_CHUNK = 100;
 
-export function flowRoutes({ authorizer, reviewer }: Auth, record: Pick<FlowRecorder, "query">) {
+export function flowRoutes(
+  { authorizer, reviewer }: Auth,
+  record: Pick<FlowRecorder, "query">,
+  clock: Pick<Clock, "nowMs">,
+) {
   const queries = new FairPool<ServerResponse>(MAX_QUERIES);
 
   /** Sends what `user` may read, or everything if authentication is disabled and there is no user. */
@@ -32,7 +37,7 @@ export function flowRoutes({ authorizer, reviewer }: Auth, record: Pick<FlowReco
       raw.once("close", () => queries.delete(raw)).once("close", () => closed.abort());
       return record.query(authorized, { readable, caller, signal: closed.signal });
     };
-    const result = await (user ? queryAs(user, query, reviewer, read) : read(query));
+    const result = await (user ? queryAs(user, query, reviewer, read, clock.nowMs()) : read(query));
     raw.setTimeout(STALLED_READER_MS, () => raw.destroy());
     await reply.type("application/json").send(Readable.from(jsonChunks(result), { objectMode: false }));
   }

@@ -32,7 +32,7 @@ async function readAll(query: FlowQuery): Promise<FlowRecord> {
     coverage: ["shop", "secret"].map((namespace) => ({ namespace, fromMs: 0, runningMs: 1, observedMs: 1 })),
   };
 }
-const read = (query: FlowQuery) => queryAs(ALICE, { namespaces: ["shop"], ...query }, TENANT, readAll);
+const read = (query: FlowQuery) => queryAs(ALICE, { namespaces: ["shop"], ...query }, TENANT, readAll, 0);
 
 test("a tenant sees the flows of its own pods, and no name in another namespace", async () => {
   const record = await read({});
@@ -58,7 +58,7 @@ test("of the pods in other namespaces, a tenant sees only the cluster's DNS serv
     const peer = { ...testPeer(id), labels };
     const expected = isShown ? peer : { kind: "hidden", name: "", namespace: peer.namespace, address: "" };
     const flows = [testFlow(WEB, peer), testFlow(peer, WEB, { direction: "ingress" })];
-    const [egress, ingress] = visibleFlows(flows, new Set(["shop"]));
+    const [egress, ingress] = visibleFlows(flows, new Set(["shop"]), 0);
     assert.deepEqual([egress?.destination, ingress?.source], [expected, expected], id);
   }
 });
@@ -79,7 +79,7 @@ test("a flow names a Service or domain only if the tenant may know the Service a
       domain: "a.example",
       ...(name && { service: { name, address: "10.96.0.1" } }),
     });
-    const [seen] = visibleFlows([flow], new Set(["shop"]));
+    const [seen] = visibleFlows([flow], new Set(["shop"]), 0);
     const expected = isShown ? [name, "a.example"] : [undefined, undefined];
     assert.deepEqual([seen?.service?.name, seen?.domain], expected, `${name} at ${destination}`);
   }
@@ -87,11 +87,11 @@ test("a flow names a Service or domain only if the tenant may know the Service a
 
 test("a user who may read all flows gets them unchanged, and a ServiceAccount gets those of its namespace", async () => {
   assert.deepEqual(
-    (await queryAs({ username: "admin" }, {}, { canReadFlows: async () => true }, readAll)).flows,
+    (await queryAs({ username: "admin" }, {}, { canReadFlows: async () => true }, readAll, 0)).flows,
     FLOWS,
   );
   assert.deepEqual(
-    await queryAs({ username: "system:serviceaccount:shop:default" }, {}, TENANT, readAll),
+    await queryAs({ username: "system:serviceaccount:shop:default" }, {}, TENANT, readAll, 0),
     await read({}),
   );
 });
@@ -104,10 +104,16 @@ test("a filter does not reveal whether a hidden name exists, not even by truncat
 });
 
 test("a tenant's query reads only the namespaces that were authorized", async () => {
-  await queryAs({ username: "system:serviceaccount:shop:default" }, { workload: "none" }, TENANT, (query, readable) => {
-    assert.deepEqual([query.namespaces, readable], [["shop"], new Set(["shop"])]);
-    return readAll(query);
-  });
+  await queryAs(
+    { username: "system:serviceaccount:shop:default" },
+    { workload: "none" },
+    TENANT,
+    (query, readable) => {
+      assert.deepEqual([query.namespaces, readable], [["shop"], new Set(["shop"])]);
+      return readAll(query);
+    },
+    0,
+  );
 });
 
 test("a query that is not authorized is refused before the record is read", async () => {
@@ -121,7 +127,17 @@ test("a query that is not authorized is refused before the record is read", asyn
     [guest, { namespaces: [] }, /"guest"/],
   ] as const)
     await assert.rejects(
-      queryAs(user, query, TENANT, () => assert.fail("The record was read")),
+      queryAs(user, query, TENANT, () => assert.fail("The record was read"), 0),
       { statusCode: 403, message },
     );
+});
+
+test("a denial reveals neither a hidden peer's labels nor today's verdict for them", () => {
+  const own = { kind: "policy", message: "NetworkPolicy shop/web was updated" } as const;
+  const changes = [own, { kind: "labels", side: "destination", message: "secret" } as const];
+  const denial = { state: "fixed", startMs: 0, lastMs: 0, policyVerdict: "allow", changes } as const;
+  const flows = ["bank/db", "shop/db"].map((id) => testFlow(WEB, testPeer(id), { denial }));
+  const [hidden, visible] = visibleFlows(flows, new Set(["shop"]), 60_000);
+  assert.deepEqual(hidden?.denial, { ...denial, state: "ongoing", policyVerdict: "unknown", changes: [own] });
+  assert.deepEqual(visible?.denial, denial);
 });

@@ -1,6 +1,7 @@
 import {
   addFlows,
   endsOf,
+  type FlowDenial,
   type FlowGap,
   flowKey,
   type FlowPeer,
@@ -11,6 +12,7 @@ import {
   type RecordedFlow,
 } from "@bulrush/proto/flows";
 import { type AccessReviewer, httpError, type UserInfo } from "@bulrush/server";
+import { withPolicyVerdict } from "../record/denials/episode.ts";
 
 /** Reads the record. With `readable`, it reads only the flows that were recorded at the pods of these namespaces. */
 type Read = (query: FlowQuery, readable?: ReadonlySet<string>) => Promise<FlowRecord>;
@@ -19,7 +21,7 @@ type Read = (query: FlowQuery, readable?: ReadonlySet<string>) => Promise<FlowRe
 const MAX_REVIEWS = 200;
 /** Every pod knows these Services. */
 const PUBLIC_SERVICES: ReadonlySet<string | undefined> = new Set(["default/kubernetes", "kube-system/kube-dns"]);
-/** The message of a gap can name nodes, replicas and the traffic of other namespaces. */
+/** The message of a node's gap can name nodes, replicas and the traffic of other namespaces. */
 const GAP_MESSAGES: Readonly<Record<FlowGap["kind"], string>> = {
   "not-recording": "A node was not recording",
   partial: "A node cannot see denied packets, domain names or untracked traffic",
@@ -41,6 +43,7 @@ export async function queryAs(
   query: FlowQuery,
   reviewer: Pick<AccessReviewer, "canReadFlows">,
   read: Read,
+  nowMs: number,
 ): Promise<FlowRecord> {
   if (await reviewer.canReadFlows(user, undefined)) return read(query);
   const caller = user.username ?? "";
@@ -57,7 +60,7 @@ export async function queryAs(
       );
 
   // The record would match `workload` against hidden names, which truncation or timing could then reveal.
-  const { workload: _workload, ...nameless } = query;
+  const { workload = "", ...nameless } = query;
   const record = await read({ ...nameless, namespaces }, new Set(namespaces));
   const readable = new Set<string | undefined>(namespaces);
   const peers = new Set(record.flows.flatMap(endsOf).flatMap(({ namespace }) => namespace ?? []));
@@ -66,13 +69,13 @@ export async function queryAs(
 
   // Separate flows would show how many workloads a hidden peer stands for.
   const flows = new Map<string, RecordedFlow>();
-  for (const flow of visibleFlows(record.flows, readable)) {
+  for (const flow of visibleFlows(record.flows, readable, nowMs)) {
     const key = `${flow.answered > 0} ${flowKey(flow)}`;
-    if (matchesQuery(flow, query)) flows.set(key, addFlows(flows.get(key), flow));
+    if (matchesQuery(flow, { workload })) flows.set(key, addFlows(flows.get(key), flow));
   }
   const gaps = record.gaps
     .filter(({ namespace }) => namespace === undefined || readable.has(namespace))
-    .map((gap) => ({ ...gap, node: "", message: GAP_MESSAGES[gap.kind] }));
+    .map((gap) => ({ ...gap, node: "", message: gap.node === "" ? gap.message : GAP_MESSAGES[gap.kind] }));
   return {
     ...record,
     flows: [...flows.values()],
@@ -85,12 +88,13 @@ export async function queryAs(
 export function visibleFlows(
   flows: readonly RecordedFlow[],
   readable: ReadonlySet<string | undefined>,
+  nowMs: number,
 ): RecordedFlow[] {
-  return flows.filter((flow) => readable.has(localEnd(flow).namespace)).map((flow) => redact(flow, readable));
+  return flows.filter((flow) => readable.has(localEnd(flow).namespace)).map((flow) => redact(flow, readable, nowMs));
 }
 
 /** Removes the names in other namespaces. A decision names only policies of the flow's own namespace or the cluster. */
-function redact(flow: RecordedFlow, readable: ReadonlySet<string | undefined>): RecordedFlow {
+function redact(flow: RecordedFlow, readable: ReadonlySet<string | undefined>, nowMs: number): RecordedFlow {
   const hide = (peer: FlowPeer): FlowPeer => {
     const { namespace, labels } = peer;
     const isClusterDns = namespace === "kube-system" && labels?.["k8s-app"] === "kube-dns";
@@ -101,5 +105,17 @@ function redact(flow: RecordedFlow, readable: ReadonlySet<string | undefined>): 
   const { service, domain: _domain, domainReason: _reason, ...nameless } = flow;
   const name = service?.name;
   const mayNameService = name === undefined || PUBLIC_SERVICES.has(name) || readable.has(name.split("/")[0]);
-  return { ...(mayNameService && ends.destination.kind !== "hidden" ? flow : nameless), ...ends };
+  const visible = { ...(mayNameService && ends.destination.kind !== "hidden" ? flow : nameless), ...ends };
+  return flow.denial === undefined ? visible : { ...visible, denial: redactDenial(flow.denial, ends, nowMs) };
+}
+
+/** Today's verdict for a hidden peer would let a tenant spell out that peer's labels, by editing its own policy. */
+function redactDenial(
+  denial: FlowDenial,
+  ends: Pick<RecordedFlow, "source" | "destination">,
+  nowMs: number,
+): FlowDenial {
+  if (!endsOf(ends).some(({ kind }) => kind === "hidden")) return denial;
+  const changes = denial.changes.filter(({ side }) => side === undefined || ends[side].kind !== "hidden");
+  return withPolicyVerdict({ ...denial, changes }, "unknown", nowMs);
 }

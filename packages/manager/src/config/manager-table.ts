@@ -5,14 +5,25 @@ import {
   existingFile,
   oneOf,
   port,
+  refine,
   type SettingsTable,
   text,
   type ValuesOf,
 } from "@bulrush/config";
+import { parseQuantity } from "@bulrush/convert";
 import { SERVER_SETTINGS } from "@bulrush/server";
 
 /** The parsed settings of a manager process. */
 export type ManagerConfig = ValuesOf<typeof MANAGER_TABLE>;
+
+/** Below this size, one transaction could exceed the limit. */
+const MIN_STORAGE_BYTES = 32 * 1024 * 1024;
+
+/** Returns the bytes of the setting `StorageLimit`, or undefined for `auto` and for an invalid value. */
+export function storageLimitBytes(setting: string): number | undefined {
+  const bytes = parseQuantity(setting) ?? 0;
+  return bytes >= MIN_STORAGE_BYTES ? bytes : undefined;
+}
 
 /** All settings of the manager, in the order of the docs. They are read once, at startup. */
 export const MANAGER_TABLE = {
@@ -28,6 +39,16 @@ export const MANAGER_TABLE = {
     doc: "Whether `StateDir` is lost with the pod. `bulrushctl status` then warns.",
   },
   DatabaseURL: { type: text(), critical: true, doc: "URL of a PostgreSQL database to use instead of SQLite." },
+  StorageLimit: {
+    type: refine(
+      text("quantity"),
+      (value) => value === "auto" || storageLimitBytes(value) !== undefined,
+      "is neither auto nor a quantity of at least 32Mi",
+    ),
+    default: "auto",
+    critical: true,
+    doc: "Size of the flow record, such as `20Gi`, before which it [evicts history](../how-to/storage.md#limit-the-size). `auto` is 10Gi for SQLite, and 40Gi for PostgreSQL. SQLite also stays below the size of its volume.",
+  },
 
   TyphaAddr: {
     type: authority({ ipv6: true }),

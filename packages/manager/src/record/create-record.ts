@@ -1,226 +1,143 @@
 /**
- * The flow record. See docs/design/flows.md.
+ * The flow record. See the package's README, and docs/design/flows.md.
  *
  * ```
- *  ClusterState ──> ClusterWatch ──┐ one batch      write worker: name, merge ──> SQLite or PostgreSQL
- *  agents ──> upload server ───────┴─ at a time ──>      └──> export                    │
- *  API, advice ──> FairWorkers ──> query workers <──────────────────────────────────────┘
+ *  cluster state ──> ClusterWatch ──┐
+ *  agents ──> upload server ────────┴──> WriteLoop ──> write worker ──> SQLite or PostgreSQL
+ *                                            └──> export                      │
+ *  API, advice ──> QueryRunner ──> query workers <────────────────────────────┘
  * ```
  */
 import { join } from "node:path";
-import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { abortable, messageOf, pushAll, sleep, truncate, withTimeout } from "@bulrush/base";
+import { abortable } from "@bulrush/base";
 import type { FleetProblem } from "@bulrush/proto/admin";
-import type { FlowQuery, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
-import { FairWorkers, httpError } from "@bulrush/server";
-import workerpool from "workerpool";
+import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import { httpError, statusOf } from "@bulrush/server";
+import type { StoredIndex } from "../advice/stored-index.ts";
+import { storageLimitBytes } from "../config/manager-table.ts";
 import type { Context } from "../context.ts";
 import { startFlowExport } from "../export/flow-export.ts";
-import { ClusterWatch } from "./cluster-watch.ts";
-import { isDamage } from "./damage.ts";
-import type { ReadRequest } from "./read-record.ts";
-import type { Committed, Upload } from "./writer.ts";
-
-const HOUR_MS = 3_600_000;
-/** The pauses between commits: after one, so that uploads share the next; without uploads; and after a failure. */
-const PAUSE_MS = { busy: 50, idle: 2000, failed: 1000 } as const;
-const BATCH = { bytes: 2 * 1024 * 1024, uploads: 400 } as const;
-const TIMEOUT_MS = { commit: 60_000, cleanUp: 600_000, query: 30_000, close: 2000 } as const;
-/** A commit that takes longer is reported. */
-const STALLED_MS = 15_000;
-const QUERY_HEAP_MIB = 384;
-
-export interface QueryOptions extends Pick<ReadRequest, "readable" | "selectors"> {
-  /** Callers take turns. */
-  readonly caller?: string;
-  readonly signal: AbortSignal;
-}
-
-export type FlowRecorder = ReturnType<typeof createRecord>;
+import { type QueryOptions, QueryRunner } from "./query-runner.ts";
+import { DAY_MS } from "./storage/buckets.ts";
+import { isDamage } from "./storage/damage.ts";
+import type { Location } from "./storage/database.ts";
+import { causeOf } from "./threads.ts";
+import type { Receipt, Upload } from "./write/store-uploads.ts";
+import { WriteLoop } from "./write-loop.ts";
 
 export type Problem = Pick<FleetProblem, "kind" | "message" | "remedy">;
-/** As text, an upload that waits is one object for the garbage collector. */
-type Queued = PromiseWithResolvers<void> & { readonly json: string; readonly flows: number };
 
-const scriptOf = (name: string): URL => new URL(`${name}.${import.meta.url.slice(-2)}`, import.meta.url);
+export interface FlowRecorder {
+  /** Resolves once an upload is committed, or refused for its tickets. Rejects with HTTP status 503 for a retry. */
+  store(upload: Upload): Promise<Receipt>;
+  /** Rejects with HTTP status 429 if the caller has too many queries, and 503 if the database cannot answer in time. */
+  query(query: FlowQuery, options: QueryOptions): Promise<FlowRecord>;
+  problems(): Problem[];
+  stop(): Promise<void>;
+}
 
-/**
- * Starts the record. It retries every failure of the database. Call it before the state starts to load.
- *
- * @problem FlowStorageFailing The manager cannot write the flow record. Remedy: Enlarge the volume, or restore
- * PostgreSQL, before the agents' spools overflow.
- * @problem FlowRecordLost A corrupt flow database was replaced. Remedy: Check the volume, and use `--since` to exclude
- * the lost period from checks.
- */
-export function createRecord(context: Pick<Context, "config" | "state" | "env" | "clock" | "logger" | "metrics">) {
-  const { config, state, clock, logger, metrics } = context;
-  const location = { url: config.DatabaseURL, file: join(config.StateDir, "flows.db") };
-  const watch = new ClusterWatch(state, clock);
-  const flowExport = startFlowExport(context);
-  const readers = new FairWorkers({ script: scriptOf("query-worker"), heapMiB: QUERY_HEAP_MIB, clock, logger });
-  const writer = workerpool.pool(fileURLToPath(scriptOf("write-worker")), {
-    maxWorkers: 1,
-    workerType: "thread",
-    workerThreadOpts: { resourceLimits: { maxOldGenerationSizeMb: 512, maxYoungGenerationSizeMb: 24 } },
-  });
+/** Starts the record. Call it before the state starts to load. */
+export function createRecord(
+  context: Pick<Context, "config" | "state" | "env" | "clock" | "logger" | "metrics">,
+  index: StoredIndex,
+): FlowRecorder {
+  const { config, clock, metrics } = context;
+  const file = join(config.StateDir, "flows.db");
+  const location = { url: config.DatabaseURL, file, limitBytes: storageLimitBytes(config.StorageLimit) };
   const errors = metrics.counter({
     name: "bulrush_flow_record_storage_errors_total",
     help: "Failed reads and writes of the flow database",
   });
   const stored = metrics.counter({ name: "bulrush_flow_record_uploaded_flows_total", help: "Flows in stored uploads" });
-  const queue: Queued[] = [];
-  const opened = Promise.withResolvers<void>();
-  const terminated = new AbortController();
-  let wake = new AbortController();
-  let [isStopping, isDamaged, isBatchFull, committingMs] = [false, false, false, Infinity];
-  let failure: string | undefined;
+  const flowExport = startFlowExport(context);
   let replacedMs: number | undefined;
-  let cancelTick = clock.after(0, function tick() {
-    watch.tick();
-    cancelTick = clock.after(1000, tick);
-  });
-  state.subscribe({ onStatusUpdated: () => wake.abort() });
-
-  async function call<T>(method: "commit" | "cleanUp" | "close", ...args: unknown[]): Promise<T> {
-    // The pool would start another thread, which nothing would end.
-    terminated.signal.throwIfAborted();
-    return (await writer.exec(method, [location, ...args]).timeout(TIMEOUT_MS[method])) as T;
-  }
-
-  async function commit(): Promise<void> {
-    const watched = watch.take();
-    const taken: Queued[] = [];
-    const mayTake = watched.watchedFromMs !== undefined;
-    for (let bytes = 0; mayTake && queue[0] && bytes < BATCH.bytes && taken.length < BATCH.uploads; ) {
-      bytes += queue[0].json.length;
-      taken.push(queue.shift() as Queued);
-    }
-    isBatchFull = mayTake && queue.length > 0;
-    const batch = { ...watched, nowMs: clock.nowMs(), isDamaged, isExported: flowExport !== undefined };
-    const uploads = taken.map(({ json }) => json);
-    [isDamaged, committingMs] = [false, clock.monotonicMs()];
-    try {
-      const committed = await call<Committed>("commit", batch, uploads);
-      if (failure !== undefined) logger.info("Resumed writing the flow record");
-      [failure, replacedMs] = [undefined, committed.replacedMs];
+  let eviction: { readonly owner: string; readonly atMs: number } | undefined;
+  const queries = new QueryRunner({ ...context, location, index });
+  const writes = new WriteLoop({
+    ...context,
+    location,
+    isExported: flowExport !== undefined,
+    onError: () => errors.inc(),
+    onCommit(committed) {
       flowExport?.add(committed.flows, committed.gaps);
-      for (const { flows, resolve } of taken) {
-        stored.inc(flows);
-        resolve();
-      }
-    } catch (error) {
-      if (failure !== causeOf(error) && !isStopping)
-        logger.error("Failed to write the flow record", { cause: causeOf(error) });
-      failure = causeOf(error);
-      errors.inc();
-      watch.repeat(watched.changes);
-      pushAll(queue, taken);
-    }
-    committingMs = Infinity;
-    opened.resolve();
-    const refusal = refusalOf();
-    if (refusal !== undefined) for (const { reject } of queue.splice(0)) reject(refusal);
-  }
-
-  function refusalOf(): Error | undefined {
-    if (failure !== undefined) return httpError(503, `The manager cannot write the flow record: ${failure}`);
-    if (state.status !== "in-sync") return httpError(503, "The manager is not in sync, so it cannot name flows");
-    return isStopping ? httpError(503, "The manager is stopping") : undefined;
-  }
-
-  async function run(): Promise<void> {
-    // Also run it soon after a start, for a manager that never stays up for an hour.
-    let cleanUpAtMs = clock.monotonicMs() + HOUR_MS / 6;
-    while (!isStopping) {
-      await commit();
-      if (clock.monotonicMs() > cleanUpAtMs) {
-        cleanUpAtMs = clock.monotonicMs() + HOUR_MS;
-        await call("cleanUp", clock.nowMs()).catch((error: unknown) =>
-          logger.warn("Failed to delete expired flows", { cause: causeOf(error) }),
-        );
-        // This ends any tenure that another replica reopened with a late update, just before it died.
-        if (location.url !== "") watch.refresh();
-      }
-      if (failure === undefined && (watch.isBehind || isBatchFull)) continue;
-      await sleep(clock, failure === undefined ? PAUSE_MS.busy : PAUSE_MS.failed);
-      wake = new AbortController();
-      if (queue.length === 0 && !watch.isBehind && !isStopping)
-        await sleep(clock, PAUSE_MS.idle, wake.signal).catch(() => {});
-    }
-    // The last batch tells the next process until when this one has watched.
-    await commit();
-    await call("close");
-  }
-  const running = run().catch((error: unknown) => logger.debug("The flow record's writer has ended", { error }));
+      replacedMs = committed.replacedMs;
+      if (committed.evictedOwner !== undefined) eviction = { owner: committed.evictedOwner, atMs: clock.nowMs() };
+    },
+  });
 
   return {
-    /** Resolves once an upload is committed. Rejects with HTTP status 503 if it should be sent again. */
-    store(upload: Upload): Promise<void> {
-      const refusal = refusalOf();
-      if (refusal !== undefined) return Promise.reject(refusal);
-      const queued = { json: JSON.stringify(upload), flows: upload.flows.length, ...Promise.withResolvers<void>() };
-      queue.push(queued);
-      wake.abort();
-      return queued.promise;
+    store(upload) {
+      const flows = upload.flows.length + (upload.repeats?.length ?? 0);
+      // An async function would keep the parsed upload in memory until the commit.
+      return writes.store(upload).then((receipt) => {
+        if (receipt.staleRepeats.length === 0) stored.inc(flows);
+        return receipt;
+      });
     },
 
-    /** Rejects with HTTP status 429 if the caller has too many queries, and 503 if the database cannot answer in time. */
-    async query(query: FlowQuery, { caller = "", signal, ...filters }: QueryOptions): Promise<FlowRecord> {
-      await abortable(opened.promise, signal);
-      const input = () => [location, { query, ...filters, nowMs: clock.nowMs() }];
-      const { pages, ...record } = await readers
-        .run<Omit<FlowRecord, "flows"> & { pages: string[] }>({
-          owner: caller,
-          timeoutMs: TIMEOUT_MS.query,
-          signal,
-          input,
-        })
-        .catch((error: unknown) => {
-          if (signal.aborted || (error as { statusCode?: number }).statusCode === 429) throw error;
-          errors.inc();
-          isDamaged ||= location.url === "" && isDamage(error);
-          throw httpError(503, `The manager cannot read the flow record: ${failure ?? causeOf(error)}`);
-        });
-      const flows: RecordedFlow[] = [];
-      for (const page of pages) {
-        pushAll(flows, JSON.parse(page) as RecordedFlow[]);
-        await yieldToEventLoop(undefined, { signal });
+    async query(query, options) {
+      await abortable(writes.opened, options.signal);
+      try {
+        return await queries.run(query, options);
+      } catch (error) {
+        if (options.signal.aborted || statusOf(error) === 429) throw error;
+        errors.inc();
+        if (location.url === "" && isDamage(error)) writes.reportDamage();
+        throw httpError(503, `The manager cannot read the flow record: ${writes.failure ?? causeOf(error)}`);
       }
-      return { ...record, flows };
     },
 
-    problems(): Problem[] {
-      const cause = failure ?? (clock.monotonicMs() - committingMs > STALLED_MS ? "the database does not respond" : "");
-      const unwritable = {
-        kind: "FlowStorageFailing",
-        message: `The manager cannot write the flow record, so agents keep flows until their spools are full: ${cause}`,
-        remedy:
-          location.url === ""
-            ? `Check the free space and permissions of ${config.StateDir}, and enlarge its volume if it is full`
-            : "Check that PostgreSQL is running, reachable and not full, and the manager's DatabaseURL",
-      };
-      const replaced = {
-        kind: "FlowRecordLost",
-        message: `The flow database was corrupt. A new record began at ${new Date(replacedMs ?? 0).toISOString()}`,
-        remedy: `Check the volume, and use --since to check policies against the new record. The old file is ${location.file}.corrupt`,
-      };
-      const isRecent = clock.nowMs() - (replacedMs ?? -Infinity) < 24 * HOUR_MS;
-      return [...(cause === "" ? [] : [unwritable]), ...(isRecent ? [replaced] : [])];
+    problems() {
+      const isRecent = (ms: number): boolean => clock.nowMs() - ms < DAY_MS;
+      const problems: Problem[] = [];
+      if (writes.failure !== undefined) problems.push(storageFailing(location, config.StateDir, writes.failure));
+      if (replacedMs !== undefined && isRecent(replacedMs)) problems.push(recordLost(file, replacedMs));
+      if (eviction !== undefined && isRecent(eviction.atMs)) problems.push(storageFull(eviction.owner));
+      return problems;
     },
 
-    async stop(): Promise<void> {
-      isStopping = true;
-      wake.abort();
-      cancelTick();
-      await withTimeout(clock, TIMEOUT_MS.close, () => running).catch(() => {});
-      terminated.abort();
-      await Promise.all([writer.terminate(true), readers.stop(), flowExport?.stop()]);
+    async stop() {
+      await writes.stop();
+      await Promise.all([queries.stop(), flowExport?.stop()]);
     },
   };
 }
 
-/** The error for a host with several addresses has only a code. */
-function causeOf(error: unknown): string {
-  return truncate((error as Error).message || ((error as { code?: string }).code ?? messageOf(error)), 300);
+/**
+ * @problem FlowStorageFailing The manager cannot write the flow record. Remedy: Enlarge the volume, or restore
+ * PostgreSQL, before the agents' spools overflow.
+ */
+function storageFailing({ url }: Location, directory: string, cause: string): Problem {
+  return {
+    kind: "FlowStorageFailing",
+    message: `The manager cannot write the flow record, so agents keep flows until their spools are full: ${cause}`,
+    remedy:
+      url === ""
+        ? `Check the free space and permissions of ${directory}, and enlarge its volume if it is full`
+        : "Check that PostgreSQL is running, reachable and not full, and the manager's DatabaseURL",
+  };
+}
+
+/**
+ * @problem FlowRecordLost A corrupt flow database was replaced. Remedy: Check the volume. Until the new record has seen
+ * the rare connections, checks and drafts miss them.
+ */
+function recordLost(file: string, replacedMs: number): Problem {
+  return {
+    kind: "FlowRecordLost",
+    message: `The flow database was corrupt. A new record began at ${new Date(replacedMs).toISOString()}`,
+    remedy: `Check the volume, and observe for longer before you trust a check. The old file is ${file}.corrupt`,
+  };
+}
+
+/**
+ * @problem FlowStorageFull The manager has evicted history from the namespace that uses the most storage. Remedy: Look
+ * for a scan or a controller that keeps rewriting objects there. Otherwise, raise `manager.storage.size`.
+ */
+function storageFull(owner: string): Problem {
+  return {
+    kind: "FlowStorageFull",
+    message: `The flow record has evicted history of ${owner || "the nodes"}, which uses the most of its storage`,
+    remedy: "Look for a scan there, or raise manager.storage.size (the setting StorageLimit)",
+  };
 }

@@ -1,18 +1,20 @@
 import { formatKey, type Key, MIRROR_ANNOTATION, UNCONFIRMED_ADDRESSES_ANNOTATION, type Update } from "@bulrush/model";
 import { type FlowQuery, type FlowRecord, peerName, type UploadedFlow } from "@bulrush/proto/flows";
 import { ManualClock } from "@bulrush/testkit";
+import { sql } from "kysely";
 import { ClusterStore } from "../cluster-state.ts";
-import { ClusterWatch } from "../record/cluster-watch.ts";
-import { type Location, openDatabase } from "../record/database.ts";
-import { readRecord } from "../record/read-record.ts";
-import { type Committed, type Upload, Writer } from "../record/writer.ts";
+import { ClusterWatch } from "../record/naming/cluster-watch.ts";
+import { type Location, openDatabase } from "../record/storage/database.ts";
+import { readRecord } from "../record/read/read-record.ts";
+import type { Receipt, Upload } from "../record/write/store-uploads.ts";
+import { type Committed, Writer } from "../record/write/writer.ts";
 
 export const DAY_SECS = 86_400;
 /** A whole hour, and later than any file's creation. */
 const ORIGIN_MS = 3_600_000_000_000;
 
 /** Converts the seconds of a test to Unix milliseconds. */
-export const ms = (seconds: number): number => ORIGIN_MS + seconds * 1000;
+export const ms = (seconds: number): number => ORIGIN_MS + Math.round(seconds * 1000);
 
 type End = UploadedFlow["source"];
 
@@ -80,6 +82,8 @@ export function lines({ flows }: Pick<FlowRecord, "flows">): string[] {
 /** One replica's record on a real database, without threads and under the test's clock. It has the nodes a and b. */
 export class RecordRig {
   readonly writer: Writer;
+  /** While this is set, a commit returns its flows, and issues no tickets. */
+  isExported = false;
   readonly #location: Location;
   readonly #state = new ClusterStore();
   readonly #watch: ClusterWatch;
@@ -119,26 +123,48 @@ export class RecordRig {
     return this;
   }
 
-  /** Commits an upload that covers the time until now, and returns it. */
-  async upload(node: string, flows: readonly UploadedFlow[], fields: Partial<Upload> = {}): Promise<Upload> {
+  /** Commits an upload that covers the time until now, and returns it with its receipt. */
+  async upload(node: string, flows: readonly UploadedFlow[], fields: Partial<Upload> = {}): Promise<Upload & Receipt> {
     const identity = { node, stream: "", sequence: ++RecordRig.#sequence, isAuthenticated: true };
     const times = { sentMs: 0, fromMs: ms(0), toMs: ms(this.#second) };
     const upload = { ...identity, ...times, trustedResolvers: [], flows, gaps: [], ...fields };
-    await this.commit(upload);
-    return upload;
+    const { receipts } = await this.commit(upload);
+    return { ...upload, staleRepeats: [], tickets: [], ...receipts[0] };
   }
 
   async commit(...uploads: Upload[]): Promise<Committed> {
-    const batch = { ...this.#watch.take(), nowMs: ms(this.#second), uploads, isDamaged: false, isExported: true };
+    const batch = {
+      ...this.#watch.take(),
+      nowMs: ms(this.#second),
+      uploads,
+      isDamaged: false,
+      isExported: this.isExported,
+    };
     return this.writer.commit(batch).catch((error: unknown) => {
-      this.#watch.repeat(batch.changes);
+      this.#watch.repair(batch);
       throw error;
     });
   }
 
   async query(query: FlowQuery = {}, readable?: ReadonlySet<string>, selectors?: string[]): Promise<FlowRecord> {
     const db = await openDatabase(this.#location, "reader");
-    return readRecord(db, { query, readable, selectors, nowMs: ms(this.#second) }).finally(() => db.destroy());
+    const request = { query, readable, selectors, nowMs: ms(this.#second) };
+    const { record } = await readRecord(db, request).finally(() => db.destroy());
+    return record;
+  }
+
+  /** Runs a statement as an operator would. */
+  async sql<Row>(statement: string): Promise<Row[]> {
+    const db = await openDatabase(this.#location, "writer");
+    const { rows } = await sql
+      .raw<Row>(statement)
+      .execute(db)
+      .finally(() => db.destroy());
+    return rows;
+  }
+
+  async cleanUp(): Promise<void> {
+    for (let isComplete = false; !isComplete; ) isComplete = await this.writer.cleanUpStep(ms(this.#second));
   }
 
   /** Waits until no flow can wait for a name any longer, and returns the {@link lines} of the record. */

@@ -1,30 +1,29 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Update } from "@bulrush/model";
-import type { Location } from "../record/database.ts";
+import type { Location } from "../record/storage/database.ts";
+import { denialSuite } from "./denial-suite.ts";
+import { periodSuite } from "./period-suite.ts";
 import { DAY_SECS, flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
-
-type Start = (second: number, ...updates: Update[]) => Promise<RecordRig>;
-
-const WEB = pod("shop/web-1", "10.0.1.2");
-const DB = pod("shop/db-0", "10.0.2.2", { node: "b" });
-const DENY = { verdict: "deny", tier: "", policy: "", rule: null, by: "" } as const;
-const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
+import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
+import { storageSuite } from "./storage-suite.ts";
+import { ticketSuite } from "./ticket-suite.ts";
 
 /** Registers the tests of the record that run on both databases. `create` returns an empty one. */
 export function recordSuite(create: () => Location | Promise<Location>): void {
-  const it = (title: string, body: (start: Start) => Promise<void>): void =>
+  const it: RecordTest = (title, body, options) =>
     void test(title, async (t) => {
-      const location = await create();
+      const location = { ...(await create()), ...options };
       await body(async (second, ...updates) => {
         const rig = new RecordRig(location, second, updates);
         t.after(() => rig.writer.close());
         await rig.commit();
         return rig;
-      });
+      }, location);
     });
 
-  it("replicas, rollouts, Job runs, nodes and policy changes do not multiply a connection", async (start) => {
+  for (const suite of [periodSuite, ticketSuite, denialSuite, storageSuite]) suite(it);
+
+  it("replicas, rollouts, Job runs and nodes do not multiply a connection", async (start) => {
     const rig = await start(0, DB.update);
     for (const i of range(4)) {
       const node = i % 2 === 0 ? "a" : "b";
@@ -32,9 +31,8 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
       const web = pod(`shop/web-${i}`, `10.0.1.1${i}`, { node, labels });
       const job = pod(`shop/report-${i}`, `10.0.1.2${i}`, { node, labels: { "job-name": `report-x7k2${"bcdf"[i]}` } });
       const host = { address: `10.0.${i}.1`, peer: { kind: "node", name: node, address: "" } } as const;
-      const decision = { ...DENY, verdict: "allow", rule: i } as const;
       const probe = flow(host, web.own, 10 * i + 1, { direction: "ingress" });
-      const calls = [web, job].map(({ own }) => flow(own, DB.far, 10 * i + 1, { decision }));
+      const calls = [web, job].map(({ own }) => flow(own, DB.far, 10 * i + 1));
       await rig
         .at(10 * i, web.update, job.update)
         .at(10 * i + 5)
@@ -43,7 +41,7 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     const expected = ["node:b > shop/web:80 4/4", "shop/report-x7k2f > shop/db:80 4/4", "shop/web > shop/db:80 4/4"];
     assert.deepEqual(await rig.settle(), expected);
     const [latest] = (await rig.query({ workload: "shop/report-x7k2f" })).flows;
-    assert.deepEqual([latest?.decision.rule, latest?.firstMs, latest?.lastMs], [3, ms(1), ms(31)]);
+    assert.deepEqual([latest?.firstMs, latest?.lastMs], [ms(1), ms(31)]);
   });
 
   it("a row keeps the labels of other roles, and of other versions while they run", async (start) => {
@@ -78,7 +76,7 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     );
     const [fromBlog, fromStore, fromWeb] = await rig.settle();
     const rows = [
-      ["app == 'web' && projectcalico.org/namespace == 'shop'", [fromStore, fromWeb]],
+      ["app == 'web' && projectcalico.org/namespace == 'shop'", [fromWeb]],
       ["app == 'store' && role == 'primary'", [fromStore]],
       ["app == 'db'", [fromBlog, fromStore, fromWeb]],
       ["app == 'none' || !has(role)", [fromBlog, fromStore, fromWeb]],
@@ -86,7 +84,7 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     for (const [selector, kept] of rows) assert.deepEqual(lines(await rig.query({}, undefined, [selector])), kept);
   });
 
-  it("flows are stored during a refresh, which ends a tenure that another replica has left open", async (start) => {
+  it("flows are stored during a refresh, which ends a lease that another replica has left open", async (start) => {
     const pods = range(60).map((i) => pod(`blog/app-${i}`, `10.0.1.${i + 10}`).update);
     const rig = await start(0, WEB.update, ...pods);
     await start(0, WEB.update, DB.update, ...pods);
@@ -117,6 +115,7 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
 
   it("an upload that two replicas receive is counted and exported once", async (start) => {
     const [one, two] = [await start(0, WEB.update, DB.update), await start(0, WEB.update, DB.update)];
+    two.isExported = true;
     const upload = await one.at(10).upload("a", [flow(WEB.own, DB.far, 5)]);
     assert.deepEqual((await two.at(10).commit(upload)).flows, []);
     const next = { ...upload, sequence: upload.sequence + 1e6 };
@@ -244,6 +243,18 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     assert.ok(lines(await rig.query({})).includes("203.0.113.1 > ?:1 2/2 unverified"));
   });
 
+  it("a flow whose own end is an outside or an unused address is unverified", async (start) => {
+    const rig = await start(0, WEB.update);
+    const forged = ["203.0.113.66", "10.0.1.77"].map((address) =>
+      flow({ address }, WEB.far, 5, { direction: "egress" }),
+    );
+    await rig.at(20).upload("b", forged);
+    assert.deepEqual(await rig.settle(), [
+      "203.0.113.66 > shop/web:80 1/1 unverified",
+      "? > shop/web:80 1/1 unverified",
+    ]);
+  });
+
   it("few outside clients stay exact, and many are summed by networks that hold no pod", async (start) => {
     const rig = await start(0, WEB.update);
     const visit = (port: number, address: string) => flow({ address }, WEB.own, 5, { port });
@@ -358,7 +369,7 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     await rig.at(3600).upload("b", [flow(WEB.far, DB.own, 5)]);
     const advance = async (day: number): Promise<void> => {
       await rig.at(day * DAY_SECS).upload("a", []);
-      await rig.writer.cleanUp(ms(day * DAY_SECS));
+      await rig.cleanUp();
     };
     for (const day of range(11)) {
       await advance(day + 1);

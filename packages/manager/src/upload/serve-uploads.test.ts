@@ -11,7 +11,7 @@ import type { RecordedFlow } from "@bulrush/proto/flows";
 import { silentLogger } from "@bulrush/service";
 import { CertificateAuthority, tempDirectory, waitFor } from "@bulrush/testkit";
 import { loadManagerConfig } from "../config/load-manager-config.ts";
-import type { Upload } from "../record/writer.ts";
+import type { Upload } from "../record/write/store-uploads.ts";
 import { startTestManager } from "../testing/index.ts";
 import { flow, lines, pod } from "../testing/record-rig.ts";
 import { serveUploads } from "./serve-uploads.ts";
@@ -37,7 +37,8 @@ async function serve(t: TestContext, store: (upload: Upload) => Promise<void>) {
   const config = { ...loadManagerConfig({ env: {} }).values, ...tls, ServerHost: "127.0.0.1", ServerPort: -1 };
   const identifyNode = (node?: string) => Promise.resolve(node ? { node } : { refusal: "No token" });
   const context = { config, auth: { identifyNode }, clock, logger: silentLogger };
-  const server = serveUploads(context, { store }, () => {});
+  const receipt = { staleRepeats: [], tickets: [] };
+  const server = serveUploads(context, { store: (upload) => store(upload).then(() => receipt) }, () => {});
   t.after(() => server.close());
   const { port } = await server.listening;
   return async (body: string, token = "n1", commonName = "agent"): Promise<number | undefined> => {
@@ -61,10 +62,11 @@ test("an upload needs the agents' certificate and its own node's token, and vali
     await post(uploadOf("n10")),
     await post("{"),
     await post(uploadOf("n1", { count: -1 })),
+    await post(uploadOf("n1", { port: 2 ** 31 })),
     await post(uploadOf("n1", { destination: { address: "0.0.0.0/0" } })),
     await post(uploadOf("n1", { domain: "\u001b[2J", count: 2 ** 50 })),
   ];
-  assert.deepEqual(statuses, [403, 403, 401, 403, 400, 400, 400, 204]);
+  assert.deepEqual(statuses, [403, 403, 401, 403, 400, 400, 400, 400, 204]);
   assert.deepEqual(
     stored.flatMap(({ flows }) => flows.flatMap(({ domain, count }) => [domain, count])),
     ["\\u001b[2J", 2 ** 32],
@@ -116,7 +118,7 @@ test("a manager reports an unusable StateDir, records and exports once it is rep
 
   // SQLite has no checksums, so only a query notices damage within a value.
   const db = new DatabaseSync(join(stateDir, "flows.db"), { timeout: 10_000 });
-  db.exec("UPDATE flows SET json = '{damage'");
+  db.exec("UPDATE flow_ends SET pod_details = '{damage'");
   db.close();
   await assert.rejects(query(), { statusCode: 503 });
   await waitFor("the file is replaced", () => record.problems().some(({ kind }) => kind === "FlowRecordLost"));

@@ -1,17 +1,15 @@
 /** The port to which agents upload flows. Everything in an upload is a node's word, and may be hostile. */
 import { TLSSocket } from "node:tls";
 import type { FastifyRequest } from "fastify";
-import { printable, putRecent, sleep, truncate } from "@bulrush/base";
-import { canonicalAddress } from "@bulrush/ip";
+import { putRecent, sleep } from "@bulrush/base";
 import { checkIdentity, identityOf } from "@bulrush/proto";
-import { flowUpload } from "@bulrush/proto/admin";
-import type { FlowDecision, FlowUpload, UploadedFlow } from "@bulrush/proto/flows";
+import type { FlowUpload, UploadReceipt } from "@bulrush/proto/flows";
 import { type Auth, createHttpApp, type HttpApp, httpError, requestListener } from "@bulrush/server";
 import { type HttpServerHandle, serveHttp } from "@bulrush/service";
-import * as v from "valibot";
 import type { Context } from "../context.ts";
-import { OVERDUE_MS } from "../record/coverage.ts";
+import { OVERDUE_MS } from "../record/read/running-time.ts";
 import type { FlowRecorder } from "../record/create-record.ts";
+import { normalizeUpload, parseUpload } from "./parse-upload.ts";
 
 const MAX_BODY_BYTES = 1024 * 1024;
 /** The total size of the uploads in progress. Beyond half of it, only those below `SMALL_BODY_BYTES` are taken. */
@@ -22,18 +20,21 @@ const MAX_CONNECTIONS = 10_000;
 const SETTLE_MS = 1000;
 /** A smaller difference between the clocks is taken for the time in transit. */
 const MAX_SKEW_MS = 2000;
-const MAX_COUNT = 2 ** 32;
-const MAX_GAPS = 400;
-const MAX_NAME_LENGTH = 253;
 
 interface Arrival {
   /** Undefined without node identity. */
   readonly node: string | undefined;
   readonly atMs: number;
-  done?: Promise<void>;
+  done?: Promise<UploadReceipt | undefined>;
 }
 
-/** Serves `POST /v1/flows`, and the routes that `addRoutes` adds, which need no client certificate. */
+/**
+ * An upload with repeats uses the second path. A manager of release 0.1 has only the first, and would acknowledge
+ * repeats without storing them.
+ */
+const UPLOAD_PATHS = ["/v1/flows", "/v2/flows"];
+
+/** Serves the uploads, and the routes that `addRoutes` adds, which need no client certificate. */
 export function serveUploads(
   { config, auth, clock, logger }: Pick<Context, "config" | "clock" | "logger"> & { auth: Pick<Auth, "identifyNode"> },
   record: Pick<FlowRecorder, "store">,
@@ -56,15 +57,20 @@ export function serveUploads(
     return confirmedMs;
   }
 
-  /** Does not wait for the commit itself, which would keep the parsed upload alive. */
-  async function store(text: string, { node, atMs }: Arrival): Promise<void> {
+  /** Resolves with the receipt, or with undefined for an agent of release 0.1, which accepts only an empty response. */
+  async function store(text: string, { node, atMs }: Arrival): Promise<UploadReceipt | undefined> {
     const parsed = parseUpload(text);
     if (node !== undefined && parsed.node !== node)
       throw httpError(403, `The token is for node ${node}, not for ${parsed.node}`);
-    const upload = normalize(parsed, offsetOf(parsed.node, atMs - parsed.sentMs), atMs + MAX_SKEW_MS);
-    const latestMs = upload.flows.reduce((latest, { lastMs }) => Math.max(latest, lastMs), 0);
-    if (latestMs + SETTLE_MS > clock.nowMs()) await sleep(clock, latestMs + SETTLE_MS - clock.nowMs());
-    return record.store({ ...upload, isAuthenticated: node !== undefined });
+    const clockOffsetMs = offsetOf(parsed.node, atMs - parsed.sentMs);
+    const upload = normalizeUpload(parsed, clockOffsetMs, atMs + MAX_SKEW_MS);
+    const waitMs = latestTimeIn(upload) + SETTLE_MS - clock.nowMs();
+    if (waitMs > 0) await sleep(clock, waitMs);
+    const wantsReceipt = upload.completeMs !== undefined;
+    // Awaiting the commit here would keep the parsed upload in memory.
+    return record
+      .store({ ...upload, isAuthenticated: node !== undefined })
+      .then((receipt) => (wantsReceipt ? { ...receipt, clockOffsetMs } : undefined));
   }
 
   const app = createHttpApp(logger);
@@ -97,11 +103,14 @@ export function serveUploads(
         });
       });
     });
-    scope.post("/v1/flows", { bodyLimit: MAX_BODY_BYTES }, async (request, reply) => {
-      const arrival = arrivals.get(request) as Arrival;
-      await (arrival.done = store(String(request.body), arrival));
-      return reply.code(204).send();
-    });
+    for (const path of UPLOAD_PATHS)
+      scope.post(path, { bodyLimit: MAX_BODY_BYTES }, async (request, reply) => {
+        const arrival = arrivals.get(request) as Arrival;
+        arrival.done = store(String(request.body), arrival);
+        const receipt = await arrival.done;
+        if (receipt === undefined) return reply.code(204).send();
+        return reply.code(receipt.staleRepeats.length > 0 ? 409 : 200).send(receipt);
+      });
     // The record reports its own failures once, and not for every upload.
     scope.setErrorHandler<{ statusCode?: number; message: string }>(({ statusCode = 500, message }, _request, reply) =>
       reply.code(statusCode).header("connection", "close").send({ error: message }),
@@ -121,57 +130,9 @@ export function serveUploads(
   });
 }
 
-function parseUpload(text: string): FlowUpload {
-  // Flows reach terminals. A reviver is slow, so it runs only on text that can have control characters.
-  const escape = (key: string, value: unknown): unknown => {
-    if (printable(key) !== key) return undefined;
-    return typeof value === "string" ? printable(value) : value;
-  };
-  let value: unknown;
-  try {
-    value = /\\[^"]|[^ -~]/.test(text) ? JSON.parse(text, escape) : JSON.parse(text);
-  } catch {
-    throw httpError(400, "The upload is not JSON");
-  }
-  const result = v.safeParse(flowUpload, value, { abortEarly: true });
-  if (result.success) return result.output;
-  throw httpError(400, truncate(`${v.getDotPath(result.issues[0]) ?? "body"}: ${result.issues[0].message}`, 300));
-}
-
-/** Moves the times to the manager's clock, and bounds every value that is stored. Throws HTTP status 400. */
-function normalize(upload: FlowUpload, offsetMs: number, latestMs: number): FlowUpload {
-  const timeOf = (ms: number): number => Math.round(Math.max(1, Math.min(ms + offsetMs, latestMs)));
-  const periodOf = (fromMs: number, toMs: number) => [timeOf(Math.min(fromMs, toMs)), timeOf(toMs)] as const;
-  const nameOf = (name: string, field: string): string => {
-    if (name.length <= MAX_NAME_LENGTH && !name.startsWith("/")) return name;
-    throw httpError(400, `${field}: ${truncate(name, 40)} is not a valid name`);
-  };
-  const addressOf = (text: string): string => {
-    const address = canonicalAddress(text);
-    if (address !== undefined) return address;
-    throw httpError(400, `flows: ${truncate(text, 40)} is not an IP address`);
-  };
-  const endOf = (end: UploadedFlow["source"]): UploadedFlow["source"] => {
-    nameOf(end.peer?.namespace ?? "", "namespace");
-    return { ...end, address: addressOf(end.address) };
-  };
-  // Any number of policies can select a pod.
-  const shorten = (decision: FlowDecision): FlowDecision =>
-    decision.isolatedBy ? { ...decision, isolatedBy: decision.isolatedBy.slice(0, 32) } : decision;
-  const flows = upload.flows.map((flow) => {
-    const [firstMs, lastMs] = periodOf(flow.firstMs, flow.lastMs);
-    const ends = { source: endOf(flow.source), destination: endOf(flow.destination) };
-    const counts = { count: Math.min(flow.count, MAX_COUNT), answered: Math.min(flow.answered, MAX_COUNT) };
-    const decisions = { decision: shorten(flow.decision), ...(flow.staged && { staged: shorten(flow.staged) }) };
-    return { ...flow, ...ends, ...counts, ...decisions, firstMs, lastMs };
-  });
-  if (upload.gaps.length > MAX_GAPS) throw httpError(400, `gaps: more than ${MAX_GAPS}`);
-  const gaps = upload.gaps.map((gap) => {
-    const [fromMs, toMs] = periodOf(gap.fromMs, gap.toMs);
-    nameOf(gap.namespace ?? "", "namespace");
-    return { ...gap, fromMs, toMs, message: truncate(gap.message, 400) };
-  });
-  const [fromMs, toMs] = periodOf(upload.fromMs, upload.toMs);
-  const names = { node: nameOf(upload.node, "node"), stream: nameOf(upload.stream, "stream") };
-  return { ...upload, ...names, fromMs, toMs, flows, gaps };
+function latestTimeIn({ flows, repeats = [] }: FlowUpload): number {
+  let latestMs = 0;
+  for (const { lastMs } of flows) latestMs = Math.max(latestMs, lastMs);
+  for (const [, , , lastMs] of repeats) latestMs = Math.max(latestMs, lastMs);
+  return latestMs;
 }

@@ -55,6 +55,15 @@ that has the claim too, and that states its class only if the target does. Such 
 {{- end }}
 {{- end }}
 
+{{/* The size that the record stays below. A volume that is a directory of its node cannot tell the manager its size. */}}
+{{- define "bulrush.manager.storageSize" -}}
+{{- $claim := dict }}
+{{- if eq (include "bulrush.manager.storage" .) "volume" }}
+  {{- $claim = lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager" }}
+{{- end }}
+{{- .Values.manager.storage.size | default (dig "spec" "resources" "requests" "storage" "10Gi" $claim) | toJson | trimAll "\"" }}
+{{- end }}
+
 {{/* Non-empty if the cluster has a default StorageClass. */}}
 {{- define "bulrush.hasDefaultClass" -}}
 {{- range (lookup "storage.k8s.io/v1" "StorageClass" "" "").items }}
@@ -94,6 +103,9 @@ that has the claim too, and that states its class only if the target does. Such 
 - {name: MANAGER_STATEDIR, value: /var/lib/bulrush-manager}
 # SQLite needs files for large sorts, and the root file system is read-only.
 - {name: SQLITE_TMPDIR, value: /var/lib/bulrush-manager}
+{{- end }}
+{{- if or $manager.storage.size (not $manager.postgresql.secret) }}
+- {name: MANAGER_STORAGELIMIT, value: {{ include "bulrush.manager.storageSize" . | quote }}}
 {{- end }}
 {{- if eq (include "bulrush.manager.storage" .) "ephemeral" }}
 - {name: MANAGER_STATEDIRISEPHEMERAL, value: "true"}

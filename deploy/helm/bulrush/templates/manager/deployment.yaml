@@ -99,7 +99,7 @@ spec:
           persistentVolumeClaim: {claimName: bulrush-manager}
         {{- else if eq $storage "ephemeral" }}
         - name: state
-          emptyDir: {}
+          emptyDir: {sizeLimit: {{ include "bulrush.manager.storageSize" . | quote }}}
         {{- else }}
         # For the certificate files that the URI names.
         - name: postgresql

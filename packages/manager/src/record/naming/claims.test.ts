@@ -16,10 +16,10 @@ function claimsOf(kind: string, metadata: object, rest: object = {}) {
 test("a pod or a Namespace with very many labels is named without them, because every flow would repeat them", () => {
   for (const [count, expected] of [[100, labels(100)] as const, [1000, undefined] as const]) {
     const [pod] = claimsOf("Pod", { namespace: "guest", labels: labels(count) }, { spec: { nodeName: "oak" } });
-    assert.deepEqual([pod?.peer?.pod, pod?.peer?.labels], ["guest", expected]);
+    assert.deepEqual([pod?.pod?.peer.pod, pod?.pod?.peer.labels], ["guest", expected]);
     const [namespace] = claimsOf("Namespace", { labels: labels(count) });
     assert.deepEqual(
-      [namespace?.holder.name, namespace?.holder.labels?.["example.com/label-0"]],
+      [namespace?.name, namespace?.namespaceLabels?.["example.com/label-0"]],
       ["guest", expected && "value"],
     );
   }
@@ -29,6 +29,6 @@ test("the claims of a Service do not grow with the product of its addresses and 
   const externalIPs = times(2000, (i) => `198.18.${i >> 8}.${i & 255}`);
   const spec = { clusterIP: "10.96.0.1", externalIPs, ports: times(2000, (i) => ({ port: i + 1 })) };
   const claims = claimsOf("Service", { namespace: "guest" }, { spec });
-  assert.deepEqual([claims[0]?.claim, claims[0]?.holder.ports?.length], ["service 10.96.0.1", 2000]);
-  assert.ok(claims.length < 50, `${claims.length} claims`);
+  assert.deepEqual([claims[0]?.service?.addresses[0]?.address, claims[0]?.service?.ports.length], ["10.96.0.1", 2000]);
+  assert.ok(JSON.stringify(claims).length < 50_000);
 });

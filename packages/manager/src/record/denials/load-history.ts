@@ -1,0 +1,125 @@
+/** Loads what the record knows about some denied connections, at any time and under any rule. */
+import type { FlowPeer } from "@bulrush/proto/flows";
+import { type CompactPeer, loadExpander } from "../naming/label-sets.ts";
+import { loadRunningLabelSets } from "../naming/leases.ts";
+import { type Ends, type LoadedFlow, loadEnds } from "../read/load-flows.ts";
+import type { Database } from "../storage/database.ts";
+import { isDenial } from "../storage/flow-row.ts";
+import { type ChangeRow, type DenialPeriodRow, type FlowRow, FOREVER_MS, SIDES } from "../storage/schema.ts";
+import { isCountOf, isOneOf, loadRows } from "../storage/sql.ts";
+
+/** The latest flows that are considered: of all connections, and of one with each verdict. */
+const MAX_RELATED = { total: 10_000, perVerdict: 8 } as const;
+const MAX_CHANGES = 20_000;
+
+/** A flow of the same connection that was allowed. */
+export interface AllowedFlow {
+  readonly row: FlowRow;
+  readonly ends: Ends;
+  /** The first and the last connection of each bucket. */
+  readonly times: readonly number[];
+}
+
+export interface History {
+  deniedPeriods(denial: FlowRow): DenialPeriodRow[];
+  allowedFlows(denial: FlowRow): AllowedFlow[];
+  /** Returns the peer with each label set that its workload's pods have now, the newest first. */
+  runningVersions(peer: CompactPeer): CompactPeer[];
+  /** Returns the changes of a policy or a namespace, the latest first. */
+  changesOf(kind: ChangeRow["kind"], name: string): readonly ChangeRow[];
+  /** Restores any peer of this history. */
+  expand(peer: CompactPeer): FlowPeer;
+}
+
+/** Returns the policies that deny a flow, or are staged to. */
+export function denyingPolicies({ flow }: LoadedFlow): string[] {
+  const decision = flow.decision.verdict === "deny" ? flow.decision : flow.staged;
+  return [decision?.policy ?? "", ...(decision?.isolatedBy ?? [])];
+}
+
+export async function loadHistory(db: Database, denials: readonly LoadedFlow[]): Promise<History> {
+  const rows = denials.map(({ row }) => row);
+  const related = Map.groupBy(await loadRelatedFlows(db, rows), connectionOf);
+  const relatedTo = (denial: FlowRow, test: typeof isAllowedInstead): FlowRow[] =>
+    (related.get(connectionOf(denial)) ?? []).filter((other) => test(denial, other)).slice(0, MAX_RELATED.perVerdict);
+  const deniedIds = (denial: FlowRow): number[] => [denial.id, ...relatedTo(denial, isDeniedAlike).map(({ id }) => id)];
+  const periods = await loadRows(db, "denial_periods", "flow_id", rows.flatMap(deniedIds));
+  const periodsByFlow = Map.groupBy(periods, ({ flow_id }) => flow_id);
+  const allowedRows = rows.flatMap((row) => relatedTo(row, isAllowedInstead));
+  const allowed = await loadAllowedFlows(db, allowedRows);
+
+  const peers = [...denials, ...allowed.values()].flatMap(({ ends }) => SIDES.flatMap((side) => ends[side]));
+  const namespaces = peers.flatMap(({ namespace }) => namespace ?? []);
+  const running = Map.groupBy(await loadRunningLabelSets(db, namespaces), (set) => `${set.namespace}/${set.workload}`);
+  const runningVersions = (peer: CompactPeer): CompactPeer[] =>
+    (running.get(`${peer.namespace}/${peer.name}`) ?? []).map(({ id }) => ({ ...peer, labelSetId: id }));
+  const newestVersions = peers.flatMap((peer) => runningVersions(peer).slice(0, 1));
+
+  const policies = [...denials.flatMap(denyingPolicies), ...allowedRows.map(({ policy }) => policy)];
+  const changes = Map.groupBy(
+    await loadChanges(db, [...policies, ...namespaces]),
+    ({ kind, name }) => `${kind} ${name}`,
+  );
+  return {
+    deniedPeriods: (denial) => deniedIds(denial).flatMap((id) => periodsByFlow.get(id) ?? []),
+    allowedFlows: (denial) => relatedTo(denial, isAllowedInstead).flatMap(({ id }) => allowed.get(id) ?? []),
+    runningVersions,
+    changesOf: (kind, name) => changes.get(`${kind} ${name}`) ?? [],
+    expand: await loadExpander(db, [...peers, ...newestVersions]),
+  };
+}
+
+function connectionOf(row: FlowRow): string {
+  const { connection_hash, source_name, destination_name, ip_version, icmp_type, is_unverified } = row;
+  return JSON.stringify([connection_hash, source_name, destination_name, ip_version, icmp_type, is_unverified]);
+}
+
+function isDeniedAlike(denial: FlowRow, other: FlowRow): boolean {
+  const isSameKind = other.verdict === denial.verdict && other.built_in_rule === denial.built_in_rule;
+  return other.id !== denial.id && isDenial(other) && isSameKind;
+}
+
+/** A staged denial is itself allowed, and ends only with a flow that the staged policies also allow. */
+function isAllowedInstead(denial: FlowRow, other: FlowRow): boolean {
+  return denial.verdict === "deny" ? other.verdict === "allow" : !isDenial(other);
+}
+
+function loadRelatedFlows(db: Database, denials: readonly FlowRow[]): Promise<FlowRow[]> {
+  let select = db.selectFrom("flows").selectAll();
+  for (const column of ["connection_hash", "source_name", "destination_name"] as const) {
+    const values = denials.map((row) => row[column]);
+    select = select.where(isOneOf(db, column, values));
+  }
+  return select.orderBy("last_ms", "desc").limit(MAX_RELATED.total).execute();
+}
+
+async function loadAllowedFlows(db: Database, rows: readonly FlowRow[]): Promise<Map<number, AllowedFlow>> {
+  const ids = rows.map(({ id }) => id);
+  const endsByFlow = await loadEnds(db, rows, { fromMs: 0, toMs: FOREVER_MS });
+  // A connection that is merely still open says nothing about the policy.
+  const buckets = await db
+    .selectFrom("flow_counts")
+    .select(["flow_id", "first_ms", "last_ms"])
+    .where(isCountOf(db, ids))
+    .where("count", ">", 0)
+    .execute();
+  const bucketsByFlow = Map.groupBy(buckets, ({ flow_id }) => flow_id);
+  const allowed = new Map<number, AllowedFlow>();
+  for (const row of rows) {
+    const ends = endsByFlow.get(row.id);
+    const times = (bucketsByFlow.get(row.id) ?? []).flatMap(({ first_ms, last_ms }) => [first_ms, last_ms]);
+    if (ends !== undefined) allowed.set(row.id, { row, ends, times });
+  }
+  return allowed;
+}
+
+function loadChanges(db: Database, names: readonly string[]): Promise<ChangeRow[]> {
+  return db
+    .selectFrom("changes")
+    .selectAll()
+    .where("kind", "in", ["policy", "namespace"])
+    .where(isOneOf(db, "name", names))
+    .orderBy("at_ms", "desc")
+    .limit(MAX_CHANGES)
+    .execute();
+}

@@ -1,0 +1,76 @@
+/** Connects to the record's database, which is a SQLite file or a PostgreSQL server. */
+import { appendFileSync, mkdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { DatabaseSync, type SQLInputValue } from "node:sqlite";
+import { memoize } from "@bulrush/base";
+import { CompiledQuery, type Dialect, Kysely, PostgresDialect, SqliteDialect, type SqliteStatement } from "kysely";
+import type { Tables } from "./schema.ts";
+
+export interface Location {
+  /** A PostgreSQL URL, or "" for SQLite. */
+  readonly url: string;
+  /** The path of the SQLite file. */
+  readonly file: string;
+  /** The most bytes that the record may take. See storage-limit.ts for the default. */
+  readonly limitBytes?: number | undefined;
+}
+
+export type Database = Kysely<Tables>;
+type Role = "writer" | "reader";
+
+const MAX_PREPARED_STATEMENTS = 200;
+
+/** Opens the file, or prepares to connect on first use. Only a writer creates the file. */
+export async function openDatabase({ url, file }: Location, role: Role): Promise<Database> {
+  const dialect = url === "" ? sqliteDialect(file, role) : await postgresDialect(url, role);
+  return new Kysely<Tables>({ dialect });
+}
+
+function sqliteDialect(file: string, role: Role): Dialect {
+  if (role === "writer") {
+    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+    // SQLite would create a file that everyone can read.
+    appendFileSync(file, "", { mode: 0o600 });
+  }
+  const db = new DatabaseSync(file, { timeout: 10_000, readOnly: role === "reader" });
+  try {
+    // The root file system may be read-only, and then has no place for temporary files.
+    db.exec("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16384");
+    if (role === "writer") db.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL");
+  } catch (error) {
+    db.close();
+    throw error;
+  }
+  const prepare = (text: string): SqliteStatement => {
+    const statement = db.prepare(text);
+    return {
+      reader: statement.columns().length > 0,
+      all: (values) => statement.all(...(values as SQLInputValue[])),
+      run: (values) => statement.run(...(values as SQLInputValue[])),
+      iterate: (values) => statement.iterate(...(values as SQLInputValue[])),
+    };
+  };
+  const database = {
+    prepare: memoize(MAX_PREPARED_STATEMENTS, prepare),
+    close: () => db.close(),
+    get inTransaction() {
+      return db.isTransaction;
+    },
+  };
+  return new SqliteDialect({ database });
+}
+
+async function postgresDialect(connectionString: string, role: Role): Promise<Dialect> {
+  const { Pool, types } = await import("pg");
+  // The driver would return these as strings. The record's values and sums fit in a number.
+  types.setTypeParser(types.builtins.INT8, Number);
+  types.setTypeParser(types.builtins.NUMERIC, Number);
+  const pool = new Pool({ connectionString, max: 1, connectionTimeoutMillis: 5000, idleTimeoutMillis: 0 });
+  // The next statement reports a lost connection. Without listeners, its event would end the thread.
+  pool.on("error", () => {}).on("connect", (client) => client.on("error", () => {}));
+  // A frozen replica must not keep the writers' lock, nor an abandoned query run on.
+  const timeout = role === "writer" ? "idle_in_transaction_session_timeout" : "statement_timeout";
+  // Compiling these short statements takes longer than running them, and their lookups hit cached pages.
+  const setUp = CompiledQuery.raw(`SET ${timeout} = '20s'; SET jit = off; SET random_page_cost = 1.1`);
+  return new PostgresDialect({ pool, onCreateConnection: async (each) => void (await each.executeQuery(setUp)) });
+}

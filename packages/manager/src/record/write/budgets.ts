@@ -1,0 +1,102 @@
+/**
+ * A scan can create millions of flows. With one limit for all, it would evict everyone's history, so each flow is
+ * charged to a budget, and evicts only flows of that budget. The namespace that opened the connections pays.
+ */
+import { getOrInsert, maxOf, minOf } from "@bulrush/base";
+import { sql } from "kysely";
+import type { Database } from "../storage/database.ts";
+import type { BudgetRow, FlowRow, GapRow } from "../storage/schema.ts";
+import { deleteRows, isCountOf, isOneOf, loadRows, saveRows } from "../storage/sql.ts";
+import type { Transaction } from "../storage/transaction.ts";
+import { storeGaps, toGapRow } from "./gaps.ts";
+
+const MAX_ANSWERED_FLOWS = 100_000;
+const MAX_OTHER_FLOWS = 2500;
+/** An eviction makes room for this many more flows than are needed, which keeps evictions rare. */
+const HEADROOM_FLOWS = 250;
+
+export type BudgetSpec = Pick<BudgetRow, "name" | "owner" | "max_flows">;
+
+/** Returns the budget of a flow that `node` recorded. */
+export function budgetOf(flow: FlowRow, node: string): BudgetSpec {
+  const { outcome, namespace, source_namespace: client } = flow;
+  const budget = (owner: string, scope: string, isLarge = outcome === "answered"): BudgetSpec => ({
+    name: `${owner}: ${outcome}, ${scope}`,
+    owner,
+    max_flows: isLarge ? MAX_ANSWERED_FLOWS : MAX_OTHER_FLOWS,
+  });
+  if (namespace === "") return budget(`node:${node}`, "host");
+  if (flow.is_unverified) return budget(`node:${node}`, "unverified", false);
+  if (client === null) return budget(namespace, `from ${flow.source_kind} clients`);
+  // A node can invent the clients of its own pods. That must not evict those clients' flows to other namespaces.
+  return budget(client, outcome === "answered" ? `recorded in ${namespace}` : "from its pods");
+}
+
+/** Sets the `budget_id` of new flows, and charges them. Returns the budgets that now have too many flows. */
+export async function chargeBudgets(
+  { db, state }: Transaction,
+  charges: ReadonlyMap<FlowRow, BudgetSpec>,
+): Promise<BudgetRow[]> {
+  const names = Array.from(charges.values(), ({ name }) => name);
+  const stored = await loadRows(db, "budgets", "name", names);
+  const budgets = new Map(stored.map((budget) => [budget.name, budget]));
+  for (const [flow, spec] of charges) {
+    const budget = getOrInsert(budgets, spec.name, () => ({
+      ...spec,
+      id: state.next_id++,
+      flow_count: 0,
+      size_bytes: 0,
+    }));
+    budget.flow_count++;
+    budget.size_bytes += flow.size_bytes;
+    flow.budget_id = budget.id;
+  }
+  await saveRows(db, "budgets", budgets.values());
+  return [...budgets.values()].filter(({ flow_count, max_flows }) => flow_count > max_flows);
+}
+
+/** Brings a budget back below its number of flows. */
+export function trimBudget(db: Database, budget: BudgetRow): Promise<void> {
+  const excess = budget.flow_count - budget.max_flows + HEADROOM_FLOWS;
+  return evictFlows(db, budget, excess, "Too many different flows, as in a port scan or a flood; some were evicted");
+}
+
+/** Evicts flows of a budget, and records the gap. The clients with the most flows lose their oldest. */
+export async function evictFlows(db: Database, budget: BudgetRow, count: number, message: string): Promise<void> {
+  const victims = await db
+    .selectFrom("flows")
+    .select(["id", "namespace", "outcome", "is_unverified", "first_ms", "last_ms"])
+    .where("budget_id", "=", budget.id)
+    .orderBy(sql`row_number() OVER (PARTITION BY namespace, source_name ORDER BY last_ms DESC)`, "desc")
+    .orderBy("last_ms")
+    .limit(count)
+    .execute();
+  const ids = victims.map(({ id }) => id);
+  await deleteFlows(db, ids);
+  // A node can put an unverified flow in any namespace, so that gap goes to the hosts.
+  const byNamespace = Map.groupBy(victims, (flow) => (flow.is_unverified ? "" : flow.namespace));
+  const gaps = Array.from(byNamespace, ([namespace, flows]): GapRow => {
+    const fromMs = minOf(flows.map(({ first_ms }) => first_ms));
+    const toMs = maxOf(flows.map(({ last_ms }) => last_ms));
+    // Only the owner loses coverage. Otherwise, a client could fail the checks of every namespace that it can reach.
+    const isLoss = namespace === budget.owner && flows.some(({ outcome }) => outcome === "answered");
+    return toGapRow({ kind: "over-limit", node: "", namespace, fromMs, toMs, message }, isLoss);
+  });
+  await storeGaps(db, gaps);
+}
+
+/** Deletes flows from all tables, and refunds their budgets. */
+export async function deleteFlows(db: Database, ids: readonly number[]): Promise<void> {
+  if (ids.length === 0) return;
+  await sql`
+    UPDATE budgets SET flow_count = flow_count - refund.flows, size_bytes = size_bytes - refund.bytes
+    FROM (
+      SELECT budget_id, count(*) AS flows, sum(size_bytes) AS bytes FROM flows
+      WHERE ${isOneOf(db, "id", ids)} GROUP BY budget_id
+    ) AS refund
+    WHERE budgets.id = refund.budget_id`.execute(db);
+  await deleteRows(db, "flows", "id", ids);
+  await db.deleteFrom("flow_counts").where(isCountOf(db, ids)).execute();
+  for (const table of ["flow_ends", "isolating_policies", "denial_periods"] as const)
+    await deleteRows(db, table, "flow_id", ids);
+}

@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import type { Update } from "@bulrush/model";
+import type { FlowDenial, UploadedFlow } from "@bulrush/proto/flows";
+import { DAY_SECS, flow, ms, pod, type RecordRig, resource, update } from "./record-rig.ts";
+import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
+
+const ISOLATED = { ...DENY, isolatedBy: ["KubernetesNetworkPolicy/shop/db"] };
+
+function policy(name: string, selector: string): Update {
+  return update({ type: "Policy", kind: "KubernetesNetworkPolicy", namespace: "shop", name }, { selector });
+}
+
+/** One call to the database in each second of a period. */
+function calls(verdict: "allow" | "deny", fromSecs: number, toSecs: number, client = WEB): UploadedFlow {
+  const count = toSecs - fromSecs;
+  const outcome = verdict === "deny" ? { decision: ISOLATED, answered: 0 } : { answered: count };
+  return flow(client.far, DB.own, toSecs, { firstMs: ms(fromSecs), count, ...outcome });
+}
+
+async function denialOf(rig: RecordRig): Promise<FlowDenial> {
+  return (await rig.query({ verdict: "deny" })).flows[0]?.denial ?? assert.fail("no denial");
+}
+
+/** Registers the tests of a denial's start, rate and cause. */
+export function denialSuite(it: RecordTest): void {
+  it("a denial starts after the last fix, even within one bucket, with the change of the deciding policy", async (start) => {
+    const rig = await start(0, WEB.update, DB.update);
+    await rig
+      .at(9, policy("db", "a"))
+      .at(30, policy("db", "b"))
+      .at(100)
+      .upload("b", [calls("deny", 10, 30), calls("allow", 31, 99)]);
+    assert.partialDeepStrictEqual(await denialOf(rig), { state: "fixed", startMs: ms(10), allowedMs: ms(99) });
+    rig.at(100, policy("db", "c"), policy("other", "c")).at(150, policy("db", "d"));
+    await rig.at(170).upload("b", [calls("deny", 101, 161)]);
+    assert.deepEqual(await denialOf(rig), {
+      state: "ongoing",
+      startMs: ms(101),
+      lastMs: ms(161),
+      perMinute: 60,
+      policyVerdict: "unknown",
+      changes: [{ kind: "policy", atMs: ms(100), message: "NetworkPolicy shop/db was updated" }],
+    });
+    assert.equal((await denialOf(rig.at(1000))).state, "idle");
+  });
+
+  it("a rollout's new label explains a denial, which the old pods' calls neither interrupt nor fix", async (start) => {
+    const next = pod("shop/web-2", "10.0.1.3", { labels: { app: "storefront" } });
+    const rig = await start(0, WEB.update, DB.update);
+    rig.at(10, policy("db", "a")).at(90, next.update);
+    await rig
+      .at(290)
+      .upload("b", [calls("allow", 11, 280), calls("deny", 100, 110, next), calls("deny", 200, 210, next)]);
+    const { state, startMs, changes } = await denialOf(rig);
+    const message = "The labels of shop/web changed: app=web became app=storefront";
+    assert.deepEqual([state, startMs, changes], ["ongoing", ms(100), [{ kind: "labels", side: "source", message }]]);
+    await rig.at(295, next.deleted).commit();
+    assert.equal((await denialOf(rig)).state, "fixed");
+  });
+
+  it("a periodic job's denial starts with its first run, and not with an unrelated one long before", async (start) => {
+    const namespace = (team: string): Update =>
+      resource("Profile", "kns.shop", { spec: { labelsToApply: { "pcns.team": team } } });
+    const rig = await start(0, WEB.update, DB.update, namespace("a"));
+    await rig.at(100).upload("b", [calls("deny", 10, 12)]);
+    const firstRun = 5 * DAY_SECS;
+    rig.at(firstRun - 60, namespace("b"));
+    for (const second of range(40).map((run) => firstRun + 7200 * run))
+      await rig.at(second + 10).upload("b", [calls("deny", second, second + 2)]);
+    const { startMs, changes } = await denialOf(rig);
+    const messages = changes.map(({ message }) => message);
+    assert.deepEqual(
+      [startMs, messages],
+      [ms(firstRun), ["The labels of namespace shop changed: team=a became team=b"]],
+    );
+  });
+}

@@ -1,0 +1,105 @@
+import assert from "node:assert/strict";
+import { globSync, readFileSync, statSync } from "node:fs";
+import type { FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
+import { DAY_SECS, flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
+import { DB, range, type RecordTest, WEB } from "./record-test.ts";
+
+const LIMIT_BYTES = 6 * 1024 * 1024;
+const GUEST = pod("guest/app-1", "10.0.1.9");
+
+function largeLabels(seed: number): Record<string, string> {
+  return Object.fromEntries(range(38).map((i) => [`${i}`.padStart(126, "k"), `${seed}`.padStart(63, "v")]));
+}
+
+/** Each writes a few hundred kilobytes in a round. */
+const FLOODS: Record<string, (rig: RecordRig, round: number) => Promise<unknown>> = {
+  flows(rig, round) {
+    const flows = range(100).map((i) =>
+      flow(GUEST.own, GUEST.far, 10 * round + 5, { port: 100 * round + i, loggedBy: "p".repeat(2000) }),
+    );
+    return rig.upload("a", flows);
+  },
+  labels(rig, round) {
+    const versions = range(30).map(
+      (i) => pod("guest/app-1", "10.0.1.9", { labels: largeLabels(30 * round + i) }).update,
+    );
+    return rig.at(0, ...versions).commit();
+  },
+  "Service addresses"(rig, round) {
+    const ports = range(256).map((port) => ({ port }));
+    const specs = range(10).map((i) => ({ ports, externalIPs: range(256).map((host) => `11.${round}.${i}.${host}`) }));
+    return rig.at(0, ...specs.map((spec) => resource("KubernetesService", "guest/s", { spec }))).commit();
+  },
+};
+
+/** Registers the tests of the record's size and of its upgrade. */
+export function storageSuite(it: RecordTest): void {
+  for (const [subject, flood] of Object.entries(FLOODS))
+    it(
+      `a namespace that floods the record with ${subject} stays within the limit, and evicts only its own data`,
+      async (start, { file }) => {
+        const rig = await start(0, WEB.update, DB.update, GUEST.update);
+        await rig.at(10).upload("a", [flow(WEB.own, DB.far, 1)]);
+        await rig.at(10, DB.deleted).upload("b", []);
+        for (const round of range(32)) {
+          await flood(rig.at(10 * round + 10), round);
+          const files = file === "" ? [] : globSync(`${file}*`);
+          assert.ok(files.reduce((bytes, path) => bytes + statSync(path).size, 0) < LIMIT_BYTES);
+        }
+        assert.equal((await rig.at(700).commit()).evictedOwner, "guest");
+        await rig.upload("a", []);
+        const shop = await rig.query({ namespaces: ["shop"] });
+        assert.deepEqual([shop.flows[0]?.destination.labels, shop.gaps], [{ app: "db" }, []]);
+        if (subject !== "flows") return;
+        const [observed = 0, running = 0] = await rig.coverage("guest");
+        assert.ok(observed < running, "evicted flows are a gap");
+      },
+      { limitBytes: LIMIT_BYTES },
+    );
+
+  it("large labels truncate only their own namespace's part of an answer", async (start) => {
+    const roles = range(9).map((i) => pod(`guest/app-${i}`, `10.0.1.1${i}`, { labels: largeLabels(i) }));
+    const rig = await start(0, WEB.update, DB.update, ...roles.map(({ update }) => update));
+    await rig.at(10).upload("a", [flow(WEB.own, DB.far, 1)]);
+    const flows = roles.flatMap(({ own, far }) => range(600).map((port) => flow(own, far, 5, { port })));
+    await rig.upload("a", flows);
+    const record = await rig.query();
+    const truncated = record.gaps.filter(({ kind }) => kind === "truncated").map(({ namespace }) => namespace);
+    assert.deepEqual([truncated, lines(record).at(-1)], [["guest"], "shop/web > shop/db:80 1/1"]);
+  });
+
+  it("a database of release 0.1 keeps every connection, and its totals get no times", async (start, location) => {
+    const fixture = (extension: string): string =>
+      readFileSync(new URL(`release-0.1.${extension}`, import.meta.url), "utf8");
+    const nowSecs = 3 * DAY_SECS + 20;
+    const interrupted = new RecordRig(location, nowSecs, []);
+    for (const statement of fixture("sql").trim().split(";\n")) await interrupted.sql(statement);
+    for (const _ of range(3)) await interrupted.writer.migrateStep(ms(nowSecs));
+    await interrupted.writer.close();
+    await assert.rejects(interrupted.query(), /being upgraded/);
+
+    const rig = await start(nowSecs, WEB.update, DB.update);
+    const before = JSON.parse(fixture("json")) as FlowRecord;
+    const after = await rig.query();
+    const asSet = (flows: readonly RecordedFlow[]): Set<object> =>
+      new Set(flows.map(({ denial: _, ...fields }) => fields));
+    assert.deepEqual(asSet(after.flows), asSet(before.flows));
+    assert.deepEqual(
+      [after.fromMs, after.gaps, new Set(after.coverage)],
+      [before.fromMs, before.gaps, new Set(before.coverage)],
+    );
+
+    // The flow to port 80 had 10,001 connections on the first day, and one on the fourth.
+    const counts = async (fromDay: number, toDay: number): Promise<unknown[]> => {
+      const { flows } = await rig.query({ sinceMs: ms(fromDay * DAY_SECS), untilMs: ms(toDay * DAY_SECS) });
+      return flows.map(({ count, undated }) => [count, undated?.count]);
+    };
+    assert.deepEqual([await counts(1, 2), await counts(3, 4)], [[[0, 10_002]], [[1, 10_001]]]);
+
+    const next = [flow(WEB.own, DB.far, nowSecs)];
+    for (const sequence of [7, 8]) await rig.at(nowSecs + 5).upload("a", next, { stream: "last", sequence });
+    const settled = await rig.settle();
+    assert.ok(settled.includes("shop/web > shop/db:80 10003/10003"), "a retry counts once, and in the imported row");
+    assert.ok(settled.includes("shop/web > ?:99 1/1"), "a flow that waited for its names is kept");
+  });
+}
