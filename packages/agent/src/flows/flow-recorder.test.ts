@@ -27,15 +27,22 @@ const SETTINGS = {
 class Manager {
   mode: "up" | "down" | "mute" | "refusing" = "up";
   isExpected = true;
+  /** The start of the tickets that it issues and accepts. */
+  ticket: string | null = null;
+  clockOffsetMs = 0;
   readonly uploads: FlowUpload[] = [];
 
   async upload(body: () => string): Promise<UploadResult> {
     const upload = v.parse(flowUpload, JSON.parse(body()));
     const isNew = !this.uploads.some(({ stream, sequence }) => stream === upload.stream && sequence >= upload.sequence);
+    const isStale = upload.repeats?.some(([ticket]) => !ticket.startsWith(`${this.ticket} `));
+    if (isNew && isStale) return { status: "stale", staleRepeats: [] };
     if (isNew && (this.mode === "up" || this.mode === "mute")) this.uploads.push(upload);
     const problem = { kind: "UploadFailing", subject: "m", message: this.mode, remedy: "" };
+    const tickets = upload.flows.map(({ port }) => this.ticket && `${this.ticket} ${port}`);
+    const receipt = { staleRepeats: [], tickets, clockOffsetMs: this.clockOffsetMs };
     return this.mode === "up"
-      ? { status: "stored" }
+      ? { status: "stored", receipt }
       : { status: this.mode === "refusing" ? "refused" : "retry", problem };
   }
 
@@ -124,6 +131,38 @@ test("a new flow is uploaded at once with only the node's own ends named, and it
   assert.ok(manager.flows.length < 20, `${manager.flows.length} totals`);
   await recorder.stop();
   assert.deepEqual([manager.count, manager.observedMs], [64, 64_000]);
+});
+
+test("repeats use tickets, and are sent whole to a manager that does not know them", async () => {
+  const { manager, recorder, run } = start();
+  for (const ticket of ["first", "second", null]) {
+    manager.ticket = ticket;
+    await run(30);
+  }
+  await recorder.stop();
+  const repeats = manager.uploads.flatMap((upload) => upload.repeats ?? []);
+  const repeated = repeats.reduce((sum, [, count]) => sum + count, 0);
+  assert.deepEqual(new Set(repeats.map(([ticket]) => ticket)), new Set(["first 80", "second 80"]));
+  assert.equal(manager.count + repeated, 90);
+});
+
+test("a busy node reports a continuing denial every 20 seconds, and states how old its other repeats are", async () => {
+  const { clock, manager, observe } = start({ manager: Object.assign(new Manager(), { clockOffsetMs: 100_000 }) });
+  const decision = { verdict: "deny", tier: "", policy: "", rule: null, by: "" } as const;
+  await setImmediate();
+  for (let second = 0; second < 700; second++) {
+    if (second % 30 === 0) for (let port = 1; port <= 400; port++) observe({ port });
+    observe({ decision, answered: 0 });
+    await clock.advance(1000);
+    const { deny = [], allow = [] } = Object.groupBy(manager.flows, (flow) => flow.decision.verdict);
+    assert.ok(clock.nowMs() - (deny.at(-1)?.lastMs ?? 0) <= 21_000);
+    const { completeMs = 0, toMs = 0 } = manager.uploads.at(-1) ?? {};
+    const uploaded = allow.reduce((sum, { count }) => sum + count, 0);
+    assert.ok(uploaded >= 400 * Math.ceil((completeMs - START) / 30_000) && toMs - completeMs <= 300_000);
+  }
+  const bucketOf = (ms: number): number => Math.floor((ms + manager.clockOffsetMs) / 300_000);
+  assert.ok(manager.flows.every(({ firstMs, lastMs }) => bucketOf(firstMs) === bucketOf(lastMs)));
+  assert.ok(manager.flows.length < 400 * 6, "allowed repeats are summed");
 });
 
 test("an idle agent covers every minute, except while recording is disabled", async () => {

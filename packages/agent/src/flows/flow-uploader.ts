@@ -1,23 +1,25 @@
 import { randomUUID } from "node:crypto";
-import { gunzipSync } from "node:zlib";
 import { Backoff, type Clock, Throttle } from "@bulrush/base";
 import type { NodeProblem } from "@bulrush/proto";
-import type { FlowUpload } from "@bulrush/proto/flows";
+import { type FlowUpload, MAX_REPEAT_DELAY_MS } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
-import type { ManagerClient } from "./manager-client.ts";
+import type { ManagerClient, UploadResult } from "./manager-client.ts";
 import type { Batch, Spool } from "./spool.ts";
+import { TicketCache } from "./ticket-cache.ts";
 
 /** An upload without flows tells the manager that the node was observed. */
 const HEARTBEAT_MS = 55_000;
 /** New flows are uploaded at once this many times, and then at this interval. */
 const NEW_FLOWS = { burst: 60, intervalMs: 10_000 } as const;
-/** Repeated flows wait in proportion to their number, so that a node sends about two per second. */
-const REPEATS = { minMs: 5000, perFlowMs: 500 } as const;
+/** Repeated flows wait in proportion to their number, so that a node sends about one per second. */
+const REPEATS = { minMs: 5000, perFlowMs: 1000 } as const;
+/** Repeated denials wait at most this long, which leaves time to capture and store them within 30 seconds. */
+const URGENT_INTERVAL_MS = 20_000;
 /** A shorter failure, such as a restart of the manager, is not reported. */
 const NOTICE_AFTER_MS = 30_000;
 
 /** An upload that the manager may already have stored, and that therefore cannot change. */
-interface Upload extends Omit<FlowUpload, "sentMs" | "flows"> {
+interface Upload extends Omit<FlowUpload, "sentMs" | "flows" | "repeats"> {
   readonly batch: Batch;
 }
 
@@ -26,6 +28,8 @@ export interface Progress {
   /** The end of the period that earlier uploads have covered. */
   coveredMs: number;
   pending: Upload | undefined;
+  /** When a manager first stored an upload. */
+  storedSinceMs?: number;
 }
 
 interface UploaderOptions {
@@ -52,7 +56,8 @@ export class FlowUploader {
   readonly #stream = randomUUID();
   readonly #throttle: Throttle;
   readonly #backoff: Backoff;
-  readonly #lastMs = { upload: -Infinity, repeats: -Infinity };
+  readonly #lastMs = { upload: -Infinity, repeats: -Infinity, urgent: -Infinity };
+  readonly #tickets = new TicketCache();
   #sequence = 0;
   #failure: { readonly sinceMs: number; readonly retryAtMs: number } | undefined;
   #sending: Promise<void> | undefined;
@@ -72,13 +77,17 @@ export class FlowUploader {
     const { clock, spool } = this.#options;
     const nowMs = clock.nowMs();
     if (this.#sending !== undefined || nowMs < (this.#failure?.retryAtMs ?? 0)) return;
-    const waitMs = Math.min(maxWaitMs, Math.max(REPEATS.minMs, spool.size * REPEATS.perFlowMs));
+    const waitMs = Math.min(maxWaitMs, MAX_REPEAT_DELAY_MS, Math.max(REPEATS.minMs, spool.size * REPEATS.perFlowMs));
     const hasRepeats = spool.size > 0 && nowMs - this.#lastMs.repeats >= waitMs;
     if (hasRepeats) {
       spool.flush();
       this.#lastMs.repeats = nowMs;
     }
-    const isDue = hasRepeats || this.isFailing || spool.bytes > 0 || nowMs - this.#lastMs.upload >= HEARTBEAT_MS;
+    const isUrgentTurn = nowMs - this.#lastMs.urgent >= URGENT_INTERVAL_MS;
+    if (isUrgentTurn) this.#lastMs.urgent = nowMs;
+    const hasUrgent = isUrgentTurn && spool.flushUrgent();
+    const isDue =
+      hasRepeats || hasUrgent || this.isFailing || spool.bytes > 0 || nowMs - this.#lastMs.upload >= HEARTBEAT_MS;
     if (isDue || (spool.newSinceMs < Infinity && this.#throttle.take(nowMs) === 0)) void this.#send();
   }
 
@@ -95,22 +104,42 @@ export class FlowUploader {
 
   /** Sends uploads until one fails or they cover the present. */
   async #drain(): Promise<void> {
-    const { beforeTake, client, clock, progress, spool } = this.#options;
+    const { beforeTake, clock, progress, spool } = this.#options;
     const startMs = (this.#lastMs.upload = clock.nowMs());
     do {
       if (progress.pending === undefined) await beforeTake();
-      const { batch, ...upload } = (progress.pending ??= this.#nextUpload());
-      const result = await client.upload(() => {
-        const head = JSON.stringify({ ...upload, sentMs: clock.nowMs() });
-        return `${head.slice(0, -1)},"flows":${gunzipSync(batch.data).toString()}}`;
-      });
+      progress.pending ??= this.#nextUpload();
+      const { batch } = progress.pending;
+      const result = await this.#post(progress.pending);
       if (result.status !== "retry") progress.pending = undefined;
       if (result.status === "refused") spool.drop(batch, result.problem.message);
       if (result.status !== "stored") return this.#onFailure(result.problem, startMs);
       if (this.notice !== undefined) this.#options.logger.info("Resumed uploading flows");
       [this.#failure, this.notice] = [undefined, undefined];
       this.#backoff.reset();
+      progress.storedSinceMs ??= clock.nowMs();
     } while (progress.coveredMs < startMs || spool.newSinceMs <= startMs);
+  }
+
+  /** Makes one attempt. Each time that the manager refuses tickets, it sends the upload again with those flows whole. */
+  async #post({ batch, ...upload }: Upload): Promise<Exclude<UploadResult, { status: "stale" }>> {
+    const { client, clock, progress, spool } = this.#options;
+    const { storedSinceMs } = progress;
+    for (;;) {
+      const encoded = this.#tickets.encode(batch);
+      const { flows, repeats } = encoded;
+      const body = (): string => JSON.stringify({ ...upload, sentMs: clock.nowMs(), storedSinceMs, flows, repeats });
+      const result = await client.upload(body, repeats.length > 0);
+      if (result.status === "stale") {
+        this.#tickets.forget(encoded, result.staleRepeats);
+        continue;
+      }
+      if (result.status === "stored" && result.receipt !== undefined) {
+        this.#tickets.remember(encoded, result.receipt.tickets);
+        spool.clockOffsetMs = result.receipt.clockOffsetMs;
+      }
+      return result;
+    }
   }
 
   #nextUpload(): Upload {
@@ -119,8 +148,17 @@ export class FlowUploader {
     // A period counts as observed only once its new flows have left the node.
     const fromMs = progress.coveredMs;
     const toMs = (progress.coveredMs = Math.max(fromMs, Math.min(clock.nowMs(), spool.newSinceMs)));
+    const completeMs = Math.min(toMs, spool.oldestMs);
     const identity = { node, stream: this.#stream, sequence: ++this.#sequence };
-    return { ...identity, fromMs, toMs, trustedResolvers: trustedResolvers(), gaps: spool.gaps.take(), batch };
+    return {
+      ...identity,
+      fromMs,
+      toMs,
+      completeMs,
+      trustedResolvers: trustedResolvers(),
+      gaps: spool.gaps.take(),
+      batch,
+    };
   }
 
   #onFailure(problem: NodeProblem, startMs: number): void {

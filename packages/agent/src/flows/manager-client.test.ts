@@ -10,10 +10,15 @@ import { loadFelixConfig } from "@bulrush/config";
 import { CertificateAuthority, recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { ManagerClient } from "./manager-client.ts";
 
-async function upload(env: Record<string, string>) {
+function clientFor(env: Record<string, string>): ManagerClient & Disposable {
   const config = loadFelixConfig({ env }).values;
   const client = new ManagerClient({ config, env, clock: systemClock(), random: () => 0, logger: recordingLogger() });
-  const result = await client.upload(() => "{}").finally(() => client.close());
+  return Object.assign(client, { [Symbol.dispose]: () => client.close() });
+}
+
+async function upload(env: Record<string, string>): Promise<string> {
+  using client = clientFor(env);
+  const result = await client.upload(() => "{}");
   return "problem" in result ? `${result.status}: ${result.problem.message}. ${result.problem.remedy}` : result.status;
 }
 
@@ -47,6 +52,7 @@ test("an upload carries the manager's token only to a server with Typha's identi
   assert.match(await upload({ ...env, FELIX_TYPHACN: "typha2" }), /^retry: .*identity mismatch/);
   assert.deepEqual(tokens, ["Bearer for-manager"]);
   for (const [code, outcome] of [
+    [200, /^retry: .*HTTP 200/],
     [400, /^refused/],
     [401, /^retry: .*HTTP 401.*ManagerTokenFile/],
     [503, /^retry: .*HTTP 503/],
@@ -54,6 +60,16 @@ test("an upload carries the manager's token only to a server with Typha's identi
     status = code;
     assert.match(await upload(env), outcome);
   }
+
+  await t.test("uploads share a connection, and a manager without the path for repeats gets whole flows", async () => {
+    let connections = 0;
+    server.on("secureConnection", () => connections++);
+    using reused = clientFor(env);
+    status = 404;
+    assert.deepEqual(await reused.upload(() => "{}", true), { status: "stale", staleRepeats: [] });
+    status = 204;
+    assert.deepEqual([await reused.upload(() => "{}"), connections], [{ status: "stored" }, 1]);
+  });
 });
 
 test("an agent uploads to a manager with its own CA or with Typha's certificate, and to no other server", async (t) => {

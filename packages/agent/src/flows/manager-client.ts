@@ -1,9 +1,11 @@
+import { hash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import type { ConnectionOptions } from "node:tls";
 import { formatList, messageOf, readAtMost, truncate, withTimeout } from "@bulrush/base";
 import type { NodeProblem } from "@bulrush/proto";
+import type { UploadReceipt } from "@bulrush/proto/flows";
 import {
   formatServerAddress,
   parseServerAddress,
@@ -21,6 +23,7 @@ const UPLOAD_PORT = 5474;
 const PORT_NAME = "uploads";
 const CONNECT_TIMEOUT_MS = 5000;
 const REQUEST_TIMEOUT_MS = 30_000;
+const MAX_RESPONSE_BYTES = 1024 * 1024;
 /** The statuses for which the upload itself is at fault. A refused token or a wrong address can be corrected. */
 const FINAL_STATUSES: ReadonlySet<number> = new Set([400, 413, 422]);
 const REMEDIES = {
@@ -31,9 +34,12 @@ const REMEDIES = {
   manager: "Check the manager's log and storage",
 };
 
-/** The result of one attempt. An upload that is not `retry` must not be sent again. */
+/** The result of one attempt. An upload that was stored or refused must not be sent again. */
 export type UploadResult =
-  | { readonly status: "stored" }
+  /** A manager of release 0.1 gives no receipt. */
+  | { readonly status: "stored"; readonly receipt?: UploadReceipt }
+  /** Nothing was stored, because the manager takes these repeats, or else all, only as whole flows. */
+  | { readonly status: "stale"; readonly staleRepeats: readonly number[] }
   | { readonly status: "refused" | "retry"; readonly problem: NodeProblem };
 
 /**
@@ -47,7 +53,9 @@ export class ManagerClient {
   /** Whether the settings name a manager, or one has answered at the default address. */
   isExpected: boolean;
   readonly #options: SourceOptions;
-  readonly #agents = { http: new HttpAgent({ keepAlive: true }), https: new HttpsAgent({ keepAlive: true }) };
+  readonly #httpAgent = new HttpAgent({ keepAlive: true });
+  /** The connections that were made with the present certificates, and a hash of those. */
+  #https: { readonly agent: HttpsAgent; readonly credentials: string } | undefined;
   #discovery: ReturnType<ReturnType<typeof typhaDiscovery>> | undefined;
   /** Selects the replica. It starts at random, and advances with each failure. */
   #turn: number;
@@ -59,7 +67,7 @@ export class ManagerClient {
   }
 
   /** Posts a `FlowUpload` as JSON. `body` is called once the server is known. Never rejects. */
-  async upload(body: () => string): Promise<UploadResult> {
+  async upload(body: () => string, hasRepeats = false): Promise<UploadResult> {
     const { clock, config } = this.#options;
     let subject = config.ManagerAddr || `Service ${config.ManagerK8sServiceName}`;
     let servers: readonly ServerAddress[] = [];
@@ -73,11 +81,18 @@ export class ManagerClient {
       servers = await (this.#discovery ??= this.#discover()).servers.list();
       const server = servers[this.#turn % servers.length];
       if (server === undefined) throw new Error("it has no endpoints");
+      const path = hasRepeats ? "/v2/flows" : "/v1/flows";
       const { status, text } = await withTimeout(clock, REQUEST_TIMEOUT_MS, (signal) =>
-        this.#post(server, body, signal),
+        this.#post(server, path, body, signal),
       );
-      this.isExpected ||= status === 204;
-      if (status === 204) return { status: "stored" };
+      const receipt = parseReceipt(text);
+      if (status === 204 || (status === 200 && receipt !== undefined)) {
+        this.isExpected = true;
+        return { status: "stored", ...(receipt && { receipt }) };
+      }
+      // A manager of release 0.1 lacks the path for repeats.
+      if (hasRepeats && (status === 409 || status === 404))
+        return { status: "stale", staleRepeats: receipt?.staleRepeats ?? [] };
       this.#turn++;
       const remedy = status === 401 || status === 403 ? REMEDIES.token : REMEDIES.manager;
       const outcome = FINAL_STATUSES.has(status) ? "refused" : "retry";
@@ -93,7 +108,8 @@ export class ManagerClient {
 
   close(): void {
     this.#discovery?.close();
-    for (const agent of Object.values(this.#agents)) agent.destroy();
+    this.#httpAgent.destroy();
+    this.#https?.agent.destroy();
   }
 
   /** Unlike Typha's addresses, these are not part of the control path, so they never change a route. */
@@ -123,21 +139,42 @@ export class ManagerClient {
     };
   }
 
-  async #post({ host, port }: ServerAddress, body: () => string, signal: AbortSignal) {
+  /** Node.js reuses no connection for a request with its own identity check, so the options belong to the agent. */
+  #httpsAgent(options: ConnectionOptions): HttpsAgent {
+    const credentials = hash("sha256", ([options.ca, options.cert, options.key] as (string | Buffer)[]).join("\n"));
+    if (this.#https?.credentials !== credentials) {
+      this.#https?.agent.destroy();
+      this.#https = { agent: new HttpsAgent({ ...options, keepAlive: true }), credentials };
+    }
+    return this.#https.agent;
+  }
+
+  async #post({ host, port }: ServerAddress, path: string, body: () => string, signal: AbortSignal) {
     const { config } = this.#options;
     const tls = await typhaTls({ ...config, TyphaTokenFile: config.ManagerTokenFile })?.();
     const secure = tls && (await this.#tlsOptions(tls));
     const headers = { "content-type": "application/json", ...(tls?.token && { authorization: `Bearer ${tls.token}` }) };
-    const options = { host, port, path: "/v1/flows", method: "POST", headers, signal, timeout: CONNECT_TIMEOUT_MS };
+    const options = { host, port, path, method: "POST", headers, signal, timeout: CONNECT_TIMEOUT_MS };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const request = secure
-        ? httpsRequest({ ...options, ...secure, agent: this.#agents.https })
-        : httpRequest({ ...options, agent: this.#agents.http });
+        ? httpsRequest({ ...options, agent: this.#httpsAgent(secure) })
+        : httpRequest({ ...options, agent: this.#httpAgent });
       request.on("timeout", () => {
         if (request.socket?.connecting) request.destroy(new Error("the connection timed out, as at a blocked port"));
       });
       request.on("response", resolve).on("error", reject).end(body());
     });
-    return { status: response.statusCode ?? 0, text: String((await readAtMost(response, 4096)) ?? "") };
+    return { status: response.statusCode ?? 0, text: String((await readAtMost(response, MAX_RESPONSE_BYTES)) ?? "") };
+  }
+}
+
+/** Returns undefined for any other text, such as the page of a server that is not a manager. */
+function parseReceipt(text: string): UploadReceipt | undefined {
+  try {
+    const receipt = JSON.parse(text) as UploadReceipt;
+    const hasLists = Array.isArray(receipt.tickets) && Array.isArray(receipt.staleRepeats);
+    return hasLists && Number.isFinite(receipt.clockOffsetMs) ? receipt : undefined;
+  } catch {
+    return undefined;
   }
 }

@@ -1,15 +1,15 @@
 import { gzipSync } from "node:zlib";
 import { addCount, putRecent } from "@bulrush/base";
 import { ANY_ADDRESS } from "@bulrush/proto";
-import type { UploadedFlow } from "@bulrush/proto/flows";
+import { BUCKET_MS, floorTo, isRoutineDrop, type UploadedFlow } from "@bulrush/proto/flows";
 import { GapList } from "./gaps.ts";
 
 /** The totals that are kept as objects. Beyond this number, the largest account's are compressed. */
 const MAX_TOTALS = 8192;
 /** The compressed size of all batches. A flow takes about 25 bytes. */
 const MAX_SPOOL_BYTES = 16 * 1024 * 1024;
-/** A batch ends with the flow that takes its JSON past this size. */
-const BATCH_BYTES = 256 * 1024;
+/** A batch ends with the flow that takes its JSON past this size. The manager accepts 1 MiB. */
+const BATCH_BYTES = { stored: 256 * 1024, taken: 640 * 1024 } as const;
 /** Longer than a flow takes from its first packet to the spool. */
 const CHANGE_MEMORY_MS = 45_000;
 const MAX_CHANGES = 16_384;
@@ -23,15 +23,17 @@ export interface Batch {
   readonly namespaces: readonly string[];
   readonly fromMs: number;
   readonly toMs: number;
+  /** The key of each flow that can be repeated, by index. Batches that wait in the spool keep none. */
+  readonly keys?: readonly (string | undefined)[];
 }
 
 interface Total {
   flow: UploadedFlow;
+  /** Absent once further connections must start another total, because an address has a new owner. */
+  readonly key?: string | undefined;
   readonly account: string;
   /** Set unless the manager has already received such a flow. */
   isNew: boolean;
-  /** Set once further connections must start another total. */
-  readonly isClosed?: true;
 }
 
 /** The contents of a spool. Supports structured cloning. */
@@ -56,7 +58,10 @@ export class Spool {
   readonly gaps: GapList = new GapList();
   /** The number of flows that were dropped. */
   dropped = 0;
+  /** The manager's clock minus that of the flows. */
+  clockOffsetMs = 0;
   readonly #maxBytes: number;
+  /** By key and bucket. */
   readonly #totals = new Map<string, Total>();
   readonly #totalCounts = new Map<string, number>();
   readonly #batches = new Map<string, Batch[]>();
@@ -88,16 +93,24 @@ export class Spool {
     return sinceMs;
   }
 
-  /** Adds a flow to the total of its key. Flows with the same key differ only in their counts and times. */
+  /** The first time of any flow, or Infinity if there is none. */
+  get oldestMs(): number {
+    let oldestMs = this.newSinceMs;
+    for (const { flow } of this.#totals.values()) oldestMs = Math.min(oldestMs, flow.firstMs);
+    return oldestMs;
+  }
+
+  /** Adds a flow to the total of its key and bucket. Flows with the same key differ only in their counts and times. */
   add(key: string, flow: UploadedFlow): void {
-    this.#closeIfChanged(key);
-    const total = this.#totals.get(key) ?? this.#insert(key, { flow, account: accountOf(flow), isNew: false });
+    const id = `${key} ${this.#bucketOf(flow)}`;
+    this.#closeIfChanged(id);
+    const total = this.#totals.get(id) ?? this.#insert(id, { flow, key, account: accountOf(flow), isNew: false });
     if (total.flow !== flow) total.flow = sum(total.flow, flow);
     const wasAnswered = this.#known.get(key);
     total.isNew ||= wasAnswered === undefined || (!wasAnswered && flow.answered > 0);
     if (this.#totals.size <= MAX_TOTALS) return;
     const account = largest(this.#totalCounts);
-    const batch = this.#pack((each) => each.account === account);
+    const { keys: _, ...batch } = this.#pack((each) => each.account === account, BATCH_BYTES.stored);
     this.#store(account, batch);
   }
 
@@ -109,7 +122,7 @@ export class Spool {
   /** Applies the changes of owners to all totals. Call it about once a second. */
   sweep(nowMs: number): void {
     if (this.#changes.size === 0) return;
-    for (const key of this.#totals.keys()) this.#closeIfChanged(key);
+    for (const id of this.#totals.keys()) this.#closeIfChanged(id);
     for (const [address, atMs] of this.#changes) if (nowMs - atMs > CHANGE_MEMORY_MS) this.#changes.delete(address);
   }
 
@@ -118,9 +131,21 @@ export class Spool {
     for (const total of this.#totals.values()) total.isNew = true;
   }
 
+  /**
+   * Like {@link flush}, but only for the repeats that say what is happening now: denials, and open connections. Returns
+   * whether there are any.
+   */
+  flushUrgent(): boolean {
+    const urgent = [...this.#totals.values()].filter(
+      ({ flow }) => flow.isOngoing || (flow.decision.verdict === "deny" && !isRoutineDrop(flow)),
+    );
+    for (const total of urgent) total.isNew = true;
+    return urgent.length > 0;
+  }
+
   /** Removes the most urgent flows, which may be none. The accounts without a backlog go first, then the smallest. */
   take(): Batch {
-    const batch = this.#pack(({ account, isNew }) => isNew && !this.#batches.has(account));
+    const batch = this.#pack(({ account, isNew }) => isNew && !this.#batches.has(account), BATCH_BYTES.taken);
     const [account] = [...this.#batchBytes].sort(([, a], [, b]) => a - b)[0] ?? [];
     return batch.size > 0 || account === undefined ? batch : this.#remove(account, 0);
   }
@@ -139,41 +164,53 @@ export class Spool {
 
   /** Adds the contents of a previous process's spool. */
   restore({ totals, batches }: SpoolContents): void {
-    for (const total of totals) this.#insert(String(this.#closedCount++), { ...total, isNew: true, isClosed: true });
+    for (const total of totals) this.#insert(String(this.#closedCount++), { ...total, isNew: true, key: undefined });
     for (const [account, list] of batches) for (const batch of list) this.#store(account, batch);
   }
 
-  #insert(key: string, total: Total): Total {
-    this.#totals.set(key, total);
+  /**
+   * A total ends with the manager's bucket, so that its count has a time. Once an outage has half filled the spool,
+   * totals span buckets instead: a connection without a time is worth more than a gap.
+   */
+  #bucketOf({ lastMs }: UploadedFlow): number {
+    const isHalfFull = this.#batches.size > 0 && this.bytes > this.#maxBytes / 2;
+    return isHalfFull ? 0 : floorTo(lastMs + this.clockOffsetMs, BUCKET_MS);
+  }
+
+  #insert(id: string, total: Total): Total {
+    this.#totals.set(id, total);
     addCount(this.#totalCounts, total.account, 1);
     return total;
   }
 
-  #closeIfChanged(key: string): void {
-    const total = this.#totals.get(key);
-    if (total === undefined || total.isClosed) return;
+  #closeIfChanged(id: string): void {
+    const total = this.#totals.get(id);
+    if (total?.key === undefined) return;
     const { source, destination, firstMs } = total.flow;
     const hasChanged = (address: string): boolean => (this.#changes.get(address) ?? -Infinity) >= firstMs;
     const isReleased = [source, destination].some(({ address, primary }) => hasChanged(primary ?? address));
     if (!isReleased && !hasChanged(ANY_ADDRESS)) return;
-    this.#totals.delete(key);
+    this.#totals.delete(id);
     // No connection will follow those of a pod that is gone, and its node may be next.
-    this.#totals.set(String(this.#closedCount++), { ...total, isNew: total.isNew || isReleased, isClosed: true });
-    if (isReleased) this.#known.delete(key);
+    this.#totals.set(String(this.#closedCount++), { ...total, isNew: total.isNew || isReleased, key: undefined });
+    if (isReleased) this.#known.delete(total.key);
   }
 
   /** Removes the oldest of the selected totals, as many as fit in a batch. */
-  #pack(isSelected: (total: Total) => boolean): Batch {
+  #pack(isSelected: (total: Total) => boolean, maxBytes: number): Batch {
+    const keys: (string | undefined)[] = [];
     const texts: string[] = [];
     const namespaces = new Set<string>();
     let [bytes, fromMs, toMs] = [0, Infinity, -Infinity];
-    for (const [key, total] of this.#totals) {
-      if (bytes > BATCH_BYTES) break;
+    for (const [id, total] of this.#totals) {
+      if (bytes > maxBytes) break;
       if (!isSelected(total)) continue;
-      const { account, flow, isClosed } = total;
-      this.#totals.delete(key);
+      const { account, flow, key } = total;
+      this.#totals.delete(id);
       addCount(this.#totalCounts, account, -1);
-      if (!isClosed) putRecent(this.#known, key, flow.answered > 0 || this.#known.get(key) === true, MAX_TOTALS);
+      keys.push(key);
+      if (key !== undefined)
+        putRecent(this.#known, key, flow.answered > 0 || this.#known.get(key) === true, MAX_TOTALS);
       const text = JSON.stringify(flow);
       texts.push(text);
       namespaces.add((flow.direction === "egress" ? flow.source : flow.destination).peer?.namespace ?? "");
@@ -181,7 +218,7 @@ export class Spool {
     }
     // The copy releases the rest of zlib's output buffer.
     const data = new Uint8Array(gzipSync(`[${texts.join()}]`));
-    return { data, size: texts.length, namespaces: [...namespaces], fromMs, toMs };
+    return { data, size: texts.length, namespaces: [...namespaces], fromMs, toMs, keys };
   }
 
   #store(account: string, batch: Batch): void {

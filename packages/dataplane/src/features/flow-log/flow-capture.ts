@@ -1,6 +1,7 @@
 import { type CancelTimer, messageOf } from "@bulrush/base";
 import type { EventReader, Flow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
+import { BUCKET_MS, floorTo } from "@bulrush/proto/flows";
 import type { FlowBatch, ObservedFlow } from "../../api/flow-record.ts";
 import type { Host } from "../../core/reconciler.ts";
 import type { FlowSockets, Kernel } from "../../kernel/kernel.ts";
@@ -36,10 +37,12 @@ const MAX_WAITING = 2000;
 /** The time between attempts to open a source that failed. */
 const RETRY_MS = 10_000;
 /**
- * The time between dumps of the conntrack table. It is the least after lost events, and doubles from there after a
- * start, because a manager that is installed at the same time cannot name the peers of the first dump.
+ * The time between dumps of the conntrack table after lost events. After a start, it doubles from there, because a
+ * manager that is installed at the same time cannot name the peers of the first dump.
  */
-const DUMP_MS = { least: 30_000, most: 300_000 } as const;
+const MIN_DUMP_INTERVAL_MS = 30_000;
+/** The table is also dumped this far into each bucket of the record, so that an open connection is in every bucket. */
+const DUMP_DELAY_MS = 5000;
 /** A dump pauses while the window has this many flows, for the rest of the window. */
 const DUMP_FLOWS = 1000;
 
@@ -102,7 +105,8 @@ export class FlowCapture {
   /** The monotonic times at which each periodic task last ran. */
   readonly #lastMs = { close: -Infinity, open: -Infinity, dump: -Infinity };
   #dumpedInWindow = 0;
-  #dumpIntervalMs = DUMP_MS.least / 2;
+  #dumpIntervalMs = MIN_DUMP_INTERVAL_MS / 2;
+  #dumpedBucketMs = 0;
   #hasLostEvents = false;
   /** Whether the waiting events could be read during this batch of messages. Undefined until it is tried. */
   #hasDrained: boolean | undefined;
@@ -280,10 +284,13 @@ export class FlowCapture {
   /** Reads a slice of the conntrack table, if a dump is due. Returns false if there was nothing to do. */
   #continueDump(nowMs: number): boolean {
     if (this.#dump === undefined) {
-      if (nowMs - this.#lastMs.dump < (this.#hasLostEvents ? DUMP_MS.least : this.#dumpIntervalMs)) return false;
+      const bucketMs = floorTo(this.#options.clock.nowMs() - DUMP_DELAY_MS, BUCKET_MS);
+      const isUrgent = this.#hasLostEvents || bucketMs !== this.#dumpedBucketMs;
+      if (nowMs - this.#lastMs.dump < (isUrgent ? MIN_DUMP_INTERVAL_MS : this.#dumpIntervalMs)) return false;
+      this.#dumpedBucketMs = bucketMs;
       this.#dump = { flows: this.#options.kernel.dumpFlows(), includesClosed: this.#hasLostEvents };
       [this.#lastMs.dump, this.#hasLostEvents] = [nowMs, false];
-      this.#dumpIntervalMs = Math.min(2 * this.#dumpIntervalMs, DUMP_MS.most);
+      this.#dumpIntervalMs = Math.min(2 * this.#dumpIntervalMs, 2 * BUCKET_MS);
       this.judge.invalidate();
       return true;
     }
