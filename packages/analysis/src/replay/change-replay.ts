@@ -137,7 +137,8 @@ function compare({ before, after, scopes }: Change, flow: RecordedFlow, findOthe
     const denials = after.stages(flow, cases).filter(isDenial);
     if (denials.length === 0) return { outcome: "kept", cause: "" };
     const otherEnd = findOtherEnd();
-    const denial = denials.find(({ isOwn }) => isOwn) ?? (otherEnd === "missing" ? denials[0] : undefined);
+    const speaksForOtherEnd = otherEnd === "missing" && isOfNodeOrPod(flow);
+    const denial = denials.find(({ isOwn }) => isOwn) ?? (speaksForOtherEnd ? denials[0] : undefined);
     if (denial === undefined) return { outcome: "kept", cause: "" };
     // A node's address may stand for traffic that the node only forwards, to which other policies apply.
     const isPathKnown = otherEnd !== "masqueraded" && flow.source.kind !== "node" && flow.destination.kind !== "node";
@@ -156,6 +157,12 @@ function compare({ before, after, scopes }: Change, flow: RecordedFlow, findOthe
     namespace === undefined ? scopes.size > 0 : scopes.has(namespace) || scopes.has("");
   if (kept && unevaluated.some(mayBeAffected)) return { outcome: "unknown", cause: UNIDENTIFIED };
   return broken ?? kept ?? { outcome: "already-denied", cause: "" };
+}
+
+/** Any node can claim to have forwarded any packet, so such a flow counts only for that node's own host endpoints. */
+function isOfNodeOrPod(flow: RecordedFlow): boolean {
+  const { kind } = localEnd(flow);
+  return kind === "node" || kind === "workload";
 }
 
 /** @param connections The allowed flows of both ends, by {@link connectionKey}. */

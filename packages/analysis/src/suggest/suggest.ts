@@ -93,7 +93,12 @@ export function suggestPolicies(input: SuggestInput): Draft {
   const added = converted.updates.filter(({ key }) => key.type === "Policy");
   const paths = new Set(added.map(({ path }) => path));
   const after = [...state.updates.filter(({ path }) => !paths.has(path)), ...added];
-  const { broken, unknown } = replayChange(state, { updates: after }, input.flows);
+  // A flow that the manager could not check may be forged, so it earns a warning, but must not block the draft.
+  const { verified = [], unchecked = [] } = Object.groupBy(input.flows, (flow) =>
+    flow.unverified ? "unchecked" : "verified",
+  );
+  const { broken, unknown } = replayChange(state, { updates: after }, verified);
+  const mayBreak = unchecked.length === 0 ? [] : replayChange(state, { updates: after }, unchecked).broken;
   // A rule for one node is for all of them.
   const textOf = (flow: RecordedFlow): string => flowText(flow).replace(/^node:\S+/, "a node");
   const drafted = new Set(usable.map(textOf));
@@ -115,7 +120,7 @@ export function suggestPolicies(input: SuggestInput): Draft {
       ),
       ...omitted(
         "uncertain",
-        unknown.map(({ flow }) => flow),
+        [...unknown, ...mayBreak].map(({ flow }) => flow),
       ),
       ...listed(
         "New rules allow what the applied draft denies. If you denied it on purpose, delete them or use --since",

@@ -7,7 +7,14 @@ import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import type { SavedRecord } from "../flows/flow-file.ts";
-import { gapTexts, minCoverage, periodText, readRecord } from "../flows/read-record.ts";
+import {
+  defaultPeriodWarnings,
+  freshnessNotes,
+  gapTexts,
+  minCoverage,
+  periodText,
+  readRecord,
+} from "../flows/read-record.ts";
 import { analysisInput, type ClusterState } from "../input/cluster-state.ts";
 
 /** The most that a query may name. */
@@ -15,7 +22,8 @@ const MAX_NAMESPACES = 1000;
 
 /** The field `replay` of the JSON output. */
 export type Replay =
-  | (ReplayResult & Omit<SavedRecord, "flows"> & { readonly incomplete: readonly string[] })
+  | (ReplayResult &
+      Omit<SavedRecord, "flows"> & { readonly incomplete: readonly string[]; readonly warnings: readonly string[] })
   | { readonly unavailable: string };
 
 /**
@@ -56,7 +64,9 @@ export async function replayRecord(
     ...whyIncomplete({ ...period, coverage }, affected, minCoverage(args)),
     ...(unsaved.length > 0 ? [`the record was not saved for namespace ${formatList(unsaved)}`] : []),
   ];
-  return { ...period, incomplete, ...replayChange(analysisInput(before), analysisInput(after), flows) };
+  // Every connection of the default period has been reported once, so only an explicit one can lack a repeat that matters.
+  const warnings = args.has("since") ? freshnessNotes(period) : defaultPeriodWarnings(period, args);
+  return { ...period, incomplete, warnings, ...replayChange(analysisInput(before), analysisInput(after), flows) };
 }
 
 /** Returns namespaces that have an end of every flow whose verdict can change, or undefined if any flow's can. */
@@ -116,6 +126,7 @@ export function replayReport(replay: Replay): ReplayReport {
           ]
         : []),
       `Observed ${periodText(replay)}`,
+      ...replay.warnings,
       ...gapTexts(gaps),
     ],
   };

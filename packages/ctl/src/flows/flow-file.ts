@@ -43,6 +43,7 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
   const losses = new Map<string, FlowGap["kind"]>();
   const nodeNames = new Set<string>();
   let namespaces: readonly string[] | undefined = [];
+  let origin: Pick<FlowRecord, "recordStartMs" | "lostFromMs"> = {};
   let [fromMs, toMs, nodes] = [Infinity, 0, 0];
   for (const path of paths)
     for await (const part of readParts(path, io, (message) => losses.set(message, "storage"))) {
@@ -50,6 +51,9 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
       toMs = Math.max(toMs, part.toMs);
       nodes = Math.max(nodes, part.nodes);
       namespaces &&= part.namespaces && [...new Set([...namespaces, ...part.namespaces])];
+      const { recordStartMs = Infinity, lostFromMs } = part;
+      if (recordStartMs < (origin.recordStartMs ?? Infinity))
+        origin = { recordStartMs, ...(lostFromMs !== undefined && { lostFromMs }) };
       pushAll(gaps, part.gaps);
       pushAll(coverage, part.coverage);
       if (part.coverage.length === 0) pushAll(unmeasured, part.gaps);
@@ -58,7 +62,7 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
         seen.add(localEnd(flow).namespace ?? "");
         if (!matchesQuery(flow, query)) continue;
         const key = flowKey(flow);
-        if (flows.size < limit || flows.has(key)) flows.set(key, addFlows(flows.get(key), flow));
+        if (flows.size < limit || flows.has(key)) flows.set(key, addFlows(flows.get(key), withinPeriod(flow, query)));
         else losses.set(`only the first ${limit} flows were read`, "truncated");
       }
     }
@@ -68,6 +72,7 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
   return {
     fromMs,
     toMs,
+    ...origin,
     nodes: Math.max(nodes, nodeNames.size),
     ...(namespaces && { namespaces }),
     flows: [...flows.values()].sort((a, b) => b.lastMs - a.lastMs),
@@ -80,6 +85,20 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
       ...[...seen].flatMap((namespace) => estimateCoverage(namespace, unmeasured, fromMs, toMs)),
     ].filter(({ namespace }) => query.namespaces?.includes(namespace) ?? true),
   };
+}
+
+/** A file has no buckets, so a total that reaches beyond the period proves at most its first or last connection. */
+function withinPeriod(flow: RecordedFlow, { sinceMs = 0, untilMs = Infinity }: FlowQuery): RecordedFlow {
+  const hasFirst = flow.firstMs >= sinceMs;
+  const hasLast = flow.lastMs <= untilMs;
+  const count = hasFirst || hasLast ? Math.min(flow.count, 1) : 0;
+  if ((hasFirst && hasLast) || count === flow.count) return flow;
+  const answered = Math.min(flow.answered, count);
+  const undated = {
+    count: flow.count - count + (flow.undated?.count ?? 0),
+    answered: flow.answered - answered + (flow.undated?.answered ?? 0),
+  };
+  return { ...flow, count, answered, undated };
 }
 
 /** Returns the coverage that gaps leave. They do not say which pods a node had, so each counts for all of them. */

@@ -35,7 +35,7 @@ export const FILTER_OPTIONS: readonly OptionSpec[] = [
     doc: `Select flows by verdict: ${VERDICTS.join(", ")}. staged-deny is allowed now, and denied once staged policies are enforced.`,
     choices: VERDICTS,
   },
-  { name: "node", value: "NAME", doc: "Select flows whose latest connection this node recorded." },
+  { name: "node", value: "NAME", doc: "Select flows whose latest connection in the period this node recorded." },
 ];
 
 export interface FlowFilter {

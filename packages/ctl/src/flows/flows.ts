@@ -10,7 +10,7 @@ import { usageError } from "../errors.ts";
 import { printItems, printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { FILTER_OPTIONS, flowFilter } from "./flow-filter.ts";
-import { connectionCells, TITLES } from "./format-flow.ts";
+import { denialOf, flowTable } from "./format-flow.ts";
 import { ageText, gapTexts, openRecord, RECORD_OPTIONS, reportCoverage } from "./read-record.ts";
 
 const POLL_INTERVAL_MS = 2000;
@@ -20,7 +20,8 @@ export const flows: Command = withOutputFormat({
   usage: ["flows [-n NAMESPACE | -A] [--since TIME] [--follow] [FILTERS] [-o FORMAT]"],
   description: [
     "List the allowed and denied connections that the nodes recorded, latest last, with the Service or domain name, the verdict and the deciding rule. The observed period, its coverage and its gaps go to standard error.",
-    "COUNT is the number of connections, or for a denial, of sampled packets. With --follow, a row is printed again when it changes.",
+    "COUNT is the number of connections, or for a denial, of sampled packets, in the observed period. That is rounded out to five minutes, or further back to hours and days. With --follow, a row is printed again when it changes.",
+    "A denial also shows when it began, its rate, and any change of the deciding policy or of an end's labels just before. NOW is ongoing, idle after five minutes without an attempt, or fixed.",
     "The default namespace does not apply to a file, on a standalone host, or if a filter names a namespace, a node or an address.",
     "-o json prints the record, which the --flows option of this command, diff, suggest and rules can read. With --follow, it prints the totals of each changed flow on one line.",
   ],
@@ -68,8 +69,9 @@ export const flows: Command = withOutputFormat({
     else if (format === "ndjson")
       await printItems(io.out, format, [...record.flows, ...record.gaps.map((gap) => ({ gap }))]);
     else if (record.flows.length > 0) {
-      const rows = connectionsOf(record.flows).map((each) => connectionCells(each, (ms) => ageText(Date.now() - ms)));
-      await printRows(io.out, TITLES, rows.reverse());
+      const connections = connectionsOf(record.flows).reverse();
+      const { titles, cellsOf } = flowTable(connections.some(denialOf), (ms) => ageText(Date.now() - ms));
+      await printRows(io.out, titles, connections.map(cellsOf));
     }
     await reportCoverage(record, args, io);
     return 0;
@@ -85,6 +87,7 @@ async function follow(
 ): Promise<never> {
   const version = (flow: RecordedFlow): string => [flowKey(flow), flow.lastMs, flow.answered].join();
   const cause = ({ kind, node, namespace }: FlowGap): string => [kind, node, namespace].join();
+  const { titles, cellsOf } = flowTable(true, formatTimestamp);
   let previous: FlowRecord = { ...first, flows: [] };
   let widths: readonly number[] | undefined;
   for (let record = first; ; record = await readAgain(read, io)) {
@@ -93,8 +96,7 @@ async function follow(
     if (!isText) await printItems(io.out, "ndjson", [...changed].reverse());
     else if (changed.size > 0) {
       const connections = connectionsOf(record.flows).filter((each) => each.flows.some((flow) => changed.has(flow)));
-      const rows = connections.map((each) => connectionCells(each, formatTimestamp));
-      widths = await printRows(io.out, TITLES, rows.reverse(), widths);
+      widths = await printRows(io.out, titles, connections.reverse().map(cellsOf), widths);
     }
     await io.out.flush();
     const known = Map.groupBy(previous.gaps, cause);

@@ -1,42 +1,83 @@
 import { formatList, joinHostPort } from "@bulrush/base";
-import { type Connection, endName, type FlowDecision, type RecordedFlow } from "@bulrush/proto/flows";
+import { formatTimestamp } from "@bulrush/model";
+import { type Connection, endName, type FlowDecision, type FlowDenial, type RecordedFlow } from "@bulrush/proto/flows";
 import { policyName } from "@bulrush/verdict";
 
-export const TITLES: readonly string[] = [
-  "SOURCE",
-  "DESTINATION",
-  "PORT",
-  "VIA",
-  "VERDICT",
-  "COUNT",
-  "LAST SEEN",
-  "RULE",
-];
+const TITLES = ["SOURCE", "DESTINATION", "PORT", "VIA", "VERDICT", "COUNT", "LAST SEEN"];
+const DENIAL_TITLES = ["DENIED SINCE", "RATE", "NOW"];
 
-/** Returns the cells of a connection under {@link TITLES}. They contain text from nodes, which the caller must escape. */
-export function connectionCells(connection: Connection, formatTime: (ms: number) => string): string[] {
-  const { latest, flows, sides, allowed, answered, denied } = connection;
-  const { verdict } = latest.decision;
-  const stagedVerdict = sides.some(({ decision, staged = decision }) => staged.verdict === "deny") ? "deny" : "allow";
-  const remarks = [
-    verdict === "allow" && answered === 0 && "no reply",
-    stagedVerdict !== verdict && `staged: ${stagedVerdict}`,
-  ].filter(Boolean);
-  const [count, earlier] = verdict === "allow" ? [allowed, denied] : [denied, allowed];
+export interface FlowTable {
+  readonly titles: readonly string[];
+  /** Returns a connection's cells. They contain text from nodes, which the caller must escape. */
+  readonly cellsOf: (connection: Connection) => string[];
+}
+
+/** @param hasDenials Adds the columns that describe a denial. */
+export function flowTable(hasDenials: boolean, formatLastSeen: (ms: number) => string): FlowTable {
+  return {
+    titles: [...TITLES, ...(hasDenials ? DENIAL_TITLES : []), "RULE"],
+    cellsOf(connection) {
+      const { latest, flows } = connection;
+      return [
+        endText(connection, "source"),
+        endText(connection, "destination"),
+        `${latest.port === undefined ? "" : `${latest.port}/`}${latest.protocol.toUpperCase()}`,
+        formatList([...new Set(flows.flatMap(viaText))], 2) || "-",
+        verdictText(connection),
+        countText(connection),
+        formatLastSeen((flows[0] ?? latest).lastMs),
+        ...(hasDenials ? denialCells(denialOf(connection)) : []),
+        causes(connection).join("; "),
+      ];
+    },
+  };
+}
+
+/** Returns the denial or staged denial that a connection's row shows. */
+export function denialOf({ latest, sides }: Connection): FlowDenial | undefined {
+  if (latest.decision.verdict === "deny") return latest.denial;
+  return sides.find(({ staged }) => staged?.verdict === "deny")?.denial;
+}
+
+function denialCells(denial: FlowDenial | undefined): string[] {
+  if (denial === undefined) return DENIAL_TITLES.map(() => "-");
+  const { startMs, perMinute, state, policyVerdict } = denial;
+  const policy = { allow: ", but policy allows it", deny: ", still denied", unknown: "" }[policyVerdict];
   return [
-    endText(connection, "source"),
-    endText(connection, "destination"),
-    `${latest.port === undefined ? "" : `${latest.port}/`}${latest.protocol.toUpperCase()}`,
-    formatList([...new Set(flows.flatMap(viaText))], 2) || "-",
-    remarks.length === 0 ? verdict : `${verdict} (${remarks.join(", ")})`,
-    earlier === 0 ? String(count) : `${count} (+${earlier} ${verdict === "allow" ? "denied" : "allowed"})`,
-    formatTime((flows[0] ?? latest).lastMs),
-    causes(connection).join("; "),
+    formatTimestamp(startMs),
+    perMinute === undefined ? "-" : `${perMinute}/min`,
+    state === "fixed" ? state : state + policy,
   ];
 }
 
+function verdictText({ latest, flows, sides, answered }: Connection): string {
+  const { verdict } = latest.decision;
+  const stagedVerdict = sides.some(({ decision, staged = decision }) => staged.verdict === "deny") ? "deny" : "allow";
+  const hasReply = answered > 0 || flows.some(({ undated }) => undated?.answered);
+  const remarks = [
+    verdict === "allow" && !hasReply && "no reply",
+    stagedVerdict !== verdict && sides.some(({ staged }) => staged) && `staged: ${stagedVerdict}`,
+    flows.every(({ unverified }) => unverified) && "unverified",
+  ].filter(Boolean);
+  return remarks.length === 0 ? verdict : `${verdict} (${remarks.join(", ")})`;
+}
+
+function countText({ latest, allowed, denied }: Connection): string {
+  const isAllowed = latest.decision.verdict === "allow";
+  const remarks = [
+    isAllowed && denied > 0 && `+${denied} denied`,
+    !isAllowed && allowed > 0 && `+${allowed} allowed`,
+    latest.undated && `+${latest.undated.count} undated`,
+  ].filter(Boolean);
+  const count = String(isAllowed ? allowed : denied);
+  return remarks.length === 0 ? count : `${count} (${remarks.join(", ")})`;
+}
+
 function endText(connection: Connection, side: "source" | "destination"): string {
-  return endName(connection, side) + (connection.latest[side].kind === "unknown" ? " (unknown)" : "");
+  const { kind, isApiServer } = connection.latest[side];
+  const name = endName(connection, side);
+  if (isApiServer) return `${name} (API server)`;
+  return kind === "unknown" ? `${name} (unknown)` : name;
 }
 
 function viaText({ service, domain, destination }: RecordedFlow): string | [] {
@@ -46,7 +87,8 @@ function viaText({ service, domain, destination }: RecordedFlow): string | [] {
   return service.port === undefined ? host : joinHostPort(host, service.port);
 }
 
-function causes({ latest, flows, sides }: Connection): string[] {
+function causes(connection: Connection): string[] {
+  const { latest, flows, sides } = connection;
   const cause = ({ by }: FlowDecision): string => by || "unknown";
   // An end that no policy selects says little if the other end has a rule.
   const byRule = sides.filter(({ decision }) => decision.verdict === latest.decision.verdict && decision.tier !== "");
@@ -54,6 +96,7 @@ function causes({ latest, flows, sides }: Connection): string[] {
     ...(byRule.length > 0 ? byRule : [latest]).flatMap(({ decision, domainReason }) => [cause(decision), domainReason]),
     ...sides.map(({ decision, staged }) => staged && staged.verdict !== decision.verdict && `staged: ${cause(staged)}`),
     ...flows.map(({ loggedBy }) => loggedBy && `logged by ${policyName(loggedBy)}`),
+    ...(denialOf(connection)?.changes ?? []).map(({ message }) => `just before: ${message}`),
   ];
   return [...new Set(texts.flatMap((text) => text || []))];
 }

@@ -1,7 +1,15 @@
 /** Reads the flow record from the manager or from files. */
 import { formatList, parseDurationNs, pluralize, printable, systemClock } from "@bulrush/base";
 import { formatTimestamp } from "@bulrush/model";
-import { coverageText, type FlowGap, type FlowQuery, MIN_COVERAGE_PERCENT, whyIncomplete } from "@bulrush/proto/flows";
+import {
+  coverageText,
+  type FlowGap,
+  type FlowQuery,
+  MIN_COVERAGE_PERCENT,
+  type RecordedFlow,
+  recordWarnings,
+  whyIncomplete,
+} from "@bulrush/proto/flows";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -22,7 +30,7 @@ export const RECORD_OPTIONS: readonly OptionSpec[] = [
   {
     name: "since",
     value: "TIME",
-    doc: "Use the flows since a time, such as 2030-01-01T12:00:00Z, or of a last period, such as 30m or 7d. Default: the whole record.",
+    doc: "Use the flows since a time, such as 2030-01-01T12:00:00Z, or of a last period, such as 30m or 7d. Time before the record began counts as a gap. Default: the whole record.",
   },
   { name: "until", value: "TIME", doc: "Use the flows until a time, in the forms of --since." },
   {
@@ -66,9 +74,38 @@ export async function openRecord(args: Arguments, io: CommandIo): Promise<Record
   return source((await addressesLocalHost(args, io)) ? "host" : "cluster", flowReader(args, io));
 }
 
-/** Reads the record once. See {@link openRecord}. */
+/** Reads the flows that a check or a draft must consider. See {@link openRecord}. */
 export async function readRecord(args: Arguments, io: CommandIo, query: FlowQuery = {}): Promise<SavedRecord> {
-  return (await openRecord(args, io)).read(query);
+  const sinceMs = timeOption(args, "since") ?? 0;
+  const untilMs = timeOption(args, "until") ?? Infinity;
+  const source = await openRecord(args, io);
+  const record = await source.read(query);
+  // The answer has whole buckets, but a user who excludes an incident by its time must not get a rule for it.
+  const flows = record.flows.filter(
+    ({ firstMs, lastMs, isOpen }) => firstMs <= untilMs && (isOpen || lastMs >= sinceMs),
+  );
+  const toMs = Math.min(record.toMs, untilMs);
+  const fromMs = Math.min(Math.max(record.fromMs, sinceMs), toMs);
+  const gaps = record.gaps.filter((gap) => gap.toMs >= sinceMs && gap.fromMs <= untilMs);
+  return { ...record, fromMs, toMs, gaps, flows: flows.map(assumeInPeriod) };
+}
+
+/** A connection that may have been in the period must not be broken. */
+function assumeInPeriod(flow: RecordedFlow): RecordedFlow {
+  if (flow.undated === undefined) return flow;
+  const { undated, ...dated } = flow;
+  return { ...dated, count: flow.count + undated.count, answered: flow.answered + undated.answered };
+}
+
+/** Returns the warnings about a young or lost record. With --since, such time is a gap instead. */
+export function defaultPeriodWarnings(record: Omit<SavedRecord, "flows">, args: Arguments): string[] {
+  return args.has("since") ? [] : recordWarnings(record);
+}
+
+/** Returns a sentence that says up to when the counts are complete, or nothing if they all are. */
+export function freshnessNotes({ completeMs, toMs }: Omit<SavedRecord, "flows">): string[] {
+  if (completeMs === undefined || completeMs >= toMs) return [];
+  return [`Counts are complete up to ${formatTimestamp(completeMs)}; new flows and denials show within 30s`];
 }
 
 /** Returns the value of --min-coverage. Throws CTL_USAGE if it is invalid. */
@@ -124,9 +161,17 @@ export function gapTexts(gaps: readonly FlowGap[]): string[] {
 export async function reportCoverage(record: SavedRecord, args: Arguments, io: CommandIo): Promise<void> {
   await io.out.flush();
   await io.err.write(`Observed ${periodText(record)}.\n`);
+  for (const note of freshnessNotes(record)) await io.err.write(`${note}.\n`);
   const low = whyIncomplete({ ...record, gaps: [] }, undefined, minCoverage(args));
   // Without running pods there is no gap to explain an empty answer.
   if (record.nodes === 0 && !args.has("flows"))
     low.push("the agents are not connected to the manager, or do not record");
-  await reportWarnings([...low.map((reason) => printable(`Incomplete: ${reason}`)), ...gapTexts(record.gaps)], io);
+  await reportWarnings(
+    [
+      ...low.map((reason) => printable(`Incomplete: ${reason}`)),
+      ...gapTexts(record.gaps),
+      ...defaultPeriodWarnings(record, args),
+    ],
+    io,
+  );
 }

@@ -111,12 +111,26 @@ test("a portable draft lists a name's addresses, and is refused if it would brea
 test("another node's claim opens no ingress, and suggest fails on the connection that would break", async () => {
   const intruder = testPeer("lab/intern");
   const injected = { ...intruder, labels: { app: "x' || all() || app == 'x" } };
-  for (const claim of [testFlow(intruder, DB), ingress(intruder, DB, { unverified: true }), ingress(injected, DB)]) {
+  for (const claim of [testFlow(intruder, DB), ingress(injected, DB)]) {
     const { code, out, err } = await suggest([...FLOWS, claim]);
     assert.deepEqual([code, out], [1, ""]);
     assert.match(err, /Breaks lab\/intern -> shop\/db TCP 80/);
     assert.equal((await suggest([...FLOWS, claim], "--force")).out, (await suggest(FLOWS)).out);
   }
+});
+
+test("a flow that the manager could not check adds no rule and blocks no draft, but is a warning", async () => {
+  const intruder = testPeer("lab/intern");
+  for (const make of [testFlow, ingress]) {
+    const { code, out, err } = await suggest([...FLOWS, make(intruder, DB, { unverified: true })]);
+    assert.deepEqual([code, out], [0, (await suggest(FLOWS)).out]);
+    assert.match(err, /unverified end.*lab\/intern -> shop\/db TCP 80/);
+  }
+});
+
+test("a flow whose own end is an outside address changes neither the draft nor its advice", async () => {
+  for (const fields of [{}, { unverified: true } as const])
+    assert.deepEqual(await suggest([...FLOWS, testFlow(testPeer("203.0.113.66"), DB, fields)]), await suggest(FLOWS));
 });
 
 test("a malformed flow adds no rule", async () => {

@@ -10,7 +10,7 @@ import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
-import { minCoverage, periodText, readRecord, RECORD_OPTIONS } from "./read-record.ts";
+import { defaultPeriodWarnings, minCoverage, periodText, readRecord, RECORD_OPTIONS } from "./read-record.ts";
 import { readVisibleState, type VisibleState } from "./visible-state.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
@@ -19,7 +19,7 @@ const MAX_WARNINGS = 5;
 export const suggest: Command = {
   usage: ["suggest [-n NAMESPACE] [--since TIME] [--kind KIND] [--flows FILE] [-f PATH]"],
   description: [
-    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Rules that most workloads have go into shared policies. Denied flows, refused connections and scans get no rule. The draft goes to standard output, and at most five warnings to standard error.",
+    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Rules that most workloads have go into shared policies. Denied flows, refused connections and scans get no rule. The draft goes to standard output, and at most five warnings about it to standard error.",
     "After a draft has been applied, the command prints only the policies that need more rules, each with its existing ones. A draft never takes the name of another policy.",
     "The command replays the record against the draft and the existing policies. If a connection that works now would break, it prints no draft and exits with 1.",
     "Read the draft before you apply it: it also allows the unwanted connections that succeeded during the period.",
@@ -49,6 +49,7 @@ export const suggest: Command = {
     const namespace = await selectedNamespace(args, io);
     const record = await readRecord(args, io, { namespaces: [namespace] });
     await io.err.write(`Observed ${periodText(record)}.\n`);
+    await reportWarnings(defaultPeriodWarnings(record, args), io);
     if (record.namespaces?.includes(namespace) === false)
       throw inputError(
         `The record was not saved for namespace ${namespace}. Use -n ${printable(record.namespaces.join(" or -n "))}`,

@@ -73,12 +73,15 @@ function ruleKey(policy: string, { direction, rule }: Pick<SourcedRule, "directi
 
 /** Returns a function that says why the record cannot prove the rules of a namespace, or global ones, unused. */
 function doubtsOf(record: SavedRecord, minCoverage: number): (namespace: string | undefined) => string | undefined {
-  const { flows, namespaces } = record;
+  const { flows, namespaces, fromMs, toMs, completeMs = toMs, recordStartMs = fromMs } = record;
+  // Only the repeats of a connection are held, and a period that starts with the record has its first occurrence.
+  const isTooRecent = fromMs > recordStartMs && completeMs < (fromMs + toMs) / 2;
   const observed = new Set(flows.map((flow) => localEnd(flow).namespace));
   const isPartial = flows.some(({ source, destination }) => source.kind === "hidden" || destination.kind === "hidden");
   return (namespace) => {
     const [reason] = whyIncomplete(record, namespace === undefined ? undefined : [namespace], minCoverage);
     if (reason !== undefined) return reason;
+    if (isTooRecent) return "the agents still hold connections of most of this period; select a longer one";
     if (namespaces?.includes(namespace ?? "") === false) return "the record was saved for other namespaces";
     if (flows.length === 0) return "the record has no flows";
     if (namespace === undefined) return isPartial ? "you may not read the flows of all namespaces" : undefined;
