@@ -51,7 +51,7 @@ export function problemCodesPage(): Page {
     "Look up a code from `bulrushctl`, the console, a readiness check or a log. To start from a symptom, see [Troubleshooting](../how-to/troubleshooting.md).",
     ...section(
       "Protection problems",
-      "Traffic on a node is unprotected or cut off. The agent enforces what it can, and is not ready until the cause is gone.",
+      "Traffic on a node bypasses policy or is cut off. The agent enforces what it can, and is not ready until the cause is gone.",
       problems,
     ),
     ...section(

@@ -27,7 +27,7 @@ export const nodeProblem: v.GenericSchema<unknown, NodeProblem> = v.object({
 });
 
 export const protection = v.object({
-  workloads: doc(uint(), "Running local pods, protected or not."),
+  workloads: doc(uint(), "Running local pods, whether or not policy can be enforced on them."),
   problems: doc(list(nodeProblem, MAX_PROTECTION_PROBLEMS), "What leaves pod traffic unprotected or cut off."),
   omitted: doc(uint(1_000_000), "Problems that did not fit in problems."),
 });

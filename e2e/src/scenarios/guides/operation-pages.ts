@@ -50,7 +50,10 @@ export async function troubleshooting(reader: Reader): Promise<void> {
 
   const typha = ["pods", "--namespace=kube-system", "--selector=k8s-app=calico-typha"];
   const host = cluster.node(await cluster.kubectl("get", ...typha, "--output=jsonpath={.items[0].spec.nodeName}"));
-  assert.match(await reader.followGuide("read-readiness", { host: host.sandbox }), /local pods protected/);
+  assert.match(
+    await reader.followGuide("read-readiness", { host: host.sandbox }),
+    /policy can be enforced on \d+ of \d+ local pods/,
+  );
 
   const annotation = "projectcalico.org/IPv4Address";
   await cluster.kubectl("annotate", "--overwrite", "node", node, `${annotation}=${cluster.node(node).addresses[0]}/24`);

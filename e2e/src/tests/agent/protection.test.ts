@@ -65,9 +65,9 @@ labTests(import.meta.filename, () => {
   });
   after(() => session.stop());
 
-  test("a healthy node reports all its pods as protected", options, async () => {
-    assert.match(await readiness(200), /In sync; ([1-9]) of \1 local pods protected/);
-    assert.match(wait(90).stdout, new RegExp(`; ${session.plan.pods.length} pods protected`));
+  test("a healthy node can enforce policy on all its pods", options, async () => {
+    assert.match(await readiness(200), /In sync; policy can be enforced on ([1-9]) of \1 local pods/);
+    assert.match(wait(90).stdout, new RegExp(`; policy can be enforced on ${session.plan.pods.length} pods`));
     assert.match(
       explain(),
       /^deny .*ingress rule 1 of NetworkPolicy world\/friends-only allows .*; world\/stranger\S* has /s,

@@ -111,7 +111,7 @@ labTests(import.meta.filename, () => {
         ["bulrush-agent (shadow)", false, false],
       ],
     );
-    assert.match(ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL).stdout, /; 5 pods protected/);
+    assert.match(ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL).stdout, /; policy can be enforced on 5 pods/);
     const { status, stderr } = ctl("shadow", "--socket", join(WORK_DIR, "state-host-a", "agent.sock"));
     assert.deepEqual([status, /not in shadow mode/.test(stderr)], [2, true]);
   });

@@ -64,7 +64,7 @@ function Summary({ fleet }: Props): JSX.Element {
           tone: agents.missing > 0 || connected === 0 ? "bad" : toneOf(agents.lagging + unknown, "warn"),
         },
         {
-          name: "Unprotected pods",
+          name: "Pods without enforcement",
           value: formatCount(pods.unprotected),
           note: `of ${formatCount(pods.running)} reported by agents`,
           tone: toneOf(pods.unprotected, "bad"),

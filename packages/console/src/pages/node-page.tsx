@@ -73,7 +73,7 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
               tone: agents.lagging > 0 ? "bad" : "good",
             },
             {
-              name: "Unprotected pods",
+              name: "Pods without enforcement",
               value:
                 agent.nodeReport && agent.appliedSequence !== null ? formatCount(pods.unprotected) : "Not reported",
               tone: pods.unprotected > 0 ? "bad" : "good",

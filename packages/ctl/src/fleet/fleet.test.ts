@@ -51,7 +51,7 @@ test("wait returns only after the agents have applied the manifests", async (t) 
   typha.write("a.json", manifest);
   const { code, out, err } = await waiting;
   assert.equal(code, 0, err);
-  assert.match(out, /^\d+ keys are applied on 1 node; 0 pods protected\n$/);
+  assert.match(out, /^\d+ keys are applied on 1 node; policy can be enforced on 0 pods\n$/);
 });
 
 test("wait reports missing keys, missing agents and lagging nodes on timeout", async (t) => {
@@ -134,7 +134,7 @@ test("wait follows AgentNodeSelector, and fails while an agent reports a problem
   assert.equal(code, 1);
   assert.match(err, /UnprotectedPod: Node node-a: Pod shop\/db is open\\u001b\n {2}Remedy: Fix it\n.*2 more/s);
   agent.report(testReport({ protection: { workloads: 3, problems: [], omitted: 0 } }));
-  assert.match((await runCli(argv)).out, /on 1 node; 3 pods protected/);
+  assert.match((await runCli(argv)).out, /on 1 node; policy can be enforced on 3 pods/);
 });
 
 test("wait fails if a node has failed one of its policies closed, and ignores other policies", async (t) => {

@@ -29,7 +29,7 @@ const DAY_MS = 86_400_000;
 export const status: Command = withOutputFormat({
   usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
-    "Show the Typhas with their connections and limits, the manager, missing or lagging agents, unprotected or blocked pods, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
+    "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
     "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
     "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file.",
   ],
@@ -156,7 +156,7 @@ async function printTotals(
     Typhas: `${typhas.filter(({ report }) => report?.status.ready).length} of ${typhas.length} ready`,
     Manager: manager,
     Agents: counts.join(", "),
-    Pods: `${pods.running} on connected nodes, ${pods.unprotected} unprotected`,
+    Pods: `${pods.running} on connected nodes, ${pods.unprotected} on which policy cannot be enforced`,
     ...(bgp && {
       BGP: `${bgp.established} of ${pluralize(bgp.sessions, "session")} established, ${pluralize(bgp.nodes, "node")} reporting, ${bgp.missing} missing`,
     }),

@@ -116,7 +116,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   );
   if (!view.healthy) return 1;
   const [applied, pods] = [pluralize(view.agents.connected, "node"), pluralize(view.pods.running, "pod")];
-  await io.out.write(`${kvs.length} keys are applied on ${applied}; ${pods} protected\n`);
+  await io.out.write(`${kvs.length} keys are applied on ${applied}; policy can be enforced on ${pods}\n`);
   return 0;
 }
 
@@ -136,7 +136,7 @@ async function waitForHost(expected: ExpectedKeys, timeoutMs: number, args: Argu
   await printProblems({ problems, omittedProblems: 0 }, MAX_SHOWN_PER_KIND, io.err);
   if (!healthy || host === null) return 1;
   await io.out.write(
-    `The manifests are applied on ${host.hostname}; ${pluralize(host.endpoints.length, "endpoint")} protected\n`,
+    `The manifests are applied on ${host.hostname}; policy can be enforced on ${pluralize(host.endpoints.length, "endpoint")}\n`,
   );
   return 0;
 }

@@ -151,7 +151,8 @@ export function countUnprotected({ problems }: Protection): number {
   return new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject)).size;
 }
 
-/** Returns a phrase such as "14 of 14 local pods protected". */
+/** Returns a phrase such as "policy can be enforced on 14 of 14 local pods". */
 export function protectionSummary(protection: Protection): string {
-  return `${protection.workloads - countUnprotected(protection)} of ${protection.workloads} local pods protected`;
+  const enforceable = protection.workloads - countUnprotected(protection);
+  return `policy can be enforced on ${enforceable} of ${protection.workloads} local pods`;
 }

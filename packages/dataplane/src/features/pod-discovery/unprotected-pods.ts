@@ -27,7 +27,7 @@ export function assessPods(pods: Iterable<AssessedPod>, node: NodeFacts): Protec
     const diagnosis = diagnose(pod, node);
     if (diagnosis === undefined) return [];
     const subject = pod.workload.id.workload;
-    const message = `Pod ${subject} (${pod.addresses.join(", ")}) is not protected: ${diagnosis.cause}`;
+    const message = `Pod ${subject} (${pod.addresses.join(", ")}) has no policy enforcement: ${diagnosis.cause}`;
     return [{ kind: "UnprotectedPod", subject, message, remedy: diagnosis.remedy }];
   });
   return { workloads: running.length, problems };
