@@ -23,7 +23,7 @@ export { builtInDrop, builtInMatches, dropSettingsKey } from "./flow/built-in.ts
 export { hostEndpointNode, hostEndpointsOf, isNodeAddress, type ResolvedEnd } from "./flow/host-endpoints.ts";
 export { evaluateHosts } from "./flow/host-path.ts";
 export { type MatchContext, matchRule } from "./flow/match-rule.ts";
-export { inNets } from "./flow/net-list.ts";
+export { inNets, netList } from "./flow/net-list.ts";
 export { poolOf, sourceToRemotePod } from "./flow/node-source.ts";
 export { type Packet, endAddresses, parseProtocol, protocolNumber, protocolText, resolveFlow } from "./flow/packet.ts";
 export { isAssumedSlice, type SelectablePod, selectedSlices, StoredServices } from "./service/selected-slices.ts";

@@ -58,6 +58,20 @@ export const managerStatus = v.object({
 });
 export type ManagerStatus = Infer<typeof managerStatus>;
 
+const namespaceIsolation = v.object({
+  namespace: v.string(),
+  workloads: doc(count, "Workloads that have a pod with an address, outside the host network."),
+  ingress: doc(count, "Workloads for all of whose pods policy denies ingress by default."),
+  egress: doc(count, "Workloads for all of whose pods policy denies egress by default."),
+});
+export type NamespaceIsolation = Infer<typeof namespaceIsolation>;
+
+export const isolation = v.object({
+  atMs: doc(v.number(), "The Unix time in milliseconds of the state that was counted."),
+  namespaces: doc(v.array(namespaceIsolation), "Every namespace that has a workload, sorted by name."),
+});
+export type IsolationView = Infer<typeof isolation>;
+
 const clusterSize = v.object({
   nodes: count,
   pods: doc(count, "Workload endpoints. A pod on the host's network has none."),

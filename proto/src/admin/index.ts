@@ -14,6 +14,7 @@ export { type PolicyStatus, RolloutAssessment } from "./assess-rollout.ts";
 export { connectionLimit, limitOf, toleratedDifference } from "./connection-limit.ts";
 export { type FleetLimits, fleetLimits } from "./fleet-limits.ts";
 export { error as errorProblem } from "./fleet-problem.ts";
+export { isolationSummary, mostOpenFirst } from "./isolation.ts";
 export { type ForecastInputs, forecastLimit, forecastMoves } from "./limit-forecast.ts";
 export {
   DEFAULT_LIMITS,
@@ -54,7 +55,9 @@ export type {
   FleetProblem,
   FleetState,
   FleetView,
+  IsolationView,
   ManagerStatus,
+  NamespaceIsolation,
   PeerState,
   PolicyVersion,
   ReplicaReport,

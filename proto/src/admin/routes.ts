@@ -1,7 +1,16 @@
 import * as v from "valibot";
 import { flowQuery, flowRecord } from "../flows/schemas.ts";
 import { doc } from "../schema.ts";
-import { fleet, fleetClients, fleetState, managerStatus, peerState, rollout, rolloutRequest } from "./fleet-schemas.ts";
+import {
+  fleet,
+  fleetClients,
+  fleetState,
+  isolation,
+  managerStatus,
+  peerState,
+  rollout,
+  rolloutRequest,
+} from "./fleet-schemas.ts";
 import {
   caches,
   clients,
@@ -38,6 +47,15 @@ export const ROUTES = {
   fleet: adminView("/api/v1/fleet", "Get the health of all replicas and agents", fleet),
   fleetState: adminView("/api/v1/fleet/state", "Get the facts from which health is assessed", fleetState),
   fleetClients: adminView("/api/v1/fleet/clients", "List the clients of all replicas", fleetClients),
+  isolation: {
+    method: "GET",
+    url: "/api/v1/isolation",
+    schema: {
+      tags: ["manager"],
+      summary: "Count the workloads that policy isolates in each namespace",
+      response: { 200: isolation, 503: error("The manager is not in sync.") },
+    },
+  },
   managerStatus: {
     method: "GET",
     url: "/api/v1/manager",

@@ -208,6 +208,11 @@ test("lists policies in evaluation order with their matching endpoints", { skip 
   assert.match(await text(), /Selects .*\n[\s\S]*Ingress[\s\S]*allow tcp from/);
 });
 
+test("shows the isolated workloads of each namespace, also of one without a policy", { skip }, async () => {
+  await openPage("#/policies");
+  await waitForText(page, /infra\s+2\s+0\s+0\s+lab\s+1\s+0\s+1\s+shop\s+3\s+3\s+0/);
+});
+
 test("explains a denied connection and updates the verdict after a policy change", { skip }, async () => {
   await openPage("#/explain");
   await page.waitForSelector("[name=from]");

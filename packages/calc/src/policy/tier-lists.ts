@@ -68,7 +68,7 @@ export function comparePolicies(a: PolicyState, b: PolicyState): number {
 }
 
 /** Groups policies by tier and sorts tiers and policies into evaluation order. */
-function orderTiers(policies: PolicyState[], tiers: ReadonlyMap<string, Tier>): OrderedTier[] {
+export function orderTiers(policies: PolicyState[], tiers: ReadonlyMap<string, Tier>): OrderedTier[] {
   const byTier = Map.groupBy(policies, ({ tier }) => tier);
   const names = [...byTier.keys()].sort((a, b) => compareTiers(a, b, tiers));
   return names.map((name) => ({
@@ -83,7 +83,8 @@ function isPreDnat(policy: PolicyState): boolean {
   return (policy.value?.pre_dnat ?? false) && !(policy.value?.untracked ?? false);
 }
 
-function isNormal(policy: PolicyState): boolean {
+/** Returns false for untracked and pre-DNAT policies, which apply only to host endpoints. */
+export function isNormal(policy: PolicyState): boolean {
   return !(policy.value?.pre_dnat ?? false) && !(policy.value?.untracked ?? false);
 }
 

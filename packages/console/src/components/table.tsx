@@ -7,6 +7,8 @@ interface Props<Item> {
   /** The titles of the columns that are aligned to the right. */
   readonly numeric?: readonly string[];
   readonly items: readonly Item[];
+  /** The number of rows to show at a time. Defaults to 50. */
+  readonly pageSize?: number;
   /** Renders a `tr` element with a key. */
   readonly children: (item: Item, index: number) => JSX.Element;
 }
@@ -15,9 +17,9 @@ interface Props<Item> {
  * Renders a paged table. On a narrow screen, each row wraps and the header is hidden. A table with numeric columns
  * scrolls instead, because numbers need their titles.
  */
-export function Table<Item>({ label, columns, numeric, items, children }: Props<Item>): JSX.Element {
+export function Table<Item>({ label, columns, numeric, items, pageSize = 50, children }: Props<Item>): JSX.Element {
   return (
-    <Paged items={items} size={50}>
+    <Paged items={items} size={pageSize}>
       {(visible) => (
         <div class="scroll" role="region" tabIndex={0} aria-label={label}>
           <table class={numeric ? undefined : "wrapping"}>

@@ -6,6 +6,7 @@ import { routeHash } from "../data/use-route.ts";
 import type { ListedPolicy, ListedTier } from "../graph/policy-list.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { GraphBar } from "../components/graph-bar.tsx";
+import { Isolation } from "../components/isolation.tsx";
 import { Paged } from "../components/paged.tsx";
 
 /** The number of policies per tier to show at a time. */
@@ -16,7 +17,7 @@ interface Props {
   readonly query: URLSearchParams;
 }
 
-/** Renders all policies by tier, in evaluation order. */
+/** Renders the isolated workloads, and all policies by tier, in evaluation order. */
 export function PoliciesPage({ query }: Props): JSX.Element {
   const graph = useGraph("policies", null);
   const selectedId = query.get("policy") ?? "";
@@ -44,6 +45,7 @@ export function PoliciesPage({ query }: Props): JSX.Element {
           />
         </label>
       </div>
+      <Isolation search={text} />
       {tiers.map((tier) => (
         <Tier key={tier.name} tier={tier} selectedId={selectedId} />
       ))}

@@ -87,7 +87,8 @@ function send(
   });
 }
 
-async function readJson<T>(response: IncomingMessage): Promise<T> {
+/** Parses a response body. Throws unless the status is 200. */
+export async function readJson<T>(response: IncomingMessage): Promise<T> {
   const text = await readText(response);
   if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}: ${text.slice(0, 500)}`);
   return JSON.parse(text) as T;

@@ -10,6 +10,7 @@ import type { CommandIo } from "../cli/io.ts";
 import type { Installation } from "../cluster/installation.ts";
 import { isReady, podName, unreadyReason } from "../cluster/pods.ts";
 import { managersOf } from "./admin-client.ts";
+import type { AdminClient } from "./admin-http.ts";
 
 /** A manager that hangs must not delay the answer about enforcement. */
 const TIMEOUT_MS = 8000;
@@ -21,6 +22,8 @@ export interface ManagerView {
   readonly summary: string;
   /** The replicas that respond. */
   readonly replicas: readonly ManagerStatus[];
+  /** The client of the first replica that responds. */
+  readonly client: AdminClient | undefined;
   readonly problems: readonly FleetProblem[];
 }
 
@@ -82,6 +85,7 @@ export async function observeManager(
   const { admins = [], pods = [] } = found ?? {};
   const answers = await Promise.all(admins.map((admin) => attempt(admin.get<ManagerStatus>(ROUTES.managerStatus.url))));
   const replicas = answers.filter((answer) => answer !== undefined);
+  const client = admins.find((_, i) => answers[i] !== undefined);
   // Replicas share a database, and so most of their problems.
   const problems = [...new Map(replicas.flatMap((each) => each.problems).map((each) => [each.message, each])).values()];
   const details = replicas[0] ? `, ${replicas[0].storage}, version ${replicas[0].version}` : "";
@@ -90,6 +94,7 @@ export async function observeManager(
     return {
       summary: replicas[0] ? `running${details}` : `no response at ${admins[0]?.url ?? "--admin"}`,
       replicas,
+      client,
       problems,
     };
 
@@ -106,7 +111,12 @@ export async function observeManager(
         "Read its log, and see docs/reference/rbac.md#bulrushctl",
       ),
     );
-  return { summary: `${staying.filter(isReady).length} of ${staying.length} ready${details}`, replicas, problems };
+  return {
+    summary: `${staying.filter(isReady).length} of ${staying.length} ready${details}`,
+    replicas,
+    client,
+    problems,
+  };
 }
 
 /**

@@ -12,6 +12,7 @@ import { addressesLocalHost } from "../standalone/find-host.ts";
 import { awaitHealthyHost, printHost } from "../standalone/observe-host.ts";
 import { printRows } from "../store/print-table.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
+import { printIsolation, readIsolation } from "./isolation.ts";
 import { awaitHealthy, printProblems } from "./observe-fleet.ts";
 import { awaitManager, isManagerHealthy, observeManager } from "./observe-manager.ts";
 
@@ -19,6 +20,7 @@ const FORMATS = ["text", "wide", "json", "yaml"] as const;
 type Format = (typeof FORMATS)[number];
 /** Keeps the default output on one screen. */
 const MAX_SHOWN_PER_KIND = 3;
+const MAX_SHOWN_NAMESPACES = 10;
 const DEFAULT_TIMEOUT_SECONDS = 120;
 /** The probe pods start while the fleet is checked, and their image is the agent's, so they need no pull. */
 const MAX_PROBE_MS = 60_000;
@@ -30,6 +32,7 @@ export const status: Command = withOutputFormat({
   usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
     "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
+    `With a manager, also show how many workloads of each namespace are isolated for ingress and for egress, which means that policy denies by default. The default format lists the ${MAX_SHOWN_NAMESPACES} namespaces with the most open workloads.`,
     "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
     "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file.",
   ],
@@ -73,7 +76,8 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
   const manager = await awaitManager(installation, args, io, view.healthy ? remainingMs : 0);
   const healthy = view.healthy && failures.length === 0 && isManagerHealthy(manager);
   const problems = [...failures, ...view.problems, ...manager.problems];
-  const fleet = { ...view, healthy, managers: manager.replicas, problems };
+  const isolation = await readIsolation(manager.client);
+  const fleet = { ...view, healthy, managers: manager.replicas, isolation: isolation.view, problems };
   const clients = facts.replicas
     .flatMap(({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [])
     .toSorted((a, b) => compareStrings(a.hostname, b.hostname) || compareStrings(a.syncer, b.syncer));
@@ -83,7 +87,10 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
     const health = fleet.healthy ? io.out.style("green", good) : io.out.style("red", "unhealthy");
     const where = facts.cluster === undefined ? "" : ` (namespace ${facts.cluster.namespace})`;
     await io.out.write(`Bulrush is ${health}${where}\n`);
-    if (fleet.typhas.length > 0) await printTotals(fleet, manager.summary, io.out);
+    if (fleet.typhas.length > 0) {
+      await printTotals(fleet, manager.summary, io.out);
+      await printIsolation(isolation, fleet, format === "wide" ? Infinity : MAX_SHOWN_NAMESPACES, io.out);
+    }
     if (args.has("clients") && clients.length > 0) await printClients(clients, io.out);
     if (fleet.problems.length > 0) await io.out.write("\n");
     await printProblems(fleet, format === "wide" ? Infinity : MAX_SHOWN_PER_KIND, io.out);

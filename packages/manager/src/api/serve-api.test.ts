@@ -41,7 +41,7 @@ test("every route but the console's files needs a token, and all but the flows n
   ];
   const { status, managerStatus, snapshot, flows, fleet, fleetState, fleetClients, caches } = ROUTES;
   for (const [route, tenant, admin] of [
-    ...[status, managerStatus, snapshot].map((each) => [each, 403, 200] as const),
+    ...[status, managerStatus, snapshot, ROUTES.isolation].map((each) => [each, 403, 200] as const),
     ...[fleet, fleetState, fleetClients, caches].map((each) => [each, 403, 404] as const),
     // A request without a body is invalid.
     [flows, 400, 400] as const,

@@ -4,6 +4,7 @@ import { type HttpApp, httpError, limitRequests, serveAdmin } from "@bulrush/ser
 import type { HttpServerHandle } from "@bulrush/service";
 import type { ClusterStore } from "../cluster-state.ts";
 import type { Context } from "../context.ts";
+import { isolationReader } from "../isolation/isolation-reader.ts";
 import type { TyphaLink } from "../typha/typha-link.ts";
 import { addConsole } from "./console-files.ts";
 import type { FlowRoutes } from "./flow-routes.ts";
@@ -42,6 +43,7 @@ export function serveApi(context: Context, { state, typha, flows, status }: ApiS
       app.route({ ...ROUTES.managerStatus, url, handler: status });
     flows.addToApi(app);
     addSnapshot(app, state, status);
+    addIsolation(app, context);
     addFleetViews(app, typha);
     addConsole(app, config.ConsoleDir, logger);
   });
@@ -60,6 +62,17 @@ function addSnapshot(app: HttpApp, state: ClusterStore, status: () => ManagerSta
         .type("application/octet-stream")
         .headers({ "x-bulrush-epoch": status().epoch, "x-bulrush-keys": keys })
         .send(body);
+    },
+  });
+}
+
+function addIsolation(app: HttpApp, context: Context): void {
+  const read = isolationReader(context);
+  app.route({
+    ...ROUTES.isolation,
+    handler: async (_, reply) => {
+      if (context.state.status !== "in-sync") return reply.code(503).send({ error: "The manager is not in sync" });
+      return read();
     },
   });
 }
