@@ -1,82 +1,151 @@
+/** Simulates a fleet's agents with the agent's own spool, uploader and client. Only the traffic is generated. */
 import { createPrivateKey } from "node:crypto";
-import { once } from "node:events";
-import { readFileSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
-import { Agent, request } from "node:https";
-import { text } from "node:stream/consumers";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createSecureContext } from "node:tls";
-import { hasCode, must } from "@bulrush/base";
-import type { FlowUpload } from "@bulrush/proto/flows";
+import { FlowUploader, ManagerClient, Spool } from "@bulrush/agent/testing";
+import { must, seededRandom, systemClock } from "@bulrush/base";
+import { loadFelixConfig } from "@bulrush/config";
+import { BUCKET_MS, floorTo, MAX_REPEAT_DELAY_MS, type UploadedFlow } from "@bulrush/proto/flows";
+import { recordingLogger, tempDirectory } from "@bulrush/testkit";
 import type { KubeFiles } from "../../harness/kube/kube-files.ts";
-import type { TlsFiles } from "../../harness/tls.ts";
+import { agentTlsEnv, type TlsFiles } from "../../harness/tls.ts";
+import { paced } from "../processes/testbed.ts";
 import { tokenOf } from "../processes/token.ts";
 import { nodeName } from "../processes/workload.ts";
-import type { Fleet } from "./fleet.ts";
+import { CONNECTIONS_PER_POD, type Fleet } from "./fleet.ts";
 
 /** A flow is at least this old when it is uploaded. */
 export const FLOW_AGE_MS = 5000;
-const RETRY_MS = 1000;
+export const RECUR_MS = 30_000;
+/** The agents start to poll at even intervals within this time, which spreads their heartbeats as in a real fleet. */
+export const RAMP_UP_MS = 55_000;
+const RETRY = { afterMs: 1000, attempts: 200 } as const;
 
-/** Uploads as the fleet's agents do: each has its own token and TLS connection, and one upload in flight. */
-export class Agents {
-  readonly #fleet: Fleet;
-  readonly #port: number;
-  readonly #nodes;
+/**
+ * A spool whose connections recur every 30 seconds. It adds them only when the uploader asks for them, because holding
+ * and scanning the totals of 5,000 nodes in one process would take more CPU than the manager does.
+ */
+class RecurringSpool extends Spool {
+  /** From when the uploader sees that repeats are waiting. */
+  activeFromMs = Infinity;
+  readonly #flowsAt: (firstMs: number, lastMs: number) => UploadedFlow[];
+  readonly #flowCount: number;
+  #lastMs = 0;
 
-  /** @param startMs When the agents begin to record. */
-  constructor(fleet: Fleet, port: number, client: TlsFiles, kube: KubeFiles, startMs: number) {
-    this.#fleet = fleet;
-    this.#port = port;
-    const key = createPrivateKey(readFileSync(kube.serviceAccountKey));
-    const [ca, cert, clientKey] = [client.caFile, client.certFile, client.keyFile].map((file) => readFileSync(file));
-    const secureContext = createSecureContext({ ca, cert, key: clientKey });
-    this.#nodes = Array.from({ length: fleet.size.nodes }, (_, number) => ({
-      token: tokenOf(key, "bulrush-manager", nodeName(number)),
-      // The certificate has a common name and no address.
-      agent: new Agent({ keepAlive: true, secureContext, checkServerIdentity: () => undefined }),
-      sequence: 0,
-      coveredMs: startMs,
-      last: Promise.resolve(),
-    }));
+  constructor(flowsAt: (firstMs: number, lastMs: number) => UploadedFlow[], flowCount: number) {
+    super();
+    this.#flowsAt = flowsAt;
+    this.#flowCount = flowCount;
   }
 
-  /** Uploads all flows of a node, or none. Resolves after the commit, and rejects if the manager refuses for good. */
-  upload(number: number, hasFlows: boolean): Promise<void> {
-    const node = must(this.#nodes[number], "a node");
-    return (node.last = node.last.then(async () => {
-      const [fromMs, toMs] = [node.coveredMs, Date.now()];
-      const flows = hasFlows ? this.#fleet.flowsOf(number, toMs - FLOW_AGE_MS, toMs - FLOW_AGE_MS) : [];
-      const identity = { node: nodeName(number), stream: "bench", sequence: ++node.sequence };
-      const upload: FlowUpload = { ...identity, sentMs: toMs, fromMs, toMs, trustedResolvers: [], flows, gaps: [] };
-      node.coveredMs = toMs;
-      await this.#post(node, upload);
-    }));
+  override get size(): number {
+    return Date.now() >= this.activeFromMs ? this.#flowCount : 0;
+  }
+
+  override flush(): void {
+    const latestMs = Date.now() - FLOW_AGE_MS;
+    const times = Array.from({ length: MAX_REPEAT_DELAY_MS / RECUR_MS }, (_, i) => latestMs - i * RECUR_MS);
+    if (this.size > 0) this.connectAt(times.filter((ms) => ms > this.#lastMs).reverse());
+    super.flush();
+  }
+
+  /** Makes every connection once at each of these ascending times. */
+  connectAt(times: readonly number[]): void {
+    for (const inBucket of Map.groupBy(times, (ms) => floorTo(ms, BUCKET_MS)).values()) {
+      const count = inBucket.length;
+      this.#lastMs = Math.max(...inBucket);
+      for (const [index, flow] of this.#flowsAt(Math.min(...inBucket), this.#lastMs).entries())
+        this.add(String(index), { ...flow, count, answered: flow.answered * count });
+    }
+  }
+}
+
+interface SimulatedAgent {
+  readonly spool: RecurringSpool;
+  readonly uploader: FlowUploader;
+  readonly client: ManagerClient;
+}
+
+export class Agents {
+  /** The milliseconds that each upload with repeats took. */
+  readonly repeatDurations: number[] = [];
+  readonly #agents: readonly SimulatedAgent[];
+
+  /** @param startMs When the agents begin to record. */
+  constructor(fleet: Fleet, port: number, tls: TlsFiles, kube: KubeFiles, startMs: number) {
+    const key = createPrivateKey(readFileSync(kube.serviceAccountKey));
+    const tokens = tempDirectory();
+    const env = { ...agentTlsEnv(tls), FELIX_MANAGERADDR: `127.0.0.1:${port}` };
+    const config = loadFelixConfig({ env }).values;
+    const runtime = { clock: systemClock(), random: seededRandom(1), logger: recordingLogger() };
+    const flowCount = (fleet.pods / fleet.size.nodes) * CONNECTIONS_PER_POD;
+    this.#agents = Array.from({ length: fleet.size.nodes }, (_, number) => {
+      const node = nodeName(number);
+      writeFileSync(join(tokens, node), tokenOf(key, "bulrush-manager", node));
+      const client = new ManagerClient({
+        ...runtime,
+        env,
+        config: { ...config, ManagerTokenFile: join(tokens, node) },
+      });
+      const spool = new RecurringSpool((firstMs, lastMs) => fleet.flowsOf(number, firstMs, lastMs), flowCount);
+      const uploader = new FlowUploader({
+        ...runtime,
+        node,
+        spool,
+        client: { isExpected: true, upload: this.#timed(client) },
+        progress: { coveredMs: startMs, pending: undefined },
+        trustedResolvers: () => [],
+        beforeTake: () => Promise.resolve(),
+      });
+      return { spool, uploader, client };
+    });
+  }
+
+  /** The number of attempts that failed, and that their agents had to repeat. */
+  get errors(): number {
+    return this.#agents.reduce((sum, { uploader }) => sum + uploader.errors, 0);
+  }
+
+  /** Uploads one connection of each of a node's flows, or none. Resolves after the commit. */
+  async upload(number: number, hasFlows: boolean): Promise<void> {
+    const { spool, uploader } = must(this.#agents[number], "a node");
+    if (hasFlows) spool.connectAt([Date.now() - FLOW_AGE_MS]);
+    for (let attempt = 0; attempt < RETRY.attempts; attempt++) {
+      await uploader.flush();
+      if (!uploader.isFailing) break;
+      await sleep(RETRY.afterMs);
+    }
+    if (uploader.isFailing || spool.dropped > 0)
+      throw new Error(`An upload failed: ${uploader.notice?.message ?? spool.gaps.list()[0]?.message}`);
+  }
+
+  /** Lets each uploader decide when to upload, until the signal aborts. Their first repeats are spread over `spreadMs`. */
+  async run(spreadMs: number, signal: AbortSignal): Promise<void> {
+    const startMs = Date.now();
+    const count = this.#agents.length;
+    // Neighbors in the fleet's numbering share namespaces, which real nodes do not.
+    const order = this.#agents.map((_, i) => must(this.#agents[(i * 137) % count], "an agent"));
+    for (const [i, { spool }] of order.entries()) spool.activeFromMs = startMs + (i * spreadMs) / count;
+    const rampUpMs = Math.min(RAMP_UP_MS, spreadMs);
+    const slices = 50;
+    for await (const tick of paced(Infinity, slices)) {
+      if (signal.aborted) return;
+      const started = Math.min(count, (count * (Date.now() - startMs)) / rampUpMs);
+      for (let i = tick % slices; i < started; i += slices) order[i]?.uploader.poll(MAX_REPEAT_DELAY_MS);
+    }
   }
 
   close(): void {
-    for (const { agent } of this.#nodes) agent.destroy();
+    for (const { client } of this.#agents) client.close();
   }
 
-  async #post(node: { readonly agent: Agent; readonly token: string }, upload: FlowUpload): Promise<void> {
-    const headers = { "content-type": "application/json", authorization: `Bearer ${node.token}` };
-    const sent = request(`https://127.0.0.1:${this.#port}/v1/flows`, { method: "POST", agent: node.agent, headers });
-    const body = JSON.stringify({ ...upload, sentMs: Date.now() });
-    let response: IncomingMessage;
-    try {
-      [response] = (await once(sent.end(body), "response")) as [IncomingMessage];
-    } catch (error) {
-      // The manager may close an idle connection just as it is used again, or a handshake that takes too long.
-      if (sent.reusedSocket || hasCode(error, "ECONNRESET")) return this.#post(node, upload);
-      throw error;
-    }
-    const answer = await text(response);
-    // A real agent sends it again, too. The wait counts in the upload's duration.
-    if (response.statusCode === 429 || response.statusCode === 503) {
-      process.stderr.write(`Sending an upload again after ${response.statusCode}: ${answer}\n`);
-      await sleep(RETRY_MS);
-      return this.#post(node, upload);
-    }
-    if (response.statusCode !== 204) throw new Error(`An upload failed with ${response.statusCode}: ${answer}`);
+  #timed(client: ManagerClient): ManagerClient["upload"] {
+    return async (body, hasRepeats) => {
+      const startMs = performance.now();
+      const result = await client.upload(body, hasRepeats);
+      if (hasRepeats) this.repeatDurations.push(performance.now() - startMs);
+      return result;
+    };
   }
 }

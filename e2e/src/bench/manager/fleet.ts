@@ -14,6 +14,7 @@ import {
 } from "../processes/workload.ts";
 
 export const CONNECTIONS_PER_POD = 10;
+const NODES_PER_DENIAL = 25;
 const PODS_PER_NAMESPACE = APPS * PODS_PER_APP;
 /** The two ends never report the same connection. The mix's policies admit the first port for ingress. */
 const FIRST_PORTS = { ingress: 8080, egress: 9100 };
@@ -66,7 +67,7 @@ export class Fleet {
 
   /**
    * Returns the flows of a node's pods in a period. No two flows of the fleet have the same workloads, direction and
-   * port. Half stay in their namespace, and half are egress.
+   * port. Half stay in their namespace, and half are egress. Some nodes also have a denial.
    */
   flowsOf(node: number, firstMs: number, lastMs: number): UploadedFlow[] {
     const flows: UploadedFlow[] = [];
@@ -96,6 +97,9 @@ export class Fleet {
         });
       }
     }
+    const [first] = flows;
+    if (first !== undefined && node % NODES_PER_DENIAL === 0)
+      flows.push({ ...first, port: 22, answered: 0, decision: { ...first.decision, verdict: "deny" } });
     return flows;
   }
 

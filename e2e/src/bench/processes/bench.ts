@@ -6,6 +6,7 @@ import { execa } from "execa";
 import { buildBundle } from "../../harness/bundle.ts";
 import { DEBIAN_PLUGINS } from "../../harness/cni-plugins.ts";
 import { skipWithoutCpuQuota } from "../../harness/cpu-quota.ts";
+import { earlierBundle } from "../../harness/earlier-release.ts";
 import { PID_NAMESPACE } from "../../harness/lab/enter.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { preparePostgres } from "../../harness/postgres-server.ts";
@@ -95,9 +96,9 @@ export const flowsBench: Bench = onTestbed(
 
 const managerRuns = onTestbed(
   "manager",
-  ["full"],
+  ["tenth", "full"],
   ["uniform"],
-  "CPU time, memory, latency and disk use of the shipped manager with 5,000 nodes, on SQLite and PostgreSQL",
+  "CPU time, memory, latency and disk use of the shipped manager with 500 and 5,000 nodes, on SQLite and PostgreSQL",
 );
 
 export const managerBench: Bench = {
@@ -105,6 +106,8 @@ export const managerBench: Bench = {
   filters: { size: ["tenth", "full"], database: DATABASES },
   async run(options, print) {
     if (options.database !== "sqlite") await preparePostgres();
+    // The benchmark's network namespace cannot download its dependencies.
+    if (!options.quick) await earlierBundle();
     await managerRuns.run(options, print);
   },
 };

@@ -1,17 +1,14 @@
 /** Builds the releases of this checkout and of an earlier commit, each with its own `npm run release`. */
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { programVersion } from "@bulrush/base/version";
 import { execa } from "execa";
-import { REPOSITORY } from "../../harness/paths.ts";
+import { EARLIER, extractEarlierCommit } from "../../harness/earlier-release.ts";
 import { cached, progress } from "../../harness/real-cluster/cache.ts";
 import { offlineRelease } from "../../harness/real-cluster/images.ts";
 import { cosignBinary, craneBinary, helmBinary } from "../../harness/real-cluster/tools.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
-
-/** The release that the upgrade starts from. After each release, set it to that release's commit and version. */
-const EARLIER = { commit: "e0c904f0f5653dbbe0f56fe1f7093724d70ede28", version: "0.1.0" };
 
 /** The images that the upgrade runs. A release may have more. */
 export const COMPONENTS = ["typha", "agent"] as const;
@@ -77,19 +74,6 @@ export function currentVersion(): string {
   if (version !== EARLIER.version) return version;
   const [major, minor] = version.split(".");
   return `${major}.${Number(minor) + 1}.0-dev`;
-}
-
-async function extractEarlierCommit(checkout: string): Promise<void> {
-  const git = run({ cwd: REPOSITORY });
-  if ((await git({ reject: false })`git cat-file -e ${`${EARLIER.commit}^{commit}`}`).failed)
-    throw new Error(
-      `Cannot build the earlier release: this checkout lacks commit ${EARLIER.commit}. ` +
-        "In a shallow clone, run `git fetch --unshallow`.",
-    );
-  mkdirSync(checkout);
-  await git`git archive --output=${checkout}.tar ${EARLIER.commit}`;
-  await run`tar --extract --file=${checkout}.tar --directory=${checkout}`;
-  rmSync(`${checkout}.tar`);
 }
 
 /**
