@@ -212,14 +212,13 @@ export const flowUpload = v.object({
   sentMs: doc(unixMs, "The agent's clock at this attempt. The manager shifts all times by its offset."),
   fromMs: doc(unixMs, "Start of the period that is now observed. Flows and gaps can lie outside it."),
   toMs: unixMs,
-  completeMs: v.exactOptional(
-    doc(unixMs, "The agent holds no repeats from before this time. An upload with this field gets a receipt."),
-  ),
+  completeMs: v.exactOptional(doc(unixMs, "The agent holds no repeats from before this time.")),
   storedSinceMs: v.exactOptional(
     doc(unixMs, "When a manager first stored an upload of this node. A younger record has replaced a lost one."),
   ),
   trustedResolvers: doc(v.array(v.string()), "The Services in DNSTrustedServers, as NAMESPACE/NAME."),
   flows: v.array(uploadedFlow),
+  // Only an upload with this field, which may be empty, gets a receipt.
   repeats: v.exactOptional(
     v.array(v.custom<RepeatedFlow>(isRepeatedFlow, "Expected [ticket, count, firstMs, lastMs]")),
   ),

@@ -66,7 +66,7 @@ export function serveUploads(
     const upload = normalizeUpload(parsed, clockOffsetMs, atMs + MAX_SKEW_MS);
     const waitMs = latestTimeIn(upload) + SETTLE_MS - clock.nowMs();
     if (waitMs > 0) await sleep(clock, waitMs);
-    const wantsReceipt = upload.completeMs !== undefined;
+    const wantsReceipt = upload.repeats !== undefined;
     // Awaiting the commit here would keep the parsed upload in memory.
     return record
       .store({ ...upload, isAuthenticated: node !== undefined })

@@ -7,7 +7,7 @@ import { sql } from "kysely";
 import type { Database } from "../storage/database.ts";
 import type { BudgetRow, FlowRow, GapRow } from "../storage/schema.ts";
 import { deleteRows, isCountOf, isOneOf, loadRows, saveRows } from "../storage/sql.ts";
-import type { Transaction } from "../storage/transaction.ts";
+import { recordStartMs, type Transaction } from "../storage/transaction.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
 
 const MAX_ANSWERED_FLOWS = 100_000;
@@ -56,13 +56,18 @@ export async function chargeBudgets(
 }
 
 /** Brings a budget back below its number of flows. */
-export function trimBudget(db: Database, budget: BudgetRow): Promise<void> {
+export function trimBudget(tx: Transaction, budget: BudgetRow): Promise<void> {
   const excess = budget.flow_count - budget.max_flows + HEADROOM_FLOWS;
-  return evictFlows(db, budget, excess, "Too many different flows, as in a port scan or a flood; some were evicted");
+  return evictFlows(tx, budget, excess, "Too many different flows, as in a port scan or a flood; some were evicted");
 }
 
 /** Evicts flows of a budget, and records the gap. The clients with the most flows lose their oldest. */
-export async function evictFlows(db: Database, budget: BudgetRow, count: number, message: string): Promise<void> {
+export async function evictFlows(
+  { db, state }: Transaction,
+  budget: BudgetRow,
+  count: number,
+  message: string,
+): Promise<void> {
   const victims = await db
     .selectFrom("flows")
     .select(["id", "namespace", "outcome", "is_unverified", "first_ms", "last_ms"])
@@ -76,10 +81,12 @@ export async function evictFlows(db: Database, budget: BudgetRow, count: number,
   // A node can put an unverified flow in any namespace, so that gap goes to the hosts.
   const byNamespace = Map.groupBy(victims, (flow) => (flow.is_unverified ? "" : flow.namespace));
   const gaps = Array.from(byNamespace, ([namespace, flows]): GapRow => {
-    const fromMs = minOf(flows.map(({ first_ms }) => first_ms));
+    const firstMs = minOf(flows.map(({ first_ms }) => first_ms));
     const toMs = maxOf(flows.map(({ last_ms }) => last_ms));
     // Only the owner loses coverage. Otherwise, a client could fail the checks of every namespace that it can reach.
     const isLoss = namespace === budget.owner && flows.some(({ outcome }) => outcome === "answered");
+    // An evicted connection may have been a rare one, so no period that reaches back beyond it is complete.
+    const fromMs = isLoss ? Math.min(firstMs, recordStartMs(state)) : firstMs;
     return toGapRow({ kind: "over-limit", node: "", namespace, fromMs, toMs, message }, isLoss);
   });
   await storeGaps(db, gaps);

@@ -60,7 +60,7 @@ export async function evictIfTooLarge(
   // After losing a quarter, another owner may be the largest.
   const share = Math.min(1 / 4, (EVICTION_SHARE * limitBytes) / bytes);
   const count = Math.min(Math.ceil(share * row_count), MAX_EVICTED_ROWS);
-  if (kind === "flows") await evictFromLargestBudget(tx.db, owner, count);
+  if (kind === "flows") await evictFromLargestBudget(tx, owner, count);
   else if (kind === "label_sets") await evictLabelSets(tx, owner, count);
   else await deleteEndedLeases(tx, sql`namespace = ${owner}`, count);
   return owner;
@@ -91,15 +91,15 @@ async function measureUsage(db: Database): Promise<Usage[]> {
   return rows;
 }
 
-async function evictFromLargestBudget(db: Database, owner: string, count: number): Promise<void> {
-  const budget = await db
+async function evictFromLargestBudget(tx: Transaction, owner: string, count: number): Promise<void> {
+  const budget = await tx.db
     .selectFrom("budgets")
     .selectAll()
     .where("owner", "=", owner)
     .orderBy("size_bytes", "desc")
     .limit(1)
     .executeTakeFirstOrThrow();
-  await evictFlows(db, budget, count, MESSAGE);
+  await evictFlows(tx, budget, count, MESSAGE);
 }
 
 /** Flows that refer to these sets stay, without labels. A replay then calls them unknown, so no coverage is lost. */

@@ -106,7 +106,7 @@ export async function storeParts(tx: Transaction, parts: readonly FlowPart[]): P
   await ends.save(db);
   await insertRows(db, "isolating_policies", isolatingPolicies);
   await addCounts(tx, observations);
-  for (const budget of exceeded) await trimBudget(db, budget);
+  for (const budget of exceeded) await trimBudget(tx, budget);
   return stored;
 }
 
