@@ -1065,6 +1065,8 @@ spec:
               value: /var/lib/bulrush-manager
             - name: SQLITE_TMPDIR
               value: /var/lib/bulrush-manager
+            - name: MANAGER_STORAGELIMIT
+              value: 10Gi
             - name: MANAGER_STATEDIRISEPHEMERAL
               value: "true"
             - name: MANAGER_POLICYSTATUS
@@ -1130,4 +1132,4 @@ spec:
               - secret: {name: bulrush-manager-webhook-certs, optional: true}
               - secret: {name: bulrush-manager-webhook-token, optional: true}
         - name: state
-          emptyDir: {}
+          emptyDir: {sizeLimit: "10Gi"}

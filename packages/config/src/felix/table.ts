@@ -193,7 +193,7 @@ const REPORTING = settings(
     FlowLogsFlushInterval: {
       type: seconds(),
       default: 300,
-      doc: "Longest wait until the totals of repeated flows are uploaded to the manager, which exports them. A new flow does not wait.",
+      doc: "Longest wait until the totals of repeated flows are uploaded to the manager, which exports them. They wait five minutes at most, denials 20 seconds, and a new flow does not wait.",
     },
     PrometheusWireGuardMetricsEnabled: { type: bool(), default: true, doc: "Export `wireguard_*` metrics." },
   },

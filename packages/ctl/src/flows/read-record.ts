@@ -133,9 +133,12 @@ export function ageText(ms: number): string {
 }
 
 /** Returns "FROM to TO (7d) on 3 nodes, coverage 99.9%". */
-export function periodText({ fromMs, toMs, nodes, namespaces, coverage }: Omit<SavedRecord, "flows">): string {
+export function periodText(record: Omit<SavedRecord, "flows">): string {
+  const { fromMs, toMs, nodes, namespaces, coverage, recordStartMs = 0 } = record;
   const scope = namespaces ? printable(`, only from and to namespace ${formatList(namespaces)}`) : "";
-  return `${formatTimestamp(fromMs)} to ${formatTimestamp(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}${scope}, ${printable(coverageText(coverage))}`;
+  const askedFromMs = coverage[0]?.fromMs ?? fromMs;
+  const basis = askedFromMs < recordStartMs ? ` of the requested ${ageText(toMs - askedFromMs)}` : "";
+  return `${formatTimestamp(fromMs)} to ${formatTimestamp(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}${scope}, ${printable(coverageText(coverage))}${basis}`;
 }
 
 /** Describes gaps in a few lines, one for each cause, that are safe to print to a terminal. */

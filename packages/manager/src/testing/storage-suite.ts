@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { globSync, readFileSync, statSync } from "node:fs";
+import { pushAll } from "@bulrush/base";
 import type { FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
 import { DAY_SECS, flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
-import { DB, range, type RecordTest, WEB } from "./record-test.ts";
+import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
 
 const LIMIT_BYTES = 6 * 1024 * 1024;
 const GUEST = pod("guest/app-1", "10.0.1.9");
@@ -66,6 +67,19 @@ export function storageSuite(it: RecordTest): void {
     const record = await rig.query();
     const truncated = record.gaps.filter(({ kind }) => kind === "truncated").map(({ namespace }) => namespace);
     assert.deepEqual([truncated, lines(record).at(-1)], [["guest"], "shop/web > shop/db:80 1/1"]);
+  });
+
+  it("the statements in the reference give their described results", async (start) => {
+    const rig = await start(0, WEB.update, DB.update);
+    const denied = flow(WEB.far, DB.own, 5, { port: 22, count: 7, answered: 0, decision: DENY });
+    await rig.at(10).upload("b", [denied, flow(WEB.far, DB.own, 5, { count: 600, answered: 600 })]);
+    const page = readFileSync(new URL("../../../../docs/reference/flow-database.md", import.meta.url), "utf8");
+    const rows: object[] = [];
+    for (const [, statement = ""] of page.matchAll(/```sql\n([^`]*)/g)) pushAll(rows, await rig.sql<object>(statement));
+    assert.deepEqual(rows.map(Object.values), [
+      ["shop", "web", "db", 22, 7],
+      [ms(0), 2],
+    ]);
   });
 
   it("a database of release 0.1 keeps every connection, and its totals get no times", async (start, location) => {
