@@ -244,6 +244,7 @@ export function periodSuite(it: RecordTest): void {
     assert.deepEqual(await bucket(2), []);
     assert.deepEqual(await bucket(3), [[{ app: "web", tier: "edge" }, 1, 1, true]]);
     assert.deepEqual(lines(await rig.query()), ["shop/web > shop/db:80 2/2"]);
+    assert.equal((await rig.sql("SELECT id FROM flows")).length, 1);
   });
 
   it("held repeats move the time of complete counts, and are a gap only once the upload is overdue", async (start) => {

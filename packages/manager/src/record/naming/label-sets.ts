@@ -68,11 +68,11 @@ export async function loadExpander(
     };
   }
 
-  return ({ labelSetId, identity: _, ...peer }) => {
+  return (peer) => {
+    const { kind, name, namespace = "", address, pod = "", node = "", labels, labelSetId } = peer;
     if (labelSetId === undefined) return peer;
-    const { labels, ...place } = peer;
     const details = getOrInsert(expanded, labelSetId + JSON.stringify(labels), () => expand(labelSetId, labels));
-    return { ...place, ...details };
+    return { kind, name, namespace, address, pod, node, ...details };
   };
 }
 

@@ -35,7 +35,7 @@ export async function readCoverage(view: RecordView, namespaces: Namespaces, per
     sum.observedMs += observedMs;
   };
   for (const namespace of namespaces ?? []) add(namespace, 0, 0);
-  const ofLeases = await measureRunningTime(view, isSelected(db, "leases.namespace", namespaces), [period]);
+  const ofLeases = await measureRunningTime(view, isSelected(db, "leases.namespace", namespaces), period);
   const ofDeletedLeases = await db
     .selectFrom("hourly_coverage")
     .select(({ fn }) => [
@@ -89,12 +89,14 @@ export async function readGaps(
 
 async function loadActiveNodes(db: Database, namespaces: Namespaces, { fromMs, toMs }: Period): Promise<ActiveNode[]> {
   const { rows } = await sql<ActiveNode>`
-    SELECT leases.node, min(running_from_ms) AS from_ms, max(until_ms) AS to_ms,
-      min(uploaded_ms) AS uploaded_ms, min(complete_ms) AS complete_ms
-    FROM leases LEFT JOIN nodes ON nodes.name = leases.node
-    WHERE ${IS_RUNNING} AND ${isSelected(db, "leases.namespace", namespaces)}
-      AND running_from_ms <= ${toMs} AND until_ms >= ${fromMs}
-    GROUP BY leases.node`.execute(db);
+    SELECT active.*, uploaded_ms, complete_ms
+    FROM (
+      SELECT node, min(running_from_ms) AS from_ms, max(until_ms) AS to_ms FROM leases
+      WHERE ${IS_RUNNING} AND ${isSelected(db, "namespace", namespaces)}
+        AND running_from_ms <= ${toMs} AND until_ms >= ${fromMs}
+      GROUP BY node
+    ) AS active
+    LEFT JOIN nodes ON nodes.name = active.node`.execute(db);
   return rows;
 }
 

@@ -75,17 +75,19 @@ function usedIn({ fromMs, toMs }: Period, rows: EndRow[]): EndRow[] {
 }
 
 function peerOf(flow: FlowRow, end: EndRow): CompactPeer {
-  const namespace = flow[`${end.side}_namespace`];
-  return {
-    kind: flow[`${end.side}_kind`],
-    name: flow[`${end.side}_name`],
-    ...(namespace !== null && { namespace }),
+  const isSource = end.side === "source";
+  const namespace = isSource ? flow.source_namespace : flow.destination_namespace;
+  const peer: { -readonly [Field in keyof CompactPeer]: CompactPeer[Field] } = {
+    kind: isSource ? flow.source_kind : flow.destination_kind,
+    name: isSource ? flow.source_name : flow.destination_name,
     address: end.address,
-    ...(end.pod !== null && { pod: end.pod }),
-    ...(end.node !== null && { node: end.node }),
-    ...(end.label_set_id !== null && { labelSetId: end.label_set_id }),
-    ...(end.pod_details !== null && (JSON.parse(end.pod_details) as Pick<FlowPeer, "labels">)),
   };
+  if (namespace !== null) peer.namespace = namespace;
+  if (end.pod !== null) peer.pod = end.pod;
+  if (end.node !== null) peer.node = end.node;
+  if (end.label_set_id !== null) peer.labelSetId = end.label_set_id;
+  if (end.pod_details !== null) Object.assign(peer, JSON.parse(end.pod_details));
+  return peer;
 }
 
 /** Returns a function that describes an end by its latest labels, and adds the others that a policy must still admit. */

@@ -5,8 +5,8 @@
 import { floorTo } from "@bulrush/proto/flows";
 import { type RawBuilder, sql } from "kysely";
 import { cutoffsAt, HOUR_MS } from "../storage/buckets.ts";
-import { FOREVER_MS, type HourlyCoverageRow } from "../storage/schema.ts";
-import { greatest, isOneOf, least, selectRows } from "../storage/sql.ts";
+import type { HourlyCoverageRow, LeaseRow } from "../storage/schema.ts";
+import { greatest, isOneOf, least } from "../storage/sql.ts";
 import { recordStartMs, type Transaction } from "../storage/transaction.ts";
 import type { Period } from "./period.ts";
 
@@ -16,31 +16,31 @@ export const OVERDUE_MS = 90_000;
 /** The database and its state, without the writers' lock. */
 export type RecordView = Readonly<Transaction>;
 
-/** The sums for one namespace and period, in milliseconds. */
-export interface RunningTime {
-  readonly namespace: string;
-  readonly period_ms: number;
-  readonly running_ms: number;
-  readonly observed_ms: number;
-}
+/** The sums for one namespace, in milliseconds. */
+type RunningTime = Omit<HourlyCoverageRow, "hour_ms">;
 
 /**
- * The condition, on `leases` joined with `nodes`, that a lease counts as running time. A directory may describe hosts
- * that report to other managers, so a host counts only once it has uploaded.
+ * The condition that a lease counts as running time. A directory may describe hosts that report to other managers, so a
+ * host counts only once it has uploaded.
  */
 export const IS_RUNNING: RawBuilder<boolean> = sql`
-  leases.running_from_ms IS NOT NULL AND (leases.namespace <> '' OR nodes.id IS NOT NULL)`;
+  leases.running_from_ms IS NOT NULL AND (leases.namespace <> '' OR leases.node IN (SELECT name FROM nodes))`;
 
-/** Measures the leases that meet a condition in each of some periods. `period_ms` is the start of the period. */
+/**
+ * Measures the leases that meet a condition. Each is clipped to the period, and loses the gaps in its uploaded part:
+ *
+ * ```
+ *  running    from_ms ──────────────────────────────────────── to_ms
+ *  observed   from_ms ──────  gap  ────── uploaded_ms   overdue
+ * ```
+ */
 export async function measureRunningTime(
   { db, state, nowMs }: RecordView,
   condition: RawBuilder<boolean>,
-  periods: readonly Period[],
+  { fromMs, toMs }: Period,
 ): Promise<RunningTime[]> {
-  const periodRows = periods.map(({ fromMs, toMs }) => ({ from_ms: fromMs, to_ms: toMs }));
-  const expectedFromMs = sql`coalesce(nodes.expected_from_ms, ${sql.lit(recordStartMs(state))})`;
-  const expectedToMs = sql`
-    CASE WHEN nodes.uploaded_ms >= ${nowMs - OVERDUE_MS} THEN nodes.uploaded_ms ELSE ${sql.lit(FOREVER_MS)} END`;
+  const expectedFromMs = sql`coalesce(nodes.expected_from_ms, ${recordStartMs(state)})`;
+  const expectedToMs = sql`CASE WHEN nodes.uploaded_ms >= ${nowMs - OVERDUE_MS} THEN nodes.uploaded_ms ELSE ${toMs} END`;
   const overlapMs = sql`${least(db, "gaps.to_ms", "runs.uploaded_ms")} - ${greatest(db, "gaps.from_ms", "runs.from_ms")}`;
   // A merged gap's lost time is taken to be spread evenly.
   const lostTo = (isRelevant: RawBuilder<unknown>): RawBuilder<number> => sql`(
@@ -48,32 +48,40 @@ export async function measureRunningTime(
     WHERE ${isRelevant} AND lost_ms > 0 AND ${overlapMs} > 0)`;
   const lostByNodeMs = lostTo(sql`gaps.node = runs.node AND coalesce(gaps.namespace, runs.namespace) = runs.namespace`);
   const evictedMs = lostTo(sql`gaps.node = '' AND gaps.namespace = runs.namespace`);
+  // Most periods have no loss at all, which saves two lookups for each pod.
+  const hasLoss = sql`EXISTS (SELECT 1 FROM gaps WHERE lost_ms > 0 AND gaps.to_ms > ${fromMs} AND gaps.from_ms < ${toMs})`;
+  const lostMs = sql`CASE WHEN ${hasLoss} THEN ${lostByNodeMs} + ${evictedMs} ELSE 0 END`;
   const { rows } = await sql<RunningTime>`
-    WITH periods AS MATERIALIZED (${selectRows(db, "gaps", periodRows)})
-    SELECT namespace, period_ms,
+    SELECT namespace,
       sum(${greatest(db, 0, sql`to_ms - from_ms`)}) AS running_ms,
-      round(sum(${greatest(db, 0, sql`uploaded_ms - from_ms - ${lostByNodeMs} - ${evictedMs}`)})) AS observed_ms
+      round(sum(${greatest(db, 0, sql`uploaded_ms - from_ms - ${lostMs}`)})) AS observed_ms
     FROM (
-      SELECT leases.namespace, leases.node, periods.from_ms AS period_ms,
-        ${greatest(db, "running_from_ms", "periods.from_ms", expectedFromMs)} AS from_ms,
-        ${least(db, "until_ms", "periods.to_ms", expectedToMs)} AS to_ms,
-        ${least(db, "until_ms", "periods.to_ms", sql`coalesce(nodes.uploaded_ms, 0)`)} AS uploaded_ms
-      FROM leases LEFT JOIN nodes ON nodes.name = leases.node CROSS JOIN periods
-      WHERE ${IS_RUNNING} AND ${condition} AND running_from_ms <= periods.to_ms AND until_ms >= periods.from_ms
+      SELECT leases.namespace, leases.node,
+        ${greatest(db, "running_from_ms", fromMs, expectedFromMs)} AS from_ms,
+        ${least(db, "until_ms", toMs, expectedToMs)} AS to_ms,
+        ${least(db, "until_ms", toMs, sql`coalesce(nodes.uploaded_ms, 0)`)} AS uploaded_ms
+      FROM leases LEFT JOIN nodes ON nodes.name = leases.node
+      WHERE ${IS_RUNNING} AND ${condition} AND running_from_ms <= ${toMs} AND until_ms >= ${fromMs}
     ) AS runs
-    GROUP BY namespace, period_ms`.execute(db);
+    GROUP BY namespace`.execute(db);
   return rows;
 }
 
-/** Measures leases that are about to be deleted, for each hour of the record. */
-export async function measureByHour(view: RecordView, leaseIds: readonly string[]): Promise<HourlyCoverageRow[]> {
+/** Measures leases that are about to be deleted, for each hour in which they ran. */
+export async function measureByHour(
+  view: RecordView,
+  leases: readonly Pick<LeaseRow, "id" | "running_from_ms" | "until_ms">[],
+): Promise<HourlyCoverageRow[]> {
   const { db, state, nowMs } = view;
-  const firstMs = Math.max(cutoffsAt(nowMs).expiredMs, Math.min(nowMs, recordStartMs(state)));
-  const hours: Period[] = [];
-  for (let fromMs = floorTo(firstMs, HOUR_MS); fromMs <= nowMs; fromMs += HOUR_MS)
-    hours.push({ fromMs, toMs: fromMs + HOUR_MS });
-  const times = await measureRunningTime(view, isOneOf(db, "leases.id", leaseIds), hours);
-  return times
-    .filter(({ running_ms }) => running_ms > 0)
-    .map(({ period_ms, ...sums }) => ({ ...sums, hour_ms: period_ms }));
+  const firstMs = Math.max(cutoffsAt(nowMs).expiredMs, recordStartMs(state));
+  const hours: HourlyCoverageRow[] = [];
+  for (let fromMs = floorTo(firstMs, HOUR_MS); fromMs <= nowMs; fromMs += HOUR_MS) {
+    const toMs = fromMs + HOUR_MS;
+    const running = leases.filter((lease) => (lease.running_from_ms ?? Infinity) < toMs && lease.until_ms > fromMs);
+    if (running.length === 0) continue;
+    const ids = running.map(({ id }) => id);
+    for (const sums of await measureRunningTime(view, isOneOf(db, "leases.id", ids), { fromMs, toMs }))
+      hours.push({ ...sums, hour_ms: fromMs });
+  }
+  return hours;
 }

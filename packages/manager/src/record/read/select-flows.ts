@@ -2,8 +2,8 @@
  * Chooses the flows of an answer. The database filters, orders and limits them by the table `flows` alone, and only
  * the chosen ones have their buckets summed. Summing first would read a hundred rows for each flow of the cluster.
  */
-import { addCount } from "@bulrush/base";
-import { DEFAULT_FLOW_LIMIT, type FlowQuery } from "@bulrush/proto/flows";
+import { addCount, getOrInsert } from "@bulrush/base";
+import { DEFAULT_FLOW_LIMIT, endsOf, type FlowQuery } from "@bulrush/proto/flows";
 import { type RawBuilder, sql } from "kysely";
 import { chunks } from "../storage/chunks.ts";
 import type { Database } from "../storage/database.ts";
@@ -21,7 +21,8 @@ const LARGE_BUDGET_FLOWS = 1000;
 /** A query examines at most this many flows that match its condition. */
 const MAX_CANDIDATES = 200_000;
 /** If more namespaces lose flows, the whole answer counts as truncated. */
-const MAX_TRUNCATED_NAMESPACES = 50;
+const MAX_TRUNCATED_NAMESPACES = 20;
+const SAMPLED_FLOWS = 5000;
 
 export interface FlowSelection {
   readonly query: FlowQuery;
@@ -52,7 +53,7 @@ export async function selectFlows(db: Database, selection: FlowSelection, period
   const answer = new Answer(limit);
   const examinedIds = new Set<number>();
   // Some candidates turn out to have no connections in the period. If too few are left, more are fetched.
-  for (let wanted = Math.min(2 * limit + 1, MAX_CANDIDATES); ; wanted = Math.min(16 * wanted, MAX_CANDIDATES)) {
+  for (let wanted = Math.min(limit + 1, MAX_CANDIDATES); ; wanted = Math.min(16 * wanted, MAX_CANDIDATES)) {
     const candidates = await selectCandidates(db, condition, wanted);
     for (const page of chunks(candidates.filter(({ id }) => !examinedIds.has(id)))) {
       if (answer.hasOverflowed) break;
@@ -105,10 +106,28 @@ async function namespacesWithMore(
   condition: RawBuilder<boolean>,
   examinedIds: Iterable<number>,
 ): Promise<string[]> {
-  const { rows } = await sql<{ namespace: string }>`
-    SELECT DISTINCT namespace FROM flows WHERE ${condition} AND NOT ${isOneOf(db, "id", examinedIds)}
-    LIMIT ${MAX_TRUNCATED_NAMESPACES + 1}`.execute(db);
+  const remaining = db
+    .selectFrom("flows")
+    .select("namespace")
+    .where(condition)
+    .where(sql<boolean>`NOT ${isOneOf(db, "id", examinedIds)}`);
+  // In a large cluster, a sample already has too many namespaces, which saves reading all flows again.
+  const sample = remaining.limit(SAMPLED_FLOWS).as("sample");
+  let rows = await db.selectFrom(sample).select("namespace").distinct().execute();
+  if (rows.length <= MAX_TRUNCATED_NAMESPACES) rows = await remaining.distinct().execute();
   return rows.map(({ namespace }) => namespace);
+}
+
+/** Most flows share their labels, so each object is measured once. */
+const JSON_BYTES = new WeakMap<object, number>();
+
+/** Returns about the size of a flow as JSON. The row's own size leaves out the label sets. */
+function estimateBytes({ row, flow }: LoadedFlow): number {
+  let bytes = row.size_bytes;
+  for (const { labels, namespaceLabels, ports, otherLabels = [] } of endsOf(flow))
+    for (const part of [labels, namespaceLabels, ports, ...otherLabels])
+      if (part !== undefined) bytes += getOrInsert(JSON_BYTES, part, () => JSON.stringify(part).length);
+  return bytes;
 }
 
 /** Collects flows up to a number and a size, and notes the namespaces of those that do not fit. */
@@ -135,7 +154,7 @@ class Answer {
       this.hasOverflowed = this.#isFull;
       return;
     }
-    const bytes = JSON.stringify(loaded.flow).length;
+    const bytes = estimateBytes(loaded);
     this.#flows.push(loaded);
     this.#bytes += bytes;
     addCount(this.#bytesByOwner, candidate.owner, bytes);

@@ -35,8 +35,9 @@ function sqliteDialect(file: string, role: Role): Dialect {
   const db = new DatabaseSync(file, { timeout: 10_000, readOnly: role === "reader" });
   try {
     // The root file system may be read-only, and then has no place for temporary files.
-    db.exec("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16384");
-    if (role === "writer") db.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL");
+    db.exec("PRAGMA temp_store = MEMORY");
+    // A reader lasts for one query, so a larger cache would only cost it the allocation.
+    if (role === "writer") db.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -32768");
   } catch (error) {
     db.close();
     throw error;
@@ -70,7 +71,8 @@ async function postgresDialect(connectionString: string, role: Role): Promise<Di
   pool.on("error", () => {}).on("connect", (client) => client.on("error", () => {}));
   // A frozen replica must not keep the writers' lock, nor an abandoned query run on.
   const timeout = role === "writer" ? "idle_in_transaction_session_timeout" : "statement_timeout";
-  // Compiling these short statements takes longer than running them, and their lookups hit cached pages.
-  const setUp = CompiledQuery.raw(`SET ${timeout} = '20s'; SET jit = off; SET random_page_cost = 1.1`);
+  // These statements are too short to gain from compilation or parallel workers, and their lookups hit cached pages.
+  const planner = "SET jit = off; SET max_parallel_workers_per_gather = 0; SET random_page_cost = 1.1";
+  const setUp = CompiledQuery.raw(`SET ${timeout} = '20s'; ${planner}`);
   return new PostgresDialect({ pool, onCreateConnection: async (each) => void (await each.executeQuery(setUp)) });
 }

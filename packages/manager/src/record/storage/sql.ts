@@ -43,7 +43,7 @@ export function greatest(db: Database, ...operands: Operand[]): RawBuilder<numbe
 
 function toExpression(operand: Operand): Expression<unknown> {
   if (typeof operand === "string") return sql.ref(operand);
-  return typeof operand === "number" ? sql.lit(operand) : operand;
+  return typeof operand === "number" ? sql.val(operand) : operand;
 }
 
 /** Returns a SELECT that yields `rows`. There must be at least one, and all must have the same columns of `table`. */

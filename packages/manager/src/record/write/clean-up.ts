@@ -63,7 +63,7 @@ export async function deleteEndedLeases(
   const { db } = tx;
   const leases = await db
     .selectFrom("leases")
-    .select("id")
+    .select(["id", "running_from_ms", "until_ms"])
     .where(HAS_ENDED)
     .where(condition)
     .orderBy("until_ms")
@@ -75,7 +75,7 @@ export async function deleteEndedLeases(
     ON CONFLICT (namespace, hour_ms) DO UPDATE SET
       running_ms = hourly_coverage.running_ms + excluded.running_ms,
       observed_ms = hourly_coverage.observed_ms + excluded.observed_ms`;
-  await insertRows(db, "hourly_coverage", await measureByHour(tx, ids), addToHour);
+  await insertRows(db, "hourly_coverage", await measureByHour(tx, leases), addToHour);
   await deleteRows(db, "leases", "id", ids);
   await deleteRows(db, "service_addresses", "lease_id", ids);
   return ids.length;

@@ -11,9 +11,9 @@ import type { Database } from "../storage/database.ts";
 import { digest } from "../storage/digest.ts";
 import { farSide, isDenial, toFlowRow, toIsolatingPolicyRows } from "../storage/flow-row.ts";
 import { type FlowRow, type IsolatingPolicyRow, type Outcome, SIDES } from "../storage/schema.ts";
-import { insertRows, loadRows, saveRows, selectRows } from "../storage/sql.ts";
+import { insertRows, isCountOf, loadRows, saveRows, selectRows } from "../storage/sql.ts";
 import type { Transaction } from "../storage/transaction.ts";
-import { budgetOf, type BudgetSpec, chargeBudgets, trimBudget } from "./budgets.ts";
+import { budgetOf, type BudgetSpec, chargeBudgets, deleteFlows, trimBudget } from "./budgets.ts";
 import { addCounts, type Observation } from "./counts.ts";
 import { type EndSerials, FlowEnds } from "./flow-ends.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
@@ -106,8 +106,24 @@ export async function storeParts(tx: Transaction, parts: readonly FlowPart[]): P
   await ends.save(db);
   await insertRows(db, "isolating_policies", isolatingPolicies);
   await addCounts(tx, observations);
+  const answeredLate = placed.filter(({ part }) => part.count < 0).map(({ row }) => row.id);
+  await deleteIfEmpty(db, answeredLate);
   for (const budget of exceeded) await trimBudget(tx, budget);
   return stored;
+}
+
+/** Most flows get a late answer at some time. Their canceled attempts must not use up the budget of unanswered flows. */
+async function deleteIfEmpty(db: Database, flowIds: readonly number[]): Promise<void> {
+  if (flowIds.length === 0) return;
+  const empty = await db
+    .selectFrom("flow_counts")
+    .select("flow_id")
+    .where(isCountOf(db, flowIds))
+    .groupBy("flow_id")
+    .having(sql<boolean>`sum(count) = 0 AND max(is_open) = 0`)
+    .execute();
+  const emptyIds = empty.map(({ flow_id }) => flow_id);
+  await deleteFlows(db, emptyIds);
 }
 
 /** Returns the row of each part. New rows are not saved yet. */
