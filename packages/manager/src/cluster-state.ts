@@ -23,6 +23,11 @@ export class ClusterStore implements SyncerCallbacks {
   readonly #updates = new Map<string, Update>();
   readonly #listeners: ClusterListener[] = [];
 
+  /** The number of keys. */
+  get size(): number {
+    return this.#updates.size;
+  }
+
   /** Returns the value at a key path. During `onUpdates`, that is still the value before those updates. */
   get(path: string): Update | undefined {
     return this.#updates.get(path);

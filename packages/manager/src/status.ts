@@ -87,6 +87,6 @@ export function trackStatus(
       ...warnings,
     ];
     const storage = config.DatabaseURL === "" ? "SQLite" : "PostgreSQL";
-    return { name, version, storage, hasTypha, epoch, sequence: state.sequence, problems };
+    return { name, version, storage, hasTypha, epoch, sequence: state.sequence, keys: state.size, problems };
   };
 }

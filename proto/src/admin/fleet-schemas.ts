@@ -51,6 +51,7 @@ export const managerStatus = v.object({
   hasTypha: doc(v.boolean(), "False if the manager reads the datastore itself, and so has no fleet views."),
   epoch: doc(v.string(), "Random per process."),
   sequence: doc(count, "Increases with each change of the cluster's state."),
+  keys: v.exactOptional(doc(count, "The size of that state, and so of a snapshot.")),
   problems: doc(
     v.array(fleetProblem),
     "Only a failure to write policy status or to restore expired changes is an error.",
