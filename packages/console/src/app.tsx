@@ -60,7 +60,7 @@ export function App(): JSX.Element {
       </ServerHeader>
       <main class={`${page}-page`} id="main" ref={main} tabIndex={-1}>
         <h1>{title}</h1>
-        {page === "map" && <MapPage query={query} />}
+        {page === "map" && <MapPage query={query} stateKeys={status.value?.keys} />}
         {page === "flows" && <FlowsPage query={query} />}
         {page === "node" && <NodePage query={query} hasTypha={hasTypha} />}
         {page === "fleet" && <FleetPage polled={fleet} />}

@@ -237,7 +237,7 @@ test("explains a denied connection and updates the verdict after a policy change
       spec: { order: 1, selector: "app == 'db'", types: ["Ingress"], ingress: [{ action: "Allow" }] },
     },
   ]);
-  await waitForText(page, /allow\s+shop\/web → shop\/db[\s\S]*by NetworkPolicy\/shop\/open, rule 0/);
+  await waitForText(page, /allow\s+shop\/web → shop\/db[\s\S]*by Calico NetworkPolicy\/shop\/open, rule 0/);
 });
 
 test("shows an error when asked to explain an unknown pod", { skip }, async () => {

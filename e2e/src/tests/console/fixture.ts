@@ -4,7 +4,7 @@ import { must, systemClock } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
 import { openDatastore } from "@bulrush/datastore";
 import { startTestManager } from "@bulrush/manager/testing";
-import { type FlowGap, type FlowQuery, type FlowRecord, matchesQuery, type RecordedFlow } from "@bulrush/proto/flows";
+import { type FlowQuery, type RecordedFlow } from "@bulrush/proto/flows";
 import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
@@ -14,6 +14,7 @@ import { REPOSITORY } from "../../harness/paths.ts";
 import { verifyingPlan } from "../../load/load-plan.ts";
 import { LoadWorker } from "../../load/load-worker.ts";
 import { largeCluster } from "./large-cluster.ts";
+import { answerQuery, type RecordOptions } from "./record.ts";
 import { shopTraffic } from "./traffic.ts";
 
 const DEMO_MANIFESTS = join(REPOSITORY, "e2e/demo");
@@ -28,7 +29,7 @@ export interface ConsoleFixture {
   /** Connects a client to the last Typha. It stops with the fixture at the latest. */
   connect(hostname: string, info: string, syncer?: "felix" | "bgp"): SyncClient;
   /** Replaces the flows with which the managers answer queries. At first they have `shopTraffic`. */
-  record(flows: readonly RecordedFlow[], gaps?: readonly FlowGap[]): void;
+  record(flows: readonly RecordedFlow[], options?: RecordOptions): void;
   /** Stops the last Typha and its manager, and removes it from the Service. */
   removeLastTypha(): Promise<void>;
   stop(): Promise<void>;
@@ -79,7 +80,7 @@ export async function startConsoleFixture({
   });
 
   const servers = typhas.map(({ port }) => ({ host: "127.0.0.1", port }));
-  let recorded: { flows: readonly RecordedFlow[]; gaps: readonly FlowGap[] } = { flows: shopTraffic(), gaps: [] };
+  let recorded: { flows: readonly RecordedFlow[]; options: RecordOptions } = { flows: shopTraffic(), options: {} };
   const clients = DEMO_NODES.map((hostname, i) =>
     startTestClient({
       servers: [must(servers[i % count], "a Typha")],
@@ -97,14 +98,7 @@ export async function startConsoleFixture({
     ),
   );
   // These tests draw flows of workloads that the cluster does not have, and take flows back.
-  const query = async (asked: FlowQuery): Promise<FlowRecord> => ({
-    fromMs: asked.sinceMs ?? 0,
-    toMs: Date.now(),
-    nodes: DEMO_NODES.length,
-    flows: recorded.flows.filter((flow) => matchesQuery(flow, asked)),
-    gaps: recorded.gaps,
-    coverage: [{ namespace: "shop", fromMs: asked.sinceMs ?? 0, runningMs: 1000, observedMs: 990 }],
-  });
+  const query = async (asked: FlowQuery) => answerQuery(asked, recorded.flows, recorded.options);
   for (const { record } of managers) Object.assign(record, { query });
   await waitFor("the managers are in sync", () => managers.every(({ state }) => state.status === "in-sync"), {
     timeoutMs: 600_000,
@@ -135,7 +129,7 @@ export async function startConsoleFixture({
       clients.push(client);
       return client;
     },
-    record: (flows, gaps = []) => void (recorded = { flows, gaps }),
+    record: (flows, options = {}) => void (recorded = { flows, options }),
     async removeLastTypha() {
       await stops.pop()?.();
       await typhas.pop()?.typha.stop();

@@ -12,6 +12,12 @@ test("the console stays bounded with many agents and namespaces", { skip: skipWi
   const faults = watchFaults(page);
   const open = (route: string) => page.goto(`${fixture.urls[0]}#/${route}`);
 
+  // The manager's status, which has the size of the cluster's state, also fills the header.
+  await open("");
+  await page.waitForSelector("body:has(header .tag) .edge.denied");
+  const graphWorkers = () => page.workers().filter((worker) => worker.url().endsWith("graph-worker.js"));
+  assert.equal(graphWorkers().length, 0, "the first page downloads no snapshot");
+
   await open("fleet");
   await waitForText(page, /250 of 250[\s\S]*Show more \(200 remaining\)/);
   await page.type("[type=search]", simulatedNode(247));
@@ -19,6 +25,7 @@ test("the console stays bounded with many agents and namespaces", { skip: skipWi
 
   await open("map?namespace=*&unused=1");
   await page.waitForSelector(".drawing:has(.edge.unused) [data-id='namespace:lab namespace:shop denied']");
+  assert.equal(graphWorkers().length, 1);
 
   // The five pods of each Deployment are one workload.
   await open("map?unused=1&namespace=team-297&search=team-298");

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
-import type { RecordedFlow } from "@bulrush/proto/flows";
+import { BUCKET_MS, floorTo, type FlowDenial, type FlowQuery, type RecordedFlow } from "@bulrush/proto/flows";
 import { parse } from "yaml";
 import type { Page } from "puppeteer-core";
 import { launchPage, rowsOf, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
 import { type ConsoleFixture, startConsoleFixture } from "./fixture.ts";
+import type { RecordOptions } from "./record.ts";
 import {
   appTraffic,
   connection,
@@ -21,6 +22,8 @@ const skip = skipWithoutBrowser();
 
 let fixture: ConsoleFixture;
 let page: Page;
+/** The flow queries since the page was opened. */
+let queries: FlowQuery[] = [];
 if (skip === false) {
   let faults: string[];
   before(async () => {
@@ -28,6 +31,9 @@ if (skip === false) {
     page = await launchPage();
     await page.setViewport({ width: 1440, height: 900 });
     faults = watchFaults(page);
+    page.on("request", (request) => {
+      if (request.url().endsWith("/api/v1/flows")) queries.push(JSON.parse(request.postData() ?? ""));
+    });
   });
   afterEach(() => assert.deepEqual(faults.splice(0), []));
   after(async () => {
@@ -36,9 +42,10 @@ if (skip === false) {
   });
 }
 
-async function open(route: string, flows: readonly RecordedFlow[]): Promise<void> {
-  fixture.record(flows);
+async function open(route: string, flows: readonly RecordedFlow[], options?: RecordOptions): Promise<void> {
+  fixture.record(flows, options);
   await page.goto("about:blank");
+  queries = [];
   await page.goto(`${fixture.urls[0]}#/${route}`);
 }
 
@@ -93,7 +100,7 @@ for (const prefix of ["", "my-release-"])
     assert.equal(await textOf(shape(`store/${prefix}checkout store/${prefix}shipping denied`)), "✕ 50051");
     for (const name of Object.keys(STORE)) assert.equal(await textOf(shape(`store/${prefix}${name}`)), prefix + name);
     await assertReadable();
-    await waitForText(page, /Denied\s+\S*checkout → \S*shipping ✕ 50051\s+NetworkPolicy store/);
+    await waitForText(page, /Denied now\s+\S*checkout → \S*shipping ✕ 50051\s+NetworkPolicy store/);
     const routine = ".box:is([data-id='monitoring/prometheus'], [data-id='kube-system/coredns'], [data-id=node])";
     assert.deepEqual([await count(routine), await count(".box[data-id='ingress-nginx/controller']")], [0, 1]);
     await click("[name=routine]");
@@ -127,6 +134,128 @@ test("denied scrapes, probes and DNS queries are shown, and so is a workload wit
   await page.waitForSelector(shape("shop/db"));
   assert.equal(await count(".edge.denied"), 4);
   await waitForText(page, /Denied elsewhere\s+lab/);
+});
+
+/** Returns a connection that the destination has denied for ten minutes. */
+function deniedCall(from: string, to: string, state: FlowDenial["state"]): RecordedFlow[] {
+  const times = { startMs: Date.now() - 600_000, lastMs: Date.now() };
+  const policyVerdict = state === "fixed" ? "allow" : "deny";
+  const changes = [{ kind: "policy", message: `NetworkPolicy/${to} was updated` }] as const;
+  const denial = { state, ...times, perMinute: 40, policyVerdict, changes } as const;
+  return connection(from, to, 80, { decision: isolation(to), denial });
+}
+
+/** Returns the page's queries without their repetitions, and with only the presence of `sinceMs`. */
+function distinctQueries(): unknown[] {
+  const texts = queries.map((query) => JSON.stringify({ ...query, sinceMs: query.sinceMs !== undefined }));
+  return Array.from(new Set(texts), (text) => JSON.parse(text));
+}
+
+const pastDenials = (): RecordedFlow[] =>
+  ["a", "b"].flatMap((name) => [
+    ...deniedCall("old/job", `old/${name}`, "idle"),
+    ...deniedCall("mended/job", `mended/${name}`, "fixed"),
+  ]);
+
+test("the console opens on the current denial with two queries, and lists past ones apart", { skip }, async () => {
+  await open("", [
+    ...pastDenials(),
+    ...deniedCall("pay/web", "pay/ledger", "ongoing"),
+    ...deniedCall("pay/job", "pay/ledger", "idle"),
+    ...deniedCall("pay/web", "pay/cache", "fixed"),
+  ]);
+  assert.match(
+    await textOf("[aria-label='Denied now'] ul"),
+    /^web → ledger[^→]*Since [^→]*40 packets\/min.*still denies it.Calico NetworkPolicy\/pay\/ledger was updated$/,
+  );
+  await waitForText(page, /Denied earlier\s+job → ledger[\s\S]*earlier elsewhere\s+old\s+Fixed\s+web → cache/);
+  assert.equal(await count("[aria-label='Denied elsewhere']"), 0);
+  assert.deepEqual(distinctQueries(), [
+    { verdict: "deny", sinceMs: true, limit: 100 },
+    { namespaces: ["pay"], sinceMs: true, timeline: true },
+  ]);
+  // The namespace shop has pods, but no flows.
+  assert.match(await textOf("[aria-label=Namespace]"), /shop/);
+});
+
+test("without a current denial, the console opens on recent traffic", { skip }, async () => {
+  await open("", [...pastDenials(), ...connection("pay/web", "pay/ledger", 80)]);
+  await waitForText(page, /no current denials/);
+  assert.deepEqual(distinctQueries(), [
+    { verdict: "deny", sinceMs: true, limit: 100 },
+    { sinceMs: true, limit: 100 },
+    { namespaces: ["pay"], sinceMs: true, timeline: true },
+  ]);
+});
+
+test("a fixed denial offers no rule, and an idle one does", { skip }, async () => {
+  await open("flows?search=/a", pastDenials());
+  await page.waitForSelector("tbody");
+  const offers = (await rowsOf(page, "Flows")).map((row) => `${row[3]}: ${row[7]}`);
+  assert.deepEqual(offers.sort(), ["denied earlier: How to allow", "fixed: Details"]);
+  await click("tr:has(.good) button");
+  await waitForText(page, /Today's policy allows it/);
+  assert.doesNotMatch(await textOf("dialog"), /To allow it/);
+});
+
+test("the default period starts with a young record, and a chosen period does not", { skip }, async () => {
+  await open("flows", shopTraffic(), { recordStartMs: Date.now() - 600_000 });
+  await waitForText(page, /The flow record covers only \d+ minutes/);
+  assert.deepEqual(queries.at(-1), { timeline: true });
+  await open("flows?since=24h", shopTraffic(), { recordStartMs: Date.now() - 600_000 });
+  await page.waitForSelector("tbody");
+  assert.deepEqual(distinctQueries(), [{ timeline: true, sinceMs: true }]);
+});
+
+test("the timeline shows rates, and selects a period by mouse, keyboard and URL", { skip }, async () => {
+  const startMs = floorTo(Date.now() - 6 * 3_600_000, 3_600_000);
+  const buckets = [startMs, ...[0, 1, 2].map((i) => startMs + 3_600_000 + i * BUCKET_MS)];
+  const inBucket = (i: number) => ({ count: 600, firstMs: Number(buckets[i]) + 1, lastMs: Number(buckets[i]) + 1 });
+  const flows = [
+    ...connection("pay/a", "pay/db", 80, inBucket(0)),
+    ...connection("pay/b", "pay/db", 80, inBucket(1)),
+    ...connection("pay/c", "pay/db", 80, { ...inBucket(2), decision: isolation("pay/db") }),
+  ];
+  const expectSources = (names: string) =>
+    page.waitForFunction(
+      `[...document.querySelectorAll("td:first-child")].map((cell) => cell.innerText.at(-1)).join("") === "${names}"`,
+    );
+  await open("flows?since=24h", flows, { buckets });
+  await expectSources("cba");
+  assert.deepEqual(
+    await page.evaluate("[...document.querySelectorAll('.buckets > *')].map(({ title }) => title.split(': ')[1])"),
+    [
+      "10 connections/min allowed, 0 packets/min denied",
+      "120 connections/min allowed, 0 packets/min denied",
+      "0 connections/min allowed, 120 packets/min denied",
+      "0 connections/min allowed, 0 packets/min denied",
+    ],
+  );
+  await page.hover("#bucket-2");
+  await page.mouse.down();
+  await page.hover("#bucket-1");
+  await page.mouse.up();
+  await expectSources("cb");
+  await page.reload();
+  await expectSources("cb");
+  await click("#bucket-1");
+  await expectSources("b");
+  await page.keyboard.press("ArrowLeft");
+  await expectSources("a");
+  await page.keyboard.down("Shift");
+  await page.keyboard.press("ArrowRight");
+  await page.keyboard.up("Shift");
+  await expectSources("ba");
+  await page.keyboard.press("Escape");
+  await expectSources("cba");
+});
+
+test("the API server is named on the map and in the details", { skip }, async () => {
+  const destination = { kind: "external", name: "192.0.2.9", address: "192.0.2.9", isApiServer: true } as const;
+  await open("", connection("pay/operator", destination.address, 6443, { destination }));
+  assert.equal(await textOf(shape("api")), "API server");
+  await click(shape("api"));
+  await waitForText(page, /pay\/operator → API server \(192\.0\.2\.9\)/);
 });
 
 test("the map of a host without pods shows its denials", { skip }, async () => {
@@ -286,7 +415,7 @@ test("a rule is offered only where a NetworkPolicy can allow the flow", { skip }
 test("a node's page shows its agent, pods, flows and gaps, and its own problems only", { skip }, async () => {
   await open("fleet", []);
   const gap = { kind: "lost-events", node: "elm", message: "<b>9 events</b> were lost" } as const;
-  fixture.record(shopTraffic(), [{ ...gap, fromMs: Date.now(), toMs: Date.now() }]);
+  fixture.record(shopTraffic(), { gaps: [{ ...gap, fromMs: Date.now(), toMs: Date.now() }] });
   fixture.write("node", [{ apiVersion: "v1", kind: "Node", metadata: { name: "ash" } }]);
   await click("a[href$='name=elm']");
   await waitForText(page, /Connected[\s\S]*typha-2[\s\S]*No problems[\s\S]*shop\/db\s+10\.65\.2\.11[\s\S]*<b>9 events/);

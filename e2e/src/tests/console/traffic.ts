@@ -41,7 +41,7 @@ export function connection(
   details: Partial<RecordedFlow> = {},
 ): RecordedFlow[] {
   const [source, destination] = [peerOf(from), peerOf(to)];
-  const { decision = OPEN, staged, direction, ...shared } = details;
+  const { decision = OPEN, staged, denial, direction, ...shared } = details;
   const count = 1 + (crc32(from + to) % 400);
   const totals = {
     count,
@@ -51,7 +51,7 @@ export function connection(
   };
   const flow = { source, destination, ipVersion: 4, protocol: "tcp", port, ...totals, ...shared } as const;
   const egress = { ...flow, direction: "egress", node: "oak", decision: OPEN } as const;
-  const decisions = { decision, ...(staged && { staged }) };
+  const decisions = { decision, ...(staged && { staged }), ...(denial && { denial }) };
   if (direction === "egress" || destination.kind !== "workload") return [{ ...egress, ...decisions }];
   const ingress = { ...flow, direction: "ingress", node: "elm", ...decisions } as const;
   return source.kind === "workload" ? [egress, ingress] : [ingress];

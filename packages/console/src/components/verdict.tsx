@@ -8,6 +8,7 @@ import {
   type SideVerdict,
 } from "@bulrush/verdict";
 import type { JSX } from "preact";
+import { formatPolicyKinds } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
@@ -154,7 +155,7 @@ function Decided({ outcome }: { readonly outcome: Outcome & Pick<SideVerdict, "i
 
 /** Links to a policy's entry on the Policies page. Profiles and default actions have no entry. */
 export function PolicyLink({ policy, children }: { readonly policy: string; readonly children?: string }): JSX.Element {
-  const text = children ?? policyName(policy);
+  const text = formatPolicyKinds(children ?? policyName(policy));
   if (policy === "" || policy.startsWith("profile/")) return <>{text}</>;
   return <a href={routeHash("policies", { policy })}>{text}</a>;
 }

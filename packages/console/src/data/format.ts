@@ -23,3 +23,24 @@ export function formatTime(ms: number): string {
   const date = new Date(ms);
   return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
 }
+
+/** Like {@link formatTime}, without the seconds and the year. */
+export function formatMinute(ms: number): string {
+  const date = new Date(ms);
+  const isToday = date.toDateString() === new Date().toDateString();
+  const day = isToday ? {} : ({ month: "short", day: "numeric" } as const);
+  return date.toLocaleString(undefined, { ...day, hour: "numeric", minute: "2-digit" });
+}
+
+/** Formats a rate in a unit in which it does not round to zero, such as `40 packets/min` or `3 packets/day`. */
+export function formatRate(perMinute: number, noun: string): string {
+  if (perMinute >= 10) return `${formatQuantity(Math.round(perMinute), noun)}/min`;
+  if (perMinute >= 1 || perMinute === 0) return `${formatQuantity(perMinute, noun)}/min`;
+  const perHour = 60 * perMinute;
+  return perHour >= 1 ? `${formatQuantity(perHour, noun)}/h` : `${formatQuantity(24 * perHour, noun)}/day`;
+}
+
+/** Marks each Calico `NetworkPolicy/shop/db` in a text. Only a slash tells it from Kubernetes' `NetworkPolicy shop/db`. */
+export function formatPolicyKinds(text: string): string {
+  return text.replace(/\b(?:Staged)?NetworkPolicy\//g, "Calico $&");
+}

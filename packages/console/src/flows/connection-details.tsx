@@ -1,8 +1,8 @@
 import {
   type Connection,
-  endName,
   type FlowDecision,
   type FlowPeer,
+  lastingLabels,
   localEnd,
   peerName,
   type RecordedFlow,
@@ -13,11 +13,12 @@ import { GraphBar } from "../components/graph-bar.tsx";
 import { NodeLink } from "../components/node-link.tsx";
 import { useModule } from "../components/use-module.ts";
 import { Decision, PolicyLink } from "../components/verdict.tsx";
-import { formatQuantity, formatTime } from "../data/format.ts";
+import { formatPolicyKinds, formatQuantity, formatTime } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
 import { type FlowInput, flowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
-import { portText, type Status, STATUSES, statusOf } from "./status.ts";
+import { DenialHistory } from "./denial-history.tsx";
+import { decidingFlow, endText, isBlocked, isFixed, portText, type Status, STATUSES, statusOf } from "./status.ts";
 
 const BASELINE_TIER = "kube-baseline";
 /** The order of every Kubernetes NetworkPolicy within the default tier. */
@@ -32,33 +33,59 @@ export function ConnectionDetails({ connection }: { readonly connection: Connect
   const { latest, flows, allowed, denied } = connection;
   const status = statusOf(connection);
   const service = flows.find((flow) => flow.service)?.service;
+  const deciding = decidingFlow(connection);
+  // During a rollout, an end's latest flow may be that of an old pod, which is still allowed.
+  const sides = connection.sides.map((side) => (side.direction === latest.direction ? latest : side));
   const facts = [
     allowed > 0 && formatQuantity(allowed, "connection"),
     denied > 0 && `${formatQuantity(denied, "sampled packet")} denied`,
+    flows.some(({ undated }) => undated) && "undated traffic from before the upgrade",
+    flows.some(({ isOpen }) => isOpen) && "found open",
     service && `through Service ${service.name ?? service.address}`,
     latest.domain && `resolved from ${latest.domain}`,
     `last at ${formatTime(latest.lastMs)}`,
   ];
-  const isStoppedAtSource = status === "denied" && latest.direction === "egress" && !latest.decision.builtIn;
+  const isStoppedAtSource = isBlocked(status) && latest.direction === "egress" && !latest.decision.builtIn;
   return (
     <>
       <p>
         <StatusTag status={status} /> <strong>{portText(latest)}</strong>
       </p>
       <p class="name">
-        {endName(connection, "source")} → {endName(connection, "destination")}
+        {endText(connection, "source")} → {endText(connection, "destination")}
       </p>
       <p class="dim">{facts.filter(Boolean).join(", ")}</p>
+      {status === "fixed" && <p>Was denied by {formatPolicyKinds(deciding.decision.by) || "an unknown cause"}.</p>}
+      <DenialHistory flow={deciding} />
       {status === "unanswered" && <p>No denial was recorded, but the destination never replied.</p>}
       {latest.unverified && <p class="text-warn">The manager cannot confirm that this node ran the workload.</p>}
-      {(isStoppedAtSource ? [latest] : connection.sides).map((flow) => (
+      {(isStoppedAtSource ? [latest] : sides).map((flow) => (
         <Side key={flow.direction} flow={flow} />
       ))}
       {isStoppedAtSource && latest.destination.kind === "workload" && <UnreachedSide flow={latest} />}
+      <Pod title="Source" peer={latest.source} />
+      <Pod title="Destination" peer={latest.destination} />
       {latest.source.kind !== "hidden" && latest.destination.kind !== "hidden" && (
         <a href={routeHash("explain", { ...toInput(latest) })}>Explain with the current policies</a>
       )}
     </>
+  );
+}
+
+/** Renders the pod of a recent connection, with the labels that it had then. */
+function Pod({ title, peer }: { readonly title: string; readonly peer: FlowPeer }): JSX.Element | null {
+  if (peer.kind !== "workload") return null;
+  return (
+    <div>
+      {title} pod: <span class="name">{peer.pod}</span> <span class="dim brief">{peer.address}</span>
+      <ul class="labels" aria-label={`${title} labels`}>
+        {lastingLabels(peer).map(([name, value]) => (
+          <li key={name} class="tag">
+            {name}={value}
+          </li>
+        ))}
+      </ul>
+    </div>
   );
 }
 
@@ -75,13 +102,13 @@ function Side({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
           {flow.domain}: {domainReason}
         </p>
       )}
-      <Remedy flow={flow} />
+      {!isFixed(flow) && <Remedy flow={flow} />}
       {staged !== undefined && staged.verdict !== decision.verdict && (
         <>
           <p>
             With staged policies: <RecordedDecision decision={staged} />
           </p>
-          <Remedy flow={{ ...flow, decision: staged }} />
+          {!isFixed(flow) && <Remedy flow={{ ...flow, decision: staged }} />}
         </>
       )}
     </>

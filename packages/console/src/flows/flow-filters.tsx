@@ -1,18 +1,21 @@
 import { formatList } from "@bulrush/base";
-import { coverageText, type FlowRecord, whyIncomplete } from "@bulrush/proto/flows";
+import { coverageText, type FlowRecord, recordWarnings, whyIncomplete } from "@bulrush/proto/flows";
 import type { ComponentChildren, JSX } from "preact";
 import { useMemo, useRef } from "preact/hooks";
 import { NodeLink } from "../components/node-link.tsx";
 import { PagedList } from "../components/paged.tsx";
 import { Pending } from "../components/pending.tsx";
-import { formatCount, formatQuantity, formatTime } from "../data/format.ts";
+import { formatCount, formatMinute, formatQuantity, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
 import { STATUSES } from "./status.ts";
-import { ALL_NAMESPACES, type Flows, PERIODS } from "./use-flows.ts";
+import { Timeline } from "./timeline.tsx";
+import { ALL_NAMESPACES, type Flows, NO_SELECTION, PERIODS } from "./use-flows.ts";
 
 interface Props {
   readonly query: URLSearchParams;
   readonly flows: Flows;
+  /** Namespaces to offer besides those of the flows. */
+  readonly known?: readonly string[];
   /** More controls. */
   readonly children?: ComponentChildren;
 }
@@ -22,15 +25,18 @@ function set(changes: Readonly<Record<string, string>>): void {
 }
 
 /** Renders the controls for the URL parameters of `useFlows`, and the period and gaps of the result. */
-export function FlowFilters({ query, flows, children }: Props): JSX.Element {
+export function FlowFilters({ query, flows, known = [], children }: Props): JSX.Element {
   const { namespace = ALL_NAMESPACES, since = "", verdict = "", search = "" } = Object.fromEntries(query);
   // Selecting a namespace must not remove the other choices.
   const seen = useRef(new Set<string>()).current;
   const namespaces = useMemo(() => {
     for (const { source, destination } of flows.value?.flows ?? [])
       seen.add(source.namespace ?? namespace).add(destination.namespace ?? namespace);
+    for (const name of known) seen.add(name);
     return [...seen.add(ALL_NAMESPACES).add(namespace)].sort();
-  }, [flows.value, namespace]);
+  }, [flows.value, namespace, known.length]);
+  // The warnings give the age of the record at the end of the period.
+  const warnings = flows.value && !flows.selection ? recordWarnings(flows.value) : [];
   const verdicts = Object.entries(STATUSES).filter(([status]) => status !== "unused");
   return (
     <>
@@ -46,7 +52,11 @@ export function FlowFilters({ query, flows, children }: Props): JSX.Element {
             </option>
           ))}
         </select>
-        <select aria-label="Period" value={since} onChange={({ currentTarget }) => set({ since: currentTarget.value })}>
+        <select
+          aria-label="Period"
+          value={since}
+          onChange={({ currentTarget }) => set({ since: currentTarget.value, ...NO_SELECTION })}
+        >
           {PERIODS.map(({ id, text }) => (
             <option key={id} value={id}>
               Last {text}
@@ -77,7 +87,13 @@ export function FlowFilters({ query, flows, children }: Props): JSX.Element {
         </Toggle>
         {children}
       </div>
+      {flows.timeline.length > 0 && <Timeline buckets={flows.timeline} selection={flows.selection} />}
       <div class="row bar">
+        {flows.selection && (
+          <a class="tag filter" href={changedHash(NO_SELECTION)} title="Remove this filter">
+            {formatMinute(flows.selection.sinceMs)} to {formatMinute(flows.selection.untilMs)} ×
+          </a>
+        )}
         {["workload", "policy"]
           .filter((name) => query.has(name))
           .map((name) => (
@@ -85,13 +101,12 @@ export function FlowFilters({ query, flows, children }: Props): JSX.Element {
               {name}: {query.get(name)} ×
             </a>
           ))}
-        {flows.value !== undefined && (
-          <span class="dim small">
-            {flows.value.nodes === 0
-              ? "No node has reported flows in this period."
-              : `Observed by ${formatQuantity(flows.value.nodes, "node")} from ${formatTime(flows.value.fromMs)} to ${formatTime(flows.value.toMs)}, ${coverageText(flows.value.coverage)}.`}
+        {flows.value && <span class="dim small">{periodText(flows.value)}</span>}
+        {warnings.map((warning) => (
+          <span key={warning} class={flows.value?.lostFromMs === undefined ? "dim small" : "text-warn small"}>
+            {warning}.
           </span>
-        )}
+        ))}
       </div>
       <Pending polled={flows} what="the flows" />
       {flows.value &&
@@ -103,6 +118,14 @@ export function FlowFilters({ query, flows, children }: Props): JSX.Element {
       <Gaps gaps={flows.value?.gaps ?? []} />
     </>
   );
+}
+
+/** States the period that the manager counted, which is the requested one rounded out to buckets. */
+function periodText({ nodes, fromMs, toMs, completeMs = toMs, coverage }: FlowRecord): string {
+  if (nodes === 0) return "No node has reported flows in this period.";
+  const period = `from ${formatTime(fromMs)} to ${formatTime(toMs)}`;
+  const observed = `Observed by ${formatQuantity(nodes, "node")} ${period}, ${coverageText(coverage)}.`;
+  return completeMs < toMs ? `${observed} Counts are complete to ${formatTime(completeMs)}.` : observed;
 }
 
 /** Renders a checkbox for the URL parameter `name`. */

@@ -1,25 +1,68 @@
-import { type Connection, isRoutineDrop, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type Connection, endName, isRoutineDrop, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 
 /** The states of traffic, most urgent first. The mark tells them apart without color. */
 export const STATUSES = {
   denied: { text: "denied", mark: "✕ ", tone: "bad" },
   staged: { text: "staged deny", mark: "▲ ", tone: "warn" },
+  idle: { text: "denied earlier", mark: "◷ ", tone: "" },
   unanswered: { text: "unanswered", mark: "? ", tone: "" },
+  fixed: { text: "fixed", mark: "✓ ", tone: "good" },
   allowed: { text: "allowed", mark: "", tone: "good" },
   unused: { text: "permitted, unused", mark: "○ ", tone: "" },
 } as const;
 export type Status = keyof typeof STATUSES;
 
 const ORDER = Object.keys(STATUSES);
+/** A denial without an attempt for this long is idle, as in `FlowDenial`. */
+const IDLE_MS = 300_000;
 
 export function byUrgency(a: { readonly status: Status }, b: { readonly status: Status }): number {
   return ORDER.indexOf(a.status) - ORDER.indexOf(b.status);
 }
 
+/** Returns the flow that gives a connection its status: a standing denial, a staged one, a fixed one, or the latest. */
+export function decidingFlow({ latest, sides, flows, answered }: Connection): RecordedFlow {
+  if (isDenied(latest) && !isFixed(latest)) return latest;
+  const staged = sides.find(isStagedDenial);
+  if (staged !== undefined) return staged;
+  // A connection that both ends now allow, but that still gets no reply, must not look repaired.
+  if (answered === 0 && !sides.some(isDenied)) return latest;
+  return flows.find((flow) => isDenied(flow) && isFixed(flow)) ?? latest;
+}
+
+/** Returns the state of a connection. That of a denial is its state now, whatever the period. */
 export function statusOf(connection: Connection): Status {
-  if (connection.latest.decision.verdict === "deny") return "denied";
-  if (connection.sides.some(({ staged }) => staged?.verdict === "deny")) return "staged";
+  const flow = decidingFlow(connection);
+  if (isDenied(flow)) {
+    // A large answer has the state of only its first denials.
+    const state = flow.denial?.state ?? (Date.now() - flow.lastMs > IDLE_MS ? "idle" : "ongoing");
+    return state === "ongoing" ? "denied" : state;
+  }
+  if (isStagedDenial(flow)) return "staged";
   return connection.answered === 0 ? "unanswered" : "allowed";
+}
+
+/** Returns true for a status of denied traffic that is not known to be fixed. */
+export function isBlocked(status: string | undefined): boolean {
+  return status === "denied" || status === "idle";
+}
+
+export function isFixed({ denial }: RecordedFlow): boolean {
+  return denial?.state === "fixed";
+}
+
+function isDenied({ decision }: RecordedFlow): boolean {
+  return decision.verdict === "deny";
+}
+
+function isStagedDenial(flow: RecordedFlow): boolean {
+  return flow.staged?.verdict === "deny" && !isFixed(flow);
+}
+
+/** Returns the `endName` of a connection, which for the API server is only an address or a node, with that role. */
+export function endText(connection: Connection, side: "source" | "destination"): string {
+  const name = endName(connection, side);
+  return connection.latest[side].isApiServer ? `API server (${name})` : name;
 }
 
 const SCRAPER_NAME = /prometheus|scrape|vmagent|alloy|grafana-agent|otel-|opentelemetry|datadog|telegraf|metricbeat/;

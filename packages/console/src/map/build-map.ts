@@ -35,7 +35,13 @@ const MAX_SERVERS = 8;
 const MAX_UNUSED_SOURCES = 3;
 const MAX_LISTED_PORTS = 2;
 
-const OUTSIDE = { node: "Nodes", client: "External clients", server: "External servers", unknown: "Unknown addresses" };
+const OUTSIDE = {
+  node: "Nodes",
+  api: "API server",
+  client: "External clients",
+  server: "External servers",
+  unknown: "Unknown addresses",
+};
 
 /**
  * Returns the map of a namespace's workloads and their peers, or for "" the map of all namespaces.

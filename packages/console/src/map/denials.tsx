@@ -1,57 +1,89 @@
-import { type Connection, localEnd, peerName } from "@bulrush/proto/flows";
 import type { JSX } from "preact";
 import { PagedList } from "../components/paged.tsx";
+import { formatPolicyKinds, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
-import { statusOf } from "../flows/status.ts";
-import { ALL_NAMESPACES } from "../flows/use-flows.ts";
+import { DenialHistory } from "../flows/denial-history.tsx";
+import { decidingFlow, type Status } from "../flows/status.ts";
+import { ALL_NAMESPACES, NO_SELECTION } from "../flows/use-flows.ts";
 import { type Edge, edgeId, edgeLabel, pairId } from "./build-map.ts";
 
-/** Returns the namespaces that recorded the connections: those with denials first, then those with more pairs of peers. */
-export function rankNamespaces(connections: readonly Connection[]): string[] {
-  const weights: Record<string, number> = { denied: 1e10, staged: 1e5 };
-  const scoreOf = (group: readonly Connection[]): number => {
-    // A port scan counts once.
-    const pairOf = ({ latest }: Connection): string => `${peerName(latest.source)} ${peerName(latest.destination)}`;
-    const pairs = new Map(group.map((each) => [pairOf(each) + statusOf(each), weights[statusOf(each)] ?? 1]));
-    return pairs.values().reduce((a, b) => a + b);
-  };
-  return [...Map.groupBy(connections, ({ latest }) => localEnd(latest).namespace ?? ALL_NAMESPACES)]
-    .map(([namespace, group]) => ({ namespace, score: scoreOf(group) }))
-    .sort((a, b) => b.score - a.score || a.namespace.localeCompare(b.namespace))
-    .map(({ namespace }) => namespace);
+interface Props {
+  readonly edges: readonly Edge[];
+  /** The other namespaces with current denials, and with idle ones. */
+  readonly elsewhere: Readonly<Record<"denied" | "idle", readonly string[]>>;
 }
 
-/** Lists the map's denied edges with their causes, and links to the namespaces in `elsewhere`. */
-export function Denials({ edges, elsewhere }: { edges: readonly Edge[]; elsewhere: readonly string[] }): JSX.Element {
-  const denied = edges.filter(({ status }) => status === "denied" || status === "staged");
+/** Lists the map's denials with their causes, the current ones first and apart from the others. */
+export function Denials({ edges, elsewhere }: Props): JSX.Element {
+  const edgesWith = (status: Status): Edge[] => edges.filter((edge) => edge.status === status);
   return (
     <>
-      <h2>Denied</h2>
-      {denied.length === 0 && <p>This map has no denied traffic.</p>}
-      <PagedList items={denied} size={20} listClass="connections">
+      {edgesWith("denied").length === 0 && <p>This map has no current denials.</p>}
+      <EdgeList title="Denied now" edges={edgesWith("denied")} />
+      <NamespaceList title="Denied elsewhere" namespaces={elsewhere.denied} />
+      <EdgeList title="Staged, not enforced" edges={edgesWith("staged")} />
+      <EdgeList title="Denied earlier" edges={edgesWith("idle")} />
+      <NamespaceList title="Denied earlier elsewhere" namespaces={elsewhere.idle} />
+      <EdgeList title="Fixed" edges={edgesWith("fixed")} />
+      <p class="dim small">
+        Select an edge for its rules, or a box for only its traffic. Drag to pan, and scroll to zoom.
+      </p>
+    </>
+  );
+}
+
+function EdgeList({ title, edges }: { readonly title: string; readonly edges: readonly Edge[] }): JSX.Element | null {
+  if (edges.length === 0) return null;
+  return (
+    <section aria-label={title}>
+      <h2>{title}</h2>
+      <PagedList items={edges} size={20} listClass="connections">
         {(edge) => (
           <li key={edgeId(edge)}>
             <a href={changedHash({ selected: pairId(edge) })}>
               {edge.source.name} → {edge.target.name}
             </a>{" "}
             <span class={`brief ${edge.status}`}>{edgeLabel(edge)}</span>
-            <div class="dim small">
-              {edge.status === "staged" ? "Staged, not enforced" : edge.links[0]?.connection?.latest.decision.by}
-            </div>
+            <Cause edge={edge} />
           </li>
         )}
       </PagedList>
-      {elsewhere.length > 0 && <h2>Denied elsewhere</h2>}
-      <PagedList items={elsewhere} size={10} listClass="connections">
+    </section>
+  );
+}
+
+/** Describes the latest of an edge's connections. */
+function Cause({ edge: { status, links } }: { readonly edge: Edge }): JSX.Element | null {
+  const [link] = links;
+  if (link?.connection === undefined) return null;
+  const flow = decidingFlow(link.connection);
+  if (status === "fixed") return <div class="dim small">Last denied at {formatTime((flow.denial ?? flow).lastMs)}</div>;
+  const decision = status === "staged" ? flow.staged : flow.decision;
+  return (
+    <div class="small">
+      <div class="dim">
+        {links.length > 1 && `Latest, on ${link.port}: `}
+        {formatPolicyKinds(decision?.by ?? "")}
+      </div>
+      <DenialHistory flow={flow} />
+    </div>
+  );
+}
+
+function NamespaceList({ title, namespaces }: { title: string; namespaces: readonly string[] }): JSX.Element | null {
+  if (namespaces.length === 0) return null;
+  return (
+    <section aria-label={title}>
+      <h2>{title}</h2>
+      <PagedList items={namespaces} size={10} listClass="connections">
         {(namespace) => (
           <li key={namespace}>
-            <a href={changedHash({ namespace, workload: "" })}>{namespace === ALL_NAMESPACES ? "Hosts" : namespace}</a>
+            <a href={changedHash({ namespace, workload: "", ...NO_SELECTION })}>
+              {namespace === ALL_NAMESPACES ? "Hosts" : namespace}
+            </a>
           </li>
         )}
       </PagedList>
-      <p class="dim small">
-        Select an edge for its rules, or a box for only its traffic. Drag to pan, and scroll to zoom.
-      </p>
-    </>
+    </section>
   );
 }

@@ -9,7 +9,7 @@ import type { Permitted } from "../graph/permitted.ts";
 
 export interface End {
   /** A `namespace` stands for pods of which only the namespace is known. */
-  readonly kind: "workload" | "namespace" | "node" | "client" | "server" | "unknown";
+  readonly kind: "workload" | "namespace" | "node" | "api" | "client" | "server" | "unknown";
   readonly name: string;
   readonly namespace?: string | undefined;
 }
@@ -29,6 +29,7 @@ export function observedLink(connection: Connection): Link {
   const { latest } = connection;
   const endOf = (peer: FlowPeer, external: End): End => {
     const { kind, name, namespace } = peer;
+    if (peer.isApiServer && kind !== "workload") return { kind: "api", name };
     if (kind === "external") return external;
     return { kind: kind === "hidden" ? "namespace" : kind, name, namespace };
   };

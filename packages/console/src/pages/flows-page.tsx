@@ -1,4 +1,4 @@
-import { type Connection, endName, type FlowPeer, peerName } from "@bulrush/proto/flows";
+import { type Connection, endName, peerName } from "@bulrush/proto/flows";
 import type { JSX } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
 import { NodeLink } from "../components/node-link.tsx";
@@ -7,7 +7,7 @@ import { formatQuantity, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
 import { ConnectionDetails, StatusTag } from "../flows/connection-details.tsx";
 import { FlowFilters } from "../flows/flow-filters.tsx";
-import { connectionId, portText, statusOf } from "../flows/status.ts";
+import { connectionId, decidingFlow, endText, isBlocked, portText, statusOf } from "../flows/status.ts";
 import { useFlows } from "../flows/use-flows.ts";
 
 const COLUMNS = ["From", "To", "Port", "Verdict", "Count", "Last seen", "Node", "Details"];
@@ -22,7 +22,7 @@ interface Props {
 
 /** Renders the live list of the connections of the cluster, or of one node. */
 export function FlowsPage({ query, node }: Props): JSX.Element {
-  const flows = useFlows(query, node);
+  const flows = useFlows(query, { node });
   const rows = useMemo(() => latestFirst(flows.connections, flows.value?.toMs ?? 0), [flows.connections]);
   const [opened, setOpened] = useState<Connection>();
   const dialog = useRef<HTMLDialogElement>(null);
@@ -59,40 +59,50 @@ function latestFirst(connections: readonly Connection[], nowMs: number): Connect
 }
 
 function Row({ connection, onOpen }: { readonly connection: Connection; readonly onOpen: () => void }): JSX.Element {
-  const { latest, allowed, denied } = connection;
+  const { latest } = connection;
+  const { denial } = decidingFlow(connection);
   const status = statusOf(connection);
   // The two ends take turns at having the latest flow.
-  const { node } = status === "denied" ? latest : (connection.sides[0] ?? latest);
+  const { node } = isBlocked(status) ? latest : (connection.sides[0] ?? latest);
   return (
     <tr>
       <td>
-        <PeerLink peer={latest.source} name={endName(connection, "source")} />
+        <PeerLink connection={connection} side="source" />
       </td>
       <td class="to">
-        <PeerLink peer={latest.destination} name={endName(connection, "destination")} />{" "}
-        <span class="dim">{latest.domain}</span>
+        <PeerLink connection={connection} side="destination" /> <span class="dim">{latest.domain}</span>
       </td>
       <td class="brief">{portText(latest)}</td>
       <td class="brief">
         <StatusTag status={status} />
+        {denial?.state === "ongoing" && <span class="dim"> since {formatTime(denial.startMs)}</span>}
       </td>
-      <td class="brief dim">
-        {status === "denied" ? formatQuantity(denied, "packet") : formatQuantity(allowed, "connection")}
-      </td>
+      <td class="brief dim">{countText(connection)}</td>
       <td class="brief dim">{formatTime(latest.lastMs)}</td>
       <td class="node">
         <NodeLink name={node} />
       </td>
       <td class="brief">
         <button type="button" onClick={onOpen}>
-          {status === "denied" || status === "staged" ? "How to allow" : "Details"}
+          {isBlocked(status) || status === "staged" ? "How to allow" : "Details"}
         </button>
       </td>
     </tr>
   );
 }
 
-function PeerLink({ peer, name }: { readonly peer: FlowPeer; readonly name: string }): JSX.Element {
-  const canFilter = peer.kind !== "hidden" && name === peerName(peer);
-  return canFilter ? <a href={changedHash({ workload: name })}>{name}</a> : <>{name}</>;
+function countText({ allowed, denied, flows }: Connection): string {
+  const counts = [
+    allowed > 0 && formatQuantity(allowed, "connection"),
+    denied > 0 && `${formatQuantity(denied, "packet")} denied`,
+    flows.some(({ undated }) => undated) && "undated traffic",
+  ];
+  return counts.filter(Boolean).join(", ");
+}
+
+function PeerLink({ connection, side }: { connection: Connection; side: "source" | "destination" }): JSX.Element {
+  const peer = connection.latest[side];
+  const text = endText(connection, side);
+  const canFilter = peer.kind !== "hidden" && endName(connection, side) === peerName(peer);
+  return canFilter ? <a href={changedHash({ workload: peerName(peer) })}>{text}</a> : <>{text}</>;
 }

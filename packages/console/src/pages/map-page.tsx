@@ -4,6 +4,7 @@ import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { PagedList } from "../components/paged.tsx";
+import { Pending } from "../components/pending.tsx";
 import { useModule } from "../components/use-module.ts";
 import { formatCount } from "../data/format.ts";
 import { changedHash, routeHash } from "../data/use-route.ts";
@@ -13,36 +14,40 @@ import { byUrgency, STATUSES } from "../flows/status.ts";
 import { ALL_NAMESPACES, hasWords, useFlows } from "../flows/use-flows.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { buildMap, pairId } from "../map/build-map.ts";
-import { Denials, rankNamespaces } from "../map/denials.tsx";
+import { Denials } from "../map/denials.tsx";
 import { type Link, observedLink, unusedLinks } from "../map/links.ts";
+import { useOverview } from "../map/use-overview.ts";
 
 /** Bounds the time that a layout takes. The least urgent edges are left out. */
 const MAX_EDGES = 1000;
 /** The list of workloads needs the cluster's whole state, so it is refreshed rarely. */
 const WORKLOADS_PAUSE_MS = [60_000, 600_000] as const;
+/** A larger state is not worth downloading for the workloads that have no flows, unless unused traffic is shown. */
+const MAX_UNASKED_KEYS = 2000;
 
 interface Props {
   /** The URL parameters of `useFlows`, and `unused` and `selected`, which is a box or a pair of boxes. */
   readonly query: URLSearchParams;
+  /** The size of the cluster's state. Unknown to a tenant, who may not read it. */
+  readonly stateKeys: number | undefined;
 }
 
 /**
  * Renders the denials and the observed traffic of a namespace and, on request, the traffic that policy permits but that
- * was not observed. If the URL names no namespace, opens the one with the most denials, or else with the most traffic.
+ * was not observed. If the URL names no namespace, opens the one with the most current denials, or else a busy one.
  */
-export function MapPage({ query }: Props): JSX.Element {
+export function MapPage({ query, stateKeys = Infinity }: Props): JSX.Element {
   const { since = "", workload = "", search = "", selected = "" } = Object.fromEntries(query);
   const chosen = query.get("namespace") ?? /^(.*)\//.exec(workload)?.[1] ?? ALL_NAMESPACES;
   const namespace = chosen === ALL_NAMESPACES ? "" : chosen;
-  const flows = useFlows(query);
-  // A separate query, because the answer for a large cluster has only its latest flows.
-  const denials = useFlows(new URLSearchParams({ since, verdict: "denied" }));
-  const isOpen = !query.has("namespace") && workload === "";
-  const isLoaded = flows.value !== undefined && (denials.value ?? denials.error) !== undefined;
-  const [first] = isOpen && isLoaded ? rankNamespaces([...flows.connections, ...denials.connections]) : [];
+  const isOpening = !["namespace", "workload", "policy"].some((name) => query.has(name));
+  const { opening, ...overview } = useOverview(since, isOpening);
+  const isChoosing = isOpening && opening.value !== null;
+  const chosenHash = isOpening && opening.value ? changedHash(opening.value) : undefined;
   useEffect(() => {
-    if (first !== undefined) location.replace(changedHash({ namespace: first }));
-  }, [first]);
+    if (chosenHash !== undefined) location.replace(chosenHash);
+  }, [chosenHash]);
+  const flows = useFlows(query, { isPaused: isChoosing });
   const { module, error } = useModule(() => import("../map/map-drawing.tsx"));
   // With these filters, the record lacks the flows that show what is in use.
   const canShowUnused = !query.has("verdict") && !query.has("policy");
@@ -50,8 +55,8 @@ export function MapPage({ query }: Props): JSX.Element {
   const graph = useGraph("permitted", showsUnused ? namespace : undefined);
   const { permitted, incomplete = [] } = graph.value?.result ?? {};
   const isWhole = canShowUnused && namespace !== "" && workload === "";
-  // A tenant may not read the cluster's state, and sees the workloads that have flows.
-  const running = useGraph("workloads", isWhole ? namespace : undefined, WORKLOADS_PAUSE_MS).value?.result;
+  const listsWorkloads = isWhole && (showsUnused || stateKeys <= MAX_UNASKED_KEYS);
+  const running = useGraph("workloads", listsWorkloads ? namespace : undefined, WORKLOADS_PAUSE_MS).value?.result;
   const map = useMemo(() => {
     const recorded = flows.value?.flows ?? [];
     const unused = unusedLinks(permitted ?? [], recorded).filter(
@@ -65,14 +70,15 @@ export function MapPage({ query }: Props): JSX.Element {
     );
     return buildMap([...flows.connections.map(observedLink), ...unused], workloads, namespace);
   }, [flows.connections, permitted, running, namespace, workload]);
-  const isReady = flows.value !== undefined && (!isOpen || (isLoaded && first === undefined));
-  const elsewhere = rankNamespaces(denials.connections).filter((name) => namespace !== "" && name !== namespace);
+  if (isChoosing) return <Pending polled={opening} what="the flows" />;
+  const isElsewhere = (name: string): boolean => namespace !== "" && name !== namespace;
+  const elsewhere = { denied: overview.denied.filter(isElsewhere), idle: overview.idle.filter(isElsewhere) };
   const links = map.edges
     .filter((edge) => [pairId(edge), edge.source.id, edge.target.id].includes(selected))
     .flatMap((edge) => edge.links);
   return (
     <>
-      <FlowFilters query={query} flows={flows}>
+      <FlowFilters query={query} flows={flows} known={overview.namespaces}>
         {canShowUnused && (
           <Toggle query={query} name="unused">
             Permitted but unused
@@ -89,7 +95,7 @@ export function MapPage({ query }: Props): JSX.Element {
           select a box.
         </p>
       )}
-      {isReady && (
+      {flows.value !== undefined && (
         <div class="map">
           <aside class="details" aria-label="Details">
             {links.length > 0 ? (
