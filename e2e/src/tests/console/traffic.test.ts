@@ -255,7 +255,7 @@ test("the API server is named on the map and in the details", { skip }, async ()
   await open("", connection("pay/operator", destination.address, 6443, { destination }));
   assert.equal(await textOf(shape("api")), "API server");
   await click(shape("api"));
-  await waitForText(page, /pay\/operator → API server \(192\.0\.2\.9\)/);
+  await waitForText(page, /pay\/operator → 192\.0\.2\.9 \(API server\)/);
 });
 
 test("the map of a host without pods shows its denials", { skip }, async () => {

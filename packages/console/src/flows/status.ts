@@ -62,7 +62,7 @@ function isStagedDenial(flow: RecordedFlow): boolean {
 /** Returns the `endName` of a connection, which for the API server is only an address or a node, with that role. */
 export function endText(connection: Connection, side: "source" | "destination"): string {
   const name = endName(connection, side);
-  return connection.latest[side].isApiServer ? `API server (${name})` : name;
+  return connection.latest[side].isApiServer ? `${name} (API server)` : name;
 }
 
 const SCRAPER_NAME = /prometheus|scrape|vmagent|alloy|grafana-agent|otel-|opentelemetry|datadog|telegraf|metricbeat/;
