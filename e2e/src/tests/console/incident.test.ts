@@ -157,7 +157,7 @@ function defineTests(): void {
     assert.equal(changes.length, 1, String(changes));
     for (const word of [/checkout/, /role/, /orders/, /ordering/]) assert.match(String(changes), word);
     assert.deepEqual(await read("main .notice"), [], "a new install has no gaps");
-    await waitForText(page, /denied up to [\s\S]*The flow record covers only/);
+    await waitForText(page, /denied \(top bar: [\s\S]*The flow record covers only/);
 
     await page.click(`${current} a`);
     await waitForText(page, /add this rule[\s\S]*Source pod: checkout-6c8d7b9f45-x7k2p/);
@@ -172,10 +172,13 @@ function defineTests(): void {
     );
 
     // The first bucket began before the record did.
-    await page.click("#bucket-0");
+    await page.hover(".buckets > :first-child");
+    await page.mouse.down();
+    await page.hover(".buckets > :last-child");
+    await page.mouse.up();
     await page.waitForSelector("main:has(.tag.filter) tbody");
     await waitForText(page, /store\/backup/);
-    assert.deepEqual(await read("main .notice"), [], "the first bucket has no gaps");
+    assert.deepEqual(await read("main .notice"), [], "the whole timeline has no gaps");
     assert.deepEqual(faults, []);
   });
 }

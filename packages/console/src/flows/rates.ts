@@ -2,6 +2,8 @@
 import { BUCKET_MS, type Connection, type FlowRecord } from "@bulrush/proto/flows";
 
 const MINUTE_MS = 60_000;
+/** One call in a bucket's first second is not 60 calls a minute. */
+const MIN_ELAPSED_MS = 30_000;
 
 /** The traffic of one bucket. Times are Unix milliseconds, and `toMs` is exclusive. */
 export interface BucketRates {
@@ -25,8 +27,7 @@ export function bucketRates(
     const fromMs = Math.max(startMs, answer.fromMs);
     const toMs = buckets[index + 1] ?? Math.ceil(answer.toMs / BUCKET_MS) * BUCKET_MS;
     const elapsedMs = Math.min(toMs, answer.toMs) - fromMs;
-    // One call in a bucket's first second is not 60 calls a minute.
-    const minutes = Math.max(1, elapsedMs / MINUTE_MS);
+    const minutes = Math.max(MIN_ELAPSED_MS, elapsedMs) / MINUTE_MS;
     let allowed = 0;
     let denied = 0;
     for (const connection of connections) {

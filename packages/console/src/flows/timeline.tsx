@@ -74,7 +74,7 @@ export function Timeline({ buckets, selection }: Props): JSX.Element {
         {rows.map(({ name, noun, peak }) => (
           <div key={name} class="scale">
             <span class={name}>{name}</span>{" "}
-            <span class="dim">{peak > 0 ? `up to ${formatRate(peak, noun)}` : "none"}</span>
+            <span class="dim">{peak > 0 ? `(top bar: ${formatRate(peak, noun)})` : "(none)"}</span>
           </div>
         ))}
         <div class="dim">Drag to select a period</div>
