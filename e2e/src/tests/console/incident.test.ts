@@ -171,14 +171,15 @@ function defineTests(): void {
       ["store/checkout → store/payment"],
     );
 
-    // The first bucket began before the record did.
-    await page.hover(".buckets > :first-child");
+    // The record began in the middle of a bucket.
+    const { buckets = [], recordStartMs = 0 } = await fetchFlows(MANAGER_PORT, { timeline: true });
+    await page.hover(`#bucket-${buckets.findLastIndex((startMs) => startMs <= recordStartMs)}`);
     await page.mouse.down();
     await page.hover(".buckets > :last-child");
     await page.mouse.up();
     await page.waitForSelector("main:has(.tag.filter) tbody");
     await waitForText(page, /store\/backup/);
-    assert.deepEqual(await read("main .notice"), [], "the whole timeline has no gaps");
+    assert.deepEqual(await read("main .notice"), [], "the recorded buckets have no gaps");
     assert.deepEqual(faults, []);
   });
 }

@@ -19,13 +19,14 @@ export interface BucketRates {
 
 /** Sums the timelines of some connections of an answer that ends now. Oldest first. */
 export function bucketRates(
-  answer: Pick<FlowRecord, "buckets" | "fromMs" | "toMs" | "completeMs">,
+  answer: Pick<FlowRecord, "buckets" | "recordStartMs" | "toMs" | "completeMs">,
   connections: readonly Connection[],
 ): BucketRates[] {
-  const { buckets = [], completeMs = Infinity } = answer;
+  const { buckets = [], recordStartMs = 0, completeMs = Infinity } = answer;
   return buckets.map((startMs, index) => {
-    const fromMs = Math.max(startMs, answer.fromMs);
     const toMs = buckets[index + 1] ?? Math.ceil(answer.toMs / BUCKET_MS) * BUCKET_MS;
+    // Selecting the record's first bucket must not ask for the time before the record, which is a gap.
+    const fromMs = recordStartMs < toMs ? Math.max(startMs, recordStartMs) : startMs;
     const elapsedMs = Math.min(toMs, answer.toMs) - fromMs;
     const minutes = Math.max(MIN_ELAPSED_MS, elapsedMs) / MINUTE_MS;
     let allowed = 0;
