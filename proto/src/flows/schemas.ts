@@ -165,7 +165,10 @@ export const flowQuery = v.strictObject({
 export type FlowQuery = Infer<typeof flowQuery>;
 
 export const flowRecord = v.object({
-  fromMs: doc(unixMs, "Start of the counted period: sinceMs's bucket, or the start of the record if that is later."),
+  fromMs: doc(
+    unixMs,
+    "Start of the counted period: sinceMs's bucket or, if that is later, the start of the record or an earlier flow that an agent had spooled.",
+  ),
   toMs: doc(unixMs, "End of the counted period."),
   completeMs: v.exactOptional(
     doc(unixMs, "Counts are complete up to this time, apart from the gaps. Agents may still hold later repeats."),

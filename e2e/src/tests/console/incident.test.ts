@@ -111,7 +111,10 @@ async function runStage(session: LabSession, stage: Stage, broken = ""): Promise
       .filter(({ direction }) => direction === "ingress")
       .map(({ source, destination, decision }) => `${source.name} → ${destination.name}: ${decision.verdict}`);
     for (const call of CALLS.map(({ from, to }) => `${from} → ${to}`))
-      assert.ok(recorded.includes(`${call}: ${call === broken ? "deny" : "allow"}`), `${call} is not in ${recorded}`);
+      assert.ok(
+        recorded.includes(`${call}: ${call === broken ? "deny" : "allow"}`),
+        `${call} is not in ${recorded.join()}`,
+      );
   };
   const timeoutMs = 120_000 + (TAKES_SCREENSHOT ? 2 * BUCKET_MS : 0);
   const diagnostics = (): string => session.cluster.logs();

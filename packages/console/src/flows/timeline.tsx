@@ -1,3 +1,4 @@
+import { maxOf, minOf } from "@bulrush/base";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatMinute, formatRate } from "../data/format.ts";
@@ -29,15 +30,15 @@ export function Timeline({ buckets, selection }: Props): JSX.Element {
   const [dragged, setDragged] = useState<Span>();
   const isSelected = ({ fromMs, toMs }: BucketRates): boolean =>
     selection !== undefined && fromMs < selection.untilMs && toMs > selection.sinceMs;
-  const first = dragged ? Math.min(...dragged) : buckets.findIndex(isSelected);
-  const last = dragged ? Math.max(...dragged) : buckets.findLastIndex(isSelected);
+  const first = dragged ? minOf(dragged) : buckets.findIndex(isSelected);
+  const last = dragged ? maxOf(dragged) : buckets.findLastIndex(isSelected);
   const tickStep = Math.ceil(buckets.length / MAX_TICKS);
-  const rows = ROWS.map((row) => ({ ...row, peak: Math.max(...buckets.map((bucket) => bucket[row.name])) }));
+  const rows = ROWS.map((row) => ({ ...row, peak: maxOf(buckets.map((bucket) => bucket[row.name])) }));
 
   const clamp = (index: number): number => Math.max(0, Math.min(buckets.length - 1, index));
   const select = (span: Span): void => {
-    const from = buckets[clamp(Math.min(...span))];
-    const to = buckets[clamp(Math.max(...span))];
+    const from = buckets[clamp(minOf(span))];
+    const to = buckets[clamp(maxOf(span))];
     if (from === undefined || to === undefined) return;
     location.replace(changedHash({ from: new Date(from.fromMs).toISOString(), to: new Date(to.toMs).toISOString() }));
   };

@@ -107,3 +107,9 @@ test("diff --live compares without a reachable record, and says so", async () =>
   assert.equal(code, 0);
   assert.match(out, /^no flow changes.*\n\nRecorded connections were not checked\n.*localhost:1/);
 });
+
+test("diff reports a flow that the manager could not check, and one that may have been in the period", async () => {
+  const undated = { count: 0, answered: 0, undated: { count: 5, answered: 5 } };
+  for (const fields of [{ unverified: true }, undated])
+    assert.match((await diff([{ ...FLOW, ...fields }], "--enforce-staged", "--recorded-only")).out, /breaks 1 of 1/);
+});

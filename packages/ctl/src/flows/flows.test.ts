@@ -108,3 +108,30 @@ test("flows reads a record with a byte order mark, and says when a record was cu
   assert.match((await read(`\uFEFF${JSON.stringify(record, null, 2).replaceAll("\n", " \r\n")}`)).out, /shop\/db/);
   assert.match((await read(JSON.stringify(record).slice(0, 99))).err, /^error: .*1 incomplete line/);
 });
+
+test("flows shows a denial's start, rate, state and cause, and warns of a lost record", async () => {
+  const changes = [{ kind: "policy", message: "P was updated" } as const];
+  const denial = {
+    state: "ongoing",
+    startMs: 1000,
+    lastMs: 2000,
+    perMinute: 60,
+    policyVerdict: "deny",
+    changes,
+  } as const;
+  const flows = [
+    testFlow(WEB, DB, { decision: DENY, denial }),
+    testFlow(WEB, DB, { lastMs: 1900 }),
+    testFlow(JOB, DB, { decision: DENY, denial: { ...denial, state: "fixed", policyVerdict: "allow" } }),
+  ];
+  const record = JSON.stringify({ ...testRecord(flows), recordStartMs: 1000, lostFromMs: 1 });
+  const { out, err } = await run("", record);
+  assert.match(out, /^shop\/web .* deny .*:01Z +60\/min +ongoing, still denied +no rule; just before: P was updated$/m);
+  assert.match(out, /^batch\/job .* fixed /m);
+  assert.match(err, /An earlier flow record was lost/);
+});
+
+test("flows does not put a saved total into a period that has only a part of it", async () => {
+  const record = JSON.stringify(testRecord([testFlow(WEB, DB, { count: 500, answered: 500, lastMs: 9000 })]));
+  assert.match((await run("--since 1970-01-01T00:00:05Z", record)).out, / 1 \(\+499 undated\) /);
+});

@@ -1,9 +1,10 @@
 /** Warns about the recorded connections that a write breaks. See docs/reference/admission.md#broken-connections. */
 import type { BrokenConnection } from "@bulrush/analysis/replay";
-import { pluralize } from "@bulrush/base";
+import { pluralize, pushAll } from "@bulrush/base";
 import { formatTimestamp } from "@bulrush/model";
-import { type FlowRecord, whyIncomplete } from "@bulrush/proto/flows";
+import { type FlowRecord, recordWarnings, whyIncomplete } from "@bulrush/proto/flows";
 import { formatFindings } from "@bulrush/server/admission";
+import { DAY_MS } from "../record/storage/buckets.ts";
 import { replayWrite, type Write } from "./replay-state.ts";
 import type { ReadStored } from "./stored-index.ts";
 
@@ -40,5 +41,8 @@ export async function replayWarnings(
   const reasons = whyIncomplete(record, write.namespace === undefined ? undefined : [write.namespace]);
   if (isPartial) reasons.push("the change concerns too many namespaces; run bulrushctl diff --live");
   for (const reason of reasons) warnings.push(`The check for broken connections is incomplete, because ${reason}`);
+  // A warning about every young record would be on every write of a new install's first day.
+  const isRecentLoss = record.lostFromMs !== undefined && nowMs - (record.recordStartMs ?? 0) < DAY_MS;
+  if (isRecentLoss) pushAll(warnings, recordWarnings(record));
   return formatFindings(warnings.map((message) => ({ message })));
 }

@@ -123,7 +123,8 @@ function* countNamespace(cluster: Cluster, namespace: string, selects: Selects):
   const templates = new Map<string, Isolated>();
   const workloads = new Map<string, Isolated>();
   for (const { name, endpoint } of cluster.pods.get(namespace) ?? []) {
-    const { labels = new Map<string, string>(), profile_ids, ipv4_nets, ipv6_nets } = endpoint;
+    const { profile_ids, ipv4_nets, ipv6_nets } = endpoint;
+    const labels = endpoint.labels ?? new Map<string, string>();
     const template = JSON.stringify([[...labels], profile_ids, ipv4_nets?.length, ipv6_nets?.length]);
     const pod = getOrInsert(templates, template, () => isolationOf(endpoint, policies, cluster, selects));
     const owner = podOwner(name, endpoint.generate_name, labels);
@@ -141,7 +142,7 @@ function isolationOf(
   cluster: Cluster,
   selects: Selects,
 ): Isolated {
-  const { profile_ids: profiles = [], ipv4_nets = [], ipv6_nets = [] } = endpoint;
+  const { profile_ids: profiles, ipv4_nets, ipv6_nets } = endpoint;
   // The pod's own labels take precedence, and then those of the earlier profile.
   const inherited = profiles.toReversed().flatMap((name) => Object.entries(cluster.profileLabels.get(name) ?? {}));
   const labels = new Map([...inherited, ...(endpoint.labels ?? [])]);

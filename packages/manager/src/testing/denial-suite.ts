@@ -58,6 +58,15 @@ export function denialSuite(it: RecordTest): void {
     assert.equal((await denialOf(rig)).state, "fixed");
   });
 
+  it("a small scan does not displace an older denial from a short answer", async (start) => {
+    const scanner = pod("evil/scan-1", "10.0.1.9");
+    const rig = await start(0, WEB.update, DB.update, scanner.update);
+    const scan = range(150).map((port) => ({ ...calls("deny", 20, 21, scanner), port }));
+    await rig.at(30).upload("b", [calls("deny", 10, 11), ...scan]);
+    const { flows } = await rig.query({ verdict: "deny", limit: 100 });
+    assert.deepEqual([flows.length, flows.at(-1)?.source.name], [100, "web"]);
+  });
+
   it("a periodic job's denial starts with its first run, and not with an unrelated one long before", async (start) => {
     const namespace = (team: string): Update =>
       resource("Profile", "kns.shop", { spec: { labelsToApply: { "pcns.team": team } } });

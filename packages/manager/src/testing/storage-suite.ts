@@ -96,7 +96,7 @@ export function storageSuite(it: RecordTest): void {
     const before = JSON.parse(fixture("json")) as FlowRecord;
     const after = await rig.query();
     const asSet = (flows: readonly RecordedFlow[]): Set<object> =>
-      new Set(flows.map(({ denial: _, ...fields }) => fields));
+      new Set(flows.map(({ denial: _denial, ...fields }) => fields));
     assert.deepEqual(asSet(after.flows), asSet(before.flows));
     assert.deepEqual(
       [after.fromMs, after.gaps, new Set(after.coverage)],

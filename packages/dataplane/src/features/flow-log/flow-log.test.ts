@@ -4,6 +4,7 @@ import type { EventReader, Flow } from "@bulrush/netlink";
 import { NFT_ERROR_CODES, NftError } from "@bulrush/nftables";
 import { describeOperation } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
+import { BUCKET_MS } from "@bulrush/proto/flows";
 import { testConfig } from "../../testing/config.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { hostEndpoint, IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
@@ -243,4 +244,14 @@ test("the connections of a pod that stays unknown are a gap, and those of anothe
   assert.deepEqual((await collect(20_000)).gaps, []);
   connect(tcp("10.65.0.9", "203.0.113.1", 443));
   assert.partialDeepStrictEqual((await collect(20_000)).gaps, [{ kind: "partial" }]);
+});
+
+test("a connection that stays open is reported early in every bucket of the record", async () => {
+  const { collect, host } = await start();
+  host.flows.tracked.push(tcp(PEER, POD, 5432));
+  await collect(3 * BUCKET_MS - (host.clock.nowMs() % BUCKET_MS));
+  for (let bucket = 0; bucket < 3; bucket++) {
+    assert.partialDeepStrictEqual((await collect(10_000)).flows, [{ port: 5432, isOngoing: true }]);
+    assert.deepEqual((await collect(BUCKET_MS - 10_000)).flows, []);
+  }
 });

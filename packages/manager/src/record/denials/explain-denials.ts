@@ -1,4 +1,5 @@
 /** Answers an incident's questions from the record: since when, how often, and what changed then. */
+import { maxOf } from "@bulrush/base";
 import type { StringMap } from "@bulrush/model";
 import {
   type DenialChange,
@@ -50,7 +51,7 @@ export async function explainDenials(
 function explain(denied: LoadedFlow, history: History, nowMs: number): Explanation {
   const { row, flow } = denied;
   const periods = history.deniedPeriods(row);
-  const lastMs = Math.max(row.last_ms, ...periods.map(({ last_ms }) => last_ms));
+  const lastMs = Math.max(row.last_ms, maxOf(periods.map(({ last_ms }) => last_ms)));
   const allowed = history.allowedFlows(row).filter((other) => !isOfOtherPods(other, denied, history));
   const allowedTimes = allowed.flatMap(({ times }) => times);
   const episode = episodeAt(flow.lastMs, periods, allowedTimes);

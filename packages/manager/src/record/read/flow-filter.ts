@@ -3,7 +3,7 @@ import { type FlowQuery, ROUTINE_DROPS } from "@bulrush/proto/flows";
 import { type RawBuilder, sql } from "kysely";
 import type { Database } from "../storage/database.ts";
 import { FOREVER_MS, SIDES } from "../storage/schema.ts";
-import { isOneOf } from "../storage/sql.ts";
+import { endsWith, isOneOf } from "../storage/sql.ts";
 import type { Period } from "./period.ts";
 
 type Condition = RawBuilder<boolean>;
@@ -26,7 +26,7 @@ export function flowCondition(
   if (namespaces) conditions.push(anyOf(SIDES.map((side) => isOneOf(db, `${side}_namespace`, namespaces))));
   if (workload) conditions.push(workloadCondition(workload));
   if (verdict) conditions.push(verdictCondition(verdict, Boolean(policy)));
-  if (policy) conditions.push(policyCondition(policy));
+  if (policy) conditions.push(policyCondition(db, policy));
   if (node) conditions.push(nodeCondition(node, period));
   return sql`${sql.join(conditions, sql` AND `)}`;
 }
@@ -68,12 +68,9 @@ function verdictCondition(verdict: NonNullable<FlowQuery["verdict"]>, hasPolicy:
 }
 
 /** @param policy A policy's ID, or any end of it that follows a slash. */
-function policyCondition(policy: string): Condition {
-  // LIKE ignores case on SQLite, but not on PostgreSQL.
-  const names = (column: string): Condition => {
-    const id = sql.ref(column);
-    return sql`${id} <> '' AND (${id} = ${policy} OR substr(${id}, length(${id}) - ${sql.lit(policy.length)}) = ${`/${policy}`})`;
-  };
+function policyCondition(db: Database, policy: string): Condition {
+  const names = (column: string): Condition =>
+    anyOf([sql`${sql.ref(column)} = ${policy}`, endsWith(db, column, `/${policy}`)]);
   return anyOf([
     ...["flows.policy", "staged_policy", "logged_by"].map(names),
     sql`built_in_rule = ${policy}`,

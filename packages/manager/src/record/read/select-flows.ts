@@ -16,8 +16,8 @@ import { sumCounts } from "./sum-counts.ts";
 
 /** The size of an answer's flows as JSON. One owner's flows get half, so that large labels displace nobody else's. */
 export const MAX_ANSWER_BYTES = 128 * 1024 * 1024;
-/** The flows of a budget with this many come last, so that a flood displaces no other flows. */
-const LARGE_BUDGET_FLOWS = 1000;
+/** The flows of a budget that is this full come last, so that a scan of even 50 ports displaces no other flows. */
+const LARGE_BUDGET_PERCENT = 2;
 /** A query examines at most this many flows that match its condition. */
 const MAX_CANDIDATES = 200_000;
 /** If more namespaces lose flows, the whole answer counts as truncated. */
@@ -69,7 +69,7 @@ export async function selectFlows(db: Database, selection: FlowSelection, period
 
 /** Returns the latest flows that meet a condition, with those of large budgets last. */
 async function selectCandidates(db: Database, condition: RawBuilder<boolean>, limit: number): Promise<Candidate[]> {
-  const isLarge = sql`flow_count >= ${sql.lit(LARGE_BUDGET_FLOWS)}`;
+  const isLarge = sql`100 * flow_count >= ${sql.lit(LARGE_BUDGET_PERCENT)} * max_flows`;
   const { rows } = await sql<Candidate>`
     SELECT chosen.id, chosen.namespace, budgets.owner
     FROM (

@@ -118,3 +118,10 @@ export async function deleteRows<Table extends keyof Tables>(
   const list = [...values];
   if (list.length > 0) await sql`DELETE FROM ${sql.table(table)} WHERE ${isOneOf(db, column, list)}`.execute(db);
 }
+
+/** Returns the condition that a column ends with a text. SQLite's LIKE would ignore case. */
+export function endsWith(db: Database, column: string, suffix: string): RawBuilder<boolean> {
+  if (!isPostgres(db)) return sql`substr(${sql.ref(column)}, ${-suffix.length}) = ${suffix}`;
+  const pattern = `%${suffix.replace(/[\\%_]/g, "\\$&")}`;
+  return sql`${sql.ref(column)} LIKE ${pattern}`;
+}

@@ -2,6 +2,7 @@
  * Stores the periods for which flows may be missing. A failing node reports a gap every few seconds, so the list is
  * bounded by merging neighbors. A merged gap keeps the sum of the lost time, and coverage therefore stays exact.
  */
+import { minOf } from "@bulrush/base";
 import type { FlowGap } from "@bulrush/proto/flows";
 import type { Database } from "../storage/database.ts";
 import type { GapRow } from "../storage/schema.ts";
@@ -49,7 +50,7 @@ export function withGap(gaps: readonly GapRow[], added: GapRow): GapRow[] {
   const others = gaps.filter((gap) => !hasSameCause(gap));
   const similar = [...gaps.filter(hasSameCause), added].sort((a, b) => a.from_ms - b.from_ms);
   const distances = similar.slice(1).map((next, i) => next.from_ms - (similar[i] as GapRow).to_ms);
-  const leastMs = Math.min(...distances);
+  const leastMs = minOf(distances);
   const mustMerge = leastMs <= MERGE_WITHIN_MS || isFull || similar.length > MAX_GAPS_PER_CAUSE;
   if (mustMerge && similar.length > 1) {
     const index = distances.indexOf(leastMs);

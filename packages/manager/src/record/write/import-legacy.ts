@@ -165,7 +165,7 @@ function convertLease(row: LegacyLeaseRow): Lease {
   };
 }
 
-function convertPeer({ traits, identity, earlier: _, ...peer }: LegacyPeer): CompactPeer {
+function convertPeer({ traits, identity, earlier: _earlier, ...peer }: LegacyPeer): CompactPeer {
   return { ...peer, ...(traits !== undefined && { labelSetId: traits }), ...(identity !== undefined && { identity }) };
 }
 
