@@ -146,7 +146,7 @@ const coverage = v.object({
 /** How much of a namespace's life the record has seen. */
 export type FlowCoverage = Infer<typeof coverage>;
 
-const name = v.pipe(v.string(), v.maxLength(600));
+const name = v.pipe(v.string(), v.maxLength(600), v.regex(/^[ -\uffff]*$/, "has a control character"));
 const names = v.pipe(v.array(name), v.maxLength(1000));
 
 export const flowQuery = v.strictObject({

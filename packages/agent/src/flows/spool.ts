@@ -32,7 +32,7 @@ interface Total {
   /** Absent once further connections must start another total, because an address has a new owner. */
   readonly key?: string | undefined;
   readonly account: string;
-  /** Set unless the manager has already received such a flow. */
+  /** Set if the next upload takes it: the manager has not received such a flow, or it was flushed. */
   isNew: boolean;
 }
 

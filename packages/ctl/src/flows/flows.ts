@@ -4,7 +4,7 @@ import { formatTimestamp } from "@bulrush/model";
 import { connectionsOf, type FlowGap, flowKey, type FlowRecord, type RecordedFlow } from "@bulrush/proto/flows";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { reportWarnings } from "../cli/report.ts";
+import { reportNotes, reportWarnings } from "../cli/report.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { usageError } from "../errors.ts";
 import { printItems, printValue, withOutputFormat } from "../output/format.ts";
@@ -60,6 +60,11 @@ export const flows: Command = withOutputFormat({
       const scope = query.namespaces === undefined ? "" : ` in namespace ${query.namespaces[0]}`;
       await io.err.write(`${isFollowing ? "Waiting for flows" : "No flows found"}${scope}.\n`);
     }
+    if (query.node !== undefined)
+      await reportNotes(
+        ["A flow of replicas on several nodes is listed, with all their counts, under the node that saw it last"],
+        io,
+      );
     if (isFollowing) {
       await reportCoverage(record, args, io);
       return follow(record, read, format === "text", io);

@@ -126,7 +126,7 @@ function recordLost(file: string, replacedMs: number): Problem {
   return {
     kind: "FlowRecordLost",
     message: `The flow database was corrupt. A new record began at ${new Date(replacedMs).toISOString()}`,
-    remedy: `Check the volume, and observe for longer before you trust a check. The old file is ${file}.corrupt`,
+    remedy: `Check the volume, and observe for longer before you trust a check. Delete ${file}.corrupt to free its space`,
   };
 }
 

@@ -54,8 +54,18 @@ export function denialSuite(it: RecordTest): void {
     const { state, startMs, changes } = await denialOf(rig);
     const message = "The labels of shop/web changed: app=web became app=storefront";
     assert.deepEqual([state, startMs, changes], ["ongoing", ms(100), [{ kind: "labels", side: "source", message }]]);
-    await rig.at(295, next.deleted).commit();
+    await rig
+      .at(295, next.deleted)
+      .at(400)
+      .upload("b", [calls("allow", 300, 390)]);
     assert.equal((await denialOf(rig)).state, "fixed");
+
+    const again = pod("shop/web-3", "10.0.1.4", { labels: { app: "storefront" } });
+    const mixed = [calls("deny", 610, 611, again), calls("allow", 620, 630), calls("deny", 640, 641, again)];
+    await rig.at(600, again.update).at(650).upload("b", mixed);
+    assert.equal((await denialOf(rig)).startMs, ms(610), "a second rollout is another denial");
+    await rig.at(660, WEB.deleted).commit();
+    assert.equal((await denialOf(rig)).startMs, ms(610), "its start stays when the old pods are gone");
   });
 
   it("a small scan does not displace an older denial from a short answer", async (start) => {

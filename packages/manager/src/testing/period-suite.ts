@@ -247,6 +247,13 @@ export function periodSuite(it: RecordTest): void {
     assert.equal((await rig.sql("SELECT id FROM flows")).length, 1);
   });
 
+  it("answers without attempts hide no later failure", async (start) => {
+    const rig = await start(0, WEB.update, DB.update);
+    await rig.at(10).upload("a", [flow(WEB.own, DB.far, 5, { count: 0, answered: 1000 })]);
+    await rig.upload("a", [flow(WEB.own, DB.far, 6, { count: 50, answered: 0 })]);
+    assert.equal(lines(await rig.query())[0], "shop/web > shop/db:80 0/50");
+  });
+
   it("held repeats move the time of complete counts, and are a gap only once the upload is overdue", async (start) => {
     const rig = await start(0, WEB.update);
     await rig.at(400).upload("a", [flow(WEB.own, { address: "203.0.113.1" }, 395)], { completeMs: ms(150) });

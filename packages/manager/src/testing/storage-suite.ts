@@ -26,6 +26,15 @@ const FLOODS: Record<string, (rig: RecordRig, round: number) => Promise<unknown>
     );
     return rig.at(0, ...versions).commit();
   },
+  "flows that its node says come from another namespace"(rig, round) {
+    const fields = range(100).map((i) => ({ port: 100 * round + i, loggedBy: "p".repeat(2000) }));
+    const flows = fields.map((each) => flow(WEB.far, GUEST.own, 10 * round + 5, each));
+    return rig.upload("a", flows);
+  },
+  "Services that stay"(rig, round) {
+    const spec = { ports: range(4096).map((port) => ({ port })) };
+    return rig.at(0, ...range(6).map((i) => resource("KubernetesService", `guest/s${round}-${i}`, { spec }))).commit();
+  },
   "Service addresses"(rig, round) {
     const ports = range(256).map((port) => ({ port }));
     const specs = range(10).map((i) => ({ ports, externalIPs: range(256).map((host) => `11.${round}.${i}.${host}`) }));
@@ -47,11 +56,11 @@ export function storageSuite(it: RecordTest): void {
           const files = file === "" ? [] : globSync(`${file}*`);
           assert.ok(files.reduce((bytes, path) => bytes + statSync(path).size, 0) < LIMIT_BYTES);
         }
-        assert.equal((await rig.at(700).commit()).evictedOwner, "guest");
-        await rig.upload("a", []);
-        const shop = await rig.query({ namespaces: ["shop"] });
+        await rig.at(700).upload("a", []);
+        const shop = await rig.query({ namespaces: ["shop"], workload: "db" });
         assert.deepEqual([shop.flows[0]?.destination.labels, shop.gaps], [{ app: "db" }, []]);
-        if (subject !== "flows") return;
+        assert.match((await rig.query({ namespaces: ["guest"] })).gaps[0]?.message ?? "", /record was full/);
+        if (!subject.startsWith("flows")) return;
         const [observed = 0, running = 0] = await rig.coverage("guest");
         assert.ok(observed < running, "evicted flows are a gap");
       },

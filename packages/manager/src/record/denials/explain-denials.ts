@@ -18,7 +18,14 @@ import type { RecordView } from "../read/running-time.ts";
 import { isDenial } from "../storage/flow-row.ts";
 import { type ChangeRow, type Side, SIDES } from "../storage/schema.ts";
 import { episodeAt, withPolicyVerdict } from "./episode.ts";
-import { type AllowedFlow, denyingPolicies, type History, loadHistory } from "./load-history.ts";
+import {
+  type AllowedFlow,
+  denyingPolicies,
+  hasLabelSet,
+  type History,
+  labelsNeverAllowed,
+  loadHistory,
+} from "./load-history.ts";
 
 const MAX_EXPLAINED = 500;
 /** A connection can still be allowed for this long after the change that denies it. */
@@ -52,7 +59,7 @@ function explain(denied: LoadedFlow, history: History, nowMs: number): Explanati
   const { row, flow } = denied;
   const periods = history.deniedPeriods(row);
   const lastMs = Math.max(row.last_ms, maxOf(periods.map(({ last_ms }) => last_ms)));
-  const allowed = history.allowedFlows(row).filter((other) => !isOfOtherPods(other, denied, history));
+  const allowed = history.allowedFlows(row).map((other) => withoutCallsOfOtherPods(other, denied, history));
   const allowedTimes = allowed.flatMap(({ times }) => times);
   const episode = episodeAt(flow.lastMs, periods, allowedTimes);
   const latestAllowed = latestUntil(Infinity, allowed);
@@ -77,22 +84,18 @@ function explain(denied: LoadedFlow, history: History, nowMs: number): Explanati
   return { denial, present };
 }
 
-/** During a rollout, the old pods' calls still work. That does not interrupt or end the denial of the new pods. */
-function isOfOtherPods(allowed: AllowedFlow, denied: LoadedFlow, history: History): boolean {
-  return SIDES.some((side) => {
-    const deniedPods = denied.ends[side].filter((peer) => isRunning(peer, history));
-    const allowedPods = allowed.ends[side].filter((peer) => isRunning(peer, history));
-    const areSamePods = deniedPods.some((peer) => hasLabelSet(allowedPods, peer));
-    return deniedPods.length > 0 && allowedPods.length > 0 && !areSamePods;
-  });
+/**
+ * During a rollout, the old pods' calls still work. That neither interrupts nor ends the denial of the new pods, so a
+ * call by pods with other labels counts only if no pod with the denied labels ran at the time.
+ */
+function withoutCallsOfOtherPods(allowed: AllowedFlow, denied: LoadedFlow, history: History): AllowedFlow {
+  const deniedPods = labelsNeverAllowed(denied, allowed);
+  const times = allowed.times.filter((atMs) => !deniedPods.some((peer) => history.ranAt(peer, atMs)));
+  return { ...allowed, times };
 }
 
 function isRunning(peer: CompactPeer, history: History): boolean {
   return hasLabelSet(history.runningVersions(peer), peer);
-}
-
-function hasLabelSet(peers: readonly CompactPeer[], { labelSetId }: CompactPeer): boolean {
-  return peers.some((peer) => peer.labelSetId === labelSetId);
 }
 
 /** Returns the last time up to `untilMs` at which one of the flows is known to have had a connection. */

@@ -1,7 +1,7 @@
 /** Loads what the record knows about some denied connections, at any time and under any rule. */
 import type { FlowPeer } from "@bulrush/proto/flows";
 import { type CompactPeer, loadExpander } from "../naming/label-sets.ts";
-import { loadRunningLabelSets } from "../naming/leases.ts";
+import { loadRunningLabelSets, parseLease } from "../naming/leases.ts";
 import { type Ends, type LoadedFlow, loadEnds } from "../read/load-flows.ts";
 import type { Database } from "../storage/database.ts";
 import { isDenial } from "../storage/flow-row.ts";
@@ -10,6 +10,7 @@ import { isCountOf, isOneOf, loadRows } from "../storage/sql.ts";
 
 /** The latest flows that are considered: of all connections, and of one with each verdict. */
 const MAX_RELATED = { total: 10_000, perVerdict: 8 } as const;
+const MAX_PODS = 5000;
 const MAX_CHANGES = 20_000;
 
 /** A flow of the same connection that was allowed. */
@@ -25,6 +26,8 @@ export interface History {
   allowedFlows(denial: FlowRow): AllowedFlow[];
   /** Returns the peer with each label set that its workload's pods have now, the newest first. */
   runningVersions(peer: CompactPeer): CompactPeer[];
+  /** Returns whether a pod with the labels of one of the {@link labelsNeverAllowed} is known to have run at a time. */
+  ranAt(peer: CompactPeer, atMs: number): boolean;
   /** Returns the changes of a policy or a namespace, the latest first. */
   changesOf(kind: ChangeRow["kind"], name: string): readonly ChangeRow[];
   /** Restores any peer of this history. */
@@ -37,6 +40,16 @@ export function denyingPolicies({ flow }: LoadedFlow): string[] {
   return [decision?.policy ?? "", ...(decision?.isolatedBy ?? [])];
 }
 
+export function hasLabelSet(peers: readonly CompactPeer[], { labelSetId }: CompactPeer): boolean {
+  return peers.some((peer) => peer.labelSetId === labelSetId);
+}
+
+/** Returns the denied peers of each end at which the allowed flow had only other labels. */
+export function labelsNeverAllowed(denied: LoadedFlow, allowed: AllowedFlow): CompactPeer[] {
+  const differing = SIDES.filter((side) => !denied.ends[side].some((peer) => hasLabelSet(allowed.ends[side], peer)));
+  return differing.flatMap((side) => denied.ends[side]);
+}
+
 export async function loadHistory(db: Database, denials: readonly LoadedFlow[]): Promise<History> {
   const rows = denials.map(({ row }) => row);
   const related = Map.groupBy(await loadRelatedFlows(db, rows), connectionOf);
@@ -47,6 +60,11 @@ export async function loadHistory(db: Database, denials: readonly LoadedFlow[]):
   const periodsByFlow = Map.groupBy(periods, ({ flow_id }) => flow_id);
   const allowedRows = rows.flatMap((row) => relatedTo(row, isAllowedInstead));
   const allowed = await loadAllowedFlows(db, allowedRows);
+  const allowedFlows = (denial: FlowRow): AllowedFlow[] =>
+    relatedTo(denial, isAllowedInstead).flatMap(({ id }) => allowed.get(id) ?? []);
+  const relabeled = denials.flatMap((denied) =>
+    allowedFlows(denied.row).flatMap((other) => labelsNeverAllowed(denied, other)),
+  );
 
   const peers = [...denials, ...allowed.values()].flatMap(({ ends }) => SIDES.flatMap((side) => ends[side]));
   const namespaces = peers.flatMap(({ namespace }) => namespace ?? []);
@@ -62,7 +80,8 @@ export async function loadHistory(db: Database, denials: readonly LoadedFlow[]):
   );
   return {
     deniedPeriods: (denial) => deniedIds(denial).flatMap((id) => periodsByFlow.get(id) ?? []),
-    allowedFlows: (denial) => relatedTo(denial, isAllowedInstead).flatMap(({ id }) => allowed.get(id) ?? []),
+    allowedFlows,
+    ranAt: await loadRunningTimes(db, relabeled),
     runningVersions,
     changesOf: (kind, name) => changes.get(`${kind} ${name}`) ?? [],
     expand: await loadExpander(db, [...peers, ...newestVersions]),
@@ -111,6 +130,25 @@ async function loadAllowedFlows(db: Database, rows: readonly FlowRow[]): Promise
     if (ends !== undefined) allowed.set(row.id, { row, ends, times });
   }
   return allowed;
+}
+
+async function loadRunningTimes(db: Database, peers: readonly CompactPeer[]): Promise<History["ranAt"]> {
+  const namespaces = peers.flatMap(({ namespace }) => namespace ?? []);
+  const labelSetIds = peers.flatMap(({ labelSetId }) => labelSetId ?? []);
+  const rows = await db
+    .selectFrom("leases")
+    .selectAll()
+    .where("running_from_ms", "is not", null)
+    .where(isOneOf(db, "namespace", namespaces))
+    .where(isOneOf(db, "label_set_id", labelSetIds))
+    .limit(MAX_PODS)
+    .execute();
+  const podsByLabelSet = Map.groupBy(rows.map(parseLease), ({ label_set_id }) => label_set_id);
+  return ({ labelSetId = "" }, atMs) =>
+    (podsByLabelSet.get(labelSetId) ?? []).some(({ details, until_ms }) => {
+      const labeledMs = details.versions?.at(-1)?.sinceMs ?? 0;
+      return labeledMs <= atMs && atMs <= until_ms;
+    });
 }
 
 function loadChanges(db: Database, names: readonly string[]): Promise<ChangeRow[]> {

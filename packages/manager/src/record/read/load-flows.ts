@@ -131,7 +131,7 @@ function countsOf(
     answered: outcome === "answered" ? count : 0,
   });
   // An open connection proves one connection in the period, and so does either end of an undated total.
-  const count = Math.max(totals.count, totals.is_open, totals.is_certain);
+  const count = Math.max(totals.count, totals.is_open, totals.has_dated_connection);
   const undated = totals.count + totals.undated - count;
   return {
     ...withAnswers(count),

@@ -15,7 +15,7 @@ export interface Period {
 export function countedPeriod({ sinceMs = 0, untilMs = FOREVER_MS }: FlowQuery, nowMs: number): Period {
   const startMs = Math.max(sinceMs, cutoffsAt(nowMs).expiredMs);
   const fromMs = floorTo(startMs, bucketWidthMs(startMs, nowMs));
-  const toMs = Math.max(fromMs, bucketEndMs(untilMs - 1, nowMs));
+  const toMs = untilMs <= startMs ? fromMs : bucketEndMs(untilMs - 1, nowMs);
   return { fromMs, toMs: toMs > nowMs ? FOREVER_MS : toMs };
 }
 

@@ -5,6 +5,9 @@
  *  query ──> whole buckets ──> condition ──> candidates ──> totals ──> flows ──> denials, timelines
  *                 └──> coverage, gaps
  * ```
+ *
+ * It has three periods. Coverage uses the one that was *asked*, so that a user can exclude an outage exactly. The
+ * *counted* one rounds that out to buckets. The *stated* one is the counted one without its empty ends.
  */
 import { DEFAULT_FLOW_LIMIT, type FlowGap, type FlowRecord, type RecordedFlow } from "@bulrush/proto/flows";
 import { explainDenials } from "../denials/explain-denials.ts";
@@ -18,6 +21,9 @@ import { bucketStarts, countedPeriod, type Period } from "./period.ts";
 import { OVERDUE_MS, type RecordView } from "./running-time.ts";
 import { type FlowSelection, MAX_ANSWER_BYTES, type SelectedFlows, selectFlows } from "./select-flows.ts";
 import { sumByBucket } from "./sum-counts.ts";
+
+/** The agents of a new install record for up to this long before the manager starts. That time is no gap. */
+const INSTALL_MS = 600_000;
 
 export interface ReadRequest extends FlowSelection {
   readonly nowMs: number;
@@ -60,7 +66,10 @@ export async function readRecord(db: Database, request: ReadRequest): Promise<Re
 
 /** Returns the counted period without its empty parts: the future, and the time before the record and its flows. */
 function statedPeriod({ state, nowMs }: RecordView, period: Period, { flows }: SelectedFlows): Period {
-  const earliestMs = flows.reduce((ms, { flow }) => Math.min(ms, flow.firstMs), recordStartMs(state));
+  const earliestMs = flows.reduce(
+    (ms, { flow }) => (flow.unverified ? ms : Math.min(ms, flow.firstMs)),
+    recordStartMs(state),
+  );
   const toMs = Math.min(period.toMs, nowMs);
   return { fromMs: Math.min(Math.max(period.fromMs, earliestMs), toMs), toMs };
 }
@@ -74,13 +83,13 @@ async function readCompleteness(
   const startMs = recordStartMs(state);
   const { expiredMs } = cutoffsAt(nowMs);
   const { sinceMs = startMs, untilMs = nowMs } = query;
-  // Coverage needs no buckets, so that a user can exclude an outage exactly. The gaps also cover the rest of the buckets.
   const toMs = Math.min(untilMs, nowMs);
   const asked = { fromMs: Math.min(Math.max(sinceMs, expiredMs), toMs), toMs };
-  const withBuckets = { fromMs: Math.min(asked.fromMs, Math.max(stated.fromMs, startMs)), toMs: stated.toMs };
+  const isInstall = stated.fromMs < startMs && startMs - stated.fromMs < INSTALL_MS;
+  const askedOrStated = { fromMs: Math.min(asked.fromMs, isInstall ? startMs : stated.fromMs), toMs: stated.toMs };
   const named = query.namespaces ?? (readable && [...readable]);
   const namespaces = named?.filter((namespace) => readable?.has(namespace) ?? true);
-  const { gaps, completeMs } = await readGaps(view, namespaces, withBuckets);
+  const { gaps, completeMs } = await readGaps(view, namespaces, askedOrStated);
   const { nodes } = await db
     .selectFrom("nodes")
     .select(({ fn }) => fn.countAll<number>().as("nodes"))

@@ -1,6 +1,6 @@
 /** Sums the buckets of some flows. */
 import { getOrInsert } from "@bulrush/base";
-import { type RawBuilder, sql } from "kysely";
+import { sql } from "kysely";
 import { BUCKET_SECONDS } from "../storage/buckets.ts";
 import type { Database } from "../storage/database.ts";
 import type { Flag } from "../storage/schema.ts";
@@ -14,8 +14,8 @@ export interface Totals {
   /** The connections of undated totals that reach beyond the period. */
   readonly undated: number;
   readonly is_open: Flag;
-  /** Set if the first or the last connection of a row lies in the period. */
-  readonly is_certain: Flag;
+  /** Set if a connection certainly lies in the period. Of an undated total, only the first and the last have times. */
+  readonly has_dated_connection: Flag;
   readonly first_ms: number;
   readonly last_ms: number;
   /** The node that recorded the connection at `last_ms`. */
@@ -32,10 +32,10 @@ export async function sumCounts(db: Database, flowIds: readonly number[], period
       SELECT flow_id,
         sum(CASE WHEN ${isInside} THEN count ELSE 0 END) AS count,
         sum(CASE WHEN ${isInside} THEN 0 ELSE count END) AS undated,
-        max(CASE WHEN first_ms >= ${fromMs} OR last_ms < ${toMs} THEN 1 ELSE 0 END) AS is_certain,
+        max(CASE WHEN first_ms >= ${fromMs} OR last_ms < ${toMs} THEN 1 ELSE 0 END) AS has_dated_connection,
         max(is_open) AS is_open, min(first_ms) AS first_ms, max(last_ms) AS last_ms
       FROM flow_counts
-      WHERE ${isCountOf(db, flowIds)} AND ${overlaps(period)}
+      WHERE ${isCountOf(db, flowIds)} AND last_ms >= ${fromMs} AND first_ms < ${toMs}
       GROUP BY flow_id HAVING sum(count) > 0 OR max(is_open) = 1
     ) AS totals
     JOIN flows ON flows.id = totals.flow_id
@@ -73,9 +73,4 @@ export async function sumByBucket(
     timeline[index] = (timeline[index] ?? 0) + count;
   }
   return timelines;
-}
-
-/** A row is empty once late answers have canceled all its attempts. */
-function overlaps({ fromMs, toMs }: Period): RawBuilder<boolean> {
-  return sql`last_ms >= ${fromMs} AND first_ms < ${toMs} AND (count <> 0 OR is_open = 1)`;
 }

@@ -30,7 +30,9 @@ export async function divideSpace(db: Database, file: string, limitBytes: number
   const { blocks, bsize } = statfsSync(dirname(file));
   // Some network file systems report no size.
   const volumeBytes = blocks * bsize || Infinity;
-  const usableBytes = USABLE_SHARE * Math.min(limitBytes, volumeBytes);
+  // Other programs' files are not subtracted. On a shared disk, their growth would then erase the record.
+  const corruptBytes = statSync(`${file}.corrupt`, { throwIfNoEntry: false })?.size ?? 0;
+  const usableBytes = USABLE_SHARE * Math.max(MIB, Math.min(limitBytes, volumeBytes) - corruptBytes);
   const journalBytes = Math.min(JOURNAL.share * usableBytes, JOURNAL.maxBytes);
   const headroomBytes = Math.min(HEADROOM.share * usableBytes, HEADROOM.maxBytes);
   const checkpointPages = Math.ceil(Math.min(journalBytes / 8, JOURNAL.checkpointBytes) / PAGE_BYTES);

@@ -1,6 +1,8 @@
 /**
  * A scan can create millions of flows. With one limit for all, it would evict everyone's history, so each flow is
- * charged to a budget, and evicts only flows of that budget. The namespace that opened the connections pays.
+ * charged to a budget, and evicts only flows of that budget. A budget has the flows of one client namespace.
+ *
+ * Each budget also has an owner, which loses data first if it is the largest when the storage is full.
  */
 import { getOrInsert, maxOf, minOf } from "@bulrush/base";
 import { sql } from "kysely";
@@ -28,8 +30,9 @@ export function budgetOf(flow: FlowRow, node: string): BudgetSpec {
   if (namespace === "") return budget(`node:${node}`, "host");
   if (flow.is_unverified) return budget(`node:${node}`, "unverified", false);
   if (client === null) return budget(namespace, `from ${flow.source_kind} clients`);
-  // A node can invent the clients of its own pods. That must not evict those clients' flows to other namespaces.
-  return budget(client, outcome === "answered" ? `recorded in ${namespace}` : "from its pods");
+  // A node can invent the clients of its own pods, so these large budgets must not make the client the largest owner.
+  if (outcome === "answered") return budget(namespace, `from namespace ${client}`);
+  return budget(client, "from its pods");
 }
 
 /** Sets the `budget_id` of new flows, and charges them. Returns the budgets that now have too many flows. */
@@ -58,19 +61,23 @@ export async function chargeBudgets(
 /** Brings a budget back below its number of flows. */
 export function trimBudget(tx: Transaction, budget: BudgetRow): Promise<void> {
   const excess = budget.flow_count - budget.max_flows + HEADROOM_FLOWS;
-  return evictFlows(tx, budget, excess, "Too many different flows, as in a port scan or a flood; some were evicted");
+  const message = "Too many different flows, as in a port scan or a flood; some were evicted";
+  return evictFlows(tx, budget, { count: excess, message, isFlood: true });
+}
+
+interface Eviction {
+  readonly count: number;
+  readonly message: string;
+  /** A flood from another namespace costs no coverage, or else a client could fail the checks of all its servers. */
+  readonly isFlood: boolean;
 }
 
 /** Evicts flows of a budget, and records the gap. The clients with the most flows lose their oldest. */
-export async function evictFlows(
-  { db, state }: Transaction,
-  budget: BudgetRow,
-  count: number,
-  message: string,
-): Promise<void> {
+export async function evictFlows({ db, state }: Transaction, budget: BudgetRow, eviction: Eviction): Promise<void> {
+  const { count, message, isFlood } = eviction;
   const victims = await db
     .selectFrom("flows")
-    .select(["id", "namespace", "outcome", "is_unverified", "first_ms", "last_ms"])
+    .select(["id", "namespace", "source_namespace", "outcome", "is_unverified", "first_ms", "last_ms"])
     .where("budget_id", "=", budget.id)
     .orderBy(sql`row_number() OVER (PARTITION BY namespace, source_name ORDER BY last_ms DESC)`, "desc")
     .orderBy("last_ms")
@@ -83,8 +90,8 @@ export async function evictFlows(
   const gaps = Array.from(byNamespace, ([namespace, flows]): GapRow => {
     const firstMs = minOf(flows.map(({ first_ms }) => first_ms));
     const toMs = maxOf(flows.map(({ last_ms }) => last_ms));
-    // Only the owner loses coverage. Otherwise, a client could fail the checks of every namespace that it can reach.
-    const isLoss = namespace === budget.owner && flows.some(({ outcome }) => outcome === "answered");
+    const isForeignFlood = isFlood && flows.some((flow) => (flow.source_namespace ?? namespace) !== namespace);
+    const isLoss = namespace !== "" && !isForeignFlood && flows.some(({ outcome }) => outcome === "answered");
     // An evicted connection may have been a rare one, so no period that reaches back beyond it is complete.
     const fromMs = isLoss ? Math.min(firstMs, recordStartMs(state)) : firstMs;
     return toGapRow({ kind: "over-limit", node: "", namespace, fromMs, toMs, message }, isLoss);

@@ -49,22 +49,17 @@ async function expireDaily(db: Database, nowMs: number): Promise<void> {
 }
 
 async function expireLeases(tx: Transaction): Promise<CleanUpStep> {
-  const isExpired = sql<boolean>`until_ms < ${tx.state.cleaned_ms - LEASE_RETENTION_MS}`;
-  const deleted = await deleteEndedLeases(tx, isExpired, LEASES_PER_STEP);
+  const isExpired = sql<boolean>`${HAS_ENDED} AND until_ms < ${tx.state.cleaned_ms - LEASE_RETENTION_MS}`;
+  const deleted = await deleteLeases(tx, isExpired, LEASES_PER_STEP);
   return deleted === LEASES_PER_STEP ? expireLeases : (next) => ageFlows(next, 0);
 }
 
-/** Deletes the oldest ended leases that meet a condition, and returns how many. `hourly_coverage` gets their running time. */
-export async function deleteEndedLeases(
-  tx: Transaction,
-  condition: RawBuilder<boolean>,
-  limit: number,
-): Promise<number> {
+/** Deletes the oldest leases that meet a condition, and returns how many. `hourly_coverage` gets their running time. */
+export async function deleteLeases(tx: Transaction, condition: RawBuilder<boolean>, limit: number): Promise<number> {
   const { db } = tx;
   const leases = await db
     .selectFrom("leases")
     .select(["id", "running_from_ms", "until_ms"])
-    .where(HAS_ENDED)
     .where(condition)
     .orderBy("until_ms")
     .limit(limit)
@@ -124,7 +119,7 @@ async function mergeBuckets(
     FROM (
       SELECT flow_id, bucket_ms - bucket_ms % ${sql.lit(wideMs)} AS wide_bucket_ms, max(bucket_ms) AS latest_bucket_ms,
         sum(count) AS count, max(is_open) AS is_open, min(first_ms) AS first_ms, max(last_ms) AS last_ms
-      FROM flow_counts WHERE ${isNarrow} AND ${condition} AND (count <> 0 OR is_open = 1)
+      FROM flow_counts WHERE ${isNarrow} AND ${condition}
       GROUP BY flow_id, wide_bucket_ms
     ) AS merged
     WHERE true ${addToExistingBucket(db)}`.execute(db);

@@ -17,7 +17,7 @@ const MAX_BUCKET_COUNT = 2 ** 40;
 export interface Observation {
   readonly flowId: number;
   readonly nodeId: number;
-  /** New connections. A negative number takes back attempts that were counted as unanswered, and then got an answer. */
+  /** New connections. */
   readonly count: number;
   /** Whether a connection was found open. */
   readonly isOpen: boolean;
@@ -31,7 +31,7 @@ export interface Observation {
 export async function addCounts({ db, nowMs }: Transaction, observations: readonly Observation[]): Promise<void> {
   const rows = observations.map((observation) => countRowOf(observation, nowMs));
   await insertRows(db, "flow_counts", mergeRows(rows), addToExistingBucket(db));
-  const denials = observations.filter(({ isDenial, count }) => isDenial && count >= 0);
+  const denials = observations.filter(({ isDenial }) => isDenial);
   await addDenialPeriods(db, denials);
 }
 
@@ -52,7 +52,7 @@ export function addToExistingBucket(db: Database): RawBuilder<unknown> {
   return sql`
     ON CONFLICT (bucket_seconds, flow_id, bucket_ms) DO UPDATE SET
       count = ${least(db, sql`flow_counts.count + excluded.count`, MAX_BUCKET_COUNT)},
-      is_open = CASE WHEN excluded.count < 0 THEN 0 ELSE flow_counts.is_open | excluded.is_open END,
+      is_open = flow_counts.is_open | excluded.is_open,
       first_ms = ${least(db, "flow_counts.first_ms", "excluded.first_ms")},
       last_ms = ${greatest(db, "flow_counts.last_ms", "excluded.last_ms")},
       node_id = CASE WHEN excluded.last_ms >= flow_counts.last_ms THEN excluded.node_id ELSE flow_counts.node_id END`;
@@ -87,7 +87,7 @@ function mergeRows(rows: CountRow[]): CountRow[] {
       continue;
     }
     total.count = Math.min(total.count + row.count, MAX_BUCKET_COUNT);
-    total.is_open = row.count < 0 ? 0 : total.is_open || row.is_open;
+    total.is_open ||= row.is_open;
     total.first_ms = Math.min(total.first_ms, row.first_ms);
     if (row.last_ms >= total.last_ms) total.node_id = row.node_id;
     total.last_ms = Math.max(total.last_ms, row.last_ms);

@@ -1,36 +1,37 @@
 /**
  * Bounds the record in bytes. A tenant can add flows, label sets and leases, so all three are charged to their owner,
- * which is a namespace or a node. When the record is full, or one owner has more than its share, the largest owner
- * loses its oldest data. Evicting the oldest data of all would let one tenant erase everyone's history.
+ * which is a namespace or a node. When the record is full, the largest owner loses its oldest data. Evicting the oldest
+ * data of all would let one tenant erase everyone's history, and a fixed share would evict while there is room.
  *
  * The owners' sizes are estimates. Whether a SQLite file is full is measured. A PostgreSQL table shows no deletion until
  * it is vacuumed, so the sum of the estimates stands in for its size.
  */
 import { sql } from "kysely";
+import { loadRunningLabelSets } from "../naming/leases.ts";
 import type { Database } from "../storage/database.ts";
-import { FOREVER_MS } from "../storage/schema.ts";
-import { isPostgres } from "../storage/sql.ts";
+import { isOneOf, isPostgres } from "../storage/sql.ts";
 import { recordStartMs, type Transaction } from "../storage/transaction.ts";
 import { evictFlows } from "./budgets.ts";
-import { deleteEndedLeases, HAS_ENDED } from "./clean-up.ts";
+import { deleteLeases, HAS_ENDED } from "./clean-up.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
 
 const GIB = 1024 ** 3;
 /** Each holds about two million flows that are active all the time. */
 export const DEFAULT_LIMIT_BYTES = { sqlite: 10 * GIB, postgres: 40 * GIB } as const;
-/** The share of the record that one owner may use. */
-const OWNER_SHARE = 0.5;
-/** The share of the record that one eviction frees at most. */
-const EVICTION_SHARE = 0.01;
+/** An eviction frees this share of the record beyond the excess, which keeps evictions rare. */
+const SPARE_SHARE = 0.03;
 const MAX_EVICTED_ROWS = 5000;
-/** Sizes with their indexes. A flow is charged for all the buckets that it can come to have. */
+/** Sizes with their indexes. `buckets` is for all those of a flow that is always active. */
 const ROW_BYTES = {
   sqlite: { buckets: 3500, lease: 400, labelSet: 150, serviceAddress: 100 },
   postgres: { buckets: 15_000, lease: 600, labelSet: 200, serviceAddress: 200 },
 } as const;
-const MESSAGE = "The namespace used the most of the record's storage, and its oldest data was evicted";
+const MESSAGE = "The record was full, and evicted the oldest data of the namespace that used the most";
 
-/** What one owner has in one table. That of running pods and existing Services cannot be evicted, and is left out. */
+/** The leases of running pods and nodes are small, and naming needs them. A Service's can be large, and adds only a name. */
+const IS_EVICTABLE_LEASE = sql<boolean>`(${HAS_ENDED} OR kind = 'service' AND address IS NULL)`;
+
+/** What can be evicted of one owner in one table. */
 interface Usage {
   readonly owner: string;
   readonly kind: "flows" | "leases" | "label_sets";
@@ -39,30 +40,28 @@ interface Usage {
 }
 
 /**
- * Evicts once from the largest owner, if the record or that owner is too large. Returns the owner, if it lost anything.
+ * Evicts once from the largest owner if the record is too large. Returns the owner, if it lost anything.
  *
- * @param usedBytes The measured size of the record, if there is one.
+ * @param measuredBytes The size of a SQLite record.
  */
 export async function evictIfTooLarge(
   tx: Transaction,
   limitBytes: number,
-  usedBytes: number | undefined,
+  measuredBytes: number | undefined,
 ): Promise<string | undefined> {
-  const usages = await measureUsage(tx.db);
+  const usages = withBuckets(await measureUsage(tx.db), measuredBytes);
+  const excessBytes = (measuredBytes ?? totalBytes(usages)) - limitBytes;
   const byOwner = [...Map.groupBy(usages, ({ owner }) => owner).values()];
   const [ofLargestOwner = []] = byOwner.sort((a, b) => totalBytes(b) - totalBytes(a));
   const [largest] = ofLargestOwner.sort((a, b) => b.bytes - a.bytes);
-  const isFull = (usedBytes ?? totalBytes(usages)) > limitBytes;
-  const exceedsShare = totalBytes(ofLargestOwner) > OWNER_SHARE * limitBytes;
-  if (largest === undefined || (!isFull && !exceedsShare)) return undefined;
+  if (excessBytes <= 0 || largest === undefined) return undefined;
 
   const { owner, kind, row_count, bytes } = largest;
   // After losing a quarter, another owner may be the largest.
-  const share = Math.min(1 / 4, (EVICTION_SHARE * limitBytes) / bytes);
+  const share = Math.min(1 / 4, (excessBytes + SPARE_SHARE * limitBytes) / bytes);
   const count = Math.min(Math.ceil(share * row_count), MAX_EVICTED_ROWS);
   if (kind === "flows") await evictFromLargestBudget(tx, owner, count);
-  else if (kind === "label_sets") await evictLabelSets(tx, owner, count);
-  else await deleteEndedLeases(tx, sql`namespace = ${owner}`, count);
+  else await evictNames(tx, largest, count);
   return owner;
 }
 
@@ -70,25 +69,34 @@ function totalBytes(usages: readonly Usage[]): number {
   return usages.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-const FORMER_LABEL_SET_IDS = sql<string>`(
-  SELECT id FROM label_sets EXCEPT SELECT label_set_id FROM leases WHERE until_ms = ${sql.lit(FOREVER_MS)})`;
-
 async function measureUsage(db: Database): Promise<Usage[]> {
   const size = ROW_BYTES[isPostgres(db) ? "postgres" : "sqlite"];
   const { rows } = await sql<Usage>`
-    SELECT owner, 'flows' AS kind, sum(flow_count) AS row_count,
-      sum(size_bytes) + sum(flow_count) * ${sql.lit(size.buckets)} AS bytes
+    SELECT owner, 'flows' AS kind, sum(flow_count) AS row_count, sum(size_bytes) AS bytes
     FROM budgets WHERE flow_count > 0 GROUP BY owner
     UNION ALL
     SELECT namespace, 'leases', count(*), sum(
       ${sql.lit(size.lease)} + octet_length(details) +
       ${sql.lit(size.serviceAddress)} * (SELECT count(*) FROM service_addresses WHERE lease_id = leases.id))
-    FROM leases WHERE ${HAS_ENDED} GROUP BY namespace
+    FROM leases WHERE ${IS_EVICTABLE_LEASE} GROUP BY namespace
     UNION ALL
     SELECT namespace, 'label_sets', count(*), sum(
       ${sql.lit(size.labelSet)} + coalesce(octet_length(labels), 0) + coalesce(octet_length(named_ports), 0))
-    FROM label_sets WHERE id IN ${FORMER_LABEL_SET_IDS} GROUP BY namespace`.execute(db);
+    FROM label_sets GROUP BY namespace`.execute(db);
   return rows;
+}
+
+/** Adds the flows' buckets, which are too many to count. In a measured file, they are the size that nothing else explains. */
+function withBuckets(usages: readonly Usage[], measuredBytes: number | undefined): Usage[] {
+  let bytesPerFlow: number = ROW_BYTES.postgres.buckets;
+  if (measuredBytes !== undefined) {
+    const flows = usages.reduce((sum, { kind, row_count }) => sum + (kind === "flows" ? row_count : 0), 0);
+    const unexplainedBytes = Math.max(0, measuredBytes - totalBytes(usages));
+    bytesPerFlow = Math.min(unexplainedBytes / flows, ROW_BYTES.sqlite.buckets);
+  }
+  return usages.map((usage) =>
+    usage.kind === "flows" ? { ...usage, bytes: usage.bytes + usage.row_count * bytesPerFlow } : usage,
+  );
 }
 
 async function evictFromLargestBudget(tx: Transaction, owner: string, count: number): Promise<void> {
@@ -99,19 +107,14 @@ async function evictFromLargestBudget(tx: Transaction, owner: string, count: num
     .orderBy("size_bytes", "desc")
     .limit(1)
     .executeTakeFirstOrThrow();
-  await evictFlows(tx, budget, count, MESSAGE);
+  await evictFlows(tx, budget, { count, message: MESSAGE, isFlood: false });
 }
 
-/** Flows that refer to these sets stay, without labels. A replay then calls them unknown, so no coverage is lost. */
-async function evictLabelSets({ db, state, nowMs }: Transaction, namespace: string, count: number): Promise<void> {
-  const oldest = db
-    .selectFrom("label_sets")
-    .select("id")
-    .where("namespace", "=", namespace)
-    .where(sql<boolean>`id IN ${FORMER_LABEL_SET_IDS}`)
-    .orderBy("seen_ms")
-    .limit(count);
-  await db.deleteFrom("label_sets").where("id", "in", oldest).execute();
+/** Flows stay, but may lack a name or labels. A replay then calls them unknown, so the gap costs no coverage. */
+async function evictNames(tx: Transaction, { owner: namespace, kind }: Usage, count: number): Promise<void> {
+  const { db, state, nowMs } = tx;
+  if (kind === "leases") await deleteLeases(tx, sql`namespace = ${namespace} AND ${IS_EVICTABLE_LEASE}`, count);
+  else await evictLabelSets(db, namespace, count);
   const gap = {
     kind: "storage",
     node: "",
@@ -121,4 +124,17 @@ async function evictLabelSets({ db, state, nowMs }: Transaction, namespace: stri
     message: MESSAGE,
   } as const;
   await storeGaps(db, [toGapRow(gap, false)]);
+}
+
+/** Evicts those of running pods last. */
+async function evictLabelSets(db: Database, namespace: string, count: number): Promise<void> {
+  const runningIds = (await loadRunningLabelSets(db, [namespace])).map(({ id }) => id);
+  const oldest = db
+    .selectFrom("label_sets")
+    .select("id")
+    .where("namespace", "=", namespace)
+    .orderBy(isOneOf(db, "id", runningIds))
+    .orderBy("seen_ms")
+    .limit(count);
+  await db.deleteFrom("label_sets").where("id", "in", oldest).execute();
 }

@@ -2,7 +2,7 @@
  * Agents report connections by address, many times over. This module finds or creates the row of each named flow, which
  * all pods of the two workloads share, and adds the connections to it.
  */
-import { getOrInsert, pushAll } from "@bulrush/base";
+import { addCount, getOrInsert, pushAll } from "@bulrush/base";
 import { connectionKey, type FlowDecision, type FlowPeer, localEnd, SERIAL } from "@bulrush/proto/flows";
 import { sql } from "kysely";
 import { identityOf } from "../naming/label-sets.ts";
@@ -11,12 +11,13 @@ import type { Database } from "../storage/database.ts";
 import { digest } from "../storage/digest.ts";
 import { farSide, isDenial, toFlowRow, toIsolatingPolicyRows } from "../storage/flow-row.ts";
 import { type FlowRow, type IsolatingPolicyRow, type Outcome, SIDES } from "../storage/schema.ts";
-import { insertRows, isCountOf, loadRows, saveRows, selectRows } from "../storage/sql.ts";
+import { insertRows, loadRows, saveRows, selectRows } from "../storage/sql.ts";
 import type { Transaction } from "../storage/transaction.ts";
-import { budgetOf, type BudgetSpec, chargeBudgets, deleteFlows, trimBudget } from "./budgets.ts";
+import { budgetOf, type BudgetSpec, chargeBudgets, trimBudget } from "./budgets.ts";
 import { addCounts, type Observation } from "./counts.ts";
 import { type EndSerials, FlowEnds } from "./flow-ends.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
+import { cancelAttempts } from "./late-answers.ts";
 import { candidateNetworks, chooseNetwork, enclosingNetwork } from "./outside-peers.ts";
 
 /** The limit of a named flow as JSON. Only a node that misbehaves exceeds it. */
@@ -87,6 +88,7 @@ export async function storeParts(tx: Transaction, parts: readonly FlowPart[]): P
 
   const stored: StoredPart[] = [];
   const observations: Observation[] = [];
+  const lateAnswers = new Map<number, number>();
   const charges = new Map<FlowRow, BudgetSpec>();
   const isolatingPolicies: IsolatingPolicyRow[] = [];
   for (const { part, row, isNew } of placed) {
@@ -97,7 +99,11 @@ export async function storeParts(tx: Transaction, parts: readonly FlowPart[]): P
       pushAll(isolatingPolicies, toIsolatingPolicyRows(row.id, flow));
     }
     stored.push({ part, row, isNew, serials: ends.addBoth(row, flow) });
-    if (part.count > 0 || isNew) updateRow(row, flow, nodeId);
+    if (part.count < 0) {
+      addCount(lateAnswers, row.id, -part.count);
+      continue;
+    }
+    updateRow(row, flow, nodeId);
     observations.push(observationOf(part, row, nodeId));
   }
 
@@ -106,24 +112,9 @@ export async function storeParts(tx: Transaction, parts: readonly FlowPart[]): P
   await ends.save(db);
   await insertRows(db, "isolating_policies", isolatingPolicies);
   await addCounts(tx, observations);
-  const answeredLate = placed.filter(({ part }) => part.count < 0).map(({ row }) => row.id);
-  await deleteIfEmpty(db, answeredLate);
+  await cancelAttempts(db, lateAnswers);
   for (const budget of exceeded) await trimBudget(tx, budget);
   return stored;
-}
-
-/** Most flows get a late answer at some time. Their canceled attempts must not use up the budget of unanswered flows. */
-async function deleteIfEmpty(db: Database, flowIds: readonly number[]): Promise<void> {
-  if (flowIds.length === 0) return;
-  const empty = await db
-    .selectFrom("flow_counts")
-    .select("flow_id")
-    .where(isCountOf(db, flowIds))
-    .groupBy("flow_id")
-    .having(sql<boolean>`sum(count) = 0 AND max(is_open) = 0`)
-    .execute();
-  const emptyIds = empty.map(({ flow_id }) => flow_id);
-  await deleteFlows(db, emptyIds);
 }
 
 /** Returns the row of each part. New rows are not saved yet. */
@@ -173,10 +164,8 @@ function updateRow(row: FlowRow, flow: NamedFlow, nodeId: number): void {
 
 function observationOf({ flow, count }: FlowPart, row: FlowRow, nodeId: number): Observation {
   const isOpen = flow.isOngoing === true;
-  const shared = { flowId: row.id, isOpen, isDenial: isDenial(row) };
-  // A late answer must cancel its attempt in the attempt's bucket.
-  if (count < 0) return { ...shared, count, nodeId: row.node_id, firstMs: row.last_ms, lastMs: row.last_ms };
-  return { ...shared, count: isOpen ? 0 : count, nodeId, firstMs: flow.firstMs, lastMs: flow.lastMs };
+  const { firstMs, lastMs } = flow;
+  return { flowId: row.id, nodeId, count: isOpen ? 0 : count, isOpen, isDenial: isDenial(row), firstMs, lastMs };
 }
 
 function outsideNetworksOf(flow: NamedFlow, ranges: PodRanges): string[] {

@@ -17,10 +17,10 @@ import { storeChanges } from "./store-changes.ts";
 import { type StoredUploads, storeUploads, type Upload } from "./store-uploads.ts";
 import { Tickets } from "./tickets.ts";
 
-/** How often the owners' sizes are added up while the record is not full. */
-const USAGE_INTERVAL_MS = 300_000;
-/** A commit evicts at most this often, so that it ends in time. */
-const MAX_EVICTIONS = 30;
+/** How often the size of a PostgreSQL record is estimated, or that of SQLite's volume is read again. */
+const SIZE_CHECK_INTERVAL_MS = 60_000;
+/** A commit evicts at most this often, so that it ends in time. That frees far more than it adds. */
+const MAX_EVICTIONS = 15;
 
 /** The input of one transaction. */
 export interface Batch extends WatchBatch {
@@ -56,7 +56,7 @@ export class Writer {
   #foundIds: Set<string> | undefined;
   #hasSnapshot = false;
   #nextCleanUpStep: CleanUpStep | undefined;
-  #usageCheckedMs = -Infinity;
+  #sizeCheckedMs = -Infinity;
 
   constructor(location: Location) {
     this.#location = location;
@@ -81,7 +81,7 @@ export class Writer {
     return this.#guard(async (db) => {
       if (batch.isDamaged)
         throw Object.assign(new Error("a query found the database corrupt"), { errcode: SQLITE_CORRUPT });
-      const evictedOwner = await this.#makeRoom(db, nowMs);
+      const evictedOwner = await this.#makeRoom(db, batch);
       return transact(db, nowMs, async (tx) => {
         const stored = await this.#store(tx, batch);
         const isReplaced = tx.state.lost_from_ms !== null && this.#lostFromMs(nowMs) !== null;
@@ -133,21 +133,32 @@ export class Writer {
     this.#foundIds = undefined;
   }
 
-  /** Evicts until the record is within its limits, and returns the last owner that lost data. Rejects if it stays full. */
-  async #makeRoom(db: Database, nowMs: number): Promise<string | undefined> {
+  /** Evicts while the record may be too large, and returns the last owner that lost data. */
+  async #makeRoom(db: Database, { nowMs, uploads }: Batch): Promise<string | undefined> {
     const limitBytes = this.#space?.dataBytes ?? this.#location.limitBytes ?? DEFAULT_LIMIT_BYTES.postgres;
+    const isCheckDue = Math.abs(nowMs - this.#sizeCheckedMs) >= SIZE_CHECK_INTERVAL_MS;
     let evictedOwner: string | undefined;
-    for (let evictions = 0; ; evictions++) {
-      const bytes = this.#space && (await usedBytes(db));
-      const isFull = bytes !== undefined && bytes > limitBytes;
-      const isCheckDue = Math.abs(nowMs - this.#usageCheckedMs) >= USAGE_INTERVAL_MS;
-      // An owner that only exceeds its share is reduced over several commits.
-      if (!isFull && (!isCheckDue || evictions > 0)) return evictedOwner;
-      evictedOwner = await transact(db, nowMs, (tx) => evictIfTooLarge(tx, limitBytes, bytes));
-      if (evictedOwner === undefined) this.#usageCheckedMs = nowMs;
-      if (isFull && (evictedOwner === undefined || evictions >= MAX_EVICTIONS))
-        throw new Error("the record has reached the size of its volume or of the setting StorageLimit");
+    for (let evictions = 0; evictions < MAX_EVICTIONS; evictions++) {
+      const measuredBytes = this.#space && (await usedBytes(db));
+      const isFull = measuredBytes !== undefined && measuredBytes > limitBytes;
+      const mayBeFull = isFull || (measuredBytes === undefined && isCheckDue);
+      const owner = mayBeFull
+        ? await transact(db, nowMs, (tx) => evictIfTooLarge(tx, limitBytes, measuredBytes))
+        : undefined;
+      if (owner !== undefined) {
+        evictedOwner = owner;
+        continue;
+      }
+      // A batch without uploads still passes, because its events may end the leases that fill the record.
+      if (isFull && uploads.length > 0)
+        throw new Error("its volume or the setting StorageLimit is too small for this cluster");
+      if (isCheckDue) {
+        this.#sizeCheckedMs = nowMs;
+        this.#space = undefined;
+      }
+      break;
     }
+    return evictedOwner;
   }
 
   /** Opens the database for `work`. After a failure, it assumes nothing, because the database may have been replaced. */
