@@ -97,6 +97,7 @@ function nameOf({ kind, namespace, name }: FlowPeer): string {
   return kind === "workload" ? `${namespace}/${name}` : `${kind} ${name}`;
 }
 
-function describe({ source, destination, port, count, answered }: RecordedFlow): string {
-  return `${nameOf(source)} -> ${nameOf(destination)}:${port}, ${count} counted, ${answered} answered`;
+function describe({ source, destination, port, count, answered, decision, isOpen }: RecordedFlow): string {
+  const details = `${isOpen ? "open, " : ""}${decision.by || "rule unknown"}`;
+  return `${nameOf(source)} -> ${nameOf(destination)}:${port}, ${count} counted, ${answered} answered (${details})`;
 }

@@ -247,6 +247,13 @@ export function periodSuite(it: RecordTest): void {
     assert.equal((await rig.sql("SELECT id FROM flows")).length, 1);
   });
 
+  it("a late answer cancels an attempt whose rule the agent did not know", async (start) => {
+    const rig = await start(0, WEB.update, DB.update);
+    await rig.at(10).upload("a", [flow(WEB.own, DB.far, 5, { answered: 0 })]);
+    await rig.upload("a", [flow(WEB.own, DB.far, 6, { count: 0, decision: allowedBy("Policy/shop/db") })]);
+    assert.deepEqual(lines(await rig.query()), ["shop/web > shop/db:80 1/1"]);
+  });
+
   it("answers without attempts hide no later failure", async (start) => {
     const rig = await start(0, WEB.update, DB.update);
     await rig.at(10).upload("a", [flow(WEB.own, DB.far, 5, { count: 0, answered: 1000 })]);

@@ -5,11 +5,12 @@ import { loadRunningLabelSets, parseLease } from "../naming/leases.ts";
 import { type Ends, type LoadedFlow, loadEnds } from "../read/load-flows.ts";
 import type { Database } from "../storage/database.ts";
 import { isDenial } from "../storage/flow-row.ts";
+import { loadRelatedFlows } from "../storage/related-flows.ts";
 import { type ChangeRow, type DenialPeriodRow, type FlowRow, FOREVER_MS, SIDES } from "../storage/schema.ts";
 import { isCountOf, isOneOf, loadRows } from "../storage/sql.ts";
 
-/** The latest flows that are considered: of all connections, and of one with each verdict. */
-const MAX_RELATED = { total: 10_000, perVerdict: 8 } as const;
+/** Of a connection's flows with one verdict, this many of the latest are considered. */
+const MAX_RELATED = 8;
 const MAX_PODS = 5000;
 const MAX_CHANGES = 20_000;
 
@@ -52,9 +53,11 @@ export function labelsNeverAllowed(denied: LoadedFlow, allowed: AllowedFlow): Co
 
 export async function loadHistory(db: Database, denials: readonly LoadedFlow[]): Promise<History> {
   const rows = denials.map(({ row }) => row);
-  const related = Map.groupBy(await loadRelatedFlows(db, rows), connectionOf);
+  const related = await loadRelatedFlows(db, rows);
   const relatedTo = (denial: FlowRow, test: typeof isAllowedInstead): FlowRow[] =>
-    (related.get(connectionOf(denial)) ?? []).filter((other) => test(denial, other)).slice(0, MAX_RELATED.perVerdict);
+    related(denial)
+      .filter((other) => test(denial, other))
+      .slice(0, MAX_RELATED);
   const deniedIds = (denial: FlowRow): number[] => [denial.id, ...relatedTo(denial, isDeniedAlike).map(({ id }) => id)];
   const periods = await loadRows(db, "denial_periods", "flow_id", rows.flatMap(deniedIds));
   const periodsByFlow = Map.groupBy(periods, ({ flow_id }) => flow_id);
@@ -88,11 +91,6 @@ export async function loadHistory(db: Database, denials: readonly LoadedFlow[]):
   };
 }
 
-function connectionOf(row: FlowRow): string {
-  const { connection_hash, source_name, destination_name, ip_version, icmp_type, is_unverified } = row;
-  return JSON.stringify([connection_hash, source_name, destination_name, ip_version, icmp_type, is_unverified]);
-}
-
 function isDeniedAlike(denial: FlowRow, other: FlowRow): boolean {
   const isSameKind = other.verdict === denial.verdict && other.built_in_rule === denial.built_in_rule;
   return other.id !== denial.id && isDenial(other) && isSameKind;
@@ -101,15 +99,6 @@ function isDeniedAlike(denial: FlowRow, other: FlowRow): boolean {
 /** A staged denial is itself allowed, and ends only with a flow that the staged policies also allow. */
 function isAllowedInstead(denial: FlowRow, other: FlowRow): boolean {
   return denial.verdict === "deny" ? other.verdict === "allow" : !isDenial(other);
-}
-
-function loadRelatedFlows(db: Database, denials: readonly FlowRow[]): Promise<FlowRow[]> {
-  let select = db.selectFrom("flows").selectAll();
-  for (const column of ["connection_hash", "source_name", "destination_name"] as const) {
-    const values = denials.map((row) => row[column]);
-    select = select.where(isOneOf(db, column, values));
-  }
-  return select.orderBy("last_ms", "desc").limit(MAX_RELATED.total).execute();
 }
 
 async function loadAllowedFlows(db: Database, rows: readonly FlowRow[]): Promise<Map<number, AllowedFlow>> {

@@ -3,26 +3,42 @@
  * flows meet this, so the attempt is taken back, and a flow that had no others is deleted.
  */
 import type { Database } from "../storage/database.ts";
-import type { CountRow } from "../storage/schema.ts";
+import { loadRelatedFlows } from "../storage/related-flows.ts";
+import type { CountRow, FlowRow } from "../storage/schema.ts";
 import { isCountOf, saveRows } from "../storage/sql.ts";
 import { deleteFlows } from "./budgets.ts";
 
-/** @param answersByFlow By the ID of an unanswered flow, how many of its latest attempts were answered after all. */
-export async function cancelAttempts(db: Database, answersByFlow: ReadonlyMap<number, number>): Promise<void> {
+/** Of a connection's other unanswered flows, this many of the latest are considered. */
+const MAX_OTHER_FLOWS = 3;
+
+/** @param answersByFlow For an unanswered flow, how many of its latest attempts were answered after all. */
+export async function cancelAttempts(db: Database, answersByFlow: ReadonlyMap<FlowRow, number>): Promise<void> {
   if (answersByFlow.size === 0) return;
-  const isOfFlows = isCountOf(db, answersByFlow.keys());
+  const flows = [...answersByFlow.keys()];
+  const related = await loadRelatedFlows(db, flows);
+  // A busy agent leaves the rule of an attempt unknown, so the attempt can be in a flow with another decision.
+  const candidateIds = (flow: FlowRow): number[] => {
+    const others = related(flow).filter(({ id, outcome }) => outcome === "unanswered" && id !== flow.id);
+    return [flow, ...others.slice(0, MAX_OTHER_FLOWS)].map(({ id }) => id);
+  };
+  const flowIds = flows.flatMap(candidateIds);
+  const isOfFlows = isCountOf(db, flowIds);
   const buckets = await db.selectFrom("flow_counts").selectAll().where(isOfFlows).orderBy("last_ms", "desc").execute();
-  const remaining = new Map(answersByFlow);
-  const emptyFlowIds = new Set(answersByFlow.keys());
-  const changed: CountRow[] = [];
-  for (const bucket of buckets) {
-    const answers = remaining.get(bucket.flow_id) ?? 0;
-    const canceled = Math.min(answers, bucket.count);
-    remaining.set(bucket.flow_id, answers - canceled);
-    if (answers > 0) changed.push({ ...bucket, count: bucket.count - canceled, is_open: 0 });
-    if (answers === 0 || canceled < bucket.count) emptyFlowIds.delete(bucket.flow_id);
+  const bucketsByFlow = Map.groupBy(buckets, ({ flow_id }) => flow_id);
+  const changed = new Set<CountRow>();
+  for (const [flow, answers] of answersByFlow) {
+    let remaining = answers;
+    for (const bucket of candidateIds(flow).flatMap((id) => bucketsByFlow.get(id) ?? [])) {
+      if (remaining === 0) break;
+      const canceled = Math.min(remaining, bucket.count);
+      remaining -= canceled;
+      bucket.count -= canceled;
+      bucket.is_open = 0;
+      changed.add(bucket);
+    }
   }
   await saveRows(db, "flow_counts", changed, ["bucket_seconds", "flow_id", "bucket_ms"]);
   await db.deleteFrom("flow_counts").where(isOfFlows).where("count", "=", 0).where("is_open", "=", 0).execute();
-  await deleteFlows(db, [...emptyFlowIds]);
+  const emptyIds = flowIds.filter((id) => !bucketsByFlow.get(id)?.some(({ count, is_open }) => count > 0 || is_open));
+  await deleteFlows(db, emptyIds);
 }

@@ -88,7 +88,7 @@ export async function storeParts(tx: Transaction, parts: readonly FlowPart[]): P
 
   const stored: StoredPart[] = [];
   const observations: Observation[] = [];
-  const lateAnswers = new Map<number, number>();
+  const lateAnswers = new Map<FlowRow, number>();
   const charges = new Map<FlowRow, BudgetSpec>();
   const isolatingPolicies: IsolatingPolicyRow[] = [];
   for (const { part, row, isNew } of placed) {
@@ -100,7 +100,7 @@ export async function storeParts(tx: Transaction, parts: readonly FlowPart[]): P
     }
     stored.push({ part, row, isNew, serials: ends.addBoth(row, flow) });
     if (part.count < 0) {
-      addCount(lateAnswers, row.id, -part.count);
+      addCount(lateAnswers, row, -part.count);
       continue;
     }
     updateRow(row, flow, nodeId);
