@@ -23,7 +23,7 @@ const SPARE_SHARE = 0.03;
 const MAX_EVICTED_ROWS = 5000;
 /** Sizes with their indexes. `buckets` is for all those of a flow that is always active. */
 const ROW_BYTES = {
-  sqlite: { buckets: 3500, lease: 400, labelSet: 150, serviceAddress: 100 },
+  sqlite: { buckets: 4100, lease: 400, labelSet: 150, serviceAddress: 100 },
   postgres: { buckets: 15_000, lease: 600, labelSet: 200, serviceAddress: 200 },
 } as const;
 const MESSAGE = "The record was full, and evicted the oldest data of the namespace that used the most";
