@@ -247,6 +247,15 @@ export function periodSuite(it: RecordTest): void {
     assert.equal((await rig.sql("SELECT id FROM flows")).length, 1);
   });
 
+  it("a short answer finds a period's flow among many that were idle then", async (start) => {
+    const rig = await start(0, WEB.update, DB.update);
+    const idle = range(400).flatMap((i) => [10, 610].map((second) => flow(WEB.own, DB.far, second, { port: 100 + i })));
+    await rig.at(700).upload("a", [...idle, flow(WEB.own, DB.far, 310)]);
+    const record = await rig.query({ sinceMs: ms(300), untilMs: ms(600), limit: 1 });
+    assert.deepEqual(lines(record), ["shop/web > shop/db:80 1/1"]);
+    assert.ok(record.gaps.every(({ kind }) => kind !== "truncated"));
+  });
+
   it("a late answer cancels an attempt whose rule the agent did not know", async (start) => {
     const rig = await start(0, WEB.update, DB.update);
     await rig.at(10).upload("a", [flow(WEB.own, DB.far, 5, { answered: 0 })]);

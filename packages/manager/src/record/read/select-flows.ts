@@ -22,7 +22,9 @@ const LARGE_BUDGET_PERCENT = 2;
 const MAX_CANDIDATES = 200_000;
 /** If more namespaces lose flows, the whole answer counts as truncated. */
 const MAX_TRUNCATED_NAMESPACES = 20;
-const SAMPLED_FLOWS = 5000;
+/** Fetching this many candidates beyond the limit usually saves reading the table `flows` a second time. */
+const SPARE_CANDIDATES = 300;
+const PAGE_SIZE = { least: 100, most: 1000 } as const;
 
 export interface FlowSelection {
   readonly query: FlowQuery;
@@ -52,18 +54,21 @@ export async function selectFlows(db: Database, selection: FlowSelection, period
   const condition = flowCondition(db, query, period, readable);
   const answer = new Answer(limit);
   const examinedIds = new Set<number>();
+  const unexaminedOf = (candidates: Candidate[]): Candidate[] => candidates.filter(({ id }) => !examinedIds.has(id));
+  const pageSize = Math.min(Math.max(limit + 1, PAGE_SIZE.least), PAGE_SIZE.most);
   // Some candidates turn out to have no connections in the period. If too few are left, more are fetched.
-  for (let wanted = Math.min(limit + 1, MAX_CANDIDATES); ; wanted = Math.min(16 * wanted, MAX_CANDIDATES)) {
+  for (let wanted = limit + SPARE_CANDIDATES; ; wanted = Math.min(16 * wanted, MAX_CANDIDATES)) {
     const candidates = await selectCandidates(db, condition, wanted);
-    for (const page of chunks(candidates.filter(({ id }) => !examinedIds.has(id)))) {
+    for (const page of chunks(unexaminedOf(candidates), pageSize)) {
       if (answer.hasOverflowed) break;
       await addPage(db, page, answer, { ...selection, period });
       for (const { id } of page) examinedIds.add(id);
     }
-    const hasExaminedAll = candidates.length < wanted && candidates.every(({ id }) => examinedIds.has(id));
-    if (hasExaminedAll) return answer.result([]);
-    if (answer.hasOverflowed || wanted === MAX_CANDIDATES)
-      return answer.result(await namespacesWithMore(db, condition, examinedIds));
+    const hasMoreCandidates = candidates.length === wanted;
+    if (hasMoreCandidates && !answer.hasOverflowed && wanted < MAX_CANDIDATES) continue;
+    const leftOut = new Set(unexaminedOf(candidates).map(({ namespace }) => namespace));
+    const isConclusive = !hasMoreCandidates || leftOut.size > MAX_TRUNCATED_NAMESPACES;
+    return answer.result(isConclusive ? [...leftOut] : await namespacesWithMore(db, condition, examinedIds));
   }
 }
 
@@ -106,15 +111,9 @@ async function namespacesWithMore(
   condition: RawBuilder<boolean>,
   examinedIds: Iterable<number>,
 ): Promise<string[]> {
-  const remaining = db
-    .selectFrom("flows")
-    .select("namespace")
-    .where(condition)
-    .where(sql<boolean>`NOT ${isOneOf(db, "id", examinedIds)}`);
-  // In a large cluster, a sample already has too many namespaces, which saves reading all flows again.
-  const sample = remaining.limit(SAMPLED_FLOWS).as("sample");
-  let rows = await db.selectFrom(sample).select("namespace").distinct().execute();
-  if (rows.length <= MAX_TRUNCATED_NAMESPACES) rows = await remaining.distinct().execute();
+  const { rows } = await sql<{ namespace: string }>`
+    SELECT DISTINCT namespace FROM flows WHERE ${condition} AND NOT ${isOneOf(db, "id", examinedIds)}
+    LIMIT ${MAX_TRUNCATED_NAMESPACES + 1}`.execute(db);
   return rows.map(({ namespace }) => namespace);
 }
 

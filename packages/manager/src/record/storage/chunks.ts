@@ -1,6 +1,4 @@
-const CHUNK_SIZE = 500;
-
 /** Splits a list into parts that are small enough to load, or to pass between threads, in one step. */
-export function* chunks<T>(values: readonly T[]): Generator<T[]> {
-  for (let i = 0; i < values.length; i += CHUNK_SIZE) yield values.slice(i, i + CHUNK_SIZE);
+export function* chunks<T>(values: readonly T[], size = 500): Generator<T[]> {
+  for (let i = 0; i < values.length; i += size) yield values.slice(i, i + size);
 }
