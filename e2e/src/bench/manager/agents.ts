@@ -70,10 +70,12 @@ interface SimulatedAgent {
 export class Agents {
   /** The milliseconds that each upload with repeats took. */
   readonly repeatDurations: number[] = [];
+  readonly #fleet: Fleet;
   readonly #agents: readonly SimulatedAgent[];
 
   /** @param startMs When the agents begin to record. */
   constructor(fleet: Fleet, port: number, tls: TlsFiles, kube: KubeFiles, startMs: number) {
+    this.#fleet = fleet;
     const key = createPrivateKey(readFileSync(kube.serviceAccountKey));
     const tokens = tempDirectory();
     const env = { ...agentTlsEnv(tls), FELIX_MANAGERADDR: `127.0.0.1:${port}` };
@@ -124,8 +126,7 @@ export class Agents {
   async run(spreadMs: number, signal: AbortSignal): Promise<void> {
     const startMs = Date.now();
     const count = this.#agents.length;
-    // Neighbors in the fleet's numbering share namespaces, which real nodes do not.
-    const order = this.#agents.map((_, i) => must(this.#agents[(i * 137) % count], "an agent"));
+    const order = this.#agents.map((_, i) => must(this.#agents[this.#fleet.scatteredNode(i)], "an agent"));
     for (const [i, { spool }] of order.entries()) spool.activeFromMs = startMs + (i * spreadMs) / count;
     const rampUpMs = Math.min(RAMP_UP_MS, spreadMs);
     const slices = 50;

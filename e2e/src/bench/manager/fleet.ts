@@ -42,6 +42,11 @@ export class Fleet {
     this.pods = countsOf(size).pods;
   }
 
+  /** Returns the node at an index of another order. Neighbors by number share namespaces, which real nodes do not. */
+  scatteredNode(index: number): number {
+    return (index * 137) % this.size.nodes;
+  }
+
   /** Returns every object of the cluster. The pods were created at `createdMs`. */
   *resources(createdMs: number): Generator<Resource, undefined> {
     const creationTimestamp = new Date(createdMs).toISOString().replace(/\.\d+/, "");

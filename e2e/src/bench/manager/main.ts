@@ -162,7 +162,10 @@ async function cpuOf(
 
 /** Uploads the flows of the first nodes, and returns the manager's microseconds of CPU for each. */
 async function uploadFlows(subject: Subject, nodeCount: number, perSecond: number): Promise<number> {
-  const upload = (i: number): Promise<void> => subject.agents.upload((i * 137) % nodes, true);
+  const upload = (i: number): Promise<void> => {
+    if (i > 0 && i % 500 === 0) progress(`uploaded the flows of ${i} of ${nodeCount} nodes`);
+    return subject.agents.upload(fleet.scatteredNode(i), true);
+  };
   const { managerMs } = await cpuOf(subject, () =>
     pMap(paced(nodeCount, perSecond), upload, { concurrency: FILL_CONCURRENCY }),
   );
