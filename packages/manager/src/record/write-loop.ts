@@ -22,6 +22,8 @@ const TIMEOUT_MS = { commit: 60_000, migrateStep: 600_000, cleanUpStep: 600_000,
 const STALLED_MS = 15_000;
 /** The first cleanup is early, for a manager that never stays up for an hour. */
 const FIRST_CLEAN_UP_MS = HOUR_MS / 6;
+/** The cleanup takes at most this share of the writer's time. At full speed, it would starve a large cluster's uploads. */
+const CLEAN_UP_SHARE = 0.15;
 const IMPORT_LOG_INTERVAL_MS = 10_000;
 
 interface WriteLoopOptions extends Pick<Context, "state" | "clock" | "logger"> {
@@ -108,8 +110,8 @@ export class WriteLoop {
   async #run(): Promise<void> {
     while (!this.#isStopping) {
       const hasBacklog = await this.#commit();
-      const isCleaning = this.#failure === undefined && (await this.#cleanUpIfDue());
-      if (!hasBacklog && !isCleaning) await this.#pause();
+      if (this.#failure === undefined) await this.#cleanUpIfDue();
+      if (!hasBacklog) await this.#pause();
     }
     // The last batch tells the next process until when this one has watched.
     await this.#commit();
@@ -185,13 +187,16 @@ export class WriteLoop {
     this.#phase = "running";
   }
 
-  /** Does one step of the cleanup, if one is due. Returns true if another step follows. */
-  async #cleanUpIfDue(): Promise<boolean> {
+  /** Does one step of the cleanup, if one is due. */
+  async #cleanUpIfDue(): Promise<void> {
     const { clock, logger, location } = this.#options;
-    if (clock.monotonicMs() < this.#cleanUpDueMs) return false;
+    const startMs = clock.monotonicMs();
+    if (startMs < this.#cleanUpDueMs) return;
     try {
       const isComplete = await this.#call<boolean>("cleanUpStep", clock.nowMs());
-      if (!isComplete) return true;
+      const durationMs = clock.monotonicMs() - startMs;
+      this.#cleanUpDueMs = startMs + durationMs / CLEAN_UP_SHARE;
+      if (!isComplete) return;
     } catch (error) {
       logger.warn("Failed to delete expired flows", { cause: causeOf(error) });
       this.#watch.repair();
@@ -199,7 +204,6 @@ export class WriteLoop {
     this.#cleanUpDueMs = clock.monotonicMs() + HOUR_MS;
     // This ends any lease that another replica reopened with a late update, just before it died.
     if (location.url !== "") this.#watch.refresh();
-    return false;
   }
 
   #onFailure(error: unknown, unsaved: WatchBatch | undefined): void {

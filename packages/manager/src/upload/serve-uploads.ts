@@ -20,6 +20,7 @@ const MAX_CONNECTIONS = 10_000;
 const SETTLE_MS = 1000;
 /** A smaller difference between the clocks is taken for the time in transit. */
 const MAX_SKEW_MS = 2000;
+const DELAYED = "The upload was delayed, or the clocks differ; send it again";
 
 interface Arrival {
   /** Undefined without node identity. */
@@ -53,7 +54,7 @@ export function serveUploads(
     const confirmedMs = [offsetMs, proposedMs].find((ms) => Math.abs(measuredMs - ms) <= MAX_SKEW_MS);
     const next = confirmedMs === undefined ? { offsetMs, proposedMs: measuredMs } : { offsetMs: confirmedMs };
     putRecent(clocks, node, next, 2 * MAX_CONNECTIONS);
-    if (confirmedMs === undefined) throw httpError(503, "The upload was delayed, or the clocks differ; send it again");
+    if (confirmedMs === undefined) throw httpError(503, DELAYED);
     return confirmedMs;
   }
 
@@ -112,8 +113,12 @@ export function serveUploads(
         return reply.code(receipt.staleRepeats.length > 0 ? 409 : 200).send(receipt);
       });
     // The record reports its own failures once, and not for every upload.
-    scope.setErrorHandler<{ statusCode?: number; message: string }>(({ statusCode = 500, message }, _request, reply) =>
-      reply.code(statusCode).header("connection", "close").send({ error: message }),
+    scope.setErrorHandler<{ statusCode?: number; message: string }>(
+      ({ statusCode = 500, message }, _request, reply) => {
+        // A new connection may reach a healthy replica. But a delay means overload, which more handshakes would worsen.
+        if (message !== DELAYED) reply.header("connection", "close");
+        return reply.code(statusCode).send({ error: message });
+      },
     );
   });
   return serveHttp({
