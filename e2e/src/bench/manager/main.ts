@@ -190,6 +190,9 @@ async function measureEarlierFlows(database: string): Promise<{ newUs: number; r
 
 async function measureFleet(subject: Subject, report: Report): Promise<void> {
   const { agents, server } = subject;
+  // Real agents never pause for as long as the fill takes, so their connections stay open.
+  const reconnect = (i: number): Promise<void> => agents.upload(fleet.scatteredNode(i), false);
+  await pMap(paced(nodes, Infinity), reconnect, { concurrency: 4 * FILL_CONCURRENCY });
   const stop = new AbortController();
   const running = agents.run(quick ? 2 * WINDOW_MS : MAX_REPEAT_DELAY_MS, stop.signal);
   await sleep(WINDOW_MS);
