@@ -59,7 +59,9 @@ export function readDraft({ controlPlane }: Cluster, output: string): { policies
   const text = readFileSync(join(controlPlane.directory, DRAFT_FILE), "utf8");
   const lines = text.trimEnd().split("\n").length;
   assert.ok(lines <= MAX_LINES, `The draft has ${lines} lines`);
-  const warnings = output.match(/^warning:/gm)?.length ?? 0;
+  // The record's age is stated apart, so that it displaces no warning about the draft.
+  assert.match(output, /^warning: The flow record covers only /m);
+  const warnings = output.match(/^warning: (?!The flow record covers only )/gm)?.length ?? 0;
   assert.ok(warnings <= MAX_WARNINGS, `suggest printed ${warnings} warnings`);
   const policies = parsePolicies(text);
   for (const { metadata, spec } of policies) {
