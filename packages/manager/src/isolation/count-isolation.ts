@@ -48,7 +48,7 @@ interface Cluster {
   readonly profileLabels: Map<string, StringMap>;
 }
 
-/** What decides the traffic of one pod, in evaluation order. An undefined profile does not exist. */
+/** The tiers and profiles of one pod, in evaluation order. An undefined profile does not exist. */
 interface Chain {
   readonly tiers: ReturnType<typeof orderTiers>;
   readonly profiles: readonly (ProfileRules | undefined)[];

@@ -1,4 +1,4 @@
-/** What the suites of the record share. Each suite runs on SQLite and on PostgreSQL. */
+/** Shared fixtures of the record's test suites. Each suite runs on SQLite and on PostgreSQL. */
 import type { Update } from "@bulrush/model";
 import type { Location } from "../record/storage/database.ts";
 import { pod, type RecordRig } from "./record-rig.ts";

@@ -44,7 +44,7 @@ export function episodeAt(
 }
 
 /**
- * Returns a denial with the verdict of today's policy, and the state that follows. What the nodes observe overrules the
+ * Returns a denial with the verdict of today's policy, and the state that follows. Observed packets overrule the
  * policy: a denial that continues is not fixed, as on a node that has yet to get the change.
  */
 export function withPolicyVerdict(

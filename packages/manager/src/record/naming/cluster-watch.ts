@@ -38,7 +38,7 @@ export interface PodRange {
   readonly cidr: string;
 }
 
-/** What happened in the cluster since the previous transaction. */
+/** The cluster's events since the previous transaction. */
 export interface WatchBatch {
   readonly events: readonly ClaimEvent[];
   readonly changes: readonly ChangeRow[];

@@ -29,7 +29,7 @@ const POD_START_MS = 300_000;
 const LONG_OUTAGE_MS = DAY_MS;
 const MAX_POD_VERSIONS = 4;
 
-/** What a lease keeps of its holder, which depends on the kind. */
+/** The fields of a lease that depend on its holder's kind. */
 export interface LeaseDetails extends Partial<ServicePorts> {
   /** A pod's labels over time, oldest first. */
   readonly versions?: readonly { readonly sinceMs: number; readonly peer: CompactPeer }[];

@@ -39,7 +39,7 @@ export type NamedFlow = RecordedFlow & Record<Side, CompactPeer> & Pick<Uploaded
 
 export type PodRanges = Readonly<Record<PodRange["kind"], CidrTrie<true>>>;
 
-/** What the manager knows of the cluster, besides the leases. */
+/** The inputs of naming other than the leases. */
 export interface ClusterKnowledge {
   readonly ranges: PodRanges;
   readonly starting: readonly StartingPod[];

@@ -58,7 +58,7 @@ export async function readCoverage(view: RecordView, namespaces: Namespaces, per
     for (const namespace of sums.keys()) if (!withPods.has(namespace)) add(namespace, unwatchedMs, 0);
   }
 
-  // Nobody knows which pods ran before the record. They are taken to have been as many as since, and at least one.
+  // The number of pods before the record began is unknown. Assume the average since then, and at least one.
   const startMs = Math.min(recordStartMs(state), period.toMs);
   if (period.fromMs < startMs) {
     const createdMs = await namespaceCreationTimes(db, namespaces);

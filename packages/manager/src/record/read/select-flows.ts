@@ -14,7 +14,7 @@ import type { Period } from "./period.ts";
 import { keepSelectable } from "./selector-filter.ts";
 import { sumCounts } from "./sum-counts.ts";
 
-/** The size of an answer's flows as JSON. One owner's flows get half, so that large labels displace nobody else's. */
+/** The maximum size of an answer as JSON. One namespace or node may use half, which leaves room for the others. */
 export const MAX_ANSWER_BYTES = 128 * 1024 * 1024;
 /** The flows of a budget that is this full come last, so that a scan of even 50 ports displaces no other flows. */
 const LARGE_BUDGET_PERCENT = 2;

@@ -20,7 +20,7 @@ export function flag(condition: boolean | undefined): Flag {
   return condition === true ? 1 : 0;
 }
 
-/** What the connections of a flow have in common. Replicas, rollouts and Job runs share a row; a new decision gets its own. */
+/** A flow's workloads, port and decision. Replicas, rollouts and Job runs share a row; a new decision gets its own. */
 export interface FlowRow {
   id: number;
   /** A hash of the direction, the ends' names, the protocol and the port. It finds a connection's other verdicts. */
@@ -124,7 +124,7 @@ export interface DenialPeriodRow {
   count: number;
 }
 
-/** What the pods of a workload share. */
+/** The labels, service account and named ports that a workload's pods share. */
 export interface LabelSetRow {
   id: string;
   namespace: string;

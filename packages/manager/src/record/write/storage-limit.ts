@@ -31,7 +31,7 @@ const MESSAGE = "The record was full, and evicted the oldest data of the namespa
 /** The leases of running pods and nodes are small, and naming needs them. A Service's can be large, and adds only a name. */
 const IS_EVICTABLE_LEASE = sql<boolean>`(${HAS_ENDED} OR kind = 'service' AND address IS NULL)`;
 
-/** What can be evicted of one owner in one table. */
+/** The number and estimated size of one owner's evictable rows in one table. */
 interface Usage {
   readonly owner: string;
   readonly kind: "flows" | "leases" | "label_sets";

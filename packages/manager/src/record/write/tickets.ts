@@ -24,7 +24,7 @@ const MAX_CHANGES = 250_000;
 /** 132 bits, in base64. */
 const SIGNATURE_LENGTH = 22;
 
-/** What a valid ticket says about its repeats. */
+/** The decoded fields of a valid ticket. */
 export interface Ticket {
   readonly flowId: number;
   readonly serials: EndSerials;
