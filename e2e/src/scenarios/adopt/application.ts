@@ -83,7 +83,11 @@ export class Application {
     assert.match(await this.#finishJob(HOOK, release), /^open(?:\nopen)*$/, "A call of the hook failed");
     const shipped = this.#servers.filter((workload) => !WORKLOADS.includes(workload));
     await cluster.apply(...surroundings(release), ...shipped.map((workload) => controller(workload, release)));
-    await cluster.kubectl("delete", "pods", "--ignore-not-found", "-A", `--selector=${RELEASE_LABEL}=${release - 1}`);
+    const oldPods = ["pods", "-A", `--selector=${RELEASE_LABEL}=${release - 1}`];
+    // kubectl waits by name, and can mistake a StatefulSet's next pod for the one that it deleted.
+    await cluster.kubectl("delete", ...oldPods, "--ignore-not-found", "--wait=false");
+    const areGone = async (): Promise<void> => assert.equal(await cluster.kubectl("get", ...oldPods, "-oname"), "");
+    await waitFor("the old pods to end", areGone, CLUSTER_WAIT);
     await this.waitUntilReady();
   }
 
