@@ -2,3 +2,4 @@
 export { isDraft } from "./suggest/earlier-draft.ts";
 export { suggestPolicies } from "./suggest/suggest.ts";
 export type { KnownState } from "./suggest/surroundings.ts";
+export { readRegistrations, type Registration, REGISTRATION_KINDS } from "./repository/registrations.ts";

@@ -26,13 +26,18 @@ export function isStableLabel(name: string): boolean {
   return !VOLATILE.test(name) && !INHERITED.test(name);
 }
 
+/** Returns whether a label identifies an application by convention, as `app` does. */
+export function isIdentityLabel(name: string): boolean {
+  return IDENTITY.test(name);
+}
+
 /**
  * Returns the subsets of a pod's labels that can select its application in every replica and version, shortest first.
  * Returns none if the pod has no such label.
  */
 export function identifyingLabels(labels: readonly Label[]): Label[][] {
   const stable = labels.filter(([name]) => isStableLabel(name));
-  return [stable.filter(([name]) => IDENTITY.test(name)), stable].filter(({ length }) => length > 0);
+  return [stable.filter(([name]) => isIdentityLabel(name)), stable].filter(({ length }) => length > 0);
 }
 
 /** Returns the labels that all replicas and versions of a pod in the same role have, sorted. */

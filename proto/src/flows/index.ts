@@ -36,6 +36,7 @@ export {
   connectionKey,
   identifyingLabels,
   isOwnNode,
+  isIdentityLabel,
   isStableLabel,
   labelVariants,
   networkOf,

@@ -10,6 +10,7 @@ import {
 } from "@bulrush/proto/flows";
 import type { Input } from "../peers/cluster.ts";
 import { inEveryCase } from "./cases.ts";
+import { withKnownDomains } from "./known-domains.ts";
 import { causeOf, isDenial, isUnidentified, Replayer, UNIDENTIFIED } from "./replayer.ts";
 
 /** The recorded traffic from one peer to a port of another, which a change denies or may deny. */
@@ -86,9 +87,10 @@ export function realTraffic(all: readonly RecordedFlow[]): ReadonlySet<RecordedF
 export function replayChange(
   before: Input,
   after: Input,
-  flows: readonly RecordedFlow[],
+  recordedFlows: readonly RecordedFlow[],
   namespace?: string,
 ): ReplayResult {
+  const flows = withKnownDomains(recordedFlows);
   const baseline = new Replayer(before, { namespace });
   const scopes = [...changedScopes(before.updates, after.updates), ...changedScopes(after.updates, before.updates)];
   const change = { before: baseline, after: new Replayer(after, { baseline, namespace }), scopes: new Set(scopes) };

@@ -222,6 +222,9 @@ export class Replayer {
     const { peer, role, standIn } = end;
     const service = this.#open.services.get(name);
     const hasSelector = Object.keys(service?.spec?.selector ?? {}).length > 0;
+    // The next connection to such a Service goes to its present endpoints, as after the API server has moved.
+    const isCalled = role === "destination" && flow.service?.name === name;
+    if (isCalled && !hasSelector && this.#open.servicesWithSlices.has(name)) return true;
     // The EndpointSlices of a selector list today's pods, which may have reused a recorded address.
     if (this.#open.servicesWithSlices.has(name) && !(hasSelector && standIn)) return undefined;
     const { namespace, address } = peer;
@@ -237,7 +240,7 @@ export class Replayer {
     }
     const isDeleted = !service && (this.#options.baseline ?? this).#open.services.has(name);
     if (isDeleted || (hasSelector && peer.kind === "external")) return false;
-    if (role === "destination" && flow.service?.name === name) return true;
+    if (isCalled) return true;
     return cases.assume(`the backends of Service ${name}`, JSON.stringify([role, service?.spec?.selector]));
   }
 }

@@ -6,6 +6,7 @@ import { chooseDefinitions } from "./choose.ts";
 import { listParts, NO_INPUTS, type Part } from "./parts.ts";
 import { type Rendered, unrendered } from "./render.ts";
 import { formatNames, type PolicyInputs, type Repository, type RepositoryOptions, type Skip } from "./repository.ts";
+import { readRegistrations } from "./registrations.ts";
 import { reasonOf, skipNotes, skipObject } from "./skipped.ts";
 import { digestOf } from "./tree.ts";
 
@@ -90,6 +91,7 @@ export function repositoryOf(
   const built = parts.flatMap((it) => it.built ?? []).sort();
   return {
     ...chosen,
+    registrations: foreign.flatMap(({ value }) => readRegistrations(value)),
     problems: [...parts.flatMap((it) => it.problems ?? []), ...chosen.problems],
     notes: [
       ...(built.length > 0 ? [`Rendered ${formatNames(built)}`] : []),

@@ -3,6 +3,7 @@ import { identityOf, type ManifestResource, type Problem } from "@bulrush/conver
 import { type JsonObject, objectName, type StringMap } from "@bulrush/model";
 import type { LoadOptions } from "@bulrush/datastore/manifests";
 import type { IgnoreChange } from "./ignore.ts";
+import type { Registration } from "./registrations.ts";
 
 /** An object with a pod template, such as a Deployment. */
 export interface Workload {
@@ -16,6 +17,8 @@ export interface Workload {
   readonly owner?: string;
   /** The TCP ports that the kubelet probes, if any. */
   readonly probePorts?: readonly number[];
+  /** If it is NodeLocal DNSCache, the addresses on which it listens on every node. */
+  readonly dnsCacheAddresses?: readonly string[];
 }
 
 /** A resource that is in a repository, or that a cluster running the repository would have. */
@@ -39,6 +42,8 @@ export interface Repository {
   /** The definitions that a later one in the same input replaces, unless it is identical and in the same directory. */
   readonly alternatives: readonly RepositoryResource[];
   readonly problems: readonly Problem[];
+  /** The Services that the repository's webhooks and aggregated APIs make the API server call. */
+  readonly registrations?: readonly Registration[];
   /** Notes on the inputs that were built, skipped, chosen or assumed, one line per topic. */
   readonly notes: readonly string[];
   /** The Helm charts and Kustomize directories that contain policies but were not built. */

@@ -1,5 +1,6 @@
 /** Turns pod templates into stand-in Pods. */
 import type { Problem } from "@bulrush/convert";
+import { parseAddress } from "@bulrush/ip";
 import { isObject, type JsonObject, type ResourceMetadata, type StringMap } from "@bulrush/model";
 import { type ManifestObject, readObject } from "@bulrush/datastore/manifests";
 import { objectAt } from "./object-at.ts";
@@ -94,6 +95,17 @@ function probePortsOf({ containers, initContainers }: JsonObject): number[] {
   });
 }
 
+/** Returns the value of the flag `-localip` of NodeLocal DNSCache. */
+function dnsCacheAddressesOf({ containers, hostNetwork }: JsonObject): string[] {
+  if (hostNetwork !== true) return [];
+  return [containers].flat().flatMap((container) => {
+    const { command, args } = objectAt(container);
+    const words = [command, args].flat().filter((word) => typeof word === "string");
+    const value = /(?:^| )--?localip[ =](\S+)/.exec(words.join(" "))?.[1] ?? "";
+    return value.split(",").filter((address) => parseAddress(address) !== undefined);
+  });
+}
+
 /** Reads an object that passes {@link isWorkload} as a Pod of the same name, without a node or an address. */
 export function readWorkload(
   { value, position, lineOf }: ManifestObject,
@@ -109,6 +121,7 @@ export function readWorkload(
   if (owner !== undefined && spec["replicas"] === 0) return { resources: [], problems: [] };
   const template = objectAt(value, ...templatePath(kind));
   const probePorts = probePortsOf(objectAt(template, "spec"));
+  const dnsCacheAddresses = dnsCacheAddressesOf(objectAt(template, "spec"));
   const { matchExpressions: expressions } = objectAt(spec, "selector");
   const hasPlainSelector = ["ReplicationController", "DeploymentConfig"].includes(kind);
   const workload: Workload = {
@@ -118,6 +131,7 @@ export function readWorkload(
     ...(Array.isArray(expressions) && { expressions }),
     ...(owner !== undefined && { owner }),
     ...(probePorts.length > 0 && { probePorts }),
+    ...(dnsCacheAddresses.length > 0 && { dnsCacheAddresses }),
   };
   if (Object.keys(template).length === 0) {
     const problem: Problem = { severity: "error", message: "Expected a pod template", source: position };

@@ -47,6 +47,19 @@ export function nodeSubnets(nodes: readonly Cidr[], pods: readonly Cidr[]): Cidr
 }
 
 /**
+ * Returns ranges that hold every present and future node and its tunnels: the private ranges that the cluster uses, or
+ * a whole IP family in which it has a public address. A node pool may join from any subnet of such a range.
+ *
+ * @param used Addresses and networks of nodes and pods. If there are none, the result has every private range.
+ */
+export function clusterRanges(used: readonly Cidr[]): Cidr[] {
+  if (used.length === 0) return [...NOT_PUBLIC];
+  const rangeOf = (cidr: Cidr): Cidr =>
+    NOT_PUBLIC.find((range) => containsCidr(range, cidr)) ?? maskCidr({ ...cidr, prefixLength: 0 });
+  return outermostCidrs(used.map(rangeOf));
+}
+
+/**
  * Returns a function that covers addresses of one family: with themselves if they are few, else with their subnets, and
  * else with their private sites and the internet.
  *

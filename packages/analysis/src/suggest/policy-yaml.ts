@@ -104,6 +104,7 @@ function kubernetesRules({ peers, traffic, direction }: Rule, own: string): obje
 
 function kubernetesPeers(peers: Exclude<Peers, { anyone: true }>, own: string): object[] {
   assert(!("name" in peers), "A Kubernetes NetworkPolicy cannot name a peer");
+  if ("anyPod" in peers) return [{ namespaceSelector: {} }];
   if ("blocks" in peers)
     return peers.blocks.map(({ cidr, except }) => ({
       ipBlock: { cidr: formatCidr(cidr), ...(except && { except: except.map(formatCidr) }) },
@@ -150,6 +151,7 @@ function calicoRules({ peers, traffic, direction }: Rule, own: string): object[]
 
 function calicoPeers(peers: Peers, own: string): object[] {
   if ("anyone" in peers) return [{}];
+  if ("anyPod" in peers) return [{ namespaceSelector: "all()" }];
   if ("name" in peers)
     return [
       peers.name === API_SERVER

@@ -39,9 +39,10 @@ export interface Traffic {
   readonly icmpType?: number | undefined;
 }
 
-/** Pods that match any of some selectors, networks, a name from {@link nameOf}, or anyone. */
+/** Any address, every pod, the pods that match any of some selectors, networks, or a name from {@link nameOf}. */
 export type Peers =
   | { readonly anyone: true }
+  | { readonly anyPod: true }
   | { readonly namespace: string; readonly selectors: readonly (readonly Term[])[] }
   | { readonly blocks: readonly Block[] }
   | { readonly name: string };
@@ -67,9 +68,8 @@ export function remoteEnd(flow: RecordedFlow): FlowPeer {
 export function nameOf(flow: RecordedFlow, { services }: Surroundings): string | undefined {
   const { direction, domain = "", destination, service } = flow;
   if (direction === "ingress" || isLinkLocal(destination.address)) return undefined;
-  // A replay judges a rule for a Service by its current endpoints, so a former one is listed by its address.
-  if (service?.name === API_SERVER && services.get(API_SERVER)?.endpoints.includes(destination.address))
-    return API_SERVER;
+  const isToApiServer = service?.name === API_SERVER || destination.isApiServer === true;
+  if (isToApiServer && services.get(API_SERVER)?.endpoints.length) return API_SERVER;
   return destination.kind === "external" && service === undefined && isDomainName(domain) ? domain : undefined;
 }
 
@@ -129,16 +129,14 @@ function isPublic(flow: RecordedFlow, { services, workloads }: Surroundings): bo
   const mayBeForwarded = source.kind === "node" && source.name !== flow.node && service === undefined;
   if (direction === "egress" || (source.kind !== "external" && !mayBeForwarded)) return false;
   if (service !== undefined) return services.get(service.name ?? "")?.isExposed ?? true;
-  const names = destination.ports?.flatMap(({ name, port }) => (port === flow.port ? name : [])) ?? [];
-  const ports: unknown[] = [flow.port, ...names];
   return services
     .values()
     .some(
-      ({ isExposed, isLocal, backends, targets }) =>
+      ({ isExposed, isLocal, backends, ports }) =>
         isExposed &&
         !(isLocal && mayBeForwarded) &&
         backends.some((backend) => backend === workloads.of(destination)) &&
-        targets.some(({ protocol, port }) => protocol === flow.protocol && ports.includes(port)),
+        ports.some(({ protocol, targets }) => protocol === flow.protocol && targets.includes(flow.port ?? 0)),
     );
 }
 
@@ -206,6 +204,7 @@ function relatedAddresses(
     if (nodes.hasPrefixes && subnets.length > 0) return { comment, others: [...endpoints, ...subnets] };
     return { comment, others: endpoints, review: endpoints.length > 0 ? "nodes" : "endpoints" };
   }
+  if (flow.source.isApiServer) return { comment: "the API server's present address" };
   if (flow.direction === "ingress") return { comment: "external clients" };
   return { comment: flow.domain ?? "external addresses", review: flow.domain === undefined ? "addresses" : "names" };
 }
@@ -236,7 +235,7 @@ function merge(rules: readonly Rule[]): Rule & { flows: RecordedFlow[] } {
 }
 
 /** Returns whether a rule allows a flow for good. An address does not stand for a pod or a name. */
-function allows({ direction, peers, traffic }: Rule, flow: RecordedFlow, name: string | undefined): boolean {
+export function allows({ direction, peers, traffic }: Rule, flow: RecordedFlow, name?: string): boolean {
   const { namespace, labels = {} } = remoteEnd(flow);
   const used = flow.port ?? 0;
   const hasTraffic = traffic.some(
@@ -245,6 +244,7 @@ function allows({ direction, peers, traffic }: Rule, flow: RecordedFlow, name: s
   );
   if (!hasTraffic || direction !== flow.direction) return false;
   if ("anyone" in peers) return true;
+  if ("anyPod" in peers) return namespace !== undefined;
   if ("name" in peers) return peers.name === name;
   if ("namespace" in peers)
     return peers.namespace === namespace && peers.selectors.some((terms) => selects(terms, labels));

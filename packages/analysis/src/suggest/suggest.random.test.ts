@@ -90,6 +90,20 @@ function afterRollout(flow: RecordedFlow): RecordedFlow {
   return JSON.parse(JSON.stringify(flow).replaceAll('"old"', '"new"').replaceAll("10.0.0.", "10.0.1.")) as RecordedFlow;
 }
 
+/** Returns the DNS queries of the pod that recorded a flow. */
+function lookupsOf(flow: RecordedFlow): RecordedFlow[] {
+  const [source] = endsOf(flow);
+  const labels = { "k8s-app": "kube-dns" };
+  const destination: FlowPeer = {
+    kind: "workload",
+    namespace: "kube-system",
+    name: "dns",
+    address: "10.0.0.53",
+    labels,
+  };
+  return ["udp", "tcp"].map((protocol) => ({ ...flow, direction: "egress", source, destination, protocol, port: 53 }));
+}
+
 function* randomFlows(choose: Choices): Generator<RecordedFlow> {
   const peers = randomPeers(choose);
   for (const source of peers)
@@ -110,7 +124,7 @@ function* randomFlows(choose: Choices): Generator<RecordedFlow> {
       }
 }
 
-test("after a rollout, a draft allows exactly the real traffic, and needs each of its rules", () => {
+test("after a rollout, a draft allows exactly the real traffic and DNS, and needs each of its rules", () => {
   const choose = new Choices(testRandom);
   const state = { resources: [], updates: convertResources([]).updates };
   const input = { namespace: "shop", kind: "kubernetes", fromMs: 0, state } as const;
@@ -129,8 +143,11 @@ test("after a rollout, a draft allows exactly the real traffic, and needs each o
       const expected = works(flow) || !active.has(endsOf(flow)[0]);
       assert.equal(isAllowed(specs, afterRollout(flow)), expected, `${JSON.stringify(flow)}\n${yaml}`);
     }
+    const lookups = working.flatMap(lookupsOf);
+    for (const lookup of lookups) assert.ok(isAllowed(specs, afterRollout(lookup)), yaml);
+    const needed = [...working, ...lookups];
     for (const rule of specs.flatMap(({ ingress = [], egress = [] }) => [...ingress, ...egress]))
-      assert.ok(!working.every((flow) => isAllowed(specs, flow, rule)), `${JSON.stringify(rule)}\n${yaml}`);
+      assert.ok(!needed.every((flow) => isAllowed(specs, flow, rule)), `${JSON.stringify(rule)}\n${yaml}`);
     const { resources } = parseManifest(yaml, "draft");
     const applied = { resources, updates: convertResources(resources).updates };
     assert.equal(suggestPolicies({ ...input, flows, state: applied }).yaml, "", yaml);

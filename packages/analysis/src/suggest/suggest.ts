@@ -8,13 +8,17 @@ import { type FlowPeer, labelVariants, localEnd, type RecordedFlow } from "@bulr
 import { protocolText } from "@bulrush/verdict";
 import { DIRECTIONS } from "../lint/policy-view.ts";
 import { realTraffic, replayChange } from "../replay/change-replay.ts";
+import { withKnownDomains } from "../replay/known-domains.ts";
+import type { Registration } from "../repository/registrations.ts";
 import type { Replayer } from "../replay/replayer.ts";
 import { blindSpots, flowText, listed, type Subject } from "./blind-spots.ts";
 import { EarlierDraft } from "./earlier-draft.ts";
-import { flowsToOtherBackends, lookupsAtNextStart } from "./expected.ts";
+import { flowsToOtherBackends } from "./other-backends.ts";
 import { type OwnPolicy, withFreeNames, withSharedRules } from "./policies.ts";
 import { type DraftPolicy, policyYaml } from "./policy-yaml.ts";
-import { isLookup, nameOf, remoteEnd, type Rule, rulesFor } from "./rules.ts";
+import { platformRules } from "./platform-rules.ts";
+import { findResolvers } from "./resolvers.ts";
+import { allows, nameOf, remoteEnd, type Rule, rulesFor } from "./rules.ts";
 import { type KnownState, type Surroundings, surroundingsOf } from "./surroundings.ts";
 import { selectsAnyPod } from "./workloads.ts";
 
@@ -27,6 +31,8 @@ export interface SuggestInput {
   /** The start of the observed period, in Unix milliseconds. */
   readonly fromMs: number;
   readonly state: KnownState;
+  /** The Services that the API server calls. */
+  readonly registrations?: readonly Registration[];
 }
 
 /** The messages contain text from nodes, which the caller must escape. */
@@ -60,8 +66,10 @@ const OMISSIONS = {
 /** Drafts the policies of a namespace, and replays the flows against them. See docs/design/flows.md. */
 export function suggestPolicies(input: SuggestInput): Draft {
   const { namespace, state } = input;
-  const traffic = realTraffic(input.flows);
-  const variants = new Map(input.flows.flatMap((flow) => labelVariants(flow).map((each) => [each, traffic.has(flow)])));
+  const recorded = withKnownDomains(input.flows);
+  const nameless = input.flows.filter((flow, index) => flow !== recorded[index]);
+  const traffic = realTraffic(recorded);
+  const variants = new Map(recorded.flatMap((flow) => labelVariants(flow).map((each) => [each, traffic.has(flow)])));
   const flows = [...variants.keys()];
   const around = surroundingsOf(state, flows.filter(isTrusted));
   const earlier = new EarlierDraft(namespace, state);
@@ -74,15 +82,12 @@ export function suggestPolicies(input: SuggestInput): Draft {
   );
   const usable = byOmission.get(undefined) ?? [];
   const expected = flowsToOtherBackends(usable, flows, around).filter(isAllowed);
-  const egress = usable.filter((flow) => flow.direction === "egress" && isLookup(flow));
-  const lookups = [
-    ...new Map(egress.map((flow) => [`${flow.destination.address} ${flow.service?.name}`, flow])).values(),
-  ];
-  const subjects = subjectsOf(namespace, [...usable, ...expected], around).map((subject) => ({
-    ...subject,
-    flows: [...subject.flows, ...lookupsAtNextStart(subject, input.fromMs, lookups, around).filter(isAllowed)],
-  }));
-  const unshared = subjects.flatMap((subject) => policiesOf(subject, input, around, earlier));
+  const subjects = subjectsOf(namespace, [...usable, ...expected], around);
+  const resolvers = findResolvers(state, flows.filter(isTrusted), around);
+  const platform = { resolvers, registrations: input.registrations ?? [], isAllowed };
+  const unshared = subjects.flatMap((subject) =>
+    policiesOf(subject, platformRules(subject, platform, around), input, around, earlier),
+  );
   const policies = withFreeNames(withSharedRules(unshared, around.workloads.in(namespace)), earlier.taken, state);
   // Policies arrive one by one. Once the shared ones are in effect, no other can cut off their traffic, such as DNS.
   policies.sort((a, b) => Number("subject" in a) - Number("subject" in b));
@@ -112,7 +117,13 @@ export function suggestPolicies(input: SuggestInput): Draft {
       .filter(({ severity }) => severity === "error")
       .map(formatProblem),
     broken: broken.map(({ flow }) => flowText(flow)),
-    notes: omitted("denied"),
+    notes: [
+      ...omitted("denied"),
+      ...listed(
+        "No rule for addresses that a drafted domain name covers. Add one if a client dials the address itself",
+        input.kind === "kubernetes" ? [] : nameless.map(flowText),
+      ),
+    ],
     warnings: [
       ...listed(
         "The output relies on an unconfirmed trial. Confirm both together, or roll it back and draft again",
@@ -125,6 +136,10 @@ export function suggestPolicies(input: SuggestInput): Draft {
       ...listed(
         "New rules allow what the applied draft denies. If you denied it on purpose, delete them or use --since",
         usable.filter((flow) => earlier.isDenied(flow)).map(textOf),
+      ),
+      ...listed(
+        "No DNS lookup was recorded, and the cluster's resolver could not be read. Check that it is",
+        resolvers.isAssumed && policies.length > 0 ? [resolvers.servers.service] : [],
       ),
       ...blindSpots(input, subjects, policies, around),
       ...omitted("local"),
@@ -183,9 +198,14 @@ function subjectsOf(namespace: string, flows: readonly RecordedFlow[], { workloa
   return active.sort((a, b) => compareStrings(a.workload.name, b.workload.name));
 }
 
-/** Returns a subject's policy and its Calico companion, with the rules that the applied drafts lack. */
+/**
+ * Returns a subject's policy and its Calico companion, with the rules that the applied drafts lack.
+ *
+ * @param required The rules that do not come from the record. A flow that one of them allows needs no other.
+ */
 function policiesOf(
   subject: Subject,
+  required: readonly Rule[],
   { kind }: SuggestInput,
   around: Surroundings,
   earlier: EarlierDraft,
@@ -204,20 +224,22 @@ function policiesOf(
   const companion = withExisting({ ...common, kind: "calico", name: `${name}-calico`, comment, isolates: [] });
 
   const isMissing = (flow: RecordedFlow): boolean => !earlier.allows(flow, main.existing !== undefined);
-  const rulesOf = (policy: OwnPolicy, some: readonly RecordedFlow[] = []): OwnPolicy => {
+  const rulesOf = (policy: OwnPolicy, some: readonly RecordedFlow[] = [], fixed: readonly Rule[] = []): OwnPolicy => {
     const draft = (from: readonly RecordedFlow[]): Rule[] => rulesFor(from, around, policy.kind === "calico");
     const known = draft(some);
     const missing = known.flatMap((rule) =>
       flowsOfListedNodes(rule).some(isMissing) ? rule.flows : rule.flows.filter(isMissing),
     );
-    return { ...policy, known, rules: draft(missing) };
+    const missingFixed = fixed.filter((rule) => rule.flows.some(isMissing));
+    return { ...policy, known: [...fixed, ...known], rules: [...missingFixed, ...draft(missing)] };
   };
-  const { plain, other } = Object.groupBy(flows, (flow) => {
+  const remaining = flows.filter((flow) => !required.some((rule) => allows(rule, flow)));
+  const { plain, other } = Object.groupBy(remaining, (flow) => {
     const isPortable = ["tcp", "udp", "sctp"].includes(flow.protocol) && (kind !== undefined || !nameOf(flow, around));
     return isPortable || kind === "calico" ? "plain" : "other";
   });
   // A Kubernetes rule could allow a protocol without ports only by opening every port, so a portable draft breaks it.
-  const policies = [rulesOf(main, plain), ...(kind === undefined ? [rulesOf(companion, other)] : [])];
+  const policies = [rulesOf(main, plain, required), ...(kind === undefined ? [rulesOf(companion, other)] : [])];
   return flows.some(isMissing) || policies.some(({ rules }) => rules.length > 0) ? policies : [];
 }
 

@@ -5,17 +5,18 @@ import {
   isObject,
   type NodeResource,
   nodeAddresses,
+  type Resource,
   serviceOfSlice,
   type StringMap,
   type Update,
   type WorkloadEndpoint,
 } from "@bulrush/model";
-import type { RecordedFlow } from "@bulrush/proto/flows";
+import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
 import { listOf } from "../lint/policy-view.ts";
 import { objectAt } from "../repository/object-at.ts";
 import type { RepositoryResource } from "../repository/repository.ts";
-import { addressCover, type Block, nodeSubnets, parseNetworks } from "./networks.ts";
-import { selectsAnyPod, type Term, termsOf, type Workload, Workloads } from "./workloads.ts";
+import { addressCover, type Block, clusterRanges, nodeSubnets, parseNetworks } from "./networks.ts";
+import { selects, selectsAnyPod, type Term, termsOf, type Workload, Workloads } from "./workloads.ts";
 
 export interface KnownState {
   /** The resources that could be read, with a stand-in Pod for each controller. */
@@ -26,11 +27,21 @@ export interface KnownState {
   readonly unread?: readonly ("kubernetes" | "calico")[];
 }
 
-interface Service {
+interface ServicePort {
+  /** In lowercase. */
+  readonly protocol: string;
+  readonly port: number;
+  /** The ports of the backends. A named target port can have another number in each. */
+  readonly targets: readonly number[];
+}
+
+/** The labels and named ports of a pod in the state or in the record. */
+type PodPorts = Pick<FlowPeer, "namespace" | "labels" | "ports">;
+
+export interface Service {
   readonly terms: readonly Term[];
   readonly backends: readonly Workload[];
-  /** The protocols in lowercase, and the target ports as numbers or names. */
-  readonly targets: readonly { readonly protocol: string; readonly port: unknown }[];
+  readonly ports: readonly ServicePort[];
   /** The addresses in its EndpointSlices. */
   readonly endpoints: readonly string[];
   /** Whether it has a node port, a load balancer or an external address. */
@@ -50,6 +61,8 @@ export interface Surroundings {
     readonly all: ReadonlySet<string>;
     /** See {@link nodeSubnets}. */
     readonly subnets: readonly Cidr[];
+    /** See {@link clusterRanges}. */
+    readonly ranges: readonly Cidr[];
     /** Whether every Node states the size of its subnet. */
     readonly hasPrefixes: boolean;
   };
@@ -71,18 +84,14 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
   );
   const recorded = nodes.length > 0 ? [] : addressesOf("node").filter((address) => !isLinkLocal(address));
   const slices = Map.groupBy(ofKind("EndpointSlice"), serviceOfSlice);
+  const podsByNamespace = Map.groupBy([...ofKind("Pod").map(podPortsOf), ...peers], ({ namespace }) => namespace);
   const services = selectors.map(({ namespace, name, spec, terms }): [string, Service] => {
     const endpoints = slices.get(`${namespace}/${name}`)?.flatMap((slice) => listOf(slice, "endpoints")) ?? [];
     const { type, externalTrafficPolicy } = objectAt(spec);
     const service = {
       terms,
       backends: workloads.in(namespace).filter((each) => terms.length > 0 && each.exists && selectsAnyPod(terms, each)),
-      targets: listOf(objectAt(spec), "ports")
-        .filter(isObject)
-        .map(({ protocol = "TCP", port, targetPort }) => ({
-          protocol: String(protocol).toLowerCase(),
-          port: targetPort || port,
-        })),
+      ports: servicePortsOf(spec, terms, podsByNamespace.get(namespace)),
       endpoints: endpoints.filter(isObject).flatMap((endpoint) => listOf(endpoint, "addresses").map(String)),
       isExposed: type === "NodePort" || type === "LoadBalancer" || listOf(spec, "externalIPs").length > 0,
       isLocal: externalTrafficPolicy === "Local",
@@ -110,10 +119,40 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
       own: new Set(addresses.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
       all: new Set([...recorded, ...nodes.flatMap(allNodeAddresses)]),
       subnets: nodeSubnets(networks, pods),
+      ranges: clusterRanges(nodes.length === 0 ? [] : [...networks, ...pods]),
       hasPrefixes: !networks.some(isHostCidr),
     },
     cover: addressCover(pods),
   };
+}
+
+function podPortsOf({ metadata, spec }: Resource): PodPorts {
+  const containers = [...listOf(spec, "containers"), ...listOf(spec, "initContainers")];
+  const ports = containers
+    .flatMap((container) => listOf(container, "ports"))
+    .filter(isObject)
+    .map(({ name, protocol = "TCP", containerPort }) => ({
+      name: String(name),
+      protocol: String(protocol),
+      port: Number(containerPort),
+    }));
+  return { namespace: metadata.namespace ?? "default", labels: metadata.labels ?? {}, ports };
+}
+
+/** @param pods The pods of the Service's namespace, which give the numbers of named target ports. */
+function servicePortsOf(spec: unknown, terms: readonly Term[], pods: readonly PodPorts[] = []): ServicePort[] {
+  const numbersOf = (name: string): number[] => {
+    const backendPorts = pods.filter(({ labels = {} }) => selects(terms, labels)).flatMap(({ ports = [] }) => ports);
+    const numbers = backendPorts.filter((each) => each.name === name).map(({ port }) => port);
+    return [...new Set(numbers)].sort((a, b) => a - b);
+  };
+  return listOf(spec, "ports")
+    .filter(isObject)
+    .map(({ protocol = "TCP", port, targetPort }) => {
+      const target = targetPort || port;
+      const targets = typeof target === "string" ? numbersOf(target) : [Number(target)];
+      return { protocol: String(protocol).toLowerCase(), port: Number(port), targets };
+    });
 }
 
 /** Returns true for a pod's lookup at an address of its own node. */

@@ -2,12 +2,16 @@
 import { compareStrings, getOrInsert } from "@bulrush/base";
 import { isFinishedPod } from "@bulrush/convert";
 import { type PodResource, sameValue, type StringMap } from "@bulrush/model";
-import { type FlowPeer, identifyingLabels, isStableLabel } from "@bulrush/proto/flows";
+import { type FlowPeer, isIdentityLabel, isStableLabel, SERIAL } from "@bulrush/proto/flows";
 import { podOwner } from "@bulrush/verdict";
 import { listOf } from "../lint/policy-view.ts";
 import { objectAt } from "../repository/object-at.ts";
 import type { RepositoryResource } from "../repository/repository.ts";
 import { conventionalLabels, findSeries, isJob, JOB_LABELS, type NamedPod } from "./series.ts";
+
+/** Labels that the platform, a service mesh or a deployment tool adds to pods. They identify no application. */
+const INJECTED =
+  /(?:^|\.)(?:topology\.kubernetes\.io|istio\.io|linkerd\.io|eks\.amazonaws\.com|datadoghq\.com|skaffold\.dev)\/|managed-by$|^heritage$/;
 
 /** A term of a label selector. Without values, it tests whether the label exists. */
 export interface Term {
@@ -23,6 +27,8 @@ export interface Workload {
   readonly kind: string;
   /** The lasting part of its own selector, or else its identifying labels. May be empty, or select other workloads too. */
   readonly identity: readonly Term[];
+  /** Its controller's selector without version labels. Kubernetes does not let it change. */
+  readonly declared?: readonly Term[];
   /** The label sets of its template and of its current and recorded pods, by their JSON. */
   readonly pods: Map<string, StringMap>;
   /** False if only the record has it. */
@@ -88,12 +94,16 @@ export class Workloads {
       }
       const { kind, name, selector, expressions = [], probePorts = [] } = workload;
       const own = [...termsOf(Object.entries(selector)), ...expressions.map(expressionTerm)];
-      const [identity = []] = [this.#lasting(own, namespace, labels), identityOf(labels), own].filter(
+      const [identity = []] = [this.#lasting(own, namespace, labels), identityOf({ name, labels }), own].filter(
         ({ length }) => length > 0,
       );
       // A Job's selector is the UID of one run.
       if (kind === "Job") sightings.unshift({ namespace, name, labels, kind });
-      else this.#create({ namespace, name, kind, identity, exists: true, probePorts }, labels);
+      else
+        this.#create(
+          { namespace, name, kind, identity, declared: own.filter(isStableTerm), exists: true, probePorts },
+          labels,
+        );
     }
     for (const peer of peers) {
       const { kind, namespace, name, labels = {} } = peer;
@@ -128,17 +138,12 @@ export class Workloads {
   selector(workload: Workload): readonly Term[] {
     const known = this.#selectors.get(workload);
     if (known !== undefined) return known;
-    const traits = traitsOf(workload);
-    const terms = [...(workload.identity.length > 0 ? workload.identity : traits)];
+    const terms = workload.identity.length > 0 ? [...workload.identity] : identifyingTerms(workload);
     for (const other of this.in(workload.namespace)) {
       if (other === workload || !selectsAnyPod(terms, other) || this.#areVersions(workload, other)) continue;
-      const exclusions = traitsOf(other)
-        .filter(({ isNegated }) => !isNegated)
-        .flatMap((trait): Term[] => [{ key: trait.key }, trait]);
-      const added = traits.find((trait) => !selectsAnyPod([trait], other));
-      const excluded = exclusions.find((trait) => !selectsAnyPod([trait], workload));
-      if (added !== undefined) terms.push(added);
-      else if (excluded !== undefined) terms.push({ ...excluded, isNegated: true });
+      // Any other label is the last resort, because a rollout can change it. Without it, the two would share all rules.
+      const term = separatingTerm(workload, other, identifyingTerms) ?? separatingTerm(workload, other, commonTerms);
+      if (term !== undefined) terms.push(term);
     }
     this.#selectors.set(workload, terms);
     return terms;
@@ -171,7 +176,7 @@ export class Workloads {
     const { namespace, labels, kind = "Workload", peer, createdMs } = pod;
     let workload = this.#find(pod, shared);
     if (workload === undefined) {
-      const identity = identityOf(shared.labels);
+      const identity = identityOf(shared);
       const isGuessed = identity.length > 0 && conventionalLabels(labels).length === 0;
       workload = this.#create({ namespace, name: shared.name, kind, identity, isGuessed, exists: !peer }, labels);
     }
@@ -184,14 +189,16 @@ export class Workloads {
     // A Deployment and a CronJob can have the same name.
     const namesake = this.in(namespace).find(({ name, exists, identity, kind }) => {
       if (name !== shared.name) return false;
-      if (!exists) return sameValue(identity, identityOf(shared.labels));
+      if (!exists) return sameValue(identity, identityOf(shared));
       return selects(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob(labels));
     });
     if (namesake !== undefined || !isJob(labels)) return namesake;
     // A Job from "kubectl create job --from=cronjob/NAME" has a name of its own.
-    const own = identityOf(labels);
     return this.in(namespace).find(
-      (each) => each.kind === "CronJob" && own.length > 0 && sameValue(each.identity, own),
+      (each) =>
+        each.kind === "CronJob" &&
+        each.identity.length > 0 &&
+        sameValue(each.identity, identityOf({ name: each.name, labels })),
     );
   }
 
@@ -210,8 +217,19 @@ function runsJobs({ pods }: Workload): boolean {
   return pods.values().every(isJob);
 }
 
-function identityOf(labels: StringMap): Term[] {
-  return termsOf(identifyingLabels(Object.entries(labels))[0]);
+/**
+ * Returns the identity of pods that have no controller's selector: their conventional labels, else those that repeat the
+ * workload's name, such as `run: web`, and else all that their author set.
+ */
+function identityOf({ name, labels }: Pick<NamedPod, "name" | "labels">): Term[] {
+  const authored = authoredLabels(labels);
+  const conventional = authored.filter(([key]) => isIdentityLabel(key));
+  const naming = authored.filter(([, value]) => value === name.replace(SERIAL, ""));
+  return termsOf([conventional, naming, authored].find(({ length }) => length > 0));
+}
+
+function authoredLabels(labels: StringMap): [string, string][] {
+  return Object.entries(labels).filter(([key]) => isStableLabel(key) && !INJECTED.test(key));
 }
 
 function expressionTerm(expression: unknown): Term {
@@ -224,11 +242,34 @@ function expressionTerm(expression: unknown): Term {
   };
 }
 
-/** Returns the terms that hold for every pod of a workload, also after a rollout. The most telling come first. */
-function traitsOf({ identity, pods }: Workload): Term[] {
-  const all = [...pods.values()];
-  const holds = (term: Term): boolean => all.every((labels) => selects([term], labels));
-  const labels = identifyingLabels(Object.entries(all[0] ?? {})).flatMap((choice) => termsOf(choice));
-  const job = JOB_LABELS.map((key) => ({ key })).find(holds);
-  return [...identity, ...labels.filter(holds), ...(job ? [job] : [])];
+/** Returns one of the `candidatesOf` a workload, or a negated one of `other`, that selects the first and not the other. */
+function separatingTerm(
+  workload: Workload,
+  other: Workload,
+  candidatesOf: (each: Workload) => Term[],
+): Term | undefined {
+  const own = candidatesOf(workload).find((term) => !selectsAnyPod([term], other));
+  if (own !== undefined) return own;
+  const foreign = candidatesOf(other)
+    .filter(({ isNegated }) => !isNegated)
+    .flatMap((term): Term[] => [{ key: term.key }, term])
+    .find((term) => !selectsAnyPod([term], workload));
+  return foreign && { ...foreign, isNegated: true };
+}
+
+/** Returns the terms that a workload's controller or a convention guarantees for its next pods too. */
+function identifyingTerms(workload: Workload): Term[] {
+  const conventional = commonTerms(workload).filter(({ key }) => isIdentityLabel(key));
+  const job = JOB_LABELS.map((key) => ({ key })).find((term) => selectsEveryPod(term, workload));
+  return [...workload.identity, ...(workload.declared ?? []), ...conventional, ...(job ? [job] : [])];
+}
+
+/** Returns a term for each label that the author gave to all known pods of a workload. */
+function commonTerms(workload: Workload): Term[] {
+  const [labels = {}] = workload.pods.values();
+  return termsOf(authoredLabels(labels)).filter((term) => selectsEveryPod(term, workload));
+}
+
+function selectsEveryPod(term: Term, { pods }: Workload): boolean {
+  return pods.values().every((labels) => selects([term], labels));
 }

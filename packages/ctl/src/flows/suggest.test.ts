@@ -61,6 +61,7 @@ for (const options of [[], ["--kind", "calico"]])
       "shop/canary shop/db 5432": "allow",
       "shop/report shop/canary 8080": "allow",
       "shop/report kube-system/coredns 53": "allow",
+      // Another policy denies it.
       "shop/db kube-system/coredns 53": "deny",
       "shop/backup shop/db 5432": "deny",
       "shop/web kube-system/coredns 53": "allow",
@@ -295,7 +296,7 @@ test("repeated one-way UDP and random ports are allowed, and probes neither get 
   ];
   const { out, broken } = await tryDraft([], flows, flows);
   assert.deepEqual(broken, []);
-  assert.deepEqual(out.match(/port: \d+[^}]*/g), ["port: 8125", "port: 50000, endPort: 51000"]);
+  assert.deepEqual(out.match(/port: \d+[^}]*/g), ["port: 53", "port: 53", "port: 8125", "port: 50000, endPort: 51000"]);
 });
 
 test("a second draft has only the changed policy, with its existing rules, and leaves a chart's policy alone", async () => {
@@ -312,26 +313,23 @@ test("a second draft has only the changed policy, with its existing rules, and l
   assert.deepEqual(out.match(/name: web\S*$|port: \d+/gm), [
     "name: web-bulrush",
     "port: 1234",
+    "port: 53",
+    "port: 53",
     "port: 80",
     "port: 9153",
   ]);
 });
 
-test("a pod that is older than the record may use DNS, unless a policy denies that now", async () => {
+test("a pod may use DNS whatever its age and its recorded traffic, unless a policy denies that now", async () => {
   const worker = peer("worker", { app: "worker" });
+  const lookups = ["udp", "tcp"].map((protocol) => testFlow(worker, DNS, { protocol, port: 53 }));
   const run = (creationTimestamp: string, ...policies: object[]) =>
-    tryDraft([podOf(worker, { creationTimestamp }), ...policies], both(worker, DB, { port: 5432, ...via("shop/db") }), [
-      testFlow(worker, DNS, { protocol: "udp", port: 53 }),
-    ]);
+    tryDraft([podOf(worker, { creationTimestamp }), ...policies], both(worker, DB, { port: 5432 }), lookups);
   const old = await run("1969-01-01T00:00:00Z");
   assert.deepEqual(old.broken, []);
   assert.match(old.err, /older than the record.*: shop\/worker/);
-  for (const { broken } of [
-    await run("1971-01-01T00:00:00Z"),
-    await run("1969-01-01T00:00:00Z", isolating("Egress", {})),
-  ]) {
-    assert.equal(broken.length, 1);
-  }
+  assert.deepEqual((await run("1971-01-01T00:00:00Z")).broken, []);
+  assert.equal((await run("1969-01-01T00:00:00Z", isolating("Egress", {}))).broken.length, 2);
 });
 
 test("a draft covers an operator's next Job, and its pods after a failover", async () => {

@@ -10,16 +10,18 @@ import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
+import { listRegistrations } from "./list-registrations.ts";
 import { defaultPeriodWarnings, minCoverage, periodText, readRecord, RECORD_OPTIONS } from "./read-record.ts";
 import { readVisibleState, type VisibleState } from "./visible-state.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
+/** The less important warnings are printed as notes, so that the first ones stand out. */
 const MAX_WARNINGS = 5;
 
 export const suggest: Command = {
   usage: ["suggest [-n NAMESPACE] [--since TIME] [--kind KIND] [--flows FILE] [-f PATH]"],
   description: [
-    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Rules that most workloads have go into shared policies. Denied flows, refused connections and scans get no rule. The draft goes to standard output, and at most five warnings about it to standard error.",
+    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Every workload may use cluster DNS, and a port that the API server calls admits any address. Rules that most workloads have go into shared policies. Denied flows, refused connections and scans get no rule. The draft goes to standard output, and the warnings about it to standard error.",
     "After a draft has been applied, the command prints only the policies that need more rules, each with its existing ones. A draft never takes the name of another policy.",
     "The command replays the record against the draft and the existing policies. If a connection that works now would break, it prints no draft and exits with 1.",
     "Read the draft before you apply it: it also allows the unwanted connections that succeeded during the period.",
@@ -55,7 +57,17 @@ export const suggest: Command = {
         `The record was not saved for namespace ${namespace}. Use -n ${printable(record.namespaces.join(" or -n "))}`,
       );
     const state = await readState(args, io, namespace);
-    const draft = suggestPolicies({ namespace, kind, flows: record.flows, fromMs: record.fromMs, state });
+    const { registrations, forbidden } = state.registrations
+      ? { registrations: state.registrations, forbidden: [] }
+      : await listRegistrations(io);
+    const draft = suggestPolicies({
+      namespace,
+      kind,
+      flows: record.flows,
+      fromMs: record.fromMs,
+      state,
+      registrations,
+    });
     await reportNotes(draft.notes, io);
     const gaps = whyIncomplete(record, [namespace], minCoverage(args));
     const warnings = [
@@ -64,9 +76,11 @@ export const suggest: Command = {
         .slice(0, 1)
         .map((reason) => `Incomplete: ${reason}. Observe for longer; "bulrushctl flows" lists the gaps`),
       ...state.warnings.slice(0, 1),
+      ...(forbidden.length > 0 ? [unreadRegistrationsWarning(forbidden, namespace)] : []),
       ...draft.warnings,
     ];
     await reportWarnings(warnings.slice(0, MAX_WARNINGS), io);
+    await reportNotes(warnings.slice(MAX_WARNINGS), io);
     if (draft.problems.length > 0) throw inputError(`The draft is not valid: ${printable(draft.problems.join("; "))}`);
     if (draft.workloads === 0)
       throw inputError(`Nothing to draft: no workload in namespace ${namespace} has recorded traffic`);
@@ -100,6 +114,10 @@ export const suggest: Command = {
   },
 };
 
+function unreadRegistrationsWarning(forbidden: readonly string[], namespace: string): string {
+  return `You may not list ${formatList(forbidden, Infinity)}, so the ports that the API server calls are unknown. If ${namespace} has a webhook or an aggregated API, allow its port from any address`;
+}
+
 /** Without a cluster or manifests, a record is enough, because it has the labels of its workloads. */
 async function readState(args: Arguments, io: CommandIo, namespace: string): Promise<VisibleState> {
   const hasState = args.has("file") || !needsDirectory(io.env) || (await findDatastore(io)).type === "file";
@@ -107,5 +125,12 @@ async function readState(args: Arguments, io: CommandIo, namespace: string): Pro
   const warnings = [
     "No cluster is configured, so the draft ignores controllers, Services and existing policies. Pass them with -f",
   ];
-  return { resources: [], updates: convertResources([]).updates, unread: KINDS, isPartial: false, warnings };
+  return {
+    resources: [],
+    updates: convertResources([]).updates,
+    unread: KINDS,
+    isPartial: false,
+    registrations: [],
+    warnings,
+  };
 }

@@ -1,5 +1,5 @@
 /** Finds the rules that no recorded flow matches. It replays the flows, because edits shift the recorded rule numbers. */
-import { Replayer } from "@bulrush/analysis/replay";
+import { Replayer, withKnownDomains } from "@bulrush/analysis/replay";
 import type { SourcedResource } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
@@ -26,7 +26,7 @@ export function ruleUsage(
   const replayer = new Replayer({ updates });
   const [certain, possible] = [new Set<string>(), new Set<string>()];
   const unevaluated: RecordedFlow[] = [];
-  for (const flow of record.flows.flatMap(labelVariants)) {
+  for (const flow of withKnownDomains(record.flows).flatMap(labelVariants)) {
     const { matches, verdict } = replayer.replay(flow);
     if (verdict === "unknown" && matches.length === 0) unevaluated.push(flow);
     for (const match of matches) (match.isCertain ? certain : possible).add(ruleKey(match.policy, match));

@@ -1,6 +1,6 @@
 /** Reads as much of a cluster as the user may, so that a namespace's tenant can use the flow record too. */
 import { readRepository, readWorkload, type RepositoryResource } from "@bulrush/analysis/repository";
-import type { KnownState } from "@bulrush/analysis/suggest";
+import type { KnownState, Registration } from "@bulrush/analysis/suggest";
 import { formatList, hasCode, pushAll } from "@bulrush/base";
 import { applyDefaults, KINDS } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
@@ -24,6 +24,8 @@ const CONTROLLERS = { Deployment: "apps", StatefulSet: "apps", DaemonSet: "apps"
 export interface VisibleState extends KnownState {
   /** Whether the user may not list some kinds. */
   readonly isPartial: boolean;
+  /** Set if the state comes from manifests. */
+  readonly registrations?: readonly Registration[] | undefined;
   /** Messages about the resources that could not be read. The caller prints them. */
   readonly warnings: readonly string[];
 }
@@ -55,6 +57,7 @@ export async function readVisibleState(args: Arguments, io: CommandIo, namespace
   return {
     resources: [...resources, ...standIns],
     updates,
+    registrations: repository.registrations,
     unread: forbidden.has("Calico NetworkPolicy") ? ["calico"] : [],
     isPartial: forbidden.size > 0,
     warnings: [...(forbidden.size > 0 ? [ignored] : []), ...malformed],

@@ -1,0 +1,149 @@
+/**
+ * The rules that a workload needs because of how Kubernetes works, whatever the record shows.
+ *
+ * The record has only the clients of the past. Drafted from it alone, a policy cuts off the next pod's DNS, and a
+ * webhook refuses the next API server. Guessing who needs such a rule failed for connections that are older than the
+ * record, so every workload gets those that apply to it.
+ *
+ * Each rule comes with examples of its traffic, in the form of flows. Replaying them shows whether another policy denies
+ * the traffic on purpose, and whether an applied draft has the rule already.
+ */
+import { formatList } from "@bulrush/base";
+import { formatAddress, outermostCidrs } from "@bulrush/ip";
+import { type FlowPeer, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import type { Direction } from "@bulrush/verdict";
+import { CLUSTER_DNS } from "../peers/cluster-dns.ts";
+import type { Registration } from "../repository/registrations.ts";
+import type { Subject } from "./blind-spots.ts";
+import { parseNetworks } from "./networks.ts";
+import { DNS_PORT, type Resolvers } from "./resolvers.ts";
+import type { Peers, Rule, Traffic } from "./rules.ts";
+import type { Surroundings } from "./surroundings.ts";
+import { selects, type Term } from "./workloads.ts";
+
+/** Addresses that are reserved for documentation, which no real rule names. */
+const EXAMPLE_POD_ADDRESS = { 4: "192.0.2.254", 6: "2001:db8:ffff::fe" } as const;
+const EXAMPLE_OUTSIDE_ADDRESS = "203.0.113.254";
+const EXAMPLE_NAMESPACE = "a-future-namespace";
+
+export interface Platform {
+  readonly resolvers: Resolvers;
+  readonly registrations: readonly Registration[];
+  /** Returns false for a flow that a policy other than a draft denies. */
+  readonly isAllowed: (flow: RecordedFlow) => boolean;
+}
+
+/** A rule without its examples, and one of the subject's pods that needs it. */
+interface Need extends Omit<Rule, "flows"> {
+  readonly pod: FlowPeer;
+}
+
+/** Returns a subject's rules for DNS and for the API server's calls, without the traffic that other policies deny. */
+export function platformRules(subject: Subject, platform: Platform, around: Surroundings): Rule[] {
+  const pods = subject.flows.map(localEnd);
+  const needs = [
+    ...dnsNeeds(pods, platform.resolvers, around),
+    ...registeredPortNeeds(pods, platform.registrations, around),
+  ];
+  return needs.flatMap(({ pod, ...rule }) => {
+    const examplesOf = (traffic: Traffic): RecordedFlow[] =>
+      examplePeers(rule.peers).map((peer) => exampleFlow(rule.direction, pod, peer, traffic));
+    const traffic = rule.traffic.filter((each) => examplesOf(each).every(platform.isAllowed));
+    return traffic.length === 0 ? [] : { ...rule, traffic, flows: traffic.flatMap(examplesOf) };
+  });
+}
+
+function dnsNeeds(pods: readonly FlowPeer[], { servers, caches }: Resolvers, { nodes }: Surroundings): Need[] {
+  const server = findPod(pods, servers.namespace, servers.terms);
+  const pod = server ?? pods[0];
+  if (pod === undefined) return [];
+  const need = (direction: Direction, peers: Peers, ports: readonly number[], who: string): Need => {
+    // A resolver repeats a query over TCP when the answer is large.
+    const traffic = ports.flatMap((port) => ["tcp", "udp"].map((protocol) => ({ protocol, port })));
+    return { pod, direction, peers, traffic, comment: `${who} (DNS)`, reviews: [] };
+  };
+  if (server !== undefined) {
+    const nodeRanges = { blocks: nodes.ranges.map((cidr) => ({ cidr })) };
+    return [
+      need("ingress", { anyPod: true }, servers.ports, "every pod"),
+      need("ingress", nodeRanges, servers.ports, "the ranges of present and future nodes"),
+      // The upstream servers are in each node's resolv.conf, and a second one is used only when the first fails.
+      need("egress", { anyone: true }, [DNS_PORT], "any upstream resolver"),
+    ];
+  }
+  const serverPods = { namespace: servers.namespace, selectors: [servers.terms] };
+  // A cache at a node's own address has another address on each node.
+  const isAtNodeAddress = caches.some((address) => nodes.own.has(address));
+  const cacheNetworks = outermostCidrs(
+    isAtNodeAddress ? [...parseNetworks([...caches, ...nodes.own]), ...nodes.subnets] : parseNetworks(caches),
+  );
+  const toServers = need("egress", serverPods, servers.ports, servers.service);
+  if (cacheNetworks.length === 0) return [toServers];
+  const toCache = need("egress", { blocks: cacheNetworks.map((cidr) => ({ cidr })) }, [DNS_PORT], "the node's cache");
+  const missesNewNodes = isAtNodeAddress && nodes.subnets.length === 0;
+  return [toServers, { ...toCache, reviews: missesNewNodes ? ["nodes"] : [] }];
+}
+
+/** The API server's address differs by replica, changes with an upgrade, and may be that of a tunnel or a proxy pod. */
+function registeredPortNeeds(
+  pods: readonly FlowPeer[],
+  registrations: readonly Registration[],
+  { services }: Surroundings,
+): Need[] {
+  const calls = registrations.flatMap(({ object, namespace, service: name, port }) => {
+    const service = services.get(`${namespace}/${name}`);
+    if (service === undefined || service.terms.length === 0) return [];
+    const pod = findPod(pods, namespace, service.terms);
+    const targets = service.ports.find((each) => each.protocol === "tcp" && each.port === port)?.targets ?? [];
+    return pod === undefined ? [] : targets.map((target) => ({ object, pod, target }));
+  });
+  const [first] = calls;
+  if (first === undefined) return [];
+  const ports = [...new Set(calls.map(({ target }) => target))].sort((a, b) => a - b);
+  const objects = [...new Set(calls.map(({ object }) => object))].sort();
+  return [
+    {
+      pod: first.pod,
+      direction: "ingress",
+      peers: { anyone: true },
+      traffic: ports.map((port) => ({ protocol: "tcp", port })),
+      comment: `any address, because the API server calls this port for ${formatList(objects, 2)}`,
+      reviews: [],
+    },
+  ];
+}
+
+function findPod(pods: readonly FlowPeer[], namespace: string, terms: readonly Term[]): FlowPeer | undefined {
+  return pods.find((pod) => pod.namespace === namespace && selects(terms, pod.labels ?? {}));
+}
+
+function examplePeers(peers: Peers): FlowPeer[] {
+  const outside = (address: string): FlowPeer => ({ kind: "external", name: address, address });
+  if ("blocks" in peers) return peers.blocks.map(({ cidr }) => outside(formatAddress(cidr)));
+  const unnamedPod = { kind: "hidden", name: "", address: "" } as const;
+  if ("anyPod" in peers) return [{ ...unnamedPod, namespace: EXAMPLE_NAMESPACE, labels: {}, namespaceLabels: {} }];
+  if (!("namespace" in peers)) return [outside(EXAMPLE_OUTSIDE_ADDRESS)];
+  return peers.selectors.map((terms) => {
+    const labels = Object.fromEntries(terms.map(({ key, values }) => [key, values?.[0] ?? ""]));
+    return { ...unnamedPod, namespace: peers.namespace, labels, ports: [...CLUSTER_DNS.ports] };
+  });
+}
+
+function exampleFlow(direction: Direction, pod: FlowPeer, peer: FlowPeer, traffic: Traffic): RecordedFlow {
+  const ipVersion = peer.address.includes(":") ? 6 : 4;
+  const local = { ...pod, address: EXAMPLE_POD_ADDRESS[ipVersion] };
+  const ends = direction === "egress" ? { source: local, destination: peer } : { source: peer, destination: local };
+  return {
+    ...ends,
+    direction,
+    ipVersion,
+    protocol: traffic.protocol,
+    port: traffic.port ?? 0,
+    node: pod.node ?? "",
+    decision: { verdict: "allow", tier: "", policy: "", rule: null, by: "" },
+    count: 1,
+    answered: 1,
+    firstMs: 0,
+    lastMs: 0,
+  };
+}
