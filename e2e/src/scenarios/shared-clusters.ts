@@ -7,8 +7,7 @@ import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import { followGuide } from "../harness/real-cluster/guide.ts";
 import { addNodes, skipWithoutRoot } from "../harness/real-cluster/install.ts";
 import { withCluster } from "../harness/real-cluster/with-cluster.ts";
-import { adoptOn } from "./adopt/scenario.ts";
-import { NAMESPACES } from "./adopt/shop.ts";
+import { ADOPT_NAMESPACES, adoptOn } from "./adopt/scenario.ts";
 import { installAndAttack } from "./hostile-node/scenario.ts";
 import { bulrushctl, GLOBAL_POLICY } from "./mistakes/clients.ts";
 import { makeMistakes } from "./mistakes/scenario.ts";
@@ -51,7 +50,7 @@ async function besideAnotherPlugin(cluster: Cluster, options: ScenarioOptions): 
 
   const adopt = await part("adopt", () => adoptOn(cluster, "flannel-like", options));
   // no-harm predicts the address of each new pod, so no other pods may come and go.
-  await cluster.kubectl("delete", "namespaces", ...NAMESPACES);
+  await cluster.kubectl("delete", "namespaces", ...ADOPT_NAMESPACES);
 
   const noHarm = await part("no-harm", async () => {
     const targets = await runWith(testbed, QUICK, baseline, QUICK_MODES);

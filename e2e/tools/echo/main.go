@@ -6,13 +6,17 @@
 //	                            On sink/PORT, print each datagram and never answer.
 //	echo call TIMEOUT TARGET... Call all targets at once. Print "open", "timeout" or the error of each, in order.
 //	echo hold TARGET            Connect and print the outcome. When standard input ends, use the connection again.
+//	echo admit PORT CERT KEY    Serve an admission webhook that allows every request with a warning. CERT and KEY are PEM.
 package main
 
 import (
+	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -126,6 +130,20 @@ func report(err error) {
 	}
 }
 
+func admit(writer http.ResponseWriter, request *http.Request) {
+	var review struct{ Request struct{ UID string } }
+	if err := json.NewDecoder(request.Body).Decode(&review); err != nil {
+		http.Error(writer, err.Error(), http.StatusBadRequest)
+		return
+	}
+	writer.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(writer).Encode(map[string]any{
+		"apiVersion": "admission.k8s.io/v1",
+		"kind":       "AdmissionReview",
+		"response":   map[string]any{"uid": review.Request.UID, "allowed": true, "warnings": []string{"admitted by echo"}},
+	})
+}
+
 func main() {
 	switch args := os.Args[1:]; {
 	case len(args) > 0 && args[0] == "serve":
@@ -149,7 +167,10 @@ func main() {
 		report(exchange(connection, time.Minute))
 		io.Copy(io.Discard, os.Stdin)
 		report(exchange(connection, time.Minute))
+	case len(args) == 4 && args[0] == "admit":
+		config := tls.Config{Certificates: []tls.Certificate{must(tls.X509KeyPair([]byte(args[2]), []byte(args[3])))}}
+		log.Fatal(http.Serve(must(tls.Listen("tcp", ":"+args[1], &config)), http.HandlerFunc(admit)))
 	default:
-		log.Fatal("Usage: echo serve [HOST:]PORT... | echo call TIMEOUT TARGET... | echo hold TARGET")
+		log.Fatal("Usage: echo serve [HOST:]PORT... | echo call TIMEOUT TARGET... | echo hold TARGET | echo admit PORT CERT KEY")
 	}
 }

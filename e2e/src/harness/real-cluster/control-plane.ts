@@ -34,18 +34,10 @@ networking: {serviceSubnet: "${SERVICE_CIDRS.join()}"}
   sandbox.write("admin.conf", await issueKubeconfig(sandbox, "admin", "system:masters"));
 }
 
-/** Starts etcd, the API server, the controller manager and the scheduler, and creates the bridge `br0` for nodes. */
-export async function startControlPlane(sandbox: Sandbox, hasPodCidrs: boolean): Promise<void> {
-  await sandbox.shell(`
-    ip link add br0 address 02:00:00:00:77:01 type bridge mcast_snooping 0
-    ${configureDeviceScript("br0", CONTROL_PLANE)}
-    ip route add default dev br0  # kubeadm requires a default route
-    echo 0 >/proc/sys/net/ipv4/ip_forward  # traffic between nodes must not depend on this host`);
-  sandbox.daemon("etcd", ["--data-dir=etcd", "--unsafe-no-fsync"]);
-  await createCertificates(sandbox);
+async function startApiServer(sandbox: Sandbox, address: string): Promise<void> {
   sandbox.daemon("kube-apiserver", [
     "--etcd-servers=http://127.0.0.1:2379",
-    `--advertise-address=${CONTROL_PLANE[0]}`,
+    `--advertise-address=${address}`,
     "--client-ca-file=pki/ca.crt",
     "--tls-cert-file=pki/apiserver.crt",
     "--tls-private-key-file=pki/apiserver.key",
@@ -63,6 +55,26 @@ export async function startControlPlane(sandbox: Sandbox, hasPodCidrs: boolean):
     "--enable-aggregator-routing",
   ]);
   await waitFor("the API server", () => sandbox.shell("kubectl get --raw /readyz"), CLUSTER_WAIT);
+}
+
+/** Replaces the API server by one that advertises another address of the control plane, and waits until its Service has only that. */
+export async function moveApiServer(sandbox: Sandbox, address: string): Promise<void> {
+  await sandbox.shell('pid=$(cat kube-apiserver.pid); kill -KILL "$pid"; tail --pid="$pid" -s 0.1 -f /dev/null');
+  await startApiServer(sandbox, address);
+  const command = "kubectl get endpointslice kubernetes -o jsonpath='{.endpoints[*].addresses[*]}'";
+  await waitFor("the API server's new endpoint", async () => (await sandbox.shell(command)) === address, CLUSTER_WAIT);
+}
+
+/** Starts etcd, the API server, the controller manager and the scheduler, and creates the bridge `br0` for nodes. */
+export async function startControlPlane(sandbox: Sandbox, hasPodCidrs: boolean): Promise<void> {
+  await sandbox.shell(`
+    ip link add br0 address 02:00:00:00:77:01 type bridge mcast_snooping 0
+    ${configureDeviceScript("br0", CONTROL_PLANE)}
+    ip route add default dev br0  # kubeadm requires a default route
+    echo 0 >/proc/sys/net/ipv4/ip_forward  # traffic between nodes must not depend on this host`);
+  sandbox.daemon("etcd", ["--data-dir=etcd", "--unsafe-no-fsync"]);
+  await createCertificates(sandbox);
+  await startApiServer(sandbox, CONTROL_PLANE[0]);
   const common = ["--kubeconfig=admin.conf", "--leader-elect=false", "--secure-port=0"];
   sandbox.daemon("kube-scheduler", common);
   sandbox.daemon("kube-controller-manager", [

@@ -12,6 +12,7 @@ import { buildArchive } from "../../harness/real-cluster/images.ts";
 import { echoProgram } from "../../harness/real-cluster/tools.ts";
 import { CALL_TIMEOUT, chart, controller, IMAGE, job, RELEASE_LABEL, surroundings } from "./manifests.ts";
 import { EXTERNAL, startOutside } from "./outside.ts";
+import { deletePods } from "./platform.ts";
 import {
   type Call,
   CALLS,
@@ -83,11 +84,7 @@ export class Application {
     assert.match(await this.#finishJob(HOOK, release), /^open(?:\nopen)*$/, "A call of the hook failed");
     const shipped = this.#servers.filter((workload) => !WORKLOADS.includes(workload));
     await cluster.apply(...surroundings(release), ...shipped.map((workload) => controller(workload, release)));
-    const oldPods = ["pods", "-A", `--selector=${RELEASE_LABEL}=${release - 1}`];
-    // kubectl waits by name, and can mistake a StatefulSet's next pod for the one that it deleted.
-    await cluster.kubectl("delete", ...oldPods, "--ignore-not-found", "--wait=false");
-    const areGone = async (): Promise<void> => assert.equal(await cluster.kubectl("get", ...oldPods, "-oname"), "");
-    await waitFor("the old pods to end", areGone, CLUSTER_WAIT);
+    await deletePods(cluster, "--all-namespaces", `--selector=${RELEASE_LABEL}=${release - 1}`);
     await this.waitUntilReady();
   }
 
@@ -146,15 +143,10 @@ export class Application {
   }
 
   /** Opens the long-lived connection, runs `action`, and asserts that the connection still works. */
-  async whileConnected<T>(action: () => Promise<T>): Promise<T> {
+  whileConnected<T>(action: () => Promise<T>): Promise<T> {
     const [pod = assert.fail()] = this.#podsOf(LONG_LIVED.from);
     const command = [...execArguments(pod, "--stdin"), "hold", ...this.#targetsOf(LONG_LIVED, pod)];
-    const holder = execa(this.#cluster.controlPlane.enter, ["kubectl", ...command], { reject: false });
-    await Promise.race([once(holder.stdout, "data"), holder]);
-    const result = await action().finally(() => holder.stdin.end());
-    const { stdout, stderr } = await holder;
-    assert.equal(stdout, "open\nopen", `The long-lived connection failed: ${stdout} ${stderr}`);
-    return result;
+    return holdConnection(this.#cluster, command, action);
   }
 
   /** Helm waits for the chart's hook, but not for its workloads. */
@@ -226,6 +218,24 @@ export class Application {
     if (id !== HOOK) await this.#cluster.kubectl("delete", "--cascade=foreground", ...object);
     return output;
   }
+}
+
+/**
+ * Runs `action` while a connection is open, and asserts that the connection still works afterwards.
+ *
+ * @param command The arguments of kubectl that run `echo hold` in a pod.
+ */
+export async function holdConnection<T>(
+  cluster: Cluster,
+  command: readonly string[],
+  action: () => Promise<T>,
+): Promise<T> {
+  const holder = execa(cluster.controlPlane.enter, ["kubectl", ...command], { reject: false });
+  await Promise.race([once(holder.stdout, "data"), holder]);
+  const result = await action().finally(() => holder.stdin.end());
+  const { stdout, stderr } = await holder;
+  assert.equal(stdout, "open\nopen", `The long-lived connection failed: ${stdout} ${stderr}`);
+  return result;
 }
 
 function execArguments({ metadata }: Pod, ...flags: string[]): string[] {

@@ -27,7 +27,7 @@ interface Rule {
   readonly ports?: readonly { readonly port?: number }[];
 }
 
-interface Policy {
+export interface Policy {
   readonly apiVersion: string;
   readonly metadata: {
     readonly name: string;
@@ -45,7 +45,7 @@ interface Removal {
   readonly policy: Policy;
 }
 
-function parsePolicies(text: string): Policy[] {
+export function parsePolicies(text: string): Policy[] {
   return parseAllDocuments(text).flatMap((document) => (document.toJS() as Policy | null) ?? []);
 }
 

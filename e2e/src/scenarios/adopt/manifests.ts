@@ -100,7 +100,7 @@ export function controller(workload: Workload, release: number): object {
   };
 }
 
-function service({ id, kind, labels, nodePort, ports, sinkPort }: Workload): object {
+export function service({ id, kind, labels, nodePort, ports, sinkPort }: Workload): object {
   const { version: _version, ...selector } = labels;
   const port = { port: SERVICE_PORT, nodePort: nodePort?.port };
   return {

@@ -4,11 +4,17 @@
  * The record must have exactly those calls and the kubelets' probes. The drafted policies must survive a new version, a
  * replaced node and new outside addresses: every call succeeds on its first attempt, and 200 others time out. As a
  * control, all 200 succeed once the policies are deleted.
+ *
+ * Every other namespace is drafted too, one of them by a tenant. Cluster DNS, a webhook and a database client must then
+ * survive a restart of every pod, a new namespace and a new address of the API server.
  */
 import assert from "node:assert/strict";
 import { seededRandom } from "@bulrush/base";
 import { whyIncomplete } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
+import { CONTROL_PLANE, hostAddresses } from "../../harness/real-cluster/addresses.ts";
+import { moveApiServer } from "../../harness/real-cluster/control-plane.ts";
+import { DNS_PODS } from "../../harness/real-cluster/coredns.ts";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT, DEADLINE_SECONDS } from "../../harness/real-cluster/deadline.ts";
@@ -41,9 +47,35 @@ import {
 } from "./draft.ts";
 import { rotateAddresses } from "./outside.ts";
 import { expectNoLegitimateDenial, expectObserved, expectTenantView, readRecord } from "./record.ts";
-import { type Call, CALLS, DENIED_BY_CHART, LONG_LIVED, NEXT_CALLS, SCAN, unobservedCalls } from "./shop.ts";
+import {
+  type Call,
+  CALLS,
+  DENIED_BY_CHART,
+  LONG_LIVED,
+  NAMESPACES,
+  NEXT_CALLS,
+  SCAN,
+  unobservedCalls,
+} from "./shop.ts";
+import {
+  adoptPlatform,
+  deletePods,
+  expectDnsInNewNamespace,
+  LATER_NAMESPACE,
+  PLATFORM_DRAFT_FILE,
+} from "./platform.ts";
+import { Tenant, TENANT_NAMESPACE } from "./tenant.ts";
+import { expectGuardedWrite, installWebhook, WEBHOOK_NAMESPACE } from "./webhook.ts";
 
 const UNOBSERVED_CALLS = 200;
+const [NEXT_API_SERVER] = hostAddresses(250);
+/** The namespaces that the scenario creates. */
+export const ADOPT_NAMESPACES: readonly string[] = [
+  ...NAMESPACES,
+  WEBHOOK_NAMESPACE,
+  TENANT_NAMESPACE,
+  LATER_NAMESPACE,
+];
 
 /**
  * Returns whether a node reaches other nodes' pods from a tunnel address. That address is in the pod network, so no
@@ -72,21 +104,25 @@ async function expectWorking(application: Application, calls: readonly Call[]): 
 }
 
 /** Records the application's traffic, and checks that the record survives a restart of Typha and the manager. */
-async function observe(cluster: Cluster, application: Application, network: Network): Promise<void> {
+async function observe(cluster: Cluster, application: Application, tenant: Tenant, network: Network): Promise<void> {
   if (isBuiltIn(network)) await installChart(cluster, network);
   await application.install();
-  await application.whileConnected(async () => {
-    // On another CNI plugin's network, the pods and the long-lived connection are older than Bulrush.
+  await Promise.all([installWebhook(cluster), tenant.install()]);
+  await Promise.all([expectGuardedWrite(cluster, CONTROL_PLANE[0]), tenant.waitUntilReady()]);
+  const installAndCall = async (): Promise<void> => {
+    // On another CNI plugin's network, the pods and the long-lived connections are older than Bulrush.
     if (!isBuiltIn(network)) await installChart(cluster, network);
     await waitForFleet(cluster);
     progress("Observing the traffic, the Jobs and a port scan");
+    await Promise.all([expectGuardedWrite(cluster, CONTROL_PLANE[0]), tenant.expectWorking(["audit"])]);
     await application.expect("refused", SCAN);
     await expectWorking(
       application,
       CALLS.filter((call) => call !== LONG_LIVED),
     );
     await waitFor("the record", async () => expectObserved(await readRecord(cluster)), CLUSTER_WAIT);
-  });
+  };
+  await application.whileConnected(() => tenant.whileConnected(installAndCall));
   progress("Restarting every Typha and the manager");
   const restartMs = Date.now();
   await cluster.kubectl(
@@ -151,13 +187,30 @@ async function replaceNode(cluster: Cluster, application: Application, network: 
   if (hasTunnels(network)) await admitNewNode(cluster);
 }
 
+/**
+ * Gives the API server another address, and restarts the pods that the shop's upgrade does not replace. The short form
+ * changes only the address from which the API server calls, and leaves Bulrush running.
+ */
+async function changePlatform(cluster: Cluster, application: Application, quick: boolean): Promise<void> {
+  progress("Moving the API server, and restarting cluster DNS, the webhook and the tenant's pods");
+  await cluster.controlPlane.shell(`ip address add ${NEXT_API_SERVER}/24 dev br0`);
+  if (!quick) await moveApiServer(cluster.controlPlane, NEXT_API_SERVER);
+  const inNamespace = (name: string): string[] => ["--all-namespaces", `--field-selector=metadata.namespace=${name}`];
+  const system = quick ? DNS_PODS : inNamespace("kube-system");
+  const selections = [system, inNamespace(WEBHOOK_NAMESPACE), inNamespace(TENANT_NAMESPACE)];
+  await Promise.all(selections.map((selection) => deletePods(cluster, ...selection)));
+  if (!quick) await waitForFleet(cluster);
+  await application.waitUntilReady();
+}
+
 /** Changes everything that a draft must not depend on. */
 async function change(cluster: Cluster, application: Application, network: Network, quick: boolean): Promise<void> {
   // The short form makes all calls only once, after the last change.
   const check = async (): Promise<void> => (quick ? undefined : expectWorking(application, [...CALLS, ...NEXT_CALLS]));
+  await changePlatform(cluster, application, quick);
   await application.shipNextVersion();
   await check();
-  await Promise.all([application.upgrade(), expectTenantView(cluster)]);
+  await application.upgrade();
   await check();
   if (!quick) await replaceNode(cluster, application, network);
   await check();
@@ -172,10 +225,11 @@ export async function adoptOn(
   { quick, seed }: ScenarioOptions,
 ): Promise<ScenarioFigures> {
   const application = new Application(cluster);
+  const tenant = new Tenant(cluster);
   const legitimate = [...CALLS, ...NEXT_CALLS];
   const unobserved = unobservedCalls(UNOBSERVED_CALLS, seededRandom(seed));
   await addDefaultStorage(cluster);
-  await observe(cluster, application, network);
+  await observe(cluster, application, tenant, network);
   const output = await showGuide(cluster, "suggest-policies");
   const { policies, lines } = readDraft(cluster, output);
   assert.equal(
@@ -186,10 +240,22 @@ export async function adoptOn(
   await enforce(cluster, application);
   await expectNoWarnings(cluster, quick);
   const rules = await expectBreakage(cluster, policies, quick);
+  await expectTenantView(cluster);
+  await Promise.all([adoptPlatform(cluster), tenant.adopt()]);
   await change(cluster, application, network, quick);
 
   progress(`Making the ${legitimate.length} legitimate calls and ${unobserved.length} others`);
   await expectWorking(application, legitimate);
+  await tenant.waitUntilReady();
+  await tenant.expectWorking();
+  await expectGuardedWrite(cluster, NEXT_API_SERVER);
+  await expectDnsInNewNamespace(cluster);
+  if (!quick) await application.expect("dropped", unobserved);
+  await tenant.commitAndRemoveRule();
+
+  // The shop's own policies must deny the calls, without the help of its peers' policies.
+  await kubectl(cluster, `delete -f ${PLATFORM_DRAFT_FILE}`);
+  await bulrushctl(cluster, "status --wait");
   await application.expect("dropped", unobserved);
   await expectNoLegitimateDenial(cluster);
   // Neither the changes nor the denied calls may change the draft.
