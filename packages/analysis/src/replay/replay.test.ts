@@ -246,6 +246,7 @@ test("matches domain rules by the recorded name or Service", () => {
   const policy = object("NetworkPolicy", "shop/web", { selector: "app == 'web'", egress });
   const site = flowOf(WEB, { kind: "external", name: "203.0.113.1", address: "203.0.113.1" });
   const viaService = flowOf(WEB, DB, { service: { name: "shop/db", address: "10.96.0.9", port: 80 } });
-  const flows = [site, { ...site, domain: "a.example.com" }, { ...site, domain: "example.org" }, viaService];
+  const nameless = flowOf(WEB, { kind: "external", name: "203.0.113.2", address: "203.0.113.2" });
+  const flows = [nameless, site, { ...site, domain: "a.example.com" }, { ...site, domain: "example.org" }, viaService];
   assert.deepEqual(effects([], [policy], ...flows, flowOf(WEB, DB, AT_DB)), ["shop/web example.org 1", "unknown"]);
 });
