@@ -216,6 +216,8 @@ async function unpack(builder: string, cwd: string, images: Record<string, strin
   const script = `
     mount -t tmpfs tmpfs /run
     containerd --config containerd.toml --root "$PWD/containerd" --log-level error &
+    # ctr waits for a missing socket, but gives up on one that is bound and not yet listening.
+    timeout 2m sh -c 'until ctr version >/dev/null 2>&1; do sleep 0.1; done'
     images() { ctr --connect-timeout 2m --namespace k8s.io images "$@"; }
     ${imports.join("\n")}
     kill $! && wait`;
