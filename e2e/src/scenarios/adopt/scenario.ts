@@ -241,7 +241,7 @@ export async function adoptOn(
   await expectNoWarnings(cluster, quick);
   const rules = await expectBreakage(cluster, policies, quick);
   await expectTenantView(cluster);
-  await Promise.all([adoptPlatform(cluster), tenant.adopt()]);
+  await Promise.all([adoptPlatform(cluster), tenant.adopt(!isBuiltIn(network))]);
   await change(cluster, application, network, quick);
 
   progress(`Making the ${legitimate.length} legitimate calls and ${unobserved.length} others`);

@@ -67,7 +67,12 @@ export class Tenant {
   /** Keeps the API's connection open during `action`. */
   whileConnected<T>(action: () => Promise<T>): Promise<T> {
     const command = ["exec", "--stdin", "--namespace=ledger", "deploy/api", "--", "/echo", "hold", DATABASE_TARGET];
-    return holdConnection(this.#cluster, command, action);
+    return holdConnection(this.#cluster, command, async () => {
+      // A new agent records the entries of conntrack, where the API's lookup would stay for up to two minutes.
+      // The command fails on a node that has none.
+      for (const node of this.#cluster.nodes) await node.sandbox.shell("conntrack -D -p udp --dport 53 || true");
+      return action();
+    });
   }
 
   /** Asserts that each client resolves the database's name and connects, at the first attempt. */
@@ -75,15 +80,21 @@ export class Tenant {
     for (const client of clients) assert.equal(await this.#call(client, CALL_TIMEOUT), "open", client);
   }
 
-  /** Adds the documented grants, and takes the five steps with them. */
-  async adopt(): Promise<void> {
+  /**
+   * Adds the documented grants, and takes the five steps with them.
+   *
+   * @param predatesInstall Whether the API connected before Bulrush was installed.
+   */
+  async adopt(predatesInstall: boolean): Promise<void> {
     progress("A tenant adopts policy in its namespace");
     await this.#cluster.controlPlane.shell(`
       kubectl -n ledger create rolebinding bob-deadlines --clusterrole bulrush-deadlines --user bob
       kubectl -n kube-system create rolebinding bob-flows --role bulrush-flows --user bob
       kubectl -n ledger create serviceaccount bulrush-viewer
       kubectl -n ledger create rolebinding bulrush-viewer --clusterrole view --serviceaccount ledger:bulrush-viewer`);
-    assert.match(await this.#bulrushctl("flows"), /ledger\/api +ledger\/pg/);
+    const flows = await this.#bulrushctl("flows");
+    if (predatesInstall) assert.doesNotMatch(flows, /ledger\/api +kube-system/);
+    assert.match(flows, /ledger\/api +ledger\/pg/);
     const draft = await this.#bulrushctl("suggest");
     this.#policies = parsePolicies(draft);
     this.#cluster.controlPlane.write(DRAFT_FILE, draft);
