@@ -858,7 +858,7 @@ rules:
     verbs: [get, create, update, patch]
 ---
 # Source: bulrush/templates/manager/rbac.yaml
-# Lets a tenant's bulrushctl reach the manager, which authorizes each flow query itself. The chart binds it to nobody.
+# Lets a tenant's bulrushctl reach the manager, which authorizes each request itself. The chart binds it to nobody.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -874,7 +874,7 @@ rules:
   - apiGroups: [""]
     resources: [services/proxy]
     resourceNames: ["https:bulrush-manager:uploads"]
-    verbs: [create]
+    verbs: [get, create]
 ---
 # Source: bulrush/templates/manager/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -1133,3 +1133,39 @@ spec:
               - secret: {name: bulrush-manager-webhook-token, optional: true}
         - name: state
           emptyDir: {sizeLimit: "10Gi"}
+---
+# Source: bulrush/templates/user-roles.yaml
+# Kubernetes adds the rules of view to edit and admin. No role here covers tiers, status or deadlines.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-calico-view
+  labels:
+    k8s-app: bulrush-users
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-users
+    app.kubernetes.io/version: "0.1.0"
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [networkpolicies, stagednetworkpolicies, stagedkubernetesnetworkpolicies, networksets]
+    verbs: [get, list, watch]
+---
+# Source: bulrush/templates/user-roles.yaml
+# A Calico policy's order can override a global deny in its tier, so this role is an opt-in.
+# A RoleBinding grants it for one namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-calico-edit
+  labels:
+    k8s-app: bulrush-users
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-users
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [networkpolicies, stagednetworkpolicies, stagedkubernetesnetworkpolicies]
+    verbs: [create, update, patch, delete, deletecollection]

@@ -100,6 +100,11 @@ admissionPolicies:
   # Admit a static pod outside the host network only in a Namespace labeled bulrush.io/mirror-pods=allowed.
   mirrorPodConsent: false
 
+# The standard roles view, edit and admin may read Calico's namespaced kinds. See docs/how-to/tenants.md.
+rbac:
+  # Also let edit and admin write Calico NetworkPolicies, whose order can override a global deny in the default tier.
+  aggregateCalicoWrites: false
+
 # Refuse invalid policies when they are written, and warn about likely mistakes. Off while migration.enabled is true.
 # See docs/reference/admission.md#validating-webhook.
 webhook:

@@ -10,7 +10,7 @@ const HELM_METADATA =
 /** Chart templates to render into each manifest file. Hooks get their own files because they are applied separately. */
 const FILES = {
   "initialize.yaml": ["hooks/initialize.yaml"],
-  "bulrush.yaml": ["typha/*", "agent/*", "manager/*"],
+  "bulrush.yaml": ["typha/*", "agent/*", "manager/*", "user-roles.yaml"],
   "admission.yaml": ["admission/*"],
   "webhook.yaml": ["webhook.yaml"],
   "cleanup.yaml": ["hooks/cleanup.yaml"],

@@ -38,7 +38,7 @@
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-manager"
   "Role" (include "bulrush.manager.rules" .) "ClusterRole" (include "bulrush.manager.clusterRules" .)) }}
 ---
-# Lets a tenant's bulrushctl reach the manager, which authorizes each flow query itself. The chart binds it to nobody.
+# Lets a tenant's bulrushctl reach the manager, which authorizes each request itself. The chart binds it to nobody.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -47,4 +47,4 @@ rules:
   - apiGroups: [""]
     resources: [services/proxy]
     resourceNames: ["https:bulrush-manager:uploads"]
-    verbs: [create]
+    verbs: [get, create]
