@@ -9,6 +9,7 @@ import { FlowsPage } from "./pages/flows-page.tsx";
 import { MapPage } from "./pages/map-page.tsx";
 import { NodePage } from "./pages/node-page.tsx";
 import { PoliciesPage } from "./pages/policies-page.tsx";
+import { Isolation } from "./components/isolation.tsx";
 import { SignInForm } from "./components/sign-in-form.tsx";
 import { ServerHeader } from "./components/server-header.tsx";
 
@@ -19,10 +20,10 @@ export function App(): JSX.Element {
   const { page: requested, query } = useRoute();
   const status = usePolled<ManagerStatus>("/api/v1/manager");
   const hasTypha = status.value?.hasTypha === true;
-  // A tenant may query only flows.
+  // A tenant may query only flows and isolation counts.
   const isTenant = status.cause === 403;
   const isHidden = (name: Page): boolean =>
-    isTenant ? name !== "map" && name !== "flows" : name === "fleet" && status.value?.hasTypha === false;
+    isTenant ? !["map", "flows", "policies"].includes(name) : name === "fleet" && status.value?.hasTypha === false;
   const pages = PAGES.filter((name) => !isHidden(name));
   const page = isHidden(requested) ? "map" : requested;
   const fleet = usePolled<FleetView>(hasTypha ? "/api/v1/fleet" : undefined);
@@ -64,7 +65,7 @@ export function App(): JSX.Element {
         {page === "flows" && <FlowsPage query={query} />}
         {page === "node" && <NodePage query={query} hasTypha={hasTypha} />}
         {page === "fleet" && <FleetPage polled={fleet} />}
-        {page === "policies" && <PoliciesPage query={query} />}
+        {page === "policies" && (isTenant ? <Isolation search="" /> : <PoliciesPage query={query} />)}
         {page === "explain" && <ExplainPage query={query} />}
       </main>
     </>

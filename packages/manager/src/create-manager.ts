@@ -2,7 +2,8 @@ import { createAuth, stateDirectory } from "@bulrush/server";
 import { serveAdvice } from "./advice/serve-advice.ts";
 import { StoredIndex } from "./advice/stored-index.ts";
 import { flowRoutes } from "./api/flow-routes.ts";
-import { serveApi } from "./api/serve-api.ts";
+import { isolationRoute, serveApi } from "./api/serve-api.ts";
+import { addTenantRoutes } from "./api/tenant-routes.ts";
 import { ClusterStore } from "./cluster-state.ts";
 import { usesTypha } from "./config/load-manager-config.ts";
 import type { ManagerConfig } from "./config/manager-table.ts";
@@ -40,8 +41,8 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
 
   const index = new StoredIndex(state);
   const record = createRecord(context, index);
-  const flows = flowRoutes(auth, record, deps.clock);
-  const uploads = serveUploads(context, record, (app) => flows.addForTenants(app));
+  const sources = { typha, addFlows: flowRoutes(auth, record, deps.clock), addIsolation: isolationRoute(context) };
+  const uploads = serveUploads(context, record, (app) => addTenantRoutes(app, context, sources));
   const election = new TaskHealth(deps.clock);
   const statusWrites = new TaskHealth(deps.clock);
   const restores = new TaskHealth(deps.clock);
@@ -52,7 +53,7 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
     lastError: () => source.lastError(),
     problems: () => record.problems(),
   });
-  const api = serveApi(context, { state, typha, flows, status });
+  const api = serveApi(context, { ...sources, state, status });
   const advice = serveAdvice(context, auth.reviewer, record, index);
 
   const restore = config.RestoreExpired ? createRestorer(context, restores) : undefined;

@@ -29,7 +29,7 @@ export {
 } from "./limit-settings.ts";
 export { replicaCount } from "./replica-count.ts";
 export { recommendSizing, type Sizing } from "./recommend-sizing.ts";
-export { ROUTES } from "./routes.ts";
+export { ROUTES, TENANT_PREFIX } from "./routes.ts";
 export { forecastQuery } from "./schemas.ts";
 export type {
   BalanceView,

@@ -26,6 +26,9 @@ const error = (description: string) => doc(v.object({ error: v.string() }), desc
 /** The maximum size of a flow query, which fits 1,000 namespaces. */
 const MAX_QUERY_BYTES = 100_000;
 
+/** The path under which the upload port serves tenants the console and /api/v1/isolation. */
+export const TENANT_PREFIX = "/v1/tenant";
+
 /** Describes a route of the admin port that has no parameters and always succeeds. */
 function adminView<Schema extends v.GenericSchema>(url: string, summary: string, view: Schema) {
   return { method: "GET", url, schema: { tags: ["admin"], summary, response: { 200: view } } } as const;
@@ -53,6 +56,8 @@ export const ROUTES = {
     schema: {
       tags: ["manager"],
       summary: "Count the workloads that policy isolates in each namespace",
+      description:
+        "A ServiceAccount that may list pods only in some namespaces gets the counts of its own. The upload port serves this under /v1/tenant, with the token of /v1/flows/tenant.",
       response: { 200: isolation, 503: error("The manager is not in sync.") },
     },
   },
@@ -163,6 +168,25 @@ export const ROUTES = {
         "Requires no certificate, but a bearer token in the x-bulrush-authorization header. Served only if the admin API requires tokens.",
       body: flowQuery,
       response: { 200: doc(v.unknown(), "The responses are those of /api/v1/flows.") },
+    },
+  },
+  tenantRollout: {
+    method: "POST",
+    url: "/v1/tenant/rollout",
+    bodyLimit: 512 * 1024,
+    schema: {
+      tags: ["uploads"],
+      summary: "Get the status of stored revisions of namespaced policies",
+      description: "Requires the token of /v1/flows/tenant, whose user may list pods in the namespace of each policy.",
+      body: v.object({
+        policies: v.pipe(v.array(v.object({ path: v.string(), revision: v.string() })), v.maxLength(1000)),
+      }),
+      response: {
+        200: doc(v.array(v.object({ reason: v.string(), message: v.string() })), "In the order of the request."),
+        400: error("Invalid body."),
+        403: error("The caller may not read a namespace of the request."),
+        429: error("Too many queries are in progress."),
+      },
     },
   },
   rollout: {

@@ -280,7 +280,7 @@ test("a user who may query only flows gets the map", { skip }, async (t) => {
   fixture.record(shopTraffic());
   await tenant.goto(fixture.urls[0] ?? "");
   await tenant.waitForSelector(".edge.denied");
-  assert.equal(await tenant.evaluate("document.querySelector('nav').textContent"), "MapFlows");
+  assert.equal(await tenant.evaluate("document.querySelector('nav').textContent"), "MapFlowsPolicies");
 });
 
 test("a namespace of 200 workloads is drawn whole, and can be zoomed, panned and searched", { skip }, async (t) => {

@@ -38,7 +38,7 @@ export function ServerHeader({ status: { value, error, cause }, fleet, children 
       </div>
       {cause === 403 && (
         <details class="notice small">
-          <summary>This token can show only the flows of its own namespaces.</summary>
+          <summary>This token can show only the flows and isolated workloads of its own namespaces.</summary>
           <SignInForm reason={error} />
         </details>
       )}

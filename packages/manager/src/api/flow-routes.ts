@@ -3,26 +3,25 @@ import { Readable } from "node:stream";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { FastifyReply } from "fastify";
 import type { Clock } from "@bulrush/base";
-import { ROUTES, TOKEN_HEADER } from "@bulrush/proto/admin";
+import { ROUTES } from "@bulrush/proto/admin";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
-import { type Auth, type HttpApp, httpError, tenantOf, type UserInfo } from "@bulrush/server";
+import { type Auth, httpError, tenantOf, type UserInfo } from "@bulrush/server";
 import { FairPool } from "@bulrush/service";
 import type { FlowRecorder } from "../record/create-record.ts";
+import type { AddRoute } from "./serve-api.ts";
 import { queryAs } from "./tenant-view.ts";
-
-/** Adds the routes that query the record. */
-export type FlowRoutes = ReturnType<typeof flowRoutes>;
 
 /** Each query keeps its answer in memory until the caller has read it. */
 const MAX_QUERIES = 8;
 const STALLED_READER_MS = 30_000;
 const FLOWS_PER_CHUNK = 100;
 
+/** Returns the route that queries the record. Its limits are shared by all ports that serve it. */
 export function flowRoutes(
-  { authorizer, reviewer }: Auth,
+  { reviewer }: Auth,
   record: Pick<FlowRecorder, "query">,
   clock: Pick<Clock, "nowMs">,
-) {
+): AddRoute {
   const queries = new FairPool<ServerResponse>(MAX_QUERIES);
 
   /** Sends what `user` may read, or everything if authentication is disabled and there is no user. */
@@ -42,28 +41,12 @@ export function flowRoutes(
     await reply.type("application/json").send(Readable.from(jsonChunks(result), { objectMode: false }));
   }
 
-  return {
-    /** The app must authenticate the user. */
-    addToApi(app: HttpApp): void {
-      app.route({
-        ...ROUTES.flows,
-        handler: (request, reply) => answer(request.body, request.getDecorator("user"), reply),
-      });
-    },
-    /** Adds the route for the API server's Service proxy, which anyone can reach. It exists only if tokens are checked. */
-    addForTenants(app: HttpApp): void {
-      if (authorizer === undefined) return;
-      app.decorateRequest("user", undefined);
-      app.route({
-        ...ROUTES.tenantFlows,
-        onRequest: async (request) => {
-          const decision = await authorizer.authenticateSigned(String(request.headers[TOKEN_HEADER]), request.ip);
-          if ("error" in decision) throw httpError(decision.status, decision.error);
-          request.setDecorator("user", decision.user);
-        },
-        handler: (request, reply) => answer(request.body, request.getDecorator<UserInfo>("user"), reply),
-      });
-    },
+  return (app, url) => {
+    app.route({
+      ...ROUTES.flows,
+      url,
+      handler: (request, reply) => answer(request.body, request.getDecorator("user"), reply),
+    });
   };
 }
 

@@ -3,10 +3,11 @@ import { writeFileSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { convertResources } from "@bulrush/convert";
 import type { KubeTransport } from "@bulrush/kube";
 import { formatKey, type Update } from "@bulrush/model";
 import { decodeServerMessage, type ServerMessage } from "@bulrush/proto";
-import { ADMIN_AUDIENCE, type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
+import { ADMIN_AUDIENCE, type ManagerStatus, ROUTES, TENANT_PREFIX, TOKEN_HEADER } from "@bulrush/proto/admin";
 import { FakeCluster } from "@bulrush/server/testing";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { startTestManager } from "../testing/index.ts";
@@ -98,4 +99,41 @@ test("two snapshots are downloaded at a time, and a client that disconnects free
   assert.deepEqual([first.statusCode, second.statusCode, third.statusCode], [200, 200, 429]);
   first.destroy();
   await waitFor("a free slot", async () => (await begin()).statusCode === 200);
+});
+
+test("a tenant gets the isolation counts and rollouts of its own namespace only", async (t) => {
+  const cluster = new FakeCluster();
+  cluster.allows = ({ resourceAttributes }) => resourceAttributes?.namespace === "shop";
+  const openKubernetes = async () => ({ fetch: cluster.fetch, close() {} }) as KubeTransport;
+  const manager = startTestManager(t, { openKubernetes, isInCluster: true }, { MANAGER_TYPHAADDR: "127.0.0.1:1" });
+  const url = `http://127.0.0.1:${(await manager.uploadsListening).port}`;
+  const token = await cluster.issue("system:serviceaccount:shop:viewer", ADMIN_AUDIENCE);
+  const send = async (path: string, bearer: string, body?: object) => {
+    const headers = { [TOKEN_HEADER]: `Bearer ${bearer}`, "content-type": "application/json" };
+    const response = await fetch(url + path, { headers, ...(body && { method: "POST", body: JSON.stringify(body) }) });
+    return { status: response.status, text: await response.text() };
+  };
+  for (const [namespace, status] of [
+    ["shop", 200],
+    ["shop2", 403],
+    ["", 400],
+  ] as const) {
+    const kind = namespace === "" ? "GlobalNetworkPolicy" : "NetworkPolicy";
+    const policies = [{ path: formatKey({ type: "Policy", kind, namespace, name: "db" }), revision: "1" }];
+    assert.equal((await send(ROUTES.tenantRollout.url, token, { policies })).status, status, namespace);
+  }
+  assert.equal((await send(TENANT_PREFIX + ROUTES.snapshot.url, token)).status, 403);
+  const isolation = TENANT_PREFIX + ROUTES.isolation.url;
+  for (const path of [isolation, `${TENANT_PREFIX}/`]) assert.equal((await send(path, "forged")).status, 401, path);
+
+  const pods = ["shop", "shop2"].map((namespace, i) => ({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { namespace, name: "web" },
+    spec: { nodeName: "a", containers: [] },
+    status: { podIP: `10.0.0.${i + 1}` },
+  }));
+  manager.state.onUpdates(convertResources(pods).updates);
+  manager.state.onStatusUpdated("in-sync");
+  assert.deepEqual((await send(isolation, token)).text.match(/shop\w*/g), ["shop"]);
 });

@@ -1,19 +1,23 @@
 import { messageOf } from "@bulrush/base";
 import { type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
-import { type HttpApp, httpError, limitRequests, serveAdmin } from "@bulrush/server";
+import { type HttpApp, httpError, limitRequests, serveAdmin, type UserInfo } from "@bulrush/server";
 import type { HttpServerHandle } from "@bulrush/service";
 import type { ClusterStore } from "../cluster-state.ts";
 import type { Context } from "../context.ts";
 import { isolationReader } from "../isolation/isolation-reader.ts";
 import type { TyphaLink } from "../typha/typha-link.ts";
 import { addConsole } from "./console-files.ts";
-import type { FlowRoutes } from "./flow-routes.ts";
 import { snapshotBody } from "./snapshot.ts";
+import { authorizedNamespaces } from "./tenant-view.ts";
+
+/** Adds a route that authorizes its own requests. The app must authenticate the user. */
+export type AddRoute = (app: HttpApp, url: string) => void;
 
 interface ApiSources {
   readonly state: ClusterStore;
   readonly typha: TyphaLink | undefined;
-  readonly flows: FlowRoutes;
+  readonly addFlows: AddRoute;
+  readonly addIsolation: AddRoute;
   readonly status: () => ManagerStatus;
 }
 
@@ -24,7 +28,8 @@ const STALLED_READER_MS = 30_000;
 const TYPHA_TIMEOUT_MS = 10_000;
 
 /** Serves the API and the console. Returns undefined if the settings disable them. */
-export function serveApi(context: Context, { state, typha, flows, status }: ApiSources): HttpServerHandle | undefined {
+export function serveApi(context: Context, sources: ApiSources): HttpServerHandle | undefined {
+  const { state, typha, addFlows, addIsolation, status } = sources;
   const { config, auth, clock, logger } = context;
   if (config.AdminPort === 0) return undefined;
   const { ServerKeyFile: keyFile, ServerCertFile: certFile, CAFile: caFile } = config;
@@ -33,17 +38,17 @@ export function serveApi(context: Context, { state, typha, flows, status }: ApiS
     port: Math.max(0, config.AdminPort),
     tls: keyFile === "" ? undefined : { keyFile, certFile, caFile },
     authorizer: auth.authorizer,
-    // The console's files hold no cluster data, and include the sign-in form. A flow query authorizes each namespace.
-    openTo: { "/": "anyone", "/*": "anyone", [ROUTES.flows.url]: "users" } as const,
+    // The console's files hold no cluster data, and include the sign-in form. The other two authorize each namespace.
+    openTo: { "/": "anyone", "/*": "anyone", [ROUTES.flows.url]: "users", [ROUTES.isolation.url]: "users" } as const,
     clock,
     logger,
   };
   return serveAdmin(options, (app) => {
     for (const url of [ROUTES.managerStatus.url, ROUTES.status.url])
       app.route({ ...ROUTES.managerStatus, url, handler: status });
-    flows.addToApi(app);
+    addFlows(app, ROUTES.flows.url);
     addSnapshot(app, state, status);
-    addIsolation(app, context);
+    addIsolation(app, ROUTES.isolation.url);
     addFleetViews(app, typha);
     addConsole(app, config.ConsoleDir, logger);
   });
@@ -66,15 +71,25 @@ function addSnapshot(app: HttpApp, state: ClusterStore, status: () => ManagerSta
   });
 }
 
-function addIsolation(app: HttpApp, context: Context): void {
+/** Returns the route that counts isolated workloads. A tenant's ServiceAccount gets those of its own namespace. */
+export function isolationRoute(context: Context): AddRoute {
   const read = isolationReader(context);
-  app.route({
-    ...ROUTES.isolation,
-    handler: async (_, reply) => {
-      if (context.state.status !== "in-sync") return reply.code(503).send({ error: "The manager is not in sync" });
-      return read();
-    },
-  });
+  return (app, url) => {
+    app.route({
+      ...ROUTES.isolation,
+      url,
+      handler: async (request, reply) => {
+        const user = request.getDecorator<UserInfo | undefined>("user");
+        const readable = user && (await authorizedNamespaces(user, [], context.auth.reviewer));
+        if (context.state.status !== "in-sync") return reply.code(503).send({ error: "The manager is not in sync" });
+        const view = await read();
+        return {
+          ...view,
+          namespaces: view.namespaces.filter(({ namespace }) => readable?.includes(namespace) ?? true),
+        };
+      },
+    });
+  };
 }
 
 /** Forwards Typha's views. It keeps to one replica while that responds, because the caches differ between replicas. */

@@ -33,23 +33,18 @@ const GAP_MESSAGES: Readonly<Record<FlowGap["kind"], string>> = {
 };
 
 /**
- * Answers a query with what `user` may read. The record is read only after the query has been authorized.
+ * Returns undefined if `user` may read all namespaces, and otherwise `named`, which defaults to a ServiceAccount's own.
  *
- * @throws An error with HTTP status 403 unless the user may read all flows, or those of each namespace of the query.
- *   A ServiceAccount's query defaults to its own namespace.
+ * @throws An error with HTTP status 403 unless the user may read the flows of each.
  */
-export async function queryAs(
+export async function authorizedNamespaces(
   user: UserInfo,
-  query: FlowQuery,
+  named: readonly string[],
   reviewer: Pick<AccessReviewer, "canReadFlows">,
-  read: Read,
-  nowMs: number,
-): Promise<FlowRecord> {
-  if (await reviewer.canReadFlows(user, undefined)) return read(query);
+): Promise<readonly string[] | undefined> {
+  if (await reviewer.canReadFlows(user, undefined)) return undefined;
   const caller = user.username ?? "";
-  const namespaces = query.namespaces?.length
-    ? query.namespaces
-    : /^system:serviceaccount:([^:]*)/.exec(caller)?.slice(1);
+  const namespaces = named.length > 0 ? named : /^system:serviceaccount:([^:]*)/.exec(caller)?.slice(1);
   if (namespaces === undefined || namespaces.length > MAX_REVIEWS)
     throw httpError(403, `User ${caller} cannot read the flows of all namespaces; name a namespace`);
   for (const namespace of namespaces)
@@ -58,6 +53,23 @@ export async function queryAs(
         403,
         `User ${caller} cannot read the flows of namespace "${namespace}": it may not list pods there`,
       );
+  return namespaces;
+}
+
+/**
+ * Answers a query with what `user` may read. The record is read only after the query has been authorized.
+ *
+ * @throws Like {@link authorizedNamespaces}.
+ */
+export async function queryAs(
+  user: UserInfo,
+  query: FlowQuery,
+  reviewer: Pick<AccessReviewer, "canReadFlows">,
+  read: Read,
+  nowMs: number,
+): Promise<FlowRecord> {
+  const namespaces = await authorizedNamespaces(user, query.namespaces ?? [], reviewer);
+  if (namespaces === undefined) return read(query);
 
   // The record would match `workload` against hidden names, which truncation or timing could then reveal.
   const { workload = "", ...nameless } = query;
