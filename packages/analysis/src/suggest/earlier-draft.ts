@@ -72,15 +72,29 @@ export class EarlierDraft {
   }
 
   /**
+   * Returns whether the current policies select among the pods that a hidden peer may be. A drafted rule could name only
+   * the peer's namespace, and would widen theirs. None is needed, because they stay in effect beside the draft.
+   */
+  selectsHiddenPeer(flow: RecordedFlow): boolean {
+    return hasHiddenPeer(flow) && this.current.replay(flow).verdict === "unknown";
+  }
+
+  /**
    * Returns whether the drafts need no further rule for a flow.
    *
    * @param isDrafted Whether the flow's workload has a draft, whose author may have left a direction open.
    */
   allows(flow: RecordedFlow, isDrafted: boolean): boolean {
+    if (this.selectsHiddenPeer(flow)) return true;
     if (this.#drafts.size === 0) return false;
     const { verdict, matches } = this.#alone.replay(flow);
     return verdict === "allow" && (isDrafted || matches.some(({ policy }) => this.#alone.state.policies.has(policy)));
   }
+}
+
+/** Returns whether only the namespace of one end of a flow is known. */
+export function hasHiddenPeer({ source, destination }: RecordedFlow): boolean {
+  return [source, destination].some(({ kind, labels }) => kind === "hidden" && labels === undefined);
 }
 
 /** Returns whether a resource is a policy that `suggest` drafted. */

@@ -84,6 +84,32 @@ for (const options of [[], ["--kind", "calico"]])
     }
   });
 
+test("suggest widens no rule for a hidden peer, also if most workloads get a rule for its namespace", async () => {
+  const hidden = { kind: "hidden", namespace: "audit", name: "", address: "" } as const;
+  const existing = join(tempDirectory(), "existing.yaml");
+  writeFileSync(
+    existing,
+    `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: audit, namespace: shop}, spec: {
+  podSelector: {matchLabels: {store: db}}, ingress: [{from: [{namespaceSelector: {}, podSelector: {matchLabels: {app: audit}}}]}]}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: other, namespace: audit}, spec: {containers: [{name: c, image: i}]}}`,
+  );
+  const workloads = [DB, WEB, ...["a", "b", "c"].map((name) => testPeer(`shop/${name}`))];
+  const flows = workloads.flatMap((each) => [
+    ingress(hidden, each),
+    testFlow(each, DNS, { protocol: "udp", port: 53 }),
+  ]);
+  const { code, out, err } = await suggest([...flows, ingress(hidden, REPORT)], "-f", existing);
+  assert.equal(code, 0, err);
+  assert.match(err, /Keep the rules for: audit\/\* -> shop\/db TCP 80$/m);
+  writeFileSync(DRAFT, out);
+  for (const [to, verdict] of Object.entries({ "shop/db": "deny", "shop/web": "allow" })) {
+    const files = ["-f", CLUSTER, "-f", existing, "-f", DRAFT];
+    const result = await runCli(["explain", ...files, "--from", "audit/other", "--to", to, "--port", "80"]);
+    assert.equal(result.out.split(" ")[0], verdict, result.out + result.err);
+  }
+});
+
 test("suggest prints five warnings, the most important first", async () => {
   const { err } = await suggest(FLOWS);
   const warnings = err.match(/^warning: .*/gm) ?? [];
