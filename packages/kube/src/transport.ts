@@ -31,6 +31,7 @@ export type KubeFetch = (request: KubeRequest) => Promise<unknown>;
 /** A streaming API response. The caller must iterate over `body` or abort the request. */
 interface KubeResponse {
   readonly status: number;
+  readonly headers: IncomingMessage["headers"];
   readonly retryAfter: string | undefined;
   readonly codec: Codec;
   /** True if `body` is compressed with gzip, which the request must have accepted. */
@@ -89,6 +90,7 @@ export class KubeTransport {
       const codec = isProtobuf ? (await import("./encoding/protobuf.ts")).protobufCodec : jsonCodec;
       return {
         status,
+        headers,
         codec,
         isCompressed: headers["content-encoding"] === "gzip",
         retryAfter: headers["retry-after"],

@@ -56,12 +56,12 @@ test("suggest and rules --unused work for an administrator and for a namespace's
       assert.match((await run("rules", "--unused")).out, /shop\/debug +spec.egress\[0\] +allow +unused/),
     );
     const { out, err } = await run("suggest");
-    assert.match(err, kubeconfig === tenant ? /--dry-run=server/ : /diff --live/);
+    assert.match(err, /diff --live/);
     assert.match(out, /podSelector: \{matchLabels: \{store: db\}\}/);
     assert.match(err, /CronJob backup/);
     assert.match(err, /older than the record.*: shop\/db$/m);
     assert.equal(out.includes("10.244.1.0/32"), kubeconfig !== tenant, out);
-    assert.equal(err.includes("kinds that you may not list"), kubeconfig === tenant, err);
+    assert.equal(err.includes("you may not list namespaces other than shop"), kubeconfig === tenant, err);
     for (const policy of objectsOf(out)) await server.admin.create(policy, { dryRun: true });
   }
 });

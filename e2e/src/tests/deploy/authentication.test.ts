@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { sign } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { buildConsole } from "@bulrush/console";
@@ -19,6 +18,7 @@ import { Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
 import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
 import { DEPLOY, parseObjects } from "./chart.ts";
+import { createManagerService, skipWithoutServiceProxy } from "./manager-service.ts";
 
 const WAIT = { timeoutMs: 120_000, intervalMs: 100 };
 const certificates = issueSyncTls();
@@ -83,40 +83,6 @@ async function status(bearer: string | undefined, url = `${first.admin}/api/v1/s
   return response?.status ?? 0;
 }
 
-/** Creates a pod in kube-system, and returns a function that sets its status. */
-async function createPod(name: string, nodeName: string) {
-  const spec = { nodeName, serviceAccountName: "bulrush-viewer", containers: [{ name, image: name }] };
-  const pod = { apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "kube-system" }, spec };
-  await kube.admin.create(pod);
-  return (phase: string, podIP: string) =>
-    kube.admin.request("PUT", `/api/v1/namespaces/kube-system/pods/${name}/status`, {
-      ...pod,
-      status: { phase, podIP },
-    });
-}
-
-/** Points the manager's Service at a process on this machine, as the endpoint controllers would. */
-async function createService(ip: string, port: number): Promise<void> {
-  await (await createPod("typha", "oak"))("Running", ip);
-  const [name, namespace] = ["bulrush-manager", "kube-system"];
-  const metadata = { name, namespace, labels: { "kubernetes.io/service-name": name } };
-  const [ports, targetRef] = [[{ name: "uploads", port }], { kind: "Pod", namespace, name: "typha" }];
-  const endpoints = [{ addresses: [ip], targetRef }];
-  await kube.admin.create({ apiVersion: "v1", kind: "Service", metadata, spec: { ports } });
-  await kube.admin.request("POST", `/api/v1/namespaces/${namespace}/endpoints`, {
-    metadata,
-    subsets: [{ addresses: [{ ip, targetRef }], ports }],
-  });
-  await kube.admin.create({
-    apiVersion: "discovery.k8s.io/v1",
-    kind: "EndpointSlice",
-    metadata,
-    addressType: "IPv4",
-    endpoints,
-    ports,
-  });
-}
-
 /** Binds a Role to a ServiceAccount of namespace shop. With `rule`, creates the Role first. */
 async function grant(account: string, namespace: string, name: string, rule?: object): Promise<void> {
   const object = { apiVersion: "rbac.authorization.k8s.io/v1", metadata: { namespace, name } };
@@ -166,12 +132,10 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
     assert.equal(code, 0, err);
   });
 
-  test("a tenant reads the flows of its namespace with bulrushctl, and no others", async (t) => {
-    const own = Object.values(networkInterfaces())
-      .flat()
-      .find((each) => each?.family === "IPv4" && !each.internal);
-    if (own === undefined) return t.skip("the API server does not proxy to loopback, and there is no other address");
-    await createService(own.address, manager.ports.uploads);
+  test("a tenant reads the flows of its namespace with bulrushctl, and no others", {
+    skip: skipWithoutServiceProxy(),
+  }, async () => {
+    await createManagerService(kube, manager.ports.uploads);
     await kube.admin.create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } });
     for (const name of ["alice", "bulrush-viewer"])
       await kube.admin.create({ apiVersion: "v1", kind: "ServiceAccount", metadata: { namespace: "shop", name } });

@@ -93,7 +93,7 @@ export class EarlierDraft {
 }
 
 /** Returns whether only the namespace of one end of a flow is known. */
-export function hasHiddenPeer({ source, destination }: RecordedFlow): boolean {
+function hasHiddenPeer({ source, destination }: RecordedFlow): boolean {
   return [source, destination].some(({ kind, labels }) => kind === "hidden" && labels === undefined);
 }
 

@@ -12,7 +12,7 @@ import { withKnownDomains } from "../replay/known-domains.ts";
 import type { Registration } from "../repository/registrations.ts";
 import type { Replayer } from "../replay/replayer.ts";
 import { blindSpots, flowText, listed, type Subject } from "./blind-spots.ts";
-import { EarlierDraft, hasHiddenPeer } from "./earlier-draft.ts";
+import { EarlierDraft } from "./earlier-draft.ts";
 import { flowsToOtherBackends } from "./other-backends.ts";
 import { type OwnPolicy, withFreeNames, withSharedRules } from "./policies.ts";
 import { type DraftPolicy, policyYaml } from "./policy-yaml.ts";
@@ -48,7 +48,7 @@ export interface Draft {
   readonly broken: readonly string[];
   /** Limits of the record and of the rules, each with an action, the most important first. */
   readonly warnings: readonly string[];
-  /** The flows that have no rule on purpose, or one for a whole namespace. */
+  /** The flows that have no rule on purpose. */
   readonly notes: readonly string[];
 }
 
@@ -119,7 +119,10 @@ export function suggestPolicies(input: SuggestInput): Draft {
     broken: broken.map(({ flow }) => flowText(flow)),
     notes: [
       ...omitted("denied"),
-      ...hiddenPeerNotes(usable, unshared, earlier),
+      ...listed(
+        "No new rule for peers that you may not read, and that existing rules select. Keep the rules for",
+        usable.filter((flow) => earlier.selectsHiddenPeer(flow)).map(flowText),
+      ),
       ...listed(
         "No rule for addresses that a drafted domain name covers. Add one if a client dials the address itself",
         input.kind === "kubernetes" ? [] : nameless.map(flowText),
@@ -262,24 +265,4 @@ function allowingPolicies(updates: readonly Update[], subjects: readonly Subject
     const hasAllow = [...inbound_rules, ...outbound_rules].some(({ action }) => (action || "allow") === "allow");
     return hasAllow && pods.some((pod) => current.maySelect(selector, pod)) ? objectName(key) : [];
   });
-}
-
-/** These are notes because only the first warnings are shown. */
-function hiddenPeerNotes(
-  flows: readonly RecordedFlow[],
-  policies: readonly OwnPolicy[],
-  earlier: EarlierDraft,
-): string[] {
-  const selected = flows.filter((flow) => earlier.selectsHiddenPeer(flow));
-  const drafted = policies.flatMap(({ rules }) => rules.flatMap((rule) => rule.flows)).filter(hasHiddenPeer);
-  return [
-    ...listed(
-      "No new rule for peers that you may not read, and that existing rules select. Keep the rules for",
-      selected.map(flowText),
-    ),
-    ...listed(
-      "Every pod of the peer's namespace is allowed, because you may not read its labels, for",
-      drafted.map(flowText),
-    ),
-  ];
 }

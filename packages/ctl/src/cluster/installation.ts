@@ -76,7 +76,10 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
     if (list !== undefined) tried.push(`No pod in ${where} has the labels ${TYPHA_PODS}`);
   }
   const { server } = await transport.credentials();
-  const advice = "Install the chart, select another cluster with --context, or set --bulrush-namespace or --admin.";
+  const advice =
+    refusal === undefined
+      ? "Install the chart, select another cluster with --context, or set --bulrush-namespace or --admin."
+      : 'Set --bulrush-namespace, or ask for the rights under "bulrushctl" in docs/reference/rbac.md.';
   throw inputError(
     `${[`Cannot find Bulrush in the cluster at ${server}:`, ...tried].join("\n  ")}\n${advice}`,
     refusal,

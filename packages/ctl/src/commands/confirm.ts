@@ -4,7 +4,6 @@ import {
   type DatastoreWriter,
   isEquivalent,
   type StoredResource,
-  listStoredPolicies,
   retryConflicts,
   revertChange,
 } from "@bulrush/datastore";
@@ -17,6 +16,7 @@ import { FILE_OPTION, readIdentities, RESOURCE_NAMESPACE_OPTION } from "../input
 import { withOutputFormat } from "../output/format.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { readNamedResources } from "../store/named-resources.ts";
+import { listVisiblePolicies } from "../store/visible-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
 import { printWriteResults, writeGroups, type WriteResult } from "../store/write-result.ts";
@@ -39,7 +39,7 @@ const SELECTION = {
 export const confirm: Command = withOutputFormat({
   usage: ["confirm [-n NAMESPACE] [-o FORMAT]", "confirm KIND NAME... [-n NAMESPACE]", "confirm -f PATH"],
   description: [
-    "Make the changes of `bulrushctl apply --confirm-within` permanent. Without names or -f, confirm the one change that is pending in any namespace, or in -n. If there are pending or expired changes with different deadlines, name the policies.",
+    "Make the changes of `bulrushctl apply --confirm-within` permanent. Without names or -f, confirm the one change that is pending in any namespace, or in -n. If you may not list all namespaces, the default is your context's. If there are pending or expired changes with different deadlines, name the policies.",
     "A change cannot be confirmed after its deadline; apply it again. If any named policy is missing, has expired, or has neither a deadline nor its manifest's spec, nothing is confirmed and the exit code is 1.",
     DATASTORE_HELP,
   ],
@@ -51,7 +51,7 @@ export const confirm: Command = withOutputFormat({
   async run(args, io, format) {
     const named = await readSelection(args, io, "confirm");
     const results = await withWriter(io, async (writer, signal) => {
-      const selected = named ? await getAll(writer, named, signal) : await findPendingChange(writer, args, signal);
+      const selected = named ? await getAll(writer, named, signal) : await findPendingChange(writer, args, io, signal);
       const expired = selected.filter((stored) => deadlineOf(stored) <= Date.now());
       if (expired.length > 0)
         throw inputError(`Too late to confirm ${describe(expired)}: the change was reverted. Apply it again`);
@@ -77,7 +77,7 @@ export const rollback: Command = withOutputFormat({
   async run(args, io, format) {
     const named = await readSelection(args, io, "roll back");
     const results = await withWriter(io, async (writer, signal) => {
-      const selected = named ?? (await findPendingChange(writer, args, signal)).map(({ resource }) => resource);
+      const selected = named ?? (await findPendingChange(writer, args, io, signal)).map(({ resource }) => resource);
       // The manager may write a policy's status, or revert it, between the read and the write.
       const revert = (policy: Resource) => retryConflicts(() => rollBack(writer, policy, signal));
       return writeGroups(groupByDependencyOrder(selected).toReversed(), resourceIdOf, revert);
@@ -143,10 +143,11 @@ function getAll(writer: DatastoreWriter, named: readonly Resource[], signal: Abo
 async function findPendingChange(
   writer: DatastoreWriter,
   args: Arguments,
+  io: CommandIo,
   signal: AbortSignal,
 ): Promise<readonly StoredResource[]> {
   const isEnforced = (kind: string): boolean => !kind.startsWith("Staged");
-  const policies = await listStoredPolicies(writer, signal, isEnforced, args.get("namespace"));
+  const policies = await listVisiblePolicies(writer, args, io, signal, isEnforced, args.get("namespace"));
   const unconfirmed = policies.filter((stored) => deadlineOf(stored) < Infinity);
   if (unconfirmed.length === 0) throw inputError("No change is waiting for confirmation");
   // Another deadline means another apply, possibly another person's. The caller's own change may be an expired one.

@@ -5,6 +5,7 @@ import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import { explainByAgent } from "../agent/explain-by-agent.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
 import { type BlockedPods, readBlockedPods } from "../flow/blocked-pods.ts";
@@ -12,8 +13,9 @@ import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { policyReader, type SourcedVerdict, withSources } from "../flow/find-source.ts";
 import { namespaceOfEnds } from "../flow/kubectl-names.ts";
 import { verdictRecord, verdictText } from "../flow/print-verdict.ts";
+import { namedNamespaces, unreadEndProblem, withUnread } from "../flow/unread-ends.ts";
 import { readLines } from "../input/lines.ts";
-import { readClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
+import { type ClusterState, readClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printItems, printValue } from "../output/format.ts";
 import { addressesLocalHost } from "../standalone/find-host.ts";
 
@@ -32,6 +34,7 @@ export const explain: Command = {
     "With --steps or -o json, the output includes every evaluation step, the selector terms that did not match, and the policies that do not apply to the endpoint.",
     "With --agent, the local agent evaluates the flow against the policy that it has received, and notes if that policy may not be in the kernel yet. Compare with --live to find updates that have not reached the node. Only local pods can be named; specify a remote peer by address. An agent that reads from Typha knows only the peers that its rules select, and may not recognize the address of a Service; use --live for those. Protection problems that affect the flow are shown with their remedies. If the node cannot enforce policy on the flow, the verdict is unprotected.",
     'With --live or --agent, the output gives the reason if an agent blocks either pod regardless of policy. In JSON, "blocked" lists those pods and "verdict" remains the verdict of policy. --live asks Typha, as `status` does, and warns if it cannot. With a file or etcd datastore, it asks only if --admin is set.',
+    'If you may not read the whole cluster, --live evaluates the policies of your namespaces, and names what it ignores ("unread" in JSON). The verdict for any other end is unknown.',
     "Invalid resources are reported on standard error and are either ignored or replaced by a fail-closed fallback. Whatever the verdict, the exit code is 0, unless a manifest is invalid or a flow cannot be evaluated: it is then 1.",
   ],
   options: [
@@ -112,7 +115,7 @@ async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
     throw usageError("-f - and --flows - cannot both read standard input");
   const format = outputFormat(args, FORMATS, "ndjson");
   if (format === "text") throw usageError("--flows requires -o json, ndjson or yaml");
-  const explainer = explainerFor(await readClusterState(args, io), await namespaceOfEnds(args, io));
+  const explainer = explainerFor(await readState([], args, io), await namespaceOfEnds(args, io));
   const withSteps = args.has("steps") || format === "json";
   const blocked = await readBlockedPods(explainer, args, io);
   const evaluate = (text: FlowText): Record<string, unknown> => {
@@ -143,7 +146,7 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
     else await io.out.write(verdictText(text, verdict, io.out, withSteps));
     return 0;
   }
-  const cluster = await readClusterState(args, io);
+  const cluster = await readState(namedNamespaces(text), args, io);
   const explainer = explainerFor(cluster, await namespaceOfEnds(args, io));
   const result = explainFlow(text, explainer, await readBlockedPods(explainer, args, io), true);
   if ("problem" in result) throw inputError(result.problem);
@@ -161,6 +164,11 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
   }
   await io.out.write(paths.map(({ flow, verdict }) => verdictText(flow, verdict, io.out, withSteps)).join("\n"));
   return 0;
+}
+
+/** A user who may not read the whole cluster gets the `named` namespaces and the selected one. */
+async function readState(named: readonly string[], args: Arguments, io: CommandIo): Promise<ClusterState> {
+  return readClusterState(args, io, args.has("live") ? [await selectedNamespace(args, io), ...named] : []);
 }
 
 /** Yields one result per line of a flows file, in order, holding only the current line in memory. */
@@ -197,6 +205,8 @@ function explainFlow(
   blocked: BlockedPods,
   full: boolean,
 ): Explained | { readonly problem: string } {
+  const problem = unreadEndProblem(text, explainer.unread);
+  if (problem !== undefined) return { problem };
   const targets = explainer.targets(text);
   if ("problem" in targets) return targets;
   const paths = [];
@@ -204,7 +214,7 @@ function explainFlow(
     const parsed = parseFlow(target, explainer.ends);
     if ("problem" in parsed) return { problem: blocked.annotateError(parsed.problem, target) };
     const flow = { ...parsed.flow, from: target.from, to: target.to };
-    const verdict = explainer.explain(flow, full);
+    const verdict = withUnread(explainer.explain(flow, full), flow, explainer.unread);
     const notes = targets.note === undefined ? {} : { notes: [...(verdict.notes ?? []), targets.note] };
     paths.push({ flow, verdict: blocked.annotate({ ...verdict, ...notes }, flow) });
   }

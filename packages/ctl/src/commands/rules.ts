@@ -2,19 +2,19 @@ import { pluralize } from "@bulrush/base";
 import type { SourcedResource } from "@bulrush/convert";
 import { policyKeyOf } from "@bulrush/model";
 import { policyName } from "@bulrush/verdict";
-import { listStoredPolicies } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
+import { unreadWarnings } from "../cluster/access.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
 import { policyIdOf, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
 import { minCoverage, readRecord, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
 import { ruleUsage } from "../flows/unused-rules.ts";
-import { readVisibleState } from "../flows/visible-state.ts";
 import { readAnalysisState } from "../input/repository.ts";
-import { STATE_OPTIONS } from "../input/cluster-state.ts";
+import { readStateWithResources, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { printItems, type StructuredFormat, withOutputFormat } from "../output/format.ts";
+import { listVisiblePolicies } from "../store/visible-policies.ts";
 import { printRows } from "../store/print-table.ts";
 import { withWriter } from "../store/with-writer.ts";
 
@@ -59,8 +59,8 @@ export const rules: Command = withOutputFormat({
 async function printUnused(args: Arguments, io: CommandIo, format: "text" | StructuredFormat): Promise<number> {
   const namespace = args.has("all-namespaces") ? undefined : args.get("namespace");
   const record = await readRecord(args, io, namespace === undefined ? {} : { namespaces: [namespace] });
-  const { resources, updates, warnings } = await readVisibleState(args, io, namespace);
-  await reportWarnings(warnings, io);
+  const { resources, updates, unread } = await readStateWithResources(args, io);
+  await reportWarnings(unreadWarnings(unread), io);
   const policies = resources.filter(
     ({ resource }) => policyKeyOf(resource) && (namespace === undefined || resource.metadata.namespace === namespace),
   );
@@ -99,7 +99,7 @@ function matchesName(name: string, query: string): boolean {
 
 async function readPolicies(args: Arguments, io: CommandIo): Promise<readonly SourcedResource[]> {
   if (args.has("live") === args.has("file")) throw usageError("Specify exactly one of -f PATH and --live");
-  if (args.has("live")) return withWriter(io, (writer, signal) => listStoredPolicies(writer, signal));
+  if (args.has("live")) return withWriter(io, (writer, signal) => listVisiblePolicies(writer, args, io, signal));
   const { resources } = await readAnalysisState(args.all("file"), args, io);
   return resources.filter(({ resource }) => policyKeyOf(resource) !== undefined);
 }

@@ -6,7 +6,6 @@ import { pipeline } from "node:stream/promises";
 import { messageOf, readAtMost, tryParseJson } from "@bulrush/base";
 import { CONSOLE_TOKEN_KEY, ROUTES } from "@bulrush/proto/admin";
 import { inputError } from "../errors.ts";
-import type { AdminClient } from "../fleet/admin-client.ts";
 
 const HOST = "127.0.0.1";
 const MAX_CONNECTIONS = 64;
@@ -16,6 +15,14 @@ const SIGN_IN_PATH = "/sign-in";
 const SIGN_IN_SCRIPT = `sessionStorage.setItem("${CONSOLE_TOKEN_KEY}", location.hash.slice(1)); location.replace("/");`;
 /** Response headers that describe the connection to the manager, and are not forwarded (RFC 9110, section 7.6.1). */
 const HOP_BY_HOP = new Set(["connection", "keep-alive", "transfer-encoding"]);
+
+/** A way to the manager's console. */
+export interface ConsoleSource {
+  /** Names the manager in messages. */
+  readonly url: string;
+  /** Sends a GET, or a POST of `body`, and returns the response, whatever its status. The caller must read it. */
+  open(path: string, body?: unknown): Promise<Pick<IncomingMessage, "statusCode" | "headers"> & AsyncIterable<Buffer>>;
+}
 
 export interface ConsoleProxy {
   readonly server: Server;
@@ -30,7 +37,7 @@ export interface ConsoleProxy {
  * @param port 0 selects a free port.
  * @throws CtlError CTL_INPUT if the port is in use.
  */
-export async function startConsoleProxy(manager: AdminClient, port: number): Promise<ConsoleProxy> {
+export async function startConsoleProxy(manager: ConsoleSource, port: number): Promise<ConsoleProxy> {
   const key = randomBytes(32).toString("base64url");
   const server = createServer((request, response) => {
     handle(manager, key, request, response).catch((error: unknown) => {
@@ -46,7 +53,7 @@ export async function startConsoleProxy(manager: AdminClient, port: number): Pro
 }
 
 async function handle(
-  manager: AdminClient,
+  manager: ConsoleSource,
   key: string,
   request: IncomingMessage,
   response: ServerResponse,

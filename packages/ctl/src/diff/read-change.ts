@@ -6,11 +6,11 @@ import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
-import { readLiveState } from "../input/cluster-state.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
 import { NO_REPOSITORY, repositoryOptions, requireContent } from "../input/repository.ts";
 import { differsInEffect } from "./fields.ts";
 import { skippedChanges } from "./omissions.ts";
+import { readLiveBaseline } from "./live-baseline.ts";
 import { readStates, type States } from "./read-states.ts";
 
 export interface Change {
@@ -47,14 +47,14 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
   };
 
   if (!prune || args.has("live")) {
-    const live = args.has("live") ? await readLiveState(io) : undefined;
     const baseline = await readRepository(args.all("against"), options);
     const applied = await readRepository(args.all("file"), {
       ...options,
       ignore,
-      policyInputs: live ? undefined : baseline.policyInputs,
+      policyInputs: args.has("live") ? undefined : baseline.policyInputs,
     });
     const removed = await readRepository(args.all("delete"), options);
+    const live = args.has("live") ? await readLiveBaseline([applied, removed], args, io) : undefined;
     const states = await readStates([baseline, applied, removed], live, args, io);
     await report(states);
     const skipped = skippedChanges({ baseline, applied, removed, prune });

@@ -9,6 +9,7 @@ import type { Problem } from "@bulrush/convert";
 import { type Policy, rollbackOf, sameValue } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { unreadText } from "../cluster/access.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { convertRepository, rollbackNotes } from "../input/repository.ts";
 import { fieldChanges } from "./fields.ts";
@@ -58,7 +59,14 @@ export async function readStates(
     ? { ...applied, updates: withUpdatedBackends(before.updates, applied.updates) }
     : applyChange(before, { apply: applied.resources, remove: removed.resources }, live !== undefined, io);
   const fields = fieldChanges(before, after, { hasManifests: !live, followsServices: !args.has("recorded-only") });
-  return { before, after, incomplete: [...incomplete, ...fields, ...unseenRollbacks(before, after)], notes, problems };
+  const unread = live?.unread && !args.has("recorded-only") ? [unreadText(live.unread)] : [];
+  return {
+    before,
+    after,
+    incomplete: [...incomplete, ...unread, ...fields, ...unseenRollbacks(before, after)],
+    notes,
+    problems,
+  };
 }
 
 /** Describes the policies that will revert to something other than the baseline, which the comparison does not cover. */

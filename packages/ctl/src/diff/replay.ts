@@ -44,10 +44,12 @@ export async function replayRecord(
     return undefined;
   }
   const affected = affectedNamespaces(before, after);
+  // A tenant can ask only about its own namespaces.
+  const queried = before.unread?.outside ?? affected;
   // The whole record of a large cluster does not fit in an answer.
   const isScoped =
-    !args.has("flows") && affected !== undefined && affected.length > 0 && affected.length <= MAX_NAMESPACES;
-  const scope = isScoped ? { namespaces: affected } : {};
+    !args.has("flows") && queried !== undefined && queried.length > 0 && queried.length <= MAX_NAMESPACES;
+  const scope = isScoped ? { namespaces: queried } : {};
   let record: SavedRecord;
   try {
     record = { ...scope, ...(await readRecord(args, io, { verdict: "allow", ...scope })) };
@@ -62,6 +64,9 @@ export async function replayRecord(
   const unsaved = affected?.filter((namespace) => period.namespaces?.includes(namespace) === false) ?? [];
   const incomplete = [
     ...whyIncomplete({ ...period, coverage }, affected, minCoverage(args)),
+    ...(affected === undefined && before.unread?.outside
+      ? ["the change can affect namespaces that you may not read"]
+      : []),
     ...(unsaved.length > 0 ? [`the record was not saved for namespace ${formatList(unsaved)}`] : []),
   ];
   // Every connection of the default period has been reported once, so only an explicit one can lack a repeat that matters.

@@ -7,7 +7,7 @@ import type { Installation } from "../cluster/installation.ts";
 import { settingOf } from "../cli/tls-options.ts";
 
 /** Lifetime of the ServiceAccount token for Typha's admin API. This is the minimum that Kubernetes allows. */
-const TOKEN_SECS = 600;
+export const TOKEN_SECS = 600;
 
 /** Returns the path of the token that --token-file or the environment configures, if any. */
 export function tokenFileOf(args: Arguments, io: CommandIo): string | undefined {

@@ -81,10 +81,10 @@ export async function awaitHealthy(
   args: Arguments,
   io: CommandIo,
   timeoutMs: number,
-  question: Question,
+  question: Question & { readonly typhas?: Replicas },
 ): Promise<Observation> {
   const clock = systemClock({ keepAlive: true });
-  let typhas = await withProgress(io.err, clock, () => "Looking for Typha", findTyphas(args, io));
+  let typhas = question.typhas ?? (await withProgress(io.err, clock, () => "Looking for Typha", findTyphas(args, io)));
   const startMs = clock.monotonicMs();
   let [reachedMs, progressMs] = [startMs, startMs];
   for (;;) {

@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
-import { pluralize, pushAll } from "@bulrush/base";
+import { pluralize, pushAll, systemClock } from "@bulrush/base";
 import { formatKey, isPendingEndpoint, objectName, plainValue, type Policy, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
-import type { CompareResponse, ComparedKV, CompareRequest } from "@bulrush/proto/admin";
+import { type CompareResponse, type ComparedKV, type CompareRequest, ROUTES } from "@bulrush/proto/admin";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { withProgress } from "../cli/progress.ts";
+import { isForbidden } from "../cluster/access.ts";
 import { inputError, usageError } from "../errors.ts";
 import {
   CONTEXT_NAMESPACE_OPTION,
@@ -18,8 +20,10 @@ import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { addressesLocalHost, findDatastore } from "../standalone/find-host.ts";
 import { awaitHealthyHost, type ExpectedKeys } from "../standalone/observe-host.ts";
 import { withoutStoreFields } from "../store/exportable.ts";
-import { ADMIN_OPTIONS } from "./admin-client.ts";
+import { ADMIN_OPTIONS, anyTypha, findTyphas, type Replicas } from "./admin-client.ts";
 import { awaitHealthy, type Compare, printProblems } from "./observe-fleet.ts";
+import { noAccessError } from "./tenant-client.ts";
+import { waitAsTenant } from "./tenant-wait.ts";
 
 /** The size at which a compare request is full. Typha accepts four times that, which leaves room for its last key. */
 const MAX_REQUEST_BYTES = 256 * 1024;
@@ -48,6 +52,7 @@ export const wait: Command = {
     "A policy does not count as applied if Typha or a node has rejected it, or if its tier does not exist. An unreadable or invalid document makes the command exit with 1 at once.",
     "Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. A host without a Node resource counts only while it is connected or if --nodes names it.",
     "Policies, network sets, pods and endpoints must match the manifests exactly. Resources that agents receive unconverted (nodes, Services and profile resources) must contain every manifest field except `status`, and may contain additional fields.",
+    "If you may not use the admin API, wait only until every node enforces the policies among the manifests.",
     "On a standalone host, wait for the local agent instead. Without -f, wait until it has applied its whole directory, including deletions.",
   ],
   options: [
@@ -97,6 +102,21 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   // Any value includes the empty object, so these entries check only that the tiers exist.
   const compared = [...kvs, ...tiers.keys().map((path) => ({ path, includes: {} }))];
   if (isLocal) return waitForHost({ kvs: compared, isComplete: false }, timeoutMs, args, io);
+  let typhas: Replicas;
+  try {
+    typhas = await withProgress(
+      io.err,
+      systemClock({ keepAlive: false }),
+      () => "Looking for Typha",
+      findPermittedTyphas(args, io),
+    );
+  } catch (error) {
+    if (!isForbidden(error)) throw error;
+    const objects = resources.map(({ resource }) => resource);
+    return waitAsTenant(objects, timeoutMs, args, io).catch((cause: unknown) => {
+      throw noAccessError(cause, error);
+    });
+  }
   const manifests = {
     objects: new Set([...written, ...tiers.values()]),
     policies: new Set(policies.map(objectName)),
@@ -105,6 +125,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const { view } = await awaitHealthy(args, io, timeoutMs, {
     scope: { manifests, nodes: nodes.length > 0 ? nodes : undefined },
     compare: comparer(compared, tiers),
+    typhas,
   });
   if (!view.healthy)
     await io.err.write(`${io.err.style("red", "error:")} The manifests were not seen in effect on every node\n`);
@@ -118,6 +139,19 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const [applied, pods] = [pluralize(view.agents.connected, "node"), pluralize(view.pods.running, "pod")];
   await io.out.write(`${kvs.length} keys are applied on ${applied}; policy can be enforced on ${pods}\n`);
   return 0;
+}
+
+/** Like {@link findTyphas}, but also throws the 403 of a user who may list their pods and not connect to them. */
+async function findPermittedTyphas(args: Arguments, io: CommandIo): Promise<Replicas> {
+  const typhas = await findTyphas(args, io);
+  if (typhas.installation === undefined) return typhas;
+  try {
+    await anyTypha(args, io, typhas).get(ROUTES.status.url);
+  } catch (error) {
+    // The wait reports other failures if they last.
+    if (isForbidden(error)) throw error;
+  }
+  return typhas;
 }
 
 /** Returns the directory of a standalone host. Its agent may not have started yet. */

@@ -5,6 +5,7 @@ import type { ClientView, FleetClientsView } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
+import { isForbidden } from "../cluster/access.ts";
 import { anyTypha } from "../fleet/admin-client.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 import type { Explainer } from "./explain-input.ts";
@@ -71,7 +72,7 @@ async function readClients(args: Arguments, io: CommandIo): Promise<readonly Cli
     if (unreachable.length > 0) await warn(`no response from ${unreachable.join(", ")}`);
     return clients;
   } catch (error) {
-    await warn(messageOf(error).split("\n")[0] ?? "");
+    await warn(isForbidden(error) ? "you may not use the admin API" : (messageOf(error).split("\n")[0] ?? ""));
     return [];
   }
 }

@@ -17,6 +17,7 @@ import { kubectlTargets } from "./kubectl-names.ts";
 export interface Explainer {
   /** The cluster state as v1 key-value pairs. */
   readonly updates: readonly Update[];
+  readonly unread: ClusterState["unread"];
   readonly ends: KnownEnds;
   /** The underlying explainer, for analyses of the whole cluster. */
   readonly core: FlowExplainer;
@@ -37,7 +38,10 @@ export interface Explainer {
  *
  * @param namespace The namespace of the ends of a flow that name none.
  */
-export function explainerFor({ updates, resources }: Omit<ClusterState, "problems">, namespace?: string): Explainer {
+export function explainerFor(
+  { updates, resources, unread }: Omit<ClusterState, "problems">,
+  namespace?: string,
+): Explainer {
   const explainer = new FlowExplainer(deletedByStaged(resources.map(({ resource }) => resource)));
   explainer.update(updates);
   const pods = resources.flatMap(({ resource }) => (resource.kind === "Pod" ? [resource as PodResource] : []));
@@ -46,6 +50,7 @@ export function explainerFor({ updates, resources }: Omit<ClusterState, "problem
   let services: Services | undefined;
   return {
     updates,
+    unread,
     targets(text) {
       services ??= new Services(explainer.state, ends, updates);
       return kubectlTargets(text, namespace, explainer, services, updates);

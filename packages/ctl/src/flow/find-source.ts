@@ -6,6 +6,7 @@ import { isPolicyKind, KIND_BY_KEY } from "@bulrush/model";
 import type { NodeProblem } from "@bulrush/proto";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import type { Unread } from "../cluster/access.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { type RuleSource, sourcedRules, policyIdOf, positionOf } from "./rule-source.ts";
@@ -27,6 +28,10 @@ export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" |
    * --live.
    */
   readonly problems?: readonly NodeProblem[];
+  /** Set if the verdict ignores a part of the cluster. */
+  readonly unread?: Unread;
+  /** Whether an address of the flow may belong to that part. */
+  readonly isUnknown?: boolean;
   readonly egress?: Sourced<SideVerdict>;
   readonly ingress?: Sourced<SideVerdict>;
   readonly hosts?: readonly Sourced<HostVerdict>[];

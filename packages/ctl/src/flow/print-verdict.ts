@@ -27,6 +27,8 @@ export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Reco
     ...(isUnprotected(verdict)
       ? { verdict: "unprotected", policyVerdict: verdict.verdict }
       : { verdict: verdict.verdict }),
+    ...(verdict.isUnknown && { verdict: "unknown", policyVerdict: verdict.verdict }),
+    ...(verdict.unread !== undefined && { unread: verdict.unread }),
     ...(blockedPods(verdict).length > 0 && { blocked: blockedPods(verdict) }),
     ...(verdict.problems !== undefined && { problems: verdict.problems }),
     ...(verdict.sourceNode !== undefined && { sourceNode: verdict.sourceNode }),
@@ -64,7 +66,7 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
       ? `${out.style("red", "unprotected")}  ${flow}  (policy would ${policy})`
       : blocked !== "" && verdict.verdict === "allow"
         ? `${out.style("red", "blocked")}  ${flow}  (policy would ${policy}, but the agent blocks traffic of ${blocked})`
-        : `${policy}  ${flow}`,
+        : policyHeadline(verdict, flow, out),
     ...nodeEndsText(verdict),
   ];
   for (const problem of verdict.problems ?? [])
@@ -90,6 +92,12 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
   }
   for (const note of verdict.notes ?? []) lines.push("", `note: ${note}`);
   return `${lines.join("\n")}\n`;
+}
+
+function policyHeadline({ verdict, unread, isUnknown }: SourcedVerdict, flow: string, out: Output): string {
+  const policy = styleVerdict(verdict, out);
+  if (isUnknown) return `${out.style("yellow", "unknown")}  ${flow}  (${policy} if the address is outside the cluster)`;
+  return `${policy}  ${flow}${unread === undefined ? "" : "  (by the policies that you may read)"}`;
 }
 
 const STAGES = {

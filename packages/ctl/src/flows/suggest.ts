@@ -1,22 +1,33 @@
-import { suggestPolicies } from "@bulrush/analysis/suggest";
+import { type KnownState, type Registration, suggestPolicies } from "@bulrush/analysis/suggest";
 import { formatList, pluralize, printable } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
+import { CALICO_V3 } from "@bulrush/model";
 import { whyIncomplete } from "@bulrush/proto/flows";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings, reportNotes } from "../cli/report.ts";
+import { CALICO_POLICY, mayWriteCalicoPolicies, TENANT_GUIDE, unreadWarnings } from "../cluster/access.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
+import { readStateWithResources } from "../input/cluster-state.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
 import { listRegistrations } from "./list-registrations.ts";
 import { defaultPeriodWarnings, minCoverage, periodText, readRecord, RECORD_OPTIONS } from "./read-record.ts";
-import { readVisibleState, type VisibleState } from "./visible-state.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
 /** The less important warnings are printed as notes, so that the first ones stand out. */
 const MAX_WARNINGS = 5;
+const NO_CALICO = `You may not write Calico policies, so the draft is that of --kind kubernetes. To allow domain names or ICMP, ask for the role bulrush-calico-edit (${TENANT_GUIDE})`;
+
+interface VisibleState extends KnownState {
+  /** Whether the user may read only a part of the cluster. */
+  readonly isPartial: boolean;
+  /** Set if the state comes from manifests. */
+  readonly registrations: readonly Registration[] | undefined;
+  readonly warnings: readonly string[];
+}
 
 export const suggest: Command = {
   usage: ["suggest [-n NAMESPACE] [--since TIME] [--kind KIND] [--flows FILE] [-f PATH]"],
@@ -56,18 +67,17 @@ export const suggest: Command = {
       throw inputError(
         `The record was not saved for namespace ${namespace}. Use -n ${printable(record.namespaces.join(" or -n "))}`,
       );
-    const state = await readState(args, io, namespace);
+    const state = await readState(args, io);
     const { registrations, forbidden } = state.registrations
       ? { registrations: state.registrations, forbidden: [] }
       : await listRegistrations(io);
-    const draft = suggestPolicies({
-      namespace,
-      kind,
-      flows: record.flows,
-      fromMs: record.fromMs,
-      state,
-      registrations,
-    });
+    const input = { namespace, kind, flows: record.flows, fromMs: record.fromMs, state, registrations };
+    let draft = suggestPolicies(input);
+    const addsCalico = kind === undefined && draft.yaml.includes(`apiVersion: ${CALICO_V3}`);
+    if (addsCalico && state.isPartial && !(await mayWriteCalicoPolicies(namespace, io))) {
+      await reportNotes([NO_CALICO], io);
+      draft = suggestPolicies({ ...input, kind: "kubernetes" });
+    }
     await reportNotes(draft.notes, io);
     const gaps = whyIncomplete(record, [namespace], minCoverage(args));
     const warnings = [
@@ -101,10 +111,7 @@ export const suggest: Command = {
       [
         `Drafted ${draft.policies} ${draft.policies === 1 ? "policy" : "policies"}. In a replay of the record, the draft ${result}.`,
         "Save it as policies.yaml and review it. Then check it, apply it with a deadline, test, and confirm:",
-        // diff --live has to read the whole cluster.
-        state.isPartial
-          ? "  kubectl apply --dry-run=server -f policies.yaml"
-          : "  bulrushctl diff --live --recorded-only -f policies.yaml",
+        "  bulrushctl diff --live --recorded-only -f policies.yaml",
         "  bulrushctl apply -f policies.yaml --confirm-within 10m",
         `  bulrushctl flows -n ${namespace} --verdict deny --since 10m`,
         "  bulrushctl confirm -f policies.yaml\n",
@@ -119,9 +126,21 @@ function unreadRegistrationsWarning(forbidden: readonly string[], namespace: str
 }
 
 /** Without a cluster or manifests, a record is enough, because it has the labels of its workloads. */
-async function readState(args: Arguments, io: CommandIo, namespace: string): Promise<VisibleState> {
+async function readState(args: Arguments, io: CommandIo): Promise<VisibleState> {
   const hasState = args.has("file") || !needsDirectory(io.env) || (await findDatastore(io)).type === "file";
-  if (hasState) return readVisibleState(args, io, namespace);
+  if (hasState) {
+    const { resources, updates, registrations, unread } = await readStateWithResources(args, io);
+    const lacksCalico = unread?.kinds.includes(CALICO_POLICY) === true;
+    const isPartial = unread !== undefined;
+    return {
+      resources,
+      updates,
+      registrations,
+      unread: lacksCalico ? ["calico"] : [],
+      isPartial,
+      warnings: unreadWarnings(unread),
+    };
+  }
   const warnings = [
     "No cluster is configured, so the draft ignores controllers, Services and existing policies. Pass them with -f",
   ];

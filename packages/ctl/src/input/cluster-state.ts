@@ -1,23 +1,29 @@
-import { setOrDelete, systemClock } from "@bulrush/base";
-import { createSyncer, openDatastore } from "@bulrush/datastore";
 import type { Input } from "@bulrush/analysis/diff";
-import { type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
+import { readRepository, type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
 import { isFinishedPod, type Problem, profileName } from "@bulrush/convert";
-import { type HostEndpointSettings, type PodResource, stateInEffect, type Update } from "@bulrush/model";
+import type { HostEndpointSettings, PodResource, Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { withProgress } from "../cli/progress.ts";
 import { reportNotes } from "../cli/report.ts";
-import { inputError, usageError } from "../errors.ts";
-import { findDatastore } from "../standalone/find-host.ts";
-import { affectsEnforcement, reportProblems } from "./manifests.ts";
-import { readAnalysisState, REPOSITORY_OPTIONS, requireEndpoints, rollbackNotes } from "./repository.ts";
+import type { Unread } from "../cluster/access.ts";
+import { selectedNamespace } from "../cluster/connection.ts";
+import { usageError } from "../errors.ts";
+import { readLiveState } from "./live-state.ts";
+import { failUnlessUsable } from "./manifests.ts";
+import {
+  convertRepository,
+  readAnalysisState,
+  REPOSITORY_OPTIONS,
+  repositoryOptions,
+  requireContent,
+  requireEndpoints,
+} from "./repository.ts";
 
 /** The cluster state that flows are evaluated against, from manifests or a datastore. */
 export interface ClusterState {
   /** The v1 key-value pairs that the Felix syncer produces. */
   readonly updates: readonly Update[];
-  /** The manifest resources from which the cluster state was built. Empty if it was read from a datastore. */
+  /** The manifest resources from which the cluster state was built. Those of a datastore are read only on request. */
   readonly resources: readonly RepositoryResource[];
   /**
    * Validation problems in the manifests. Empty if the state came from a datastore: invalid resources are then replaced
@@ -26,6 +32,8 @@ export interface ClusterState {
   readonly problems: readonly Problem[];
   /** The settings of a datastore's automatic host endpoints. Those of manifests are in `resources`. */
   readonly hostEndpointSettings?: HostEndpointSettings | undefined;
+  /** Set if the user may read only a part of the cluster. */
+  readonly unread?: Unread | undefined;
 }
 
 /** Returns a state for the analyses that consider peers outside it. */
@@ -46,8 +54,6 @@ export function isHostPod({ resource }: Pick<RepositoryResource, "resource">): b
   return pod.kind === "Pod" && pod.spec?.hostNetwork === true && !isFinishedPod(pod);
 }
 
-const TIMEOUT_MS = 600_000;
-
 /** Options that select the source of the cluster state: -f PATH (repeatable) or --live. */
 export const STATE_OPTIONS: readonly OptionSpec[] = [
   ...REPOSITORY_OPTIONS,
@@ -57,10 +63,15 @@ export const STATE_OPTIONS: readonly OptionSpec[] = [
 /**
  * Reads the cluster state from -f, to which cluster DNS is added, or from --live.
  *
+ * @param namespaces The namespaces to read if the user may not read all. Without any, --live needs the whole cluster.
  * @throws CtlError CTL_USAGE unless exactly one of the two is set, or CTL_INPUT if there is nothing to check.
  */
-export async function readClusterState(args: Arguments, io: CommandIo): Promise<ClusterState> {
-  return requireEndpoints(await readSelectedState(args, io, withClusterDns));
+export async function readClusterState(
+  args: Arguments,
+  io: CommandIo,
+  namespaces: readonly string[] = [],
+): Promise<ClusterState> {
+  return requireEndpoints(await readSelectedState(args, io, withClusterDns, namespaces));
 }
 
 /** Like {@link readClusterState}, but accepts a state without endpoints, and adds only what `extend` adds. */
@@ -68,53 +79,34 @@ export async function readSelectedState(
   args: Arguments,
   io: CommandIo,
   extend?: (repository: Repository) => Repository,
+  namespaces: readonly string[] = [],
 ): Promise<ClusterState> {
   if (!args.has("live")) {
     if (!args.has("file")) throw usageError("Specify -f PATH to read manifests, or --live to read the datastore");
     return readAnalysisState(args.all("file"), args, io, extend);
   }
   if (args.has("file")) throw usageError("-f and --live are mutually exclusive");
-  return readLiveState(io);
+  return readLiveState(io, { namespaces });
 }
 
-/** Reads a snapshot of the configured datastore through the Felix syncer. Throws CTL_INPUT after ten minutes. */
-export async function readLiveState(io: CommandIo): Promise<ClusterState> {
-  const clock = systemClock({ keepAlive: true });
-  const config = await findDatastore(io);
-  const driver = await openDatastore(config, { clock });
-  const updatesByPath = new Map<string, Update>();
-  const inSync = Promise.withResolvers<void>();
-  const syncer = createSyncer("felix", {
-    driver,
-    clock,
-    budget: config.budget,
-    callbacks: {
-      onUpdates(updates) {
-        for (const update of updates)
-          setOrDelete(updatesByPath, update.path, update.value === undefined ? undefined : update);
-      },
-      onStatusUpdated(status) {
-        if (status === "in-sync") inSync.resolve();
-      },
-    },
-  });
-  const reasons = (): string[] =>
-    syncer.report().flatMap(({ kind, reason }) => (reason === undefined ? [] : [`${kind}: ${reason}`]));
-  const describe = (): string => `Reading the datastore: ${updatesByPath.size} keys so far. ${reasons()[0] ?? ""}`;
-  const cancel = clock.after(TIMEOUT_MS, () => {
-    inSync.reject(inputError(`Timed out reading the datastore after ${TIMEOUT_MS / 1000} s. ${reasons().join("; ")}`));
-  });
-  try {
-    syncer.start();
-    await withProgress(io.err, clock, describe, inSync.promise);
-    await reportProblems(syncer.problems().filter(affectsEnforcement), io);
-    const [updates, nowMs] = [[...updatesByPath.values()], clock.nowMs()];
-    await reportNotes(rollbackNotes(updates, nowMs), io);
-    const hostEndpointSettings = syncer.hostEndpointSettings();
-    return { updates: stateInEffect(updates, nowMs), resources: [], problems: [], hostEndpointSettings };
-  } finally {
-    cancel();
-    await syncer.stop();
-    await driver.close();
-  }
+/**
+ * Reads -f, or else the datastore, with the resources as they were written. Nothing is assumed, because the flow record
+ * has the real pods: the stand-in Pod of a controller is among the resources, but has no key.
+ */
+export async function readStateWithResources(
+  args: Arguments,
+  io: CommandIo,
+): Promise<ClusterState & { readonly registrations?: Repository["registrations"] }> {
+  if (!args.has("file"))
+    return readLiveState(io, { namespaces: [await selectedNamespace(args, io)], withResources: true });
+  if (args.has("live")) throw usageError("-f and --live are mutually exclusive");
+  const repository = await readRepository(args.all("file"), repositoryOptions(args, io));
+  requireContent(repository, "the input");
+  const { standIns = [], others = [] } = Object.groupBy(repository.resources, ({ workload }) =>
+    workload ? "standIns" : "others",
+  );
+  const { resources, updates, problems, notes } = convertRepository({ ...repository, resources: others }, io);
+  await reportNotes(notes, io);
+  await failUnlessUsable(problems, io);
+  return { resources: [...resources, ...standIns], updates, problems, registrations: repository.registrations };
 }

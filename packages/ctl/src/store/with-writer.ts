@@ -22,6 +22,14 @@ export function withWriterOf<T>(
   config: DatastoreConfig,
   work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const fast = config.type === "kubernetes" ? { ...config, qps: config.qps ?? REQUESTS_PER_SECOND } : config;
-  return withDatastoreWriter(fast, { clock: systemClock({ keepAlive: true }), timeoutMs: TIMEOUT_MS }, work);
+  return withDatastoreWriter(
+    withCommandRate(config),
+    { clock: systemClock({ keepAlive: true }), timeoutMs: TIMEOUT_MS },
+    work,
+  );
+}
+
+/** Raises Kubernetes' default rate limit, which is meant for the agents of a fleet. */
+export function withCommandRate(config: DatastoreConfig): DatastoreConfig {
+  return config.type === "kubernetes" ? { ...config, qps: config.qps ?? REQUESTS_PER_SECOND } : config;
 }
