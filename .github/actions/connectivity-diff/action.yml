@@ -7,6 +7,9 @@ inputs:
   namespace:
     description: The namespace of objects that name none.
     default: default
+  roots:
+    description: YAML that declares what is deployed, and with which Helm values. The default is the base branch's .bulrush-roots.yaml in `path`, or else discovery.
+    default: ""
   render:
     description: A shell command that prints the manifests. It runs before and after the change, without credentials.
     default: ""
@@ -47,6 +50,7 @@ runs:
       env:
         INPUT_PATH: ${{ inputs.path }}
         INPUT_NAMESPACE: ${{ inputs.namespace }}
+        INPUT_ROOTS: ${{ inputs.roots }}
         INPUT_RENDER: ${{ inputs.render }}
         INPUT_RENDER_EACH: ${{ inputs.render-each }}
         INPUT_STRICT: ${{ inputs.strict }}

@@ -81,7 +81,7 @@ compare() {
   work=$(mktemp -d "$RUNNER_TEMP/bulrush.XXXXXXXX")
   echo "work=$work" >>"$GITHUB_OUTPUT"
   # Steps with different inputs keep separate comments.
-  echo "$INPUT_NAMESPACE $INPUT_PATH$INPUT_RENDER$INPUT_RENDER_EACH" | git hash-object --stdin >"$work/id"
+  echo "$INPUT_NAMESPACE $INPUT_PATH$INPUT_RENDER$INPUT_RENDER_EACH$INPUT_ROOTS" | git hash-object --stdin >"$work/id"
   # A checkout of anything else could hide the change.
   if [ "$(git rev-parse --quiet --verify 'HEAD^2')" != "$(event head.sha)" ]; then
     fail "HEAD is not the pull request's merge commit with its parents. Run actions/checkout with fetch-depth: 2 and no ref."
@@ -115,6 +115,10 @@ compare() {
     # The author could remove a connection from the pull request's copy.
     *) args+=("--flows=$base/$INPUT_FLOWS") ;;
   esac
+  if [ -n "$INPUT_ROOTS" ]; then
+    printf '%s\n' "$INPUT_ROOTS" >"$work/roots.yaml"
+    args+=("--roots=$work/roots.yaml")
+  fi
   [ -z "$INPUT_RENDER" ] || args+=("--render=$INPUT_RENDER")
   [ -z "$INPUT_RENDER_EACH" ] || args+=("--render-each=$INPUT_RENDER_EACH")
   [ "$INPUT_STRICT" = false ] || args+=(--strict)
@@ -150,7 +154,7 @@ refused() {
   finish
 }
 
-# Updates this action's comment, or creates it if there is a change or a note.
+# Updates this action's comment, or creates it if there is something to review. Notes alone stay in the job summary.
 comment() {
   local number marker page status id=
   number=$(event number)
@@ -163,7 +167,7 @@ comment() {
       'first(.[] | select(.user.login == "github-actions[bot]" and (.body | startswith($marker))) | .id)' "$work/response")
     if [ -n "$id" ] || [ "$(jq length "$work/response")" -lt 100 ]; then break; fi
   done
-  if [ -z "$id" ] && [ "$result" = unchanged ] && ! grep -q '^\*\*Not rendered' "$work/report"; then return; fi
+  if [ -z "$id" ] && [ "$result" = unchanged ]; then return; fi
   jq --raw-input --slurp --arg marker "$marker" '{body: ($marker + "\n" + .)}' "$work/report" >"$work/request"
   if [ -n "$id" ]; then
     status=$(api PATCH "comments/$id" --data-binary "@$work/request")

@@ -2,9 +2,10 @@ export { planAddresses } from "./repository/addresses.ts";
 export { assumeCluster, loadRepository } from "./repository/assume.ts";
 export { withAssumedBackends, withUpdatedBackends } from "./repository/backends.ts";
 export { readChange } from "./repository/change.ts";
-export { ignoreRulesOfChange } from "./repository/ignore.ts";
+export { commonIgnoreRules, ignoreRulesOfChange } from "./repository/ignore.ts";
 export { readRepository } from "./repository/read.ts";
 export {
+  DECLARATION_FILE,
   keyOf,
   type Repository,
   type RepositoryOptions,
@@ -13,6 +14,9 @@ export {
   type SkippedInput,
   writtenName,
 } from "./repository/repository.ts";
+export type { Deployment } from "./repository/deployments.ts";
+export type { Declaration, Root } from "./repository/roots.ts";
+export { withRenamedWorkloads } from "./repository/renames.ts";
 export { asWorkloadProblem, isPodOf, readWorkload } from "./repository/workloads.ts";
 export { buildKustomization, KUSTOMIZATION_NAMES, kustomizationIn } from "./repository/kustomize.ts";
 export { withClusterDns } from "./repository/cluster-dns.ts";

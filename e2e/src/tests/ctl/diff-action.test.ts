@@ -67,16 +67,24 @@ for (const [title, change, run, name] of [
   ["a remote chart", HELM_RELEASE, {}, /HelmRelease/],
   ["a submodule", {}, { stage: SUBMODULE }, /manifests\/vendor/],
 ] as const)
-  test(`a change to ${title} is a note in a comment, and fails only in strict mode`, async (t) => {
+  test(`a change to ${title} is a note in the job summary, and fails only in strict mode`, async (t) => {
     const github = await startGitHub(t);
     const usual = await runAction(github, change, run);
     assert.deepEqual(usual.outcome, ["unchanged", 0], usual.log);
-    assert.match(github.comments[0]?.body ?? "", name);
+    assert.match(usual.summary, name);
+    assert.equal(github.comments.length, 0);
     // With a change, bulrushctl exits with 1.
     const strict = await runAction(github, { ...change, ...OPENS_DATABASE }, { ...run, inputs: { strict: "true" } });
     assert.deepEqual(strict.outcome, ["incomplete", 1], strict.log);
     assert.match(github.comments[0]?.body ?? "", /[1-9] opened[^]*incomplete/);
   });
+
+test("compares only the roots that the job declares", async (t) => {
+  const inputs = { roots: "roots: [{type: manifests, path: main.yaml}]" };
+  const { outcome, log, summary } = await runAction(await startGitHub(t), OPENS_DATABASE, { inputs });
+  assert.deepEqual(outcome, ["unchanged", 0], log);
+  assert.match(summary, /new\.yaml.*outside the declared roots/);
+});
 
 test("a render command that fails only on the change is incomplete", async (t) => {
   const inputs = { path: ".", render: "cat manifests/main.yaml", "fail-on": "error" };

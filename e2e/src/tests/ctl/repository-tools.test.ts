@@ -224,6 +224,34 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
       assert.equal(result.code, code, result.out + result.err);
     });
 
+  const DECLARED = {
+    ...CHART,
+    ...OFF,
+    "env/dev/c.yaml": "port: 81",
+    "env/prod/c.yaml": "port: 82",
+    "k/kustomization.yaml": "resources: [p.yaml]",
+    "k/p.yaml": named("k", "90"),
+    ".bulrush-roots.yaml": `roots:
+      - {type: kustomization, path: k, targetNamespace: pay}
+      - {type: chart, path: c, environment: dev, values: [{lock: true, port: 1}, env/dev/c.yaml]}
+      - {type: chart, path: "*", environment: prod, namespace: "{name}", values: [{lock: true}, "env/prod/{name}.yaml"]}`,
+  };
+  for (const [title, change, code, output] of [
+    ["values outside the chart", { "env/prod/c.yaml": "port: 22" }, 1, /TCP 22\n.*NetworkPolicy c\/p\n +in prod\n/],
+    ["values that override earlier ones", { "env/dev/c.yaml": "port: 22" }, 1, /TCP 22\n.*\n +in dev\n/],
+    ["an image", { "env/prod/c.yaml": "{port: 82, tag: b}" }, 0, /^no flow changes.*\n$/],
+    ["undeclared values", { "c/values-new.yaml": "port: 22" }, 2, /values-new\.yaml \(port\)/],
+    ["a shared kustomization", { "k/p.yaml": named("k", "22") }, 1, /pay\/k\n +in dev, prod\n/],
+    ["a policy that the kustomization leaves out", { "k/q.yaml": named("q", "22") }, 2, /outside the declared roots/],
+  ] as const)
+    test(`diff of declared roots exits with ${code} for ${title}`, async () => {
+      const before = writeFiles(tempDirectory(), DECLARED);
+      const after = writeFiles(tempDirectory(), { ...DECLARED, ...change });
+      const result = await runCli(["diff", "--against", before, "--prune", "-f", after], "", env);
+      assert.match(result.out, output, result.out + result.err);
+      assert.equal(result.code, code);
+    });
+
   test("a failed build is an error with its reason", async () => {
     const root = withOverlays({ dev: "resources: [../base, absent.yaml]" });
     const { code, err } = await runCli(["validate", "-f", root], "", env);

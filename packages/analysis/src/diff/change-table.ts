@@ -87,6 +87,11 @@ export class ChangeTable {
       party.ends.some(({ name }) =>
         this.#cluster.pods.some((pods) => isClusterDns(pods.get(name)?.labels ?? new Map())),
       );
+    // A policy that is retired with its workload leaves only hypothetical pods without DNS.
+    const [oldPods, pods] = this.#cluster.pods;
+    const retiresPods = oldPods?.keys().some((name) => !pods?.has(name));
+    const exists = ({ members, needsLabels }: Named): boolean =>
+      !members[0]?.isPossible || !(needsLabels || retiresPods);
     const losers = rows.filter(
       ({ after, destination, hits }) =>
         after === "deny" && isDns(destination) && intersectionOf([...hits[4], ...hits[6]], [DNS_QUERY]).length > 0,
@@ -96,7 +101,7 @@ export class ChangeTable {
       members: Object.fromEntries(
         rows.flatMap(({ source, destination }) => [source, destination].map(({ name, members }) => [name, members])),
       ),
-      losesDns: [...new Set(losers.map(({ source }) => source.name))],
+      losesDns: [...new Set(losers.flatMap(({ source }) => (exists(source) ? source.name : [])))],
     };
   }
 

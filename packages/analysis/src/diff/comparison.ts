@@ -39,7 +39,7 @@ export interface FlowChange {
   readonly traffic: readonly ChangedTraffic[];
   /** Whether the verdict changed for every protocol, port and IP version. */
   readonly isAllTraffic: boolean;
-  /** The changed overlays, charts or directories in which it occurs, if they were compared separately. */
+  /** The environments, overlays or directories in which it occurs, if the repository has several. */
   readonly deployments?: readonly string[];
 }
 
@@ -58,6 +58,6 @@ export interface Comparison {
   /** Names of the endpoints that exist only in the new state. `removed` lists the endpoints only in the old state. */
   readonly added: readonly string[];
   readonly removed: readonly string[];
-  /** The sources, as `changes` names them, that can no longer query cluster DNS on UDP port 53. */
+  /** The workloads and whole namespaces, as `changes` names them, that can no longer query cluster DNS on UDP port 53. */
   readonly losesDns: readonly string[];
 }

@@ -14,6 +14,8 @@ export interface Named {
   readonly members: readonly Member[];
   /** Above 0 for a remote possibility, such as a pod at an unusual address, and for pods like a known workload. */
   readonly rank: number;
+  /** Set for a peer outside the input that must have certain labels. Nothing shows that one exists. */
+  readonly needsLabels?: boolean;
 }
 
 /** Names the ends of flows. */
@@ -51,6 +53,6 @@ export class Names {
     ];
     const id = parts.filter(Boolean).join(" ");
     const rank = party.rank + (name === "" ? Number(isLikeKnown) + Number(assumesLabels) : 0) + (network ? 4 : 0);
-    return { name: id, party, members: [{ id, isPossible: true }], rank };
+    return { name: id, party, members: [{ id, isPossible: true }], rank, needsLabels: labels.size > 0 };
   }
 }

@@ -17,6 +17,8 @@ export interface Unit {
   readonly path: readonly string[];
   /** Set for a chart that has environments. See `Part`. */
   readonly environment: string | undefined;
+  /** The `environment` of its declared root. */
+  readonly declaredEnvironment: string | undefined;
   readonly before: readonly RepositoryResource[];
   readonly after: readonly RepositoryResource[];
   readonly isChanged: boolean;
@@ -25,8 +27,12 @@ export interface Unit {
 export interface Deployment {
   /** Later definitions win. */
   readonly units: readonly Unit[];
-  /** The changed units for which it is evaluated. */
-  readonly changed: readonly Unit[];
+  /** Equal for deployments with the same resources, which need only one comparison. */
+  readonly digest: string;
+  /** Its declared environment, or the overlays, charts and directories that tell it from other deployments. */
+  readonly names: readonly string[];
+  /** Whether the repository has other environments, so that a report must say which one changes. */
+  readonly isEnvironment: boolean;
   /** Whether it only adds alternatives in other namespaces, which matter if no other deployment shows a change. */
   readonly isOptional: boolean;
 }
@@ -64,70 +70,102 @@ function findAlternatives(units: readonly Unit[]): ReadonlyMap<string, ReadonlyS
   return excluded;
 }
 
-/** Yields distinct deployments until each changed unit was evaluated with each unit that could be deployed with it. */
+/** Returns the units of each declared environment, or all units under `undefined` if none is declared. */
+function byEnvironment(units: readonly Unit[]): ReadonlyMap<string | undefined, readonly Unit[]> {
+  const names = new Set(units.flatMap((it) => it.declaredEnvironment ?? []));
+  if (names.size === 0) return new Map([[undefined, units]]);
+  return new Map(names.values().map((name) => [name, units.filter((it) => (it.declaredEnvironment ?? name) === name)]));
+}
+
+/** Yields deployments until each changed unit was evaluated with each unit that could be deployed with it. */
 export function* deploymentsOf(units: readonly Unit[]): Iterable<Deployment> {
+  const hasChange = (some: readonly Unit[]): boolean => some.some(({ isChanged }) => isChanged);
+  for (const [environment, members] of byEnvironment(units)) {
+    if (hasChange(units) && !hasChange(members)) continue;
+    for (const deployment of combinationsOf(members))
+      yield environment === undefined ? deployment : { ...deployment, names: [environment], isEnvironment: true };
+  }
+}
+
+function* combinationsOf(units: readonly Unit[]): Iterable<Deployment> {
   const alternatives = findAlternatives(units);
+  const hasAlternative = (unit: Unit): boolean => scopesOf(unit).some((scope) => alternatives.has(scope));
   const contents = new Map(
     units.map((it) => [it, digestOf([it.before, it.after].map((all) => all.map(({ resource }) => resource)))]),
   );
-  /** Returns the candidates that no earlier one excludes. */
-  const choose = (candidates: readonly Unit[]): Unit[] => {
-    const excluded = new Set<string>();
-    let environment: string | undefined;
-    return [...new Set(candidates)].filter((unit) => {
-      const scopes = scopesOf(unit);
-      if (
-        scopes.some((it) => excluded.has(it)) ||
-        (unit.environment && environment && unit.environment !== environment)
-      )
-        return false;
-      environment ||= unit.environment;
-      for (const scope of scopes) for (const other of alternatives.get(scope) ?? []) excluded.add(other);
-      return true;
-    });
-  };
-  const seen = new Set<string>();
+  const contentsOf = (some: Iterable<Unit>): string[] => Array.from(some, (unit) => contents.get(unit) ?? "");
   let pending = units.filter(({ isChanged }) => isChanged);
   do {
-    // Only one definition of an object has an effect, so two changed units that share any object take turns.
-    const taken = new Set<string>();
-    const changed = choose(pending).filter(({ input, before, after }) => {
-      const keys = [before, after].flatMap((entries, side) => entries.map((it) => `${input} ${side} ${keyOf(it)}`));
-      return !keys.some((key) => taken.has(key)) && keys.every((key) => taken.add(key));
-    });
+    const changed = withoutSharedObjects(compatible(pending, alternatives));
     pending = pending.filter((unit) => !changed.includes(unit));
-    const words = new Set(changed.flatMap(({ id }) => id.split(/\W+/)));
-    const likeness = new Map(units.map((it) => [it, new Set(it.id.split(/\W+/)).intersection(words).size]));
-    const others = units.toSorted((a, b) => (likeness.get(b) ?? 0) - (likeness.get(a) ?? 0));
-    const namespaces = new Set(
-      changed.flatMap((it) => [...it.before, ...it.after].map(({ resource }) => resource.metadata.namespace)),
-    );
-    const isNear = ({ after }: Unit): boolean =>
-      after.some((it) =>
-        it.resource.metadata.namespace ? namespaces.has(it.resource.metadata.namespace) : isPolicy(it),
-      );
+    const others = sortByLikeness(units, changed);
+    const isNear = nearnessTo(changed);
     let missing = others.filter((it) => it.environment !== "" && (isNear(it) || it.after.some(isPolicy)));
     for (let round = 0; ; round++) {
-      const chosen = new Set(
-        choose([...changed, ...(round > 0 ? [...missing.filter(isNear), ...missing] : []), ...others]),
-      );
+      const preferred = round > 0 ? [...missing.filter(isNear), ...missing] : [];
+      const chosen = new Set(compatible([...changed, ...preferred, ...others], alternatives));
       const added = missing.filter((unit) => chosen.has(unit));
       if (round > 0 && added.length === 0) break;
       missing = missing.filter((unit) => !chosen.has(unit));
-      const key = digestOf(
-        Array.from(chosen, (unit) => contents.get(unit) ?? "").sort(),
-        changed.map((it) => contents.get(it)),
-      );
-      if (seen.has(key)) continue;
-      seen.add(key);
-      const ordered = [...chosen].reverse().sort((a, b) => a.input - b.input);
-      yield { units: ordered, changed, isOptional: round > 0 && !added.some(isNear) };
+      // A change to something that all environments share is named after the overlays beside it.
+      const overlays = changed.some(hasAlternative) ? changed : [...chosen].filter(hasAlternative).filter(isNear);
+      const isEnvironment = overlays.length > 0;
+      yield {
+        units: [...chosen].reverse().sort((a, b) => a.input - b.input),
+        digest: digestOf(contentsOf(chosen).sort(), contentsOf(changed)),
+        names: (isEnvironment ? overlays : changed).map(({ name }) => name),
+        isEnvironment,
+        isOptional: round > 0 && !added.some(isNear),
+      };
     }
   } while (pending.length > 0);
 }
 
+/** Returns the candidates that no earlier one excludes. */
+function compatible(candidates: readonly Unit[], alternatives: ReadonlyMap<string, ReadonlySet<string>>): Unit[] {
+  const excluded = new Set<string>();
+  let environment: string | undefined;
+  return [...new Set(candidates)].filter((unit) => {
+    const scopes = scopesOf(unit);
+    const isElsewhere = unit.environment && environment && unit.environment !== environment;
+    if (isElsewhere || scopes.some((it) => excluded.has(it))) return false;
+    environment ||= unit.environment;
+    for (const scope of scopes) for (const other of alternatives.get(scope) ?? []) excluded.add(other);
+    return true;
+  });
+}
+
+/** Only one definition of an object has an effect, so changed units that share any object must take turns. */
+function withoutSharedObjects(units: readonly Unit[]): readonly Unit[] {
+  const taken = new Set<string>();
+  return units.filter(({ input, before, after }) => {
+    const keys = [before, after].flatMap((entries, side) => entries.map((it) => `${input} ${side} ${keyOf(it)}`));
+    if (keys.some((key) => taken.has(key))) return false;
+    for (const key of keys) taken.add(key);
+    return true;
+  });
+}
+
+/** Puts the units first whose paths share the most words, such as "prod", with those of the changed units. */
+function sortByLikeness(units: readonly Unit[], changed: readonly Unit[]): readonly Unit[] {
+  const words = new Set(changed.flatMap(({ id }) => id.split(/\W+/)));
+  const likeness = new Map(units.map((it) => [it, new Set(it.id.split(/\W+/)).intersection(words).size]));
+  return units.toSorted((a, b) => (likeness.get(b) ?? 0) - (likeness.get(a) ?? 0));
+}
+
+/** Returns a test for the units that have a cluster-wide policy, or an object in a namespace of the changed units. */
+function nearnessTo(changed: readonly Unit[]): (unit: Unit) => boolean {
+  const namespaceOf = ({ resource }: RepositoryResource): string | undefined => resource.metadata.namespace;
+  const namespaces = new Set(changed.flatMap(({ before, after }) => [...before, ...after].map(namespaceOf)));
+  return ({ after }) => after.some((it) => (namespaceOf(it) ? namespaces.has(namespaceOf(it)) : isPolicy(it)));
+}
+
 /** Finds the policies that a change defines a second time, where nothing else shows that the two are alternatives. */
 export function redefinitions(units: readonly Unit[]): readonly string[] {
+  return [...byEnvironment(units).values()].flatMap(redefinitionsWithin);
+}
+
+function redefinitionsWithin(units: readonly Unit[]): readonly string[] {
   const changed = units.filter(({ isChanged }) => isChanged);
   const known = new Set(changed.flatMap(({ before }) => before.map(keyOf)));
   return changed.flatMap((unit) => {

@@ -12,6 +12,8 @@ import { UNSET } from "./variables.ts";
 const MAX_ENTRIES = 10_000;
 /** Matches the values files of a chart's environments, such as `values-prod.yaml`. */
 export const ENVIRONMENT_FILE: RegExp = /^(?:values[-_./][^/]+|[^/]+[-_.]values)\.ya?ml$/;
+/** Matches the paths in a chart that belong to Helm and its test tools. */
+export const CHART_FILE: RegExp = /^(?:templates|charts|crds|ci|tests)\/|^(?:Chart\.|values\.(?:yaml|schema\.json)$)/;
 /** The cluster capabilities reported to a chart. Charts leave a policy out if its API is missing. */
 const CAPABILITIES = [
   "--kube-version=1.36.0",
@@ -28,6 +30,17 @@ export interface Chart {
   readonly edits: Files;
   /** Why it must not be rendered. */
   readonly errors: readonly string[];
+}
+
+/** How a chart is installed. */
+export interface Release {
+  /** Defaults to the chart's name. */
+  readonly name?: string | undefined;
+  readonly namespace: string | undefined;
+  /** The values to add to the chart's own, as absolute paths or texts. Later ones win. */
+  readonly values: readonly (string | { readonly text: string })[];
+  /** The `environment` of a discovered part. */
+  readonly environment?: string | undefined;
 }
 
 export function readChart(tree: Tree, directory: string): Chart {
@@ -69,34 +82,29 @@ export function readChart(tree: Tree, directory: string): Chart {
 }
 
 /**
- * Renders a copy of a chart as a release that has the chart's name. Returns undefined if Helm is not installed.
+ * Renders a copy of a chart. Returns undefined if Helm is not installed.
  * If a required value is missing, it gets a placeholder, and `missing` is Helm's error.
- *
- * @param values The path in the chart of a values file to add, or "" for the defaults of a chart that has such files.
  */
 export async function renderChart(
   tree: Tree,
   { fields, files, edits, errors: [error] }: Chart,
-  namespace: string,
-  values: string | undefined,
+  { name, namespace = "default", values, environment }: Release,
 ): Promise<(Outcome & { readonly missing?: string }) | undefined> {
   if (error !== undefined) return { error };
-  const release = stringAt(fields, "name")?.match(/^[a-z0-9][a-z0-9-]{0,52}$/)?.[0] ?? "release";
+  const release = name ?? stringAt(fields, "name")?.match(/^[a-z0-9][a-z0-9-]{0,52}$/)?.[0] ?? "release";
   // A schema can refer to any file or URL.
   const flags = ["--include-crds", "--skip-schema-validation", ...CAPABILITIES];
-  const argv = [
-    "helm",
-    "template",
-    release,
-    ".",
-    `--namespace=${namespace}`,
-    ...flags,
-    ...(values ? [`--values=./${values}`] : []),
-  ];
+  const valuesFiles = new Map(values.map((source, i) => [`values-${i}.yaml`, source]));
+  for (const path of valuesFiles.keys()) flags.push(`--values=${path}`);
+  // The release can be named after a directory, whose name can look like a flag.
+  const argv = ["helm", "template", `--namespace=${namespace}`, ...flags, "--", release, "./chart"];
   const render = (edit: (template: string) => string): Promise<Outcome | undefined> => {
-    const copy = new Map([...files, ...edits] as [string, string | { text: string }][]);
-    for (const [path, file] of files)
-      if (/(?:^|\/)templates\//.test(path)) copy.set(path, { text: edit(withoutRandomness(tree.text(file))) });
+    const copy = new Map(valuesFiles);
+    for (const [path, file] of files) {
+      const isTemplate = /(?:^|\/)templates\//.test(path);
+      const edited = isTemplate ? { text: edit(withoutRandomness(tree.text(file))) } : edits.get(path);
+      copy.set(`chart/${path}`, edited ?? file);
+    }
     return withFiles(copy, (directory) => run(argv, directory, tree.options.env ?? process.env, OFFLINE));
   };
   const lenient = (template: string): string =>
@@ -104,7 +112,7 @@ export async function renderChart(
   // A chart can have dozens of environments that all lack a value, so these are not tried without placeholders first.
   // Templates of policies are, because `default` also replaces false.
   const result = await render((template) =>
-    values === undefined || holdsPolicy(template) ? template : lenient(template),
+    environment === undefined || holdsPolicy(template) ? template : lenient(template),
   );
   if (result === undefined) return result;
   if ("output" in result)

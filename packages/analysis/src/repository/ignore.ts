@@ -60,6 +60,12 @@ export function ignoreRulesOfChange(baseline: readonly string[], proposed: reado
   });
 }
 
+/** Ignores only what both copies ignore. A new rule could otherwise remove a policy that decides a changed connection. */
+export function commonIgnoreRules({ baseline, proposed }: IgnoreChange): IgnoreChange {
+  const ignores: IgnoreTest = (path) => baseline(path) && proposed(path);
+  return { baseline: ignores, proposed: ignores };
+}
+
 /** Returns the text of a configuration file, or "" if it is not a regular file of at most 1 MiB. */
 function readOptional(file: string): string {
   try {

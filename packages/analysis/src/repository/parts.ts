@@ -11,7 +11,7 @@ import {
 } from "@bulrush/datastore/manifests";
 import { type JsonObject, sameValue } from "@bulrush/model";
 import { deployersIn, expand, findRoot, type Placement, placementsOf } from "./deployers.ts";
-import { ENVIRONMENT_FILE, readChart } from "./helm.ts";
+import { CHART_FILE, ENVIRONMENT_FILE, readChart } from "./helm.ts";
 import { isKustomization, type Layer, layersOf } from "./kustomize.ts";
 import {
   possibleValues,
@@ -23,6 +23,7 @@ import {
   TEMPLATE_NAME,
 } from "./render.ts";
 import type { PolicyInputs, RepositoryOptions } from "./repository.ts";
+import type { Root } from "./roots.ts";
 import { holdsPolicy, policyDocuments, valuesReadBy } from "./skipped.ts";
 import { isWithin, nearest, Tree } from "./tree.ts";
 
@@ -38,10 +39,13 @@ export interface Part {
   readonly id: string;
   /** Covers everything that the result depends on. Absent if that is unknown. */
   readonly digest?: string;
-  readonly namespace?: string | undefined;
+  /** Set if it was declared. */
+  readonly root?: Root;
+  /** Set if it was discovered in a directory. */
+  readonly placement?: Placement;
   /** Identifies its namespace and variables. */
   readonly target?: string;
-  /** Whether a deployer names its directory. */
+  /** Whether a deployer or a declaration names its directory. */
   readonly isNamed?: boolean;
   /** The nearest directory, in or above its own, that a deployer names. */
   readonly deployedIn?: string | undefined;
@@ -58,6 +62,8 @@ export interface Listing {
   readonly inputs: PolicyInputs;
   /** For a render command, which may not read them: the files whose policies differ in the other copy. */
   readonly editedPolicies?: readonly string[];
+  /** The declared roots and values files that this copy does not have. */
+  readonly missing?: readonly string[];
 }
 
 export const NO_INPUTS: PolicyInputs = { values: [], variables: new Set(), references: "", hasPolicies: () => false };
@@ -123,12 +129,24 @@ export function omittedEntries(tree: Tree): Part {
   return { type: "unused", tree, entry: tree.root, files: [], id: "", render: () => Promise.resolve(rendered) };
 }
 
-function filesOf(layers: readonly Layer[]): readonly string[] {
+/** Returns every file that the layers of a kustomization name. */
+export function filesOf(layers: readonly Layer[]): readonly string[] {
   return [...new Set([...new Set(layers)].flatMap(({ file, files, valuesFiles }) => [file, ...files, ...valuesFiles]))];
 }
 
+/** What is known about a tree before anything is rendered. Paths are absolute. */
+interface Scan extends Pick<PolicyInputs, "references"> {
+  readonly files: readonly string[];
+  /** The distinct placements of each directory that a deployer names. */
+  readonly placements: ReadonlyMap<string, ReadonlyMap<string, Placement>>;
+  /** The text of each file that may define a policy. */
+  readonly policies: ReadonlyMap<string, string>;
+  /** The directory to which the paths of deployers are relative. */
+  readonly root: string;
+}
+
 /** Lists a tree and the directories that its deployers name, and searches the manifests without parsing them. */
-function scan(tree: Tree) {
+export function scan(tree: Tree): Scan {
   const files = new Set(tree.list(tree.root));
   const placements = new Map<string, Map<string, Placement>>();
   const policies = new Map<string, string>();
@@ -169,7 +187,8 @@ function scan(tree: Tree) {
 }
 
 function listDirectory(tree: Tree): Listing {
-  const { files, placements, policies, references, root } = scan(tree);
+  const scanned = scan(tree);
+  const { files, placements, policies } = scanned;
   const parts = new Map<string, Part>();
   type Source = Pick<Part, "type" | "entry" | "files" | "environment" | "valuesFile">;
   /** Adds a part for each namespace to which the nearest deployers put a source. */
@@ -195,7 +214,7 @@ function listDirectory(tree: Tree): Listing {
         tree,
         id,
         digest: digest + isForced,
-        namespace,
+        placement: options,
         target,
         isNamed,
         deployedIn,
@@ -237,9 +256,11 @@ function listDirectory(tree: Tree): Listing {
     const environments = [...chart.files.keys()].filter((path) => ENVIRONMENT_FILE.test(path));
     for (const environment of environments.length > 0 ? ["", ...environments] : [undefined]) {
       const own = new Map([...chart.files].filter(([path]) => path === environment || !environments.includes(path)));
-      const render = (options: Placement): Promise<Rendered> =>
-        renderHelm(tree, dirname(entry), { ...chart, files: own }, environment, options.namespace);
-      const source = { entry, files: [...own.values()], environment, valuesFile: own.get(environment ?? "") };
+      const valuesFile = own.get(environment ?? "");
+      const values = valuesFile === undefined ? [] : [valuesFile];
+      const render = ({ namespace }: Placement): Promise<Rendered> =>
+        renderHelm(tree, dirname(entry), { ...chart, files: own }, { namespace, values, environment });
+      const source = { entry, files: [...own.values()], environment, valuesFile };
       add({ ...source, type: "chart" }, render, [...own.keys(), chart.errors.length]);
     }
   }
@@ -259,7 +280,7 @@ function listDirectory(tree: Tree): Listing {
       !/^(?:templates|charts|crds|ci|tests)\/|values/.test(relative(chart, entry));
     if (inChart.has(entry) && !isStray) {
       const path = relative(chart ?? entry, entry);
-      if (!/^(?:templates|charts|crds|ci|tests)\/|^(?:Chart|values)\./.test(path) && !ENVIRONMENT_FILE.test(path))
+      if (!CHART_FILE.test(path) && !ENVIRONMENT_FILE.test(path))
         add({ type: "unused", entry, files: [entry] }, () => Promise.resolve(possibleValues(tree, entry)));
       continue;
     }
@@ -269,15 +290,18 @@ function listDirectory(tree: Tree): Listing {
     );
   }
 
+  const found = [...parts.values()];
+  return { parts: [...found, omittedEntries(tree)], inputs: policyInputsOf(scanned, found) };
+}
+
+/** Returns what the policies of a tree read from other files. */
+export function policyInputsOf({ policies, references, root }: Scan, parts: readonly Part[]): PolicyInputs {
   const documents = [...policies.values()].flatMap(policyDocuments);
-  const withPolicies = [...parts.values()].filter(
-    (part) => part.type !== "unused" && part.files.some((file) => policies.has(file)),
-  );
-  const inputs: PolicyInputs = {
+  const withPolicies = parts.filter((part) => part.type !== "unused" && part.files.some((file) => policies.has(file)));
+  return {
     values: valuesReadBy(documents),
     variables: new Set(documents.join().match(/(?<=\$\{)\w+/g)),
     references,
     hasPolicies: (path) => expand(root, path).some((it) => withPolicies.some(({ entry }) => isWithin(it, entry))),
   };
-  return { parts: [...parts.values(), omittedEntries(tree)], inputs };
 }

@@ -1,6 +1,7 @@
 import { availableParallelism } from "node:os";
 import { basename } from "node:path";
 import { pluralize } from "@bulrush/base";
+import { isObject } from "@bulrush/model";
 import pMap from "p-map";
 import { chooseDefinitions } from "./choose.ts";
 import { listParts, NO_INPUTS, type Part } from "./parts.ts";
@@ -43,20 +44,29 @@ export function combineInputs(copies: readonly (readonly PolicyInputs[])[]): Pol
     values: [...new Set(all.flatMap(({ values }) => values))].sort(),
     variables: new Set(all.flatMap(({ variables }) => [...variables])),
     references: all.map(({ references }) => references).join(),
+    isDeclared: all.some(({ isDeclared }) => isDeclared),
     hasPolicies: (path) => copies.some((sides) => sides.every((it) => it.hasPolicies(path))),
   };
 }
 
-/**
- * Merges the parts of each input. Later definitions win. A part's `scope` becomes part of its digests, so that an object
- * that one overlay gains does not cancel one that another loses. `edited` names those of its files that a change edits.
- */
+/** A rendered part, with its place in a change. */
+export interface ScopedPart extends Rendered {
+  /** Becomes part of its digests, so that an object that one overlay gains does not cancel one that another loses. */
+  readonly scope?: string;
+  readonly mayHaveMoved?: boolean;
+  /** The names of those of its files that the change edits. */
+  readonly edited?: readonly string[];
+}
+
+/** Lists the Helm values among the contents on which a policy depends. Each is an object with one field. */
+function valuesIn(contents: readonly unknown[]): NonNullable<Skip["policyValues"]> {
+  const values = contents.filter(isObject).filter((it) => Object.keys(it).length === 1);
+  return values.map((it) => ({ name: Object.keys(it).join(), digest: digestOf(it) }));
+}
+
+/** Merges the parts of each input. Later definitions win. */
 export function repositoryOf(
-  inputs: readonly (readonly (Rendered & {
-    readonly scope?: string;
-    readonly mayHaveMoved?: boolean;
-    readonly edited?: readonly string[];
-  })[])[],
+  inputs: readonly (readonly ScopedPart[])[],
   policyInputs: PolicyInputs = NO_INPUTS,
 ): Repository {
   const chosen = chooseDefinitions(inputs.map((parts) => parts.flatMap(({ resources = [] }) => resources)));
@@ -77,6 +87,7 @@ export function repositoryOf(
         ...cause,
         ...(contents.length > 0 && {
           policyDigest: digestOf(scope, input.id, contents),
+          policyValues: valuesIn(contents),
           move: { digest: digestOf(input.reason, input.object, contents), mayHaveMoved },
         }),
       };

@@ -3,7 +3,7 @@ import { basename, dirname, join } from "node:path";
 import { type Problem, truncateProblem } from "@bulrush/convert";
 import { failedManifest, hasManifestExtension, mayDefineObjects } from "@bulrush/datastore/manifests";
 import { sameValue } from "@bulrush/model";
-import { type Chart, isRenderedInFull, isTest, renderChart } from "./helm.ts";
+import { type Chart, isRenderedInFull, isTest, type Release, renderChart } from "./helm.ts";
 import { buildLayers, isKustomization, isPartial, type Layer, patchesOf } from "./kustomize.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import { type ParseOptions, parseRepositoryFile } from "./parse.ts";
@@ -102,14 +102,17 @@ export async function renderFile(
     !rendered.foreign?.some(reasonOf)
   )
     return values;
-  const policy: Skip["policy"] = (inputs) => (mayBePolicy ? [text] : policyValues(tree.documents(text), inputs));
+  const policy: Skip["policy"] = (inputs) =>
+    mayBePolicy ? [text] : policyValues(tree.documents(text), { ...inputs, isChartUnknown: true });
   return { isOther: isTemplate, skipped: [{ ...tree.skip(file, isTemplate ? "template" : "unused"), policy }] };
 }
 
 /** Describes a file that has no objects. A deployer can pass a file of any name to Helm. */
 export function possibleValues(tree: Tree, file: string): Rendered {
   const policy: Skip["policy"] = ({ values }) =>
-    tree.documents(tree.text(file)).flatMap((it) => [...valuesAt(it, values), ...policyValues(it, { values: [] })]);
+    tree
+      .documents(tree.text(file))
+      .flatMap((it) => [...valuesAt(it, { values, isChartUnknown: true }), ...policyValues(it, { values: [] })]);
   return { values: { ...tree.skip(file, "template"), policy } };
 }
 
@@ -221,18 +224,15 @@ export async function renderKustomization(
   return { ...output, resources, problems, skipped: [...output.skipped, ...external(tree, directory, left)] };
 }
 
-/** Renders a chart. `values` is the `environment` of its part. */
-export async function renderHelm(
-  tree: Tree,
-  directory: string,
-  chart: Chart,
-  values: string | undefined,
-  namespace: string | undefined,
-): Promise<Rendered> {
-  const result = await renderChart(tree, chart, namespace ?? "default", values);
-  const path = join(directory, values ?? "");
-  if (result === undefined || "error" in result)
-    return unrendered(tree, path, [...chart.files.values()], result ? "failed" : "chart", result?.error);
+/** Renders one release of the chart in `directory`. */
+export async function renderHelm(tree: Tree, directory: string, chart: Chart, release: Release): Promise<Rendered> {
+  const { namespace, values, environment = "" } = release;
+  const result = await renderChart(tree, chart, release);
+  const path = join(directory, environment);
+  if (result === undefined || "error" in result) {
+    const files = new Set([...chart.files.values(), ...values.filter((it) => typeof it === "string")]);
+    return unrendered(tree, path, [...files], result ? "failed" : "chart", result?.error);
+  }
   const fileOf = (text: string): string => {
     const template = (/^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? "").replace(/(?<=^charts\/)[^/]*/, (alias) => {
       const dependency = [chart.fields["dependencies"]].flat().find((it) => stringAt(it, "alias") === alias);
@@ -242,7 +242,8 @@ export async function renderHelm(
   };
   const documents = result.output.split(/^---(?=\s|$)/m).filter((text) => !isTest(tree, text));
   const output = renderOutput(tree, documents.join("---"), tree.name(path), { namespace }, fileOf);
-  const settings = ["values.yaml", values].flatMap((it) => tree.documents(tree.text(chart.files.get(it ?? "") ?? "")));
+  const sources = [chart.files.get("values.yaml") ?? "", ...values];
+  const settings = sources.flatMap((it) => tree.documents(typeof it === "string" ? tree.text(it) : it.text));
   const omitted = chart.omitted.map((it) => [
     it,
     settings.map((own) => objectAt(own, String(it["alias"] ?? it["name"]))),

@@ -5,6 +5,9 @@ import type { LoadOptions } from "@bulrush/datastore/manifests";
 import type { IgnoreChange } from "./ignore.ts";
 import type { Registration } from "./registrations.ts";
 
+/** The file in which a base branch declares its roots. */
+export const DECLARATION_FILE = ".bulrush-roots.yaml";
+
 /** An object with a pod template, such as a Deployment. */
 export interface Workload {
   readonly kind: string;
@@ -61,6 +64,8 @@ export interface PolicyInputs {
   readonly variables: ReadonlySet<string>;
   /** The text of every `valuesFrom` and `substituteFrom` list, and the file names in every `valueFiles` list. */
   readonly references: string;
+  /** Whether namespaces and variables come from a declaration, and not from the deployers. */
+  readonly isDeclared?: boolean;
   /** Returns whether there are policies at a path that a deployer names. */
   hasPolicies(path: string): boolean;
 }
@@ -77,6 +82,8 @@ export const SKIP_REASONS = {
   template: ["values files and templates"],
   values: ["values of other objects"],
   unused: ["files that no kustomization or chart includes", "Pass their directory with -f to check them"],
+  undeclared: ["files outside the declared roots"],
+  tool: ["kustomizations and charts in a root of plain manifests"],
   variable: ["variables whose values are unknown", "Placeholders stand for them"],
   encrypted: ["encrypted files", "Decrypt them, or list them in .bulrushignore"],
   unreadable: ["unreadable manifests"],
@@ -101,6 +108,8 @@ export interface SkippedInput {
   readonly digest?: string;
   /** A hash of those of its contents on which a policy depends, if it has any. */
   readonly policyDigest?: string;
+  /** The Helm values among those contents. */
+  readonly policyValues?: readonly { readonly name: string; readonly digest: string }[];
   /** The same hash without its location, and whether the change removes that location or adds it as a plain directory. */
   readonly move?: { readonly digest: string; readonly mayHaveMoved: boolean };
   /** The error of its renderer. */

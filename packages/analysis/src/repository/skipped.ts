@@ -1,4 +1,5 @@
 /** Decides which of the inputs that are not evaluated can affect traffic, and describes them. */
+import { parseCidr } from "@bulrush/ip";
 import { isObject, type JsonObject, objectName } from "@bulrush/model";
 import { pathsNamedBy } from "./deployers.ts";
 import { objectAt, stringAt } from "./object-at.ts";
@@ -53,9 +54,11 @@ const POLICY_KIND = /NetworkPolicy$|^(?:AuthorizationPolicy|PeerAuthentication|E
 
 /** Matches the names that charts give to the values of their policies. */
 export const POLICY_NAME: RegExp = /network.?polic|netpol/i;
-/** The fields of a deployer that are evaluated, or that do not change the policies that it deploys. */
+/** The fields of a deployer that discovery evaluates. A declaration replaces them. */
+const PLACEMENT_FIELD = /^(?:targetNamespace|substitute)$/;
+/** The fields of a deployer that do not change the policies that it deploys. */
 const HARMLESS_FIELD =
-  /^(?:targetNamespace|substitute|(?:retryI|i)nterval|timeout|wait|dependsOn|healthCheck(?:Expr)?s|prune|force|images|replicas|version|install|upgrade|values(?:Object)?|parameters|syncPolicy|ignoreDifferences|project|info|metadata)$/;
+  /^(?:(?:retryI|i)nterval|timeout|wait|dependsOn|healthCheck(?:Expr)?s|prune|force|images|replicas|version|install|upgrade|values(?:Object)?|parameters|syncPolicy|ignoreDifferences|project|info|metadata)$/;
 
 /** Returns whether a text may define a policy. An escape sequence or a tag can spell a kind. */
 export function holdsPolicy(text: string): boolean {
@@ -77,16 +80,31 @@ export function valuesReadBy(templates: readonly string[]): readonly string[] {
   return [...new Set(text.match(/(?<=\.Values\.)[\w.]*\w/g))];
 }
 
+interface ValuesQuery extends Pick<PolicyInputs, "values"> {
+  /** Set if the values may be those of another chart than the one whose policy reads such a path. */
+  readonly isChartUnknown?: boolean;
+}
+
 /** Returns those of the dotted paths that are set in Helm values, with their contents. */
-export function valuesAt(values: unknown, paths: readonly string[]): readonly unknown[] {
+export function valuesAt(values: unknown, { values: paths, isChartUnknown }: ValuesQuery): readonly unknown[] {
   return paths.flatMap((path) => {
     const found = path.split(".").reduce<unknown>((parent, field) => objectAt(parent)[field], values);
-    return found === undefined ? [] : { [path]: found };
+    if (found === undefined) return [];
+    return { [path]: isChartUnknown && isObject(found) ? withoutStrings(found) : found };
   });
 }
 
+/**
+ * Blanks the strings of a section of values, except in lists and for addresses. Unrelated charts share section names
+ * such as `server`, and most edits below them are new versions.
+ */
+function withoutStrings(value: unknown): unknown {
+  if (typeof value === "string") return parseCidr(value) ? value : "";
+  return isObject(value) ? Object.entries(value).map(([name, it]) => [name, withoutStrings(it)]) : value;
+}
+
 /** Returns the parts of Helm values, patches or a custom resource that define or configure a policy. */
-export function policyValues(value: unknown, inputs: Pick<PolicyInputs, "values">): readonly unknown[] {
+export function policyValues(value: unknown, inputs: ValuesQuery): readonly unknown[] {
   if (Array.isArray(value)) return value.flatMap((item) => policyValues(item, inputs));
   // Values and manifests are often embedded as text. In values, only the settings of policies count.
   if (typeof value === "string") {
@@ -100,7 +118,7 @@ export function policyValues(value: unknown, inputs: Pick<PolicyInputs, "values"
   const kind = stringAt(value, "target", "kind") ?? stringAt(value, "kind") ?? "";
   if (POLICY_KIND.test(kind) || POLICY_NAME.test(parameter) || inputs.values.includes(parameter)) return [value];
   return [
-    ...valuesAt(value, inputs.values),
+    ...valuesAt(value, inputs),
     ...Object.entries(value).flatMap(([name, it]) =>
       POLICY_NAME.test(name) ? { [name]: it } : policyValues(it, inputs),
     ),
@@ -141,9 +159,11 @@ export function skipObject(object: ForeignObject, inputs: PolicyInputs): readonl
   const digest = digestOf(id, variables ?? JSON.stringify(value, sorted));
   const policy = (): readonly unknown[] => {
     if (variables || reason === "policy" || (reason === "encrypted" && !isSource && value["spec"])) return [digest];
+    const isHarmless = (name: string): boolean =>
+      HARMLESS_FIELD.test(name) || (PLACEMENT_FIELD.test(name) && !inputs.isDeclared);
     // The version of a remote chart does not change the policies that another source of the Application has.
     const relevant = (name: string, it: unknown): unknown =>
-      HARMLESS_FIELD.test(name) || (stringAt(it, "chart") && stringAt(it, "repoURL")) ? undefined : sorted(name, it);
+      isHarmless(name) || (stringAt(it, "chart") && stringAt(it, "repoURL")) ? undefined : sorted(name, it);
     const deploys = pathsNamedBy(value).some((it) => inputs.hasPolicies(it));
     const settings = deploys ? [JSON.stringify(value["spec"], relevant)] : [];
     const data = Object.entries({ ...objectAt(value, "data"), ...objectAt(value, "stringData") });

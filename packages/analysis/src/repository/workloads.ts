@@ -7,7 +7,7 @@ import { objectAt } from "./object-at.ts";
 import type { Repository, Workload } from "./repository.ts";
 
 /** The annotation of a stand-in Pod that names its workload as `Kind/name`. */
-const WORKLOAD_ANNOTATION = "bulrush.io/workload";
+export const WORKLOAD_ANNOTATION = "bulrush.io/workload";
 
 interface WorkloadKind {
   readonly apiVersion: RegExp;

@@ -212,7 +212,9 @@ test("diff exits with 2 when no flow changes but a manifest is invalid", async (
     const { code, out } = await runCli(["diff", ...argv]);
     assert.equal(code, 2, argv.join(" "));
     assert.match(out, /^no flow changes/);
-    assert.equal(out.match(/^incomplete: .* unreadable manifests$/gm)?.length, files, out);
+    const reasons = out.matchAll(/^incomplete: a change in (.*) was not evaluated: .* unreadable manifests\./gm);
+    const filesPerReason = Array.from(reasons, ([, names = ""]) => names.split(", ").length);
+    assert.deepEqual(filesPerReason, [files], out);
   }
   const unchanged = await runCli(["diff", "--against", SHOP, "--against", broken, "-f", SHOP]);
   assert.equal(unchanged.code, 0, "an unchanged unreadable file must not block the comparison");

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { type Comparison, compareStates } from "@bulrush/analysis/diff";
-import { maxOf, pushAll, systemClock } from "@bulrush/base";
+import { formatList, pushAll, systemClock } from "@bulrush/base";
 import { listStoredPolicies } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -9,6 +9,7 @@ import { wholeNumber } from "../cli/option-values.ts";
 import { withProgress } from "../cli/progress.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { comparisonMarkdown, replayMarkdown } from "../diff/markdown.ts";
+import { type DeploymentResult, mergeResults } from "../diff/merge.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readInputs } from "../diff/read-change.ts";
@@ -28,7 +29,7 @@ const MAX_DEPLOYMENTS = 100;
 export const diff: Command = withOutputFormat({
   usage: [
     "diff --against PATH | --live  [-f PATH]... [--delete PATH]... [-o FORMAT]",
-    "diff --against PATH | --live  --prune -f PATH [--strict] [-o FORMAT]",
+    "diff --against PATH | --live  --prune -f PATH [--roots FILE] [--strict] [-o FORMAT]",
     "diff --against DIR --prune -f DIR --render COMMAND [--render-each GLOB]",
     "diff --against PATH | --live  --enforce-staged [-f PATH]... [-o FORMAT]",
   ],
@@ -37,7 +38,7 @@ export const diff: Command = withOutputFormat({
     "Pods, host endpoints, addresses, protocols and ports are grouped into classes that no rule can distinguish. A result such as `shop/web (and 3 like it)` covers the whole class. For an added or removed workload, its allowed connections are the change. Flows to a changed Service follow its selector, target ports, type and traffic policies. The output reports any limit that made the comparison incomplete.",
     "The input need not be the whole cluster. Every pod, host endpoint, network set and node that a selector could match is compared too, and is named in words, as in `any pod in a namespace with team=ops`. Cluster DNS is assumed, and a change that breaks it is called out. Policies that are not in the input are not considered.",
     "A workload such as a Deployment stands for its pods. If the baseline has running pods of a workload in -f, they take the labels, ports and service account of its pod template.",
-    "With --against and --prune, only the files, kustomizations and charts that a changed file reaches are rendered, unless they differ in a field that matters. Overlays that define the same objects are compared separately. What the change touches but Bulrush cannot render, such as the version of a remote chart, is listed as not rendered, unless a policy depends on it.",
+    "With --against and --prune, only the files, kustomizations and charts that a changed file reaches are rendered, unless they differ in a field that matters. They are discovered, unless --roots or the baseline's .bulrush-roots.yaml declares them. Overlays that define the same objects are compared separately. What the change touches but Bulrush cannot render, such as the version of a remote chart, is listed as not rendered, unless a policy depends on it.",
     "With --enforce-staged, the proposed state enforces all staged policies, including those from -f. Each staged policy replaces the policy of the same name, or deletes it if stagedAction is Delete.",
     "With --live or --flows, the output also lists the recorded connections that the change breaks, with their counts and last-seen times. A connection is listed as unknown if its verdict depends on something that the record does not show. If --live cannot read the record, the output says so.",
     "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete, for example because a changed policy could not be evaluated, a part no longer renders, or the coverage of a namespace that the change affects is below --min-coverage, and if there is nothing to compare.",
@@ -50,7 +51,12 @@ export const diff: Command = withOutputFormat({
     NAMESPACE_OPTION,
     EXCLUDE_OPTION,
     { name: "prune", doc: "Treat every resource that is not in -f as deleted." },
-    { name: "strict", doc: "Treat whatever the change touches and is not rendered as incomplete." },
+    {
+      name: "roots",
+      value: "FILE",
+      doc: "Declares what is deployed, and with which Helm values. Default: .bulrush-roots.yaml in the --against directory.",
+    },
+    { name: "strict", doc: "Treat whatever is listed as not rendered as incomplete." },
     {
       name: "render",
       value: "COMMAND",
@@ -120,23 +126,31 @@ async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[
 async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: string) => void) {
   const maxFlows = wholeNumber(args, "max-flows", 1, DEFAULT_MAX_FLOWS);
   const change = await readInputs(args, io, onProgress);
-  const [incomplete, notRendered] = [[...change.incomplete], [...change.notRendered]];
-  const results: (Comparison & { readonly name: string })[] = [];
-  const isChanged = (): boolean => results.some(({ changes }) => changes.length > 0);
+  const incomplete = [...change.incomplete];
+  const notRendered = [...change.notRendered];
+  const results: DeploymentResult[] = [];
+  const byDigest = new Map<string, Comparison | undefined>();
   let replay: Replay | undefined;
-  let count = 0;
   for (const deployment of change.deployments) {
-    if (deployment.isOptional && isChanged()) continue;
-    if (++count > MAX_DEPLOYMENTS) {
+    const { names, digest, isEnvironment, isOptional } = deployment;
+    const isReported = results.some((it) => it.comparison.changes.length > 0 && it.names.join() === names.join());
+    if (isOptional && isReported) continue;
+    if (byDigest.has(digest)) {
+      const comparison = byDigest.get(digest);
+      if (comparison) results.push({ comparison, names, isEnvironment });
+      continue;
+    }
+    byDigest.set(digest, undefined);
+    if (byDigest.size > MAX_DEPLOYMENTS) {
       incomplete.push(
-        `only ${MAX_DEPLOYMENTS} combinations of overlays were compared: pass the directory of one cluster`,
+        `only ${MAX_DEPLOYMENTS} combinations of overlays were compared: declare the environments in .bulrush-roots.yaml, or pass the directory of one cluster`,
       );
       break;
     }
-    onProgress(`Comparing ${deployment.name || "the states"}`);
-    const { before, after: applied, incomplete: omitted } = await deployment.read();
+    onProgress(`Comparing ${formatList(names) || "the states"}`);
+    const { before, recorded = before, after: applied, incomplete: omitted } = await deployment.read();
     const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
-    if (count === 1) replay = await replayRecord(before, after, args, io);
+    if (byDigest.size === 1) replay = await replayRecord(recorded, after, args, io);
     else if (replay)
       incomplete.push(
         "recorded connections were checked in only one of several deployments: pass the directory of one cluster",
@@ -147,30 +161,12 @@ async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: strin
     await setImmediate();
     const baseline = { ...analysisInput(before), hasAllNodes: args.has("live") };
     const proposed = { ...analysisInput(after), deletedNamespaces: deletedNamespaces(before, after) };
-    results.push({ ...compareStates(baseline, proposed, maxFlows), name: deployment.name });
+    const comparison = compareStates(baseline, proposed, maxFlows);
+    byDigest.set(digest, comparison);
+    results.push({ comparison, names, isEnvironment });
   }
-  if (change.unseen && count > 0)
-    (change.unseen.changesPolicy && !isChanged() ? incomplete : notRendered).push(change.unseen.message);
   if (args.has("strict")) pushAll(incomplete, notRendered.splice(0));
-  const all = (field: "incomplete" | "added" | "removed" | "losesDns"): string[] => [
-    ...new Set(results.flatMap((it) => it[field])),
-  ];
-  const found = results.flatMap(({ changes, name }) => changes.map((flow) => ({ flow, name })));
-  const isSeparate = results.some(({ name }) => name !== results[0]?.name);
-  const comparison: Comparison = {
-    changes: [...Map.groupBy(found, ({ flow }) => JSON.stringify(flow)).values()].flatMap((same) => {
-      const deployments = [...new Set(same.map(({ name }) => name))];
-      return same.slice(0, 1).map(({ flow }) => (isSeparate ? { ...flow, deployments } : flow));
-    }),
-    evaluatedFlows: results.reduce((sum, it) => sum + it.evaluatedFlows, 0),
-    incomplete: [...new Set([...incomplete, ...all("incomplete")])],
-    endpointClasses: maxOf([0, ...results.map((it) => it.endpointClasses)]),
-    trafficClasses: maxOf([0, ...results.map((it) => it.trafficClasses)]),
-    members: Object.fromEntries(results.flatMap(({ members }) => Object.entries(members))),
-    added: all("added"),
-    removed: all("removed"),
-    losesDns: all("losesDns"),
-  };
+  const comparison = mergeResults(results, incomplete);
   return { comparison, notRendered, unevaluated: [...new Set(change.unevaluated)], replay };
 }
 

@@ -1,19 +1,19 @@
-/** Checks that the parts which `diff` leaves out of a large repository hide no change. */
+/** Checks that the answer of `diff` does not depend on unrelated parts of a repository. */
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
-import { runCli } from "../testing/run-cli.ts";
+import { type CliResult, runCli } from "../testing/run-cli.ts";
 
 type Files = Readonly<Record<string, object | undefined>>;
 
-/** Writes the files, and enough kustomizations to make the repository large. */
-function write(files: Files): string {
+/** Writes the files, and a number of unrelated kustomizations. */
+function write(files: Files, unrelated: number): string {
   const root = tempDirectory();
   for (const [name, value] of Object.entries(files))
     if (value) writeFileSync(join(root, `${name}.json`), JSON.stringify(value));
-  for (let i = 0; i < 41; i++) {
+  for (let i = 0; i < unrelated; i++) {
     mkdirSync(join(root, `k${i}`));
     writeFileSync(join(root, `k${i}/kustomization.yaml`), "resources: []");
   }
@@ -44,7 +44,18 @@ const admit = (matchLabels: object): object =>
 const DELETED = { ns: undefined, deny: undefined };
 
 const CASES: readonly (readonly [title: string, before: Files, change: Files, code: number, output: RegExp])[] = [
-  ["a label that nothing selects", { in: admit({ tier: "a" }) }, { web: web({ version: "2" }) }, 0, /\(0 flows/],
+  ["a label that nothing selects", { in: admit({ tier: "a" }) }, { web: web({ version: "2" }) }, 0, /^no flow changes/],
+  [
+    "a client whose own policy denies egress",
+    { out: egress(), in: policy("pay/in", {}) },
+    {
+      in: policy("pay/in", {
+        ingress: [{ from: [{ namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "shop" } } }] }],
+      }),
+    },
+    0,
+    /^no flow changes/,
+  ],
   ["a label that another namespace selects", { in: admit({ tier: "a" }) }, { web: web({ tier: "a" }) }, 1, /pay\/in/],
   [
     "a label that a Service selects",
@@ -91,15 +102,34 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
 for (const [title, files, change, code, output] of CASES)
   test(`in a large repository, diff exits with ${code} for ${title}`, async () => {
     const before = { web: web({}), ...files };
-    const argv = ["diff", "--against", write(before), "--prune", "-f", write({ ...before, ...change })];
-    const result = await runCli(argv, "", { PATH: "/nonexistent" });
-    assert.match(result.err, /Left out \d+ parts/);
-    assert.match(result.out, output);
-    assert.equal(result.code, code);
+    const diff = (unrelated: number): Promise<CliResult> => {
+      const argv = [
+        "diff",
+        "--against",
+        write(before, unrelated),
+        "--prune",
+        "-f",
+        write({ ...before, ...change }, unrelated),
+      ];
+      return runCli(argv, "", { PATH: "/nonexistent" });
+    };
+    const small = await diff(0);
+    const large = await diff(41);
+    assert.match(large.out, output);
+    assert.equal(large.out.replace(/^not rendered.*\n/m, ""), small.out);
+    assert.equal(large.code, code);
   });
 
-test("with --strict, diff leaves out no part of a large repository", async () => {
-  const [before = "", after = ""] = [{}, { version: "2" }].map((labels) => write({ web: web(labels) }));
-  const argv = ["diff", "--against", before, "--prune", "-f", after, "--strict"];
-  assert.doesNotMatch((await runCli(argv, "", { PATH: "/nonexistent" })).err, /Left out/);
+test("an untouched part that renders on neither side is a note, and incomplete with --strict", async () => {
+  const [before = "", after = ""] = ["a", "b"].map((name) => write({ deny: policy(`shop/${name}`, {}) }, 1));
+  for (const root of [before, after]) {
+    writeFileSync(join(root, "k0/kustomization.yaml"), "resources: [absent.yaml, p.json]");
+    writeFileSync(join(root, "k0/p.json"), JSON.stringify(policy("pay/deny", {})));
+  }
+  const argv = ["diff", "--against", before, "--prune", "-f", after];
+  const usual = await runCli(argv);
+  const strict = await runCli([...argv, "--strict"]);
+  assert.match(usual.out, /^not rendered: .*k0.*absent\.yaml/m);
+  assert.match(strict.out, /^incomplete: .*k0/m);
+  assert.deepEqual([usual.code, strict.code], [0, 2]);
 });

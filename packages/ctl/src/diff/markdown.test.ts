@@ -25,7 +25,10 @@ test("lists the connections of an added or removed workload under that workload"
   const api = file("api.json", deployment("api", "web"));
   const added = await runCli(["diff", "--against", SHOP, "-f", api, "-o", "markdown"]);
   assert.equal(added.code, 1);
-  assert.match(added.out, /^### Network connectivity: \d+ opened, 0 closed\n\nAdded: <code>shop\/api<\/code>\n/);
+  assert.match(
+    added.out,
+    /^### Network connectivity: \d+ opened, 0 closed\n\nAdded: <code>shop\/api<\/code> \(not isolated/,
+  );
   assert.deepEqual(added.out.match(/(?<=<summary><code>)[^<]+/g), ["shop/api"]);
   assert.match(
     added.out,

@@ -1,7 +1,8 @@
-import { compareStrings, printable, truncate } from "@bulrush/base";
+import { compareStrings, pluralize, printable, truncate } from "@bulrush/base";
 import { networkPeer } from "@bulrush/analysis";
 import type { Comparison, FlowChange, Member } from "@bulrush/analysis/diff";
 import { formatTimestamp } from "@bulrush/model";
+import { type Direction, foldOpenWorkloads } from "./open-workloads.ts";
 import { changedTrafficText, DNS_ADVICE } from "./print.ts";
 import { type Replay, replayReport } from "./replay.ts";
 
@@ -15,6 +16,9 @@ const MAX_NAMES = 20;
 /** A list takes no more names once it is this long, so that the summary always fits. */
 const MAX_LIST_LENGTH = 2_000;
 const MAX_TEXT_LENGTH = 300;
+/** A reason names its inputs and its remedy. A list of reasons is limited after escaping. */
+const MAX_REASON_LENGTH = 1_000;
+const MAX_REASONS_LENGTH = 4_000;
 /** A report with at most this many rows is shown expanded. */
 const MAX_EXPANDED_ROWS = 15;
 
@@ -38,10 +42,11 @@ export function comparisonMarkdown(
   replay?: Replay,
   notRendered: readonly string[] = [],
 ): string {
-  const rows = rowsOf(comparison);
+  const { changes, open } = foldOpenWorkloads(comparison);
+  const rows = rowsOf({ ...comparison, changes });
   const caveat = unevaluated.length === 0 ? "" : `Policies that were not evaluated: ${formatNames(unevaluated)}\n\n`;
-  const skipped = notRendered.length === 0 ? "" : `**Not rendered:** ${formatNames(notRendered)}\n\n`;
-  const head = summary(comparison, rows) + skipped + caveat + (replay ? replayMarkdown(replay) : "");
+  const skipped = notRendered.length === 0 ? "" : `**Not rendered:** ${formatReasons(notRendered)}\n\n`;
+  const head = summary(comparison, rows, open) + skipped + caveat + (replay ? replayMarkdown(replay) : "");
   const titleOf = (subject: string): string => formatNames(memberNames(comparison.members[subject] ?? []));
   const section = (subject: string, shown: readonly Row[], all: readonly Row[]): string =>
     [
@@ -69,16 +74,35 @@ export function comparisonMarkdown(
   return `${[head, ...sections, omitted === 0 ? "" : note].join("").trimEnd()}\n`;
 }
 
-function summary({ added, removed, incomplete, losesDns }: Comparison, rows: readonly Row[]): string {
-  const unchanged = incomplete.length === 0 ? "no changes" : "no changes found";
+type OpenClasses = ReadonlyMap<string, ReadonlySet<Direction>>;
+
+function summary(comparison: Comparison, rows: readonly Row[], open: OpenClasses): string {
+  const { removed, incomplete, losesDns } = comparison;
   return [
-    `### Network connectivity: ${rows.length === 0 ? unchanged : totals(rows)}`,
+    `### Network connectivity: ${headline(comparison, rows)}`,
     ...incompleteNote(incomplete),
     ...(losesDns.length === 0 ? [] : [`> **This change breaks DNS** for ${formatNames(losesDns)}: ${DNS_ADVICE}.`]),
-    ...(added.length === 0 ? [] : [`Added: ${formatNames(added)}`]),
+    ...addedLines(comparison, open),
     ...(removed.length === 0 ? [] : [`Removed: ${formatNames(removed)}`]),
     "",
   ].join("\n\n");
+}
+
+function headline({ changes, added, removed, incomplete }: Comparison, rows: readonly Row[]): string {
+  if (rows.length > 0) return totals(rows);
+  if (changes.length > 0) return `${pluralize(added.length, "workload")} added, ${removed.length} removed`;
+  return incomplete.length === 0 ? "no changes" : "no changes found";
+}
+
+/** Lists the added workloads, on one line for each combination of directions in which they are not isolated. */
+function addedLines({ added, members }: Comparison, open: OpenClasses): string[] {
+  const byWorkload = new Map(open);
+  for (const [name, directions] of open) for (const { id } of members[name] ?? []) byWorkload.set(id, directions);
+  const groups = Map.groupBy(added, (name) => {
+    const directions = (["ingress", "egress"] as const).filter((it) => byWorkload.get(name)?.has(it));
+    return directions.length > 0 ? ` (not isolated for ${directions.join(" or ")})` : "";
+  });
+  return Array.from(groups, ([remark, names]) => `Added: ${formatNames(names)}${remark}`);
 }
 
 /** Formats the recorded connections that a change breaks. `incomplete` lists what the states do not reflect. */
@@ -109,7 +133,7 @@ export function replayMarkdown(replay: Replay, incomplete: readonly string[] = [
 }
 
 function incompleteNote(reasons: readonly string[]): string[] {
-  return reasons.length === 0 ? [] : [`> **The comparison is incomplete:** ${formatNames(reasons)}`];
+  return reasons.length === 0 ? [] : [`> **The comparison is incomplete:** ${formatReasons(reasons)}`];
 }
 
 /** Joins the first ASCII lines that fit, and counts the others. */
@@ -148,7 +172,8 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
         ? "removed"
         : deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
     const traffic =
-      escapeText(changedTrafficText(change)) + (change.deployments ? `<br>in ${formatNames(change.deployments)}` : "");
+      escapeText(changedTrafficText(change)) +
+      (change.deployments ? `<br>in ${formatNames(change.deployments, Infinity)}` : "");
     return { peer, cells: { subject, isOpened, direction, traffic, cause } };
   });
   return [...Map.groupBy(entries, ({ peer, cells }) => JSON.stringify([isPossible(peer), cells])).values()]
@@ -183,19 +208,33 @@ function memberNames(members: readonly Member[]): readonly string[] {
   return [...new Set(ids)];
 }
 
-function formatNames(list: readonly string[]): string {
+/** Formats each reason on a line of its own. */
+function formatReasons(reasons: readonly string[]): string {
+  let room = MAX_REASONS_LENGTH;
+  const lines: string[] = [];
+  for (const reason of reasons) {
+    const line = `<br>${code(reason, MAX_REASON_LENGTH)}`;
+    if (line.length > room) continue;
+    room -= line.length;
+    lines.push(line);
+  }
+  if (lines.length < reasons.length) lines.push(`<br>Not shown: ${reasons.length - lines.length} more.`);
+  return lines.join("");
+}
+
+function formatNames(list: readonly string[], maxNames = MAX_NAMES): string {
   const shown: string[] = [];
-  for (const name of list.slice(0, MAX_NAMES)) if (shown.join("").length < MAX_LIST_LENGTH) shown.push(code(name));
+  for (const name of list.slice(0, maxNames)) if (shown.join("").length < MAX_LIST_LENGTH) shown.push(code(name));
   return shown.join(", ") + (shown.length < list.length ? ` and ${list.length - shown.length} more` : "");
 }
 
 /** GitHub does not turn text in a code element into mentions, issue links or emoji. */
-function code(text: string): string {
-  return `<code>${escapeText(text)}</code>`;
+function code(text: string, maxLength?: number): string {
+  return `<code>${escapeText(text, maxLength)}</code>`;
 }
 
 /** Replaces everything that Markdown or HTML could interpret with character references. */
-function escapeText(text: string): string {
-  const shortened = truncate(printable(text), MAX_TEXT_LENGTH);
+function escapeText(text: string, maxLength = MAX_TEXT_LENGTH): string {
+  const shortened = truncate(printable(text), maxLength);
   return shortened.replaceAll(/[^A-Za-z0-9 .,;/()-]/gu, (char) => `&#${char.codePointAt(0)};`);
 }

@@ -291,8 +291,30 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
   ["a remote base", {}, { "k/kustomization.yaml": "resources: [https://example.com/p.yaml]" }, 0, /not rendered/],
   ["an ignored file", { ".bulrushignore": "old/" }, { "old/open.yaml": OPEN }, 0],
   ["a new rule that ignores an unchanged file", {}, { ".bulrushignore": "deny.yaml" }, 0],
-  ["a new rule that ignores a new policy", {}, { ".bulrushignore": "o*", "o.yaml": OPEN }, 2, /o\.yaml.*bulrushignore/],
-  ["a new rule that ignores a deleted policy", {}, { ".bulrushignore": "deny.yaml", "shop/deny.yaml": undefined }, 2],
+  ["a new rule that ignores a new policy", {}, { ".bulrushignore": "o*", "o.yaml": OPEN }, 1, /deny -> allow/],
+  ["a new rule that ignores a deleted policy", {}, { ".bulrushignore": "deny.yaml", "shop/deny.yaml": undefined }, 1],
+  [
+    "a new rule that ignores the policy through which a new label opens a connection",
+    { "shop/admit.yaml": policy("admit", { from: [{ podSelector: { matchLabels: { app: "admin" } } }] }) },
+    {
+      ".bulrushignore": "admit.yaml",
+      "shop/web.yaml": JSON.stringify(workload("web")).replaceAll('"app":"web"', '"app":"admin"'),
+    },
+    1,
+  ],
+  [
+    "a version in a section of values whose name a chart's policy reads",
+    { ...CHART, "x/values.yaml": "from: {version: a}" },
+    { "x/values.yaml": "from: {version: b}" },
+    0,
+  ],
+  [
+    "a port in such a section of two files",
+    { ...CHART, "x/values.yaml": "from: {port: 1}" },
+    { "x/values.yaml": "from: {port: 2}", "y/values.yaml": "from: {port: 2}" },
+    2,
+    /^incomplete: .*x\/values\.yaml \(from\), .*y\/values\.yaml \(from\) was not evaluated: .* Declare the chart/m,
+  ],
   [
     "a Flux variable",
     {
@@ -408,7 +430,7 @@ test("a baseline inside the working tree of the change does not use that tree's 
   const compare = (): Promise<CliResult> => diff(join(root, "main/cluster"), join(root, "cluster"));
   assert.equal((await compare()).code, 1);
   write({ ".bulrushignore": "o.yaml" }, root);
-  assert.equal((await compare()).code, 2);
+  assert.equal((await compare()).code, 1);
 });
 
 test("diff is incomplete if a .sourceignore file changes in a directory that a cluster deploys", async () => {

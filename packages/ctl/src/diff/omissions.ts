@@ -1,15 +1,42 @@
 /** Finds the parts of a change to a repository that the comparison of its two states does not cover. */
 import {
+  DECLARATION_FILE,
   type Repository,
   type RepositoryResource,
   SKIP_REASONS,
   type SkippedInput,
   writtenName,
 } from "@bulrush/analysis/repository";
+import { formatList, getOrInsert, truncate } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { policyKeyOf } from "@bulrush/model";
 
 const MAX_MESSAGES = 100;
+/** These limit the inputs that one message names, so that a comment has room for the remedy. */
+const MAX_NAMES = 10;
+const MAX_NAMES_LENGTH = 600;
+
+const RENDER = "Print its manifests with a render command";
+/** What makes `diff` evaluate each kind of skipped input. */
+const REMEDIES: Readonly<Record<SkippedInput["reason"], string>> = {
+  policy: "Review them by hand",
+  object: RENDER,
+  unbuilt: "Install kustomize or kubectl",
+  chart: "Install helm",
+  failed: `Repair it, declare its values in ${DECLARATION_FILE}, or set a render command`,
+  external: RENDER,
+  disabled: `In ${DECLARATION_FILE}, declare the deployed values, or list the template as undeployed`,
+  template: `Declare the chart and its values files in ${DECLARATION_FILE}, or set a render command`,
+  values: RENDER,
+  unused: `Include them in one, or list them in ${DECLARATION_FILE}`,
+  undeclared: "First declare them in the base branch or the job, as a root or as undeployed",
+  tool: "First declare the directory with its new type in the base branch or the job",
+  variable: `Declare the variables in ${DECLARATION_FILE}`,
+  encrypted: "Review them by hand",
+  unreadable: "Repair them, or list them in .bulrushignore",
+  link: "Compare the link's target too",
+  ignored: "Change the ignore rules separately",
+};
 
 /** The inputs of `diff`. Without `prune`, what `applied` lacks stays as it is. */
 export interface ChangeInputs {
@@ -52,7 +79,6 @@ function changed<T>(
 
 /** Describes the skipped inputs that a change touches. It is incomplete if a policy depends on what changed in them. */
 export function skippedChanges(change: ChangeInputs): { incomplete: string[]; notRendered: string[] } {
-  const idOf = ({ id, reason }: SkippedInput): string => `${reason} ${id}`;
   // An input without a digest could not be read at all.
   const withPolicy = ({ skipped }: Repository) => skipped.filter((it) => it.policyDigest ?? !it.digest);
   const touched = changed(change, withPolicy, ({ policyDigest }) => policyDigest);
@@ -63,17 +89,40 @@ export function skippedChanges(change: ChangeInputs): { incomplete: string[]; no
     .filter((same) => 2 * same.filter((it) => proposed.has(it)).length === same.length)
     .flat();
   const blocking = touched.filter((it) => !moved.includes(it));
-  const ids = new Set(blocking.map(idOf));
+  const ids = new Set(blocking.map(skippedIdOf));
   const all = ({ skipped }: Repository) => skipped;
-  const others = [...moved, ...changed(change, all, ({ digest }) => digest)].filter((it) => !ids.has(idOf(it)));
-  const messagesOf = (inputs: readonly SkippedInput[]): string[] =>
-    Array.from(Map.groupBy(inputs, idOf).values(), ([input]) => {
-      const { path, editedFiles, object, reason, detail } = input as SkippedInput;
-      const subject = object ?? (editedFiles?.startsWith(path) ? undefined : editedFiles && path);
-      const cause = detail ?? `Bulrush skips ${SKIP_REASONS[reason][0]}`;
-      return `a change in ${editedFiles ?? path}${subject ? ` (${subject})` : ""} was not evaluated: ${cause}`;
-    });
-  return { incomplete: bounded(messagesOf(blocking)), notRendered: bounded(messagesOf(others)) };
+  const others = [...moved, ...changed(change, all, ({ digest }) => digest)].filter((it) => !ids.has(skippedIdOf(it)));
+  return { incomplete: messagesOf(blocking), notRendered: messagesOf(others) };
+}
+
+function skippedIdOf({ id, reason }: SkippedInput): string {
+  return `${reason} ${id}`;
+}
+
+/** Returns one message for each cause, with the inputs that have it and its remedy. */
+function messagesOf(inputs: readonly SkippedInput[]): string[] {
+  const namesByCause = new Map<string, Set<string>>();
+  for (const versions of Map.groupBy(inputs, skippedIdOf).values()) {
+    const { path, editedFiles, object, reason, detail } = versions[0] as SkippedInput;
+    const indirectPath = editedFiles?.startsWith(path) === false ? path : undefined;
+    const subject = [object ?? indirectPath, formatList(changedValues(versions))].filter(Boolean).join(": ");
+    const name = `${editedFiles ?? path}${subject && ` (${subject})`}`;
+    const cause = detail ?? `Bulrush skips ${SKIP_REASONS[reason][0]}`;
+    getOrInsert(namesByCause, `${cause}. ${REMEDIES[reason]}`, () => new Set()).add(name);
+  }
+  const messages = Array.from(namesByCause, ([cause, names]) => {
+    const list = truncate(formatList([...names], MAX_NAMES), MAX_NAMES_LENGTH);
+    return `a change in ${list} was not evaluated: ${cause}`;
+  });
+  return bounded(messages);
+}
+
+/** Returns the names of the Helm values that a policy may read, and in which the versions of an input differ. */
+function changedValues(versions: readonly SkippedInput[]): string[] {
+  const isKept = (digest: string): boolean =>
+    versions.length > 1 && versions.every(({ policyValues }) => policyValues?.some((it) => it.digest === digest));
+  const values = versions.flatMap(({ policyValues = [] }) => policyValues);
+  return [...new Set(values.filter(({ digest }) => !isKept(digest)).map(({ name }) => name))];
 }
 
 /** Finds the invalid resources that the change adds, edits, repairs or deletes. */

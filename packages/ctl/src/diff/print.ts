@@ -34,7 +34,7 @@ function changeLines(changes: readonly FlowChange[], out: Output): string[] {
   return [
     `${verdict}  ${from} -> ${formatClass(change.to, change.toCount)}  ${traffic}`,
     ...change.sides.map((side) => `    ${sideText(side)}`),
-    ...(change.deployments ? [`    in ${printable(formatList(change.deployments))}`] : []),
+    ...(change.deployments ? [`    in ${printable(change.deployments.join(", "))}`] : []),
   ];
 }
 

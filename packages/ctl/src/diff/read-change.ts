@@ -1,6 +1,15 @@
 /** Reads the inputs of `diff`, and finds what the change touches that cannot be evaluated. */
-import { ignoreRulesOfChange, readChange, readRepository, type Repository } from "@bulrush/analysis/repository";
-import { formatList, pluralize } from "@bulrush/base";
+import { join } from "node:path";
+import {
+  commonIgnoreRules,
+  DECLARATION_FILE,
+  type Deployment,
+  ignoreRulesOfChange,
+  readChange,
+  readRepository,
+  type Repository,
+  withRenamedWorkloads,
+} from "@bulrush/analysis/repository";
 import { formatProblem } from "@bulrush/convert";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -8,6 +17,7 @@ import { reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
 import { NO_REPOSITORY, repositoryOptions, requireContent } from "../input/repository.ts";
+import { formatDeclaration, readDeclarations } from "./declaration.ts";
 import { differsInEffect } from "./fields.ts";
 import { skippedChanges } from "./omissions.ts";
 import { readLiveBaseline } from "./live-baseline.ts";
@@ -15,12 +25,10 @@ import { readStates, type States } from "./read-states.ts";
 
 export interface Change {
   /** The states to compare: one pair for each set of parts that is deployed together, or none if nothing differs. */
-  readonly deployments: Iterable<{ readonly name: string; readonly isOptional: boolean; read(): Promise<States> }>;
+  readonly deployments: Iterable<Omit<Deployment, "units"> & { read(): Promise<States> }>;
   readonly incomplete: readonly string[];
   /** Notes on changed inputs that were not rendered, and on which no policy is known to depend. */
   readonly notRendered: readonly string[];
-  /** Describes the policies that could hide a changed connection, if there are any. */
-  readonly unseen?: { readonly message: string; readonly changesPolicy: boolean };
   /** The names of the policies of other projects. */
   readonly unevaluated: readonly string[];
 }
@@ -71,40 +79,50 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
     return {
       ...skipped,
       unevaluated,
-      deployments: [{ name: "", isOptional: false, read: () => Promise.resolve(states) }],
+      deployments: [
+        { names: [], digest: "", isEnvironment: false, isOptional: false, read: () => Promise.resolve(states) },
+      ],
     };
   }
 
   const command = args.get("render");
+  const declared = readDeclarations(args);
   const change = await readChange([args.all("against"), args.all("file")], {
     ...options,
-    ignore,
+    ignore: ignore.map(commonIgnoreRules),
+    declarations: declared.declarations,
     render: command === undefined ? undefined : { command, each: args.get("render-each") },
     differs: differsInEffect,
     needsState: args.has("enforce-staged") || args.has("flows") || args.has("recorded-only"),
-    isExhaustive: args.has("strict"),
     onProgress: (done, total) => onProgress(`Rendered ${done} of ${total} parts`),
   });
   if (change.commandFailure) throw usageError(`--render never succeeded. ${change.commandFailure}`);
   const [baseline, applied] = change.touched;
-  const left = `Left out ${pluralize(change.left, "part")} whose text seems unrelated to the change. Use --strict to render all`;
-  await report({ ...applied, notes: change.left > 0 ? [...applied.notes, left] : applied.notes });
+  await report(applied);
+  for (const [i, roots] of change.inferredRoots.entries()) {
+    if (roots.length === 0) continue;
+    const file = join(args.all("file")[i] ?? "", DECLARATION_FILE);
+    await reportNotes([`Inferred these roots. To correct them or add Helm values, commit them as ${file}`], io);
+    await io.err.write(formatDeclaration(roots));
+  }
   const { incomplete, notRendered } = skippedChanges({ baseline, applied, removed: NO_REPOSITORY, prune });
   // A directory is empty before its first commit and after its last, but empty standard input is a failed build.
   if (args.all("against").join() === "-") requireContent(baseline, "--against");
   if (args.all("file").join() === "-" || change.isEmpty) requireContent(applied, "-f");
-  const message = `the policies in ${formatList(change.unrendered)} were not rendered, and may hide a change`;
   return {
-    incomplete: [...change.incomplete, ...incomplete],
-    notRendered: [...notRendered, ...change.notRendered],
-    ...(change.unrendered.length > 0 && { unseen: { message, changesPolicy: change.changesPolicy } }),
+    incomplete: [...declared.incomplete, ...change.incomplete, ...incomplete],
+    notRendered: [...declared.notes, ...notRendered, ...change.notRendered],
     unevaluated: change.foreignPolicies,
     deployments: Iterator.from(change.deployments).map((deployment) => ({
       ...deployment,
       async read() {
-        const states = await readStates([...deployment.read(), NO_REPOSITORY], undefined, args, io);
+        const [before, after] = deployment.read();
+        const renamed = withRenamedWorkloads(before, after);
+        const states = await readStates([renamed, after, NO_REPOSITORY], undefined, args, io);
         await report(states);
-        return states;
+        if (renamed === before) return states;
+        const original = await readStates([before, after, NO_REPOSITORY], undefined, args, io);
+        return { ...states, recorded: original.before };
       },
     })),
   };
@@ -121,6 +139,8 @@ function checkUsage(args: Arguments): void {
     throw usageError("No change specified: use -f PATH, --delete PATH or --enforce-staged");
   if (args.has("prune") && args.has("delete"))
     throw usageError("--prune already deletes resources that are not in -f; remove --delete");
+  if (args.has("roots") && (!args.has("prune") || args.has("live") || args.has("render")))
+    throw usageError("--roots needs --against and --prune, and cannot be used with --render");
   if (args.has("render-each") && !args.has("render")) throw usageError("--render-each needs --render COMMAND");
   if (args.has("render") && (!args.has("prune") || args.all("against").length !== args.all("file").length))
     throw usageError("--render needs --prune, and one --against directory for each -f directory");

@@ -21,6 +21,8 @@ import { applyChange, missingFrom, withStoredVersions } from "./state-change.ts"
 export interface States extends Pick<Repository, "notes" | "problems"> {
   readonly before: ClusterState;
   readonly after: ClusterState;
+  /** The baseline with the names that recorded connections have, if `before` gives workloads their new names. */
+  readonly recorded?: ClusterState;
   /** The changes to resources that the states do not reflect. */
   readonly incomplete: readonly string[];
 }

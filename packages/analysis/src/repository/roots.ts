@@ -1,0 +1,225 @@
+/**
+ * Discovery cannot know which directories a pipeline deploys, with which tool, or with which Helm values. A declaration
+ * states that. It also fixes the tool of each root, so that a change cannot hide a manifest by adding a kustomization.
+ */
+import { globSync } from "node:fs";
+import { basename, dirname, join, normalize } from "node:path";
+import { hasManifestExtension } from "@bulrush/datastore/manifests";
+import type { JsonObject } from "@bulrush/model";
+import type { Placement } from "./deployers.ts";
+import { CHART_FILE, readChart } from "./helm.ts";
+import { type IgnoreTest, ignoreTest } from "./ignore.ts";
+import { isKustomization, kustomizationIn, layersOf } from "./kustomize.ts";
+import { filesOf, type Listing, omittedEntries, type Part, policyInputsOf, scan } from "./parts.ts";
+import { type Rendered, renderFile, renderHelm, renderKustomization, TEMPLATE_NAME } from "./render.ts";
+import { DECLARATION_FILE } from "./repository.ts";
+import { holdsPolicy } from "./skipped.ts";
+import { digestOf, type Tree } from "./tree.ts";
+
+/** Something that a pipeline deploys. Paths are relative to the compared directory. */
+export interface Root {
+  readonly type: "manifests" | "kustomization" | "chart";
+  /** May have `*`. In the other fields, `{name}` then stands for the first path segment that a `*` matched. */
+  readonly path: string;
+  /** Roots of different environments are never compared together. A root without one belongs to all. */
+  readonly environment?: string | undefined;
+  /** The namespace of objects that have none. */
+  readonly namespace?: string | undefined;
+  /** Replaces the namespace of every object, as Flux does. Not for charts. */
+  readonly targetNamespace?: string | undefined;
+  /** The values of `${NAME}` variables. Not for charts. */
+  readonly variables?: JsonObject | undefined;
+  readonly release?: string | undefined;
+  /** The values files and inline values of a chart. Later ones win. */
+  readonly values?: readonly (string | JsonObject)[] | undefined;
+}
+
+export interface Declaration {
+  readonly roots: readonly Root[];
+  /** The files whose changes do not matter, in gitignore syntax. A root that uses such a file still renders it. */
+  readonly undeployed: readonly string[];
+}
+
+/** The fields of a part that depend on its tool. */
+interface Source extends Pick<Part, "type" | "entry" | "files" | "render"> {
+  /** The files that the tool is known to read. A chart's directory can have others. */
+  readonly used: readonly string[];
+  /** What the result depends on besides the contents of `files`. */
+  readonly layout?: unknown;
+}
+
+const NAME = "{name}";
+
+/** Lists the parts of the declared roots, and an unused part for each other file that may be deployed. */
+export function listRoots(tree: Tree, declaration: Declaration): Listing {
+  const scanned = scan(tree);
+  const isUndeployed = ignoreTest(declaration.undeployed.join("\n"));
+  const parts: Part[] = [];
+  const usedFiles = new Set([join(tree.root, DECLARATION_FILE)]);
+  const missing: string[] = [];
+  for (const pattern of declaration.roots) {
+    const count = parts.length;
+    for (const root of expandRoot(tree, pattern)) {
+      for (const { used, layout, ...source } of sourcesOf(tree, root, isUndeployed)) {
+        const target = JSON.stringify(root);
+        const id = `${source.type} ${tree.id(source.entry)} ${target}`;
+        const digests = source.files.map((file) => tree.digest(file));
+        parts.push({ ...source, tree, root, id, target, digest: digestOf(layout, digests), isNamed: true });
+        for (const file of used) usedFiles.add(file);
+      }
+    }
+    if (parts.length === count) missing.push(`${pattern.type} ${pattern.path}`);
+    for (const path of pattern.values ?? [])
+      if (typeof path === "string" && !path.includes(NAME) && !locate(tree, path)) missing.push(`values ${path}`);
+  }
+  for (const entry of scanned.files) {
+    const path = tree.id(entry);
+    const isCandidate = hasManifestExtension(path) || TEMPLATE_NAME.test(path) || path.endsWith(".tpl");
+    if (!isCandidate || usedFiles.has(entry) || isUndeployed(path)) continue;
+    const render = (): Promise<Rendered> => describeUndeclared(tree, entry);
+    parts.push({
+      type: "unused",
+      tree,
+      entry,
+      files: [entry],
+      id: `unused ${path}`,
+      digest: tree.digest(entry),
+      render,
+    });
+  }
+  const inputs = { ...policyInputsOf(scanned, parts), isDeclared: true };
+  return { parts: [...parts, omittedEntries(tree)], inputs, missing };
+}
+
+/** Returns one root for each path that matches. */
+function expandRoot(tree: Tree, root: Root): readonly Root[] {
+  const pattern = normalize(root.path);
+  const position = pattern.split("/").findIndex((segment) => segment.includes("*"));
+  if (position < 0) return [root];
+  const paths = globSync(pattern, { cwd: tree.root }).sort();
+  return paths.map((path) => {
+    const name = path.split("/")[position] ?? "";
+    const fill = (_: string, value: unknown): unknown =>
+      typeof value === "string" ? value.split(NAME).join(name) : value;
+    return { ...(JSON.parse(JSON.stringify(root), fill) as Root), path };
+  });
+}
+
+/** Resolves a declared path. Returns undefined if it does not exist or leaves the repository. */
+function locate(tree: Tree, path: string): string | undefined {
+  return tree.resolve(join(tree.root, path), tree.root);
+}
+
+/** Returns nothing if this copy of the repository does not have the root. */
+function sourcesOf(tree: Tree, root: Root, isUndeployed: IgnoreTest): readonly Source[] {
+  const path = locate(tree, root.path);
+  if (path === undefined) return [];
+  const placement: Placement = {
+    namespace: root.targetNamespace ?? root.namespace ?? tree.options.namespace,
+    isForced: root.targetNamespace !== undefined,
+    variables: root.variables ?? {},
+  };
+  if (root.type === "manifests") return manifestSources(tree, path, placement);
+  if (root.type === "kustomization") return kustomizationSources(tree, path, placement);
+  return chartSources(tree, path, { ...root, namespace: placement.namespace }, isUndeployed);
+}
+
+function manifestSources(tree: Tree, path: string, placement: Placement): readonly Source[] {
+  const files = tree.isDirectory(path) ? tree.list(path) : [path];
+  const manifests = files.filter((file) => hasManifestExtension(file) || isKustomization(file));
+  return manifests.map((entry) => {
+    const render = async (): Promise<Rendered> => {
+      const rendered = await renderFile(tree, entry, { ...placement, isDiscovered: true }, true);
+      if (!isKustomization(entry) && basename(entry) !== "Chart.yaml") return rendered;
+      // Flux and Argo CD choose their tool by these files, and would then deploy something else.
+      return { ...rendered, skipped: [{ ...tree.skip(entry, "tool"), policy: () => [tree.digest(entry)] }] };
+    };
+    return { type: "file", entry, files: [entry], used: [entry], render };
+  });
+}
+
+function kustomizationSources(tree: Tree, directory: string, placement: Placement): readonly Source[] {
+  const entry = kustomizationIn(directory, tree);
+  if (entry === undefined) return [];
+  const layers = layersOf(tree, entry);
+  const files = filesOf(layers);
+  const layout = layers.map(({ errors }) => errors.length);
+  const render = (): Promise<Rendered> =>
+    renderKustomization(tree, entry, layers, files, { ...placement, isDiscovered: true });
+  return [{ type: "kustomization", entry, files, used: files, layout, render }];
+}
+
+function chartSources(tree: Tree, directory: string, root: Root, isUndeployed: IgnoreTest): readonly Source[] {
+  const entry = join(directory, "Chart.yaml");
+  if (tree.realPath(entry) === undefined) return [];
+  const chart = readChart(tree, directory);
+  const valuesFiles: string[] = [];
+  const values = (root.values ?? []).flatMap((item) => {
+    if (typeof item !== "string") return { text: JSON.stringify(item) };
+    const file = locate(tree, item);
+    if (file === undefined || tree.isDirectory(file)) return [];
+    valuesFiles.push(file);
+    return file;
+  });
+  const render = async (): Promise<Rendered> => {
+    const rendered = await renderHelm(tree, directory, chart, {
+      name: root.release,
+      namespace: root.namespace,
+      values,
+    });
+    const skipped = rendered.skipped?.filter(({ reason, id }) => reason !== "disabled" || !isUndeployed(id));
+    return { ...rendered, skipped: skipped ?? [] };
+  };
+  const ownFiles = [...chart.files].flatMap(([path, file]) => (CHART_FILE.test(path) ? file : []));
+  const files = [...chart.files.values(), ...valuesFiles];
+  const layout = [...chart.files.keys(), chart.errors.length];
+  return [{ type: "chart", entry, files, used: [...ownFiles, ...valuesFiles], layout, render }];
+}
+
+/** Describes a file that no root uses. Its resources never take part in a comparison. */
+async function describeUndeclared(tree: Tree, file: string): Promise<Rendered> {
+  const options = { namespace: tree.options.namespace, isDiscovered: true };
+  const { resources = [], problems: _, ...rest } = await renderFile(tree, file, options, true);
+  const skip = tree.skip(file, "undeclared");
+  // Workloads, Services and Namespaces are in the core API group. Tiers and network sets count as policies.
+  const hasPolicy = holdsPolicy(tree.text(file)) || resources.some(({ resource }) => resource.apiVersion !== "v1");
+  if (hasPolicy) return { skipped: [{ ...skip, policy: () => [tree.digest(file)] }] };
+  return resources.length > 0 ? { ...rest, skipped: [...(rest.skipped ?? []), skip] } : rest;
+}
+
+/**
+ * Returns the roots that declare what discovery found.
+ *
+ * @param parts All discovered parts of one directory.
+ * @param hasObjects Tells the manifests from the YAML and JSON files of other tools.
+ */
+export function inferRoots(parts: readonly Part[], hasObjects: (part: Part) => boolean): readonly Root[] {
+  const roots = new Map<string, Root>();
+  const parents = parentsOfOtherParts(parts);
+  for (const part of parts) {
+    const { type, tree, entry, valuesFile, placement } = part;
+    if (type === "unused" || type === "command" || placement === undefined) continue;
+    if (part.environment === "" || !hasObjects(part)) continue;
+    const { namespace, isForced, variables = {} } = placement;
+    const isSingleFile = type === "file" && parents.has(dirname(entry));
+    const root: Root = {
+      type: type === "file" ? "manifests" : type,
+      path: tree.id(isSingleFile ? entry : dirname(entry)) || ".",
+      ...(isForced && type !== "chart" ? { targetNamespace: namespace } : { namespace }),
+      ...(type !== "chart" && Object.keys(variables).length > 0 && { variables }),
+      ...(valuesFile && { values: [tree.id(valuesFile)], environment: part.environment }),
+    };
+    roots.set(JSON.stringify(root), root);
+  }
+  return [...roots.values()];
+}
+
+/** Returns the directories that have more than their own plain files. A root of manifests would include the rest. */
+function parentsOfOtherParts(parts: readonly Part[]): ReadonlySet<string> {
+  const parents = new Set<string>();
+  for (const { type, entry, files } of parts) {
+    for (const file of type === "file" ? [dirname(entry)] : files)
+      for (let parent = dirname(file); !parents.has(parent); parent = dirname(parent)) parents.add(parent);
+  }
+  return parents;
+}

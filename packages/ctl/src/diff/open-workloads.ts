@@ -1,0 +1,41 @@
+/**
+ * A workload without a policy can reach, and be reached by, every other such workload. Listing those connections for
+ * each workload that comes or goes would bury the few that a policy grants.
+ */
+import type { Comparison, FlowChange, SideChange } from "@bulrush/analysis/diff";
+import { getOrInsert } from "@bulrush/base";
+
+export type Direction = "ingress" | "egress";
+
+interface Folded {
+  /** The changes that still need a row. */
+  readonly changes: readonly FlowChange[];
+  /** The directions in which each added endpoint class is open by default. */
+  readonly open: ReadonlyMap<string, ReadonlySet<Direction>>;
+}
+
+/** Takes out the connections of added and removed workloads that neither their own policy nor the destination's allows. */
+export function foldOpenWorkloads({ changes, added, removed }: Comparison): Folded {
+  const unmatched = new Set([...added, ...removed]);
+  const kept: FlowChange[] = [];
+  const open = new Map<string, Set<Direction>>();
+  for (const change of changes) {
+    const { from, to, before, after, sides } = change;
+    const isUnmatched = [before, after].includes("absent") && (unmatched.has(from) || unmatched.has(to));
+    // A change to the egress policy of an existing client has its own row.
+    const relevant = sides.filter(({ side }) => side !== "egress" || unmatched.has(from));
+    const ownSide = unmatched.has(from) ? "egress" : "ingress";
+    if (!isUnmatched || !relevant.every(isDefault) || !relevant.some(({ side }) => side === ownSide)) {
+      kept.push(change);
+    } else if (before === "absent") {
+      if (unmatched.has(from)) getOrInsert(open, from, () => new Set()).add("egress");
+      if (unmatched.has(to)) getOrInsert(open, to, () => new Set()).add("ingress");
+    }
+  }
+  return { changes: kept, open };
+}
+
+/** Returns whether no policy decides a side. See `decidedBy` for the wording. */
+function isDefault({ before, after }: SideChange): boolean {
+  return [before, after].every(({ verdict, by }) => verdict === "absent" || by.startsWith("default ("));
+}
