@@ -5,7 +5,6 @@ export { readChange } from "./repository/change.ts";
 export { commonIgnoreRules, ignoreRulesOfChange } from "./repository/ignore.ts";
 export { readRepository } from "./repository/read.ts";
 export {
-  DECLARATION_FILE,
   keyOf,
   type Repository,
   type RepositoryOptions,
@@ -15,7 +14,7 @@ export {
   writtenName,
 } from "./repository/repository.ts";
 export type { Deployment } from "./repository/deployments.ts";
-export type { Declaration, Root } from "./repository/roots.ts";
+export { DECLARATION_FILE, type Declaration, type Root } from "./repository/declaration.ts";
 export { withRenamedWorkloads } from "./repository/renames.ts";
 export { asWorkloadProblem, isPodOf, readWorkload } from "./repository/workloads.ts";
 export { buildKustomization, KUSTOMIZATION_NAMES, kustomizationIn } from "./repository/kustomize.ts";

@@ -10,6 +10,7 @@ import { dirname, join } from "node:path";
 import { isDirectory } from "@bulrush/datastore/manifests";
 import pMap from "p-map";
 import { listRuns, type RenderCommand } from "./command.ts";
+import { DECLARATION_FILE, type Declaration, type Root } from "./declaration.ts";
 import { type Deployment, deploymentsOf, isPolicy, redefinitions, type Unit } from "./deployments.ts";
 import { movedPolicies } from "./moves.ts";
 import {
@@ -26,8 +27,9 @@ import {
 } from "./pairs.ts";
 import { haveSameInputs, type Listing, listParts, type Part } from "./parts.ts";
 import { RENDERING, repositoryOf } from "./read.ts";
-import { DECLARATION_FILE, formatNames, type Repository, type RepositoryOptions } from "./repository.ts";
-import { type Declaration, inferRoots, listRoots, type Root } from "./roots.ts";
+import { NOT_INSTALLED } from "./render.ts";
+import { formatNames, type Repository, type RepositoryOptions } from "./repository.ts";
+import { inferRoots, listRoots } from "./roots.ts";
 import { nameOf, reasonOf } from "./skipped.ts";
 import { type Differs, isDisabled, touchedRepositories } from "./touched.ts";
 import { isWithin, Tree } from "./tree.ts";
@@ -105,7 +107,12 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
     touched: touchedRepositories(listings, pairs, touched, options.differs),
     commandFailure: hasRun ? undefined : runs.find(({ failure }) => failure)?.failure,
     isEmpty: listings.length > 0 && !pairs.some(hasContent),
-    incomplete: [...incomplete.sort(), ...redefinitions(units), ...moves.incomplete],
+    incomplete: [
+      ...incomplete.sort(),
+      ...redefinitions(units),
+      ...moves.incomplete,
+      ...(changesPolicy ? missingTools(rendered) : []),
+    ],
     notRendered: [
       ...moves.notes,
       ...(hasRun && !runs.some(hasObjects) ? ["the render command printed no objects"] : []),
@@ -185,6 +192,14 @@ function unitsOf(pairs: readonly RenderedPair[], changed: ReadonlySet<Pair>): re
     };
   });
   return units.filter((it) => it.before.length + it.after.length > 0 || it.declaredEnvironment !== undefined);
+}
+
+/** Describes the untouched policies that the job has no tool for. Unlike a broken part, they are probably deployed. */
+function missingTools(pairs: readonly RenderedPair[]): readonly string[] {
+  const untouched = pairs.filter((pair) => !isTouched(pair)).map(({ results }) => results[1]);
+  const unbuilt = untouched.filter(({ failure }) => failure === NOT_INSTALLED);
+  const names = unbuilt.flatMap(({ skippedPolicies }) => skippedPolicies ?? []);
+  return note("no installed tool renders the policies in", names, "Install helm and kubectl");
 }
 
 /** Describes the parts that the comparison lacks, because they render in neither copy. */

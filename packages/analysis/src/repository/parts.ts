@@ -10,6 +10,7 @@ import {
   readStream,
 } from "@bulrush/datastore/manifests";
 import { type JsonObject, sameValue } from "@bulrush/model";
+import type { Root } from "./declaration.ts";
 import { deployersIn, expand, findRoot, type Placement, placementsOf } from "./deployers.ts";
 import { CHART_FILE, ENVIRONMENT_FILE, readChart } from "./helm.ts";
 import { isKustomization, type Layer, layersOf } from "./kustomize.ts";
@@ -23,7 +24,6 @@ import {
   TEMPLATE_NAME,
 } from "./render.ts";
 import type { PolicyInputs, RepositoryOptions } from "./repository.ts";
-import type { Root } from "./roots.ts";
 import { holdsPolicy, policyDocuments, valuesReadBy } from "./skipped.ts";
 import { isWithin, nearest, Tree } from "./tree.ts";
 

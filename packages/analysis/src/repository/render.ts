@@ -39,6 +39,9 @@ export interface Rendered {
   readonly missing?: string;
 }
 
+/** The `failure` of a kustomization or chart that was not tried. */
+export const NOT_INSTALLED = "Helm or Kustomize is not installed";
+
 /** Matches the names of the files from which other tools generate manifests. */
 export const TEMPLATE_NAME: RegExp =
   /(?:values|helmfile)[^/]*(?:\/[^/]*)?\.(?:ya?ml|json)$|\.(?:jsonnet|libsonnet|cue|gotmpl|ya?ml\.(?:j2|tm?pl|erb))$|(?:^|\/)\.(?:sourceignore$|argocd-source)/;
@@ -136,7 +139,7 @@ export function unrendered(
   const skipped = [{ ...tree.skip(path, reason, files), policy, ...(detail && { detail }) }];
   return {
     skipped,
-    failure: detail ?? "it was not built",
+    failure: detail ?? NOT_INSTALLED,
     ...(policies.length > 0 && { skippedPolicies: tree.name(path) }),
   };
 }

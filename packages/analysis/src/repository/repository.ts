@@ -5,9 +5,6 @@ import type { LoadOptions } from "@bulrush/datastore/manifests";
 import type { IgnoreChange } from "./ignore.ts";
 import type { Registration } from "./registrations.ts";
 
-/** The file in which a base branch declares its roots. */
-export const DECLARATION_FILE = ".bulrush-roots.yaml";
-
 /** An object with a pod template, such as a Deployment. */
 export interface Workload {
   readonly kind: string;

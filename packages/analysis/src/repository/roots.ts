@@ -5,40 +5,15 @@
 import { globSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
 import { hasManifestExtension } from "@bulrush/datastore/manifests";
-import type { JsonObject } from "@bulrush/model";
+import { DECLARATION_FILE, type Declaration, type Root } from "./declaration.ts";
 import type { Placement } from "./deployers.ts";
 import { CHART_FILE, readChart } from "./helm.ts";
 import { type IgnoreTest, ignoreTest } from "./ignore.ts";
 import { isKustomization, kustomizationIn, layersOf } from "./kustomize.ts";
 import { filesOf, type Listing, omittedEntries, type Part, policyInputsOf, scan } from "./parts.ts";
 import { type Rendered, renderFile, renderHelm, renderKustomization, TEMPLATE_NAME } from "./render.ts";
-import { DECLARATION_FILE } from "./repository.ts";
 import { holdsPolicy } from "./skipped.ts";
 import { digestOf, type Tree } from "./tree.ts";
-
-/** Something that a pipeline deploys. Paths are relative to the compared directory. */
-export interface Root {
-  readonly type: "manifests" | "kustomization" | "chart";
-  /** May have `*`. In the other fields, `{name}` then stands for the first path segment that a `*` matched. */
-  readonly path: string;
-  /** Roots of different environments are never compared together. A root without one belongs to all. */
-  readonly environment?: string | undefined;
-  /** The namespace of objects that have none. */
-  readonly namespace?: string | undefined;
-  /** Replaces the namespace of every object, as Flux does. Not for charts. */
-  readonly targetNamespace?: string | undefined;
-  /** The values of `${NAME}` variables. Not for charts. */
-  readonly variables?: JsonObject | undefined;
-  readonly release?: string | undefined;
-  /** The values files and inline values of a chart. Later ones win. */
-  readonly values?: readonly (string | JsonObject)[] | undefined;
-}
-
-export interface Declaration {
-  readonly roots: readonly Root[];
-  /** The files whose changes do not matter, in gitignore syntax. A root that uses such a file still renders it. */
-  readonly undeployed: readonly string[];
-}
 
 /** The fields of a part that depend on its tool. */
 interface Source extends Pick<Part, "type" | "entry" | "files" | "render"> {

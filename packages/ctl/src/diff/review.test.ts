@@ -86,7 +86,7 @@ test("the inferred declaration gives the same answer as discovery", async () => 
 
 test("names every affected environment, even if they are equal, and no other", async () => {
   const files = (names: string, port: number): Files =>
-    Object.fromEntries([...names].map((name) => [`env-${name}/policy.yaml`, admit("app: load", port)]));
+    Object.fromEntries(Array.from(names, (name) => [`env-${name}/policy.yaml`, admit("app: load", port)]));
   for (const [change, expected] of [
     [files("abcdefg", 22), "abcdefg"],
     [files("c", 22), "c"],
