@@ -33,6 +33,7 @@ import { inferRoots, listRoots } from "./roots.ts";
 import { nameOf, reasonOf } from "./skipped.ts";
 import { type Differs, isDisabled, touchedRepositories } from "./touched.ts";
 import { isWithin, Tree } from "./tree.ts";
+import { differsOnlyInUnreadLabels } from "./unread-labels.ts";
 
 export interface ChangeOptions extends RepositoryOptions {
   /** Replaces the reading of files, kustomizations and charts. The paths must then be pairs of directories. */
@@ -92,6 +93,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   const rendered = needsAll ? await render(pairs.filter((it) => isTouched(it) || it.part.type !== "unused")) : touched;
 
   const units = unitsOf(rendered, new Set(changed));
+  const needsComparison = options.needsState || !differsOnlyInUnreadLabels(units, options.differs);
   const moves = movedPolicies(pairs, changed);
   const changesPolicy = options.differs(...both((side) => resourcesOf(changed, side).filter(isPolicy)));
   const unshown = changesPolicy ? [] : listings.flatMap(([before]) => before?.editedPolicies ?? []);
@@ -123,7 +125,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
     ],
     foreignPolicies: foreign.filter((it) => reasonOf(it) === "policy").map(({ value }) => nameOf(value)),
     inferredRoots: listings.map(([, after]) => inferRoots(after?.parts ?? [], mayHaveObjects)),
-    deployments: Iterator.from(needsAll ? deploymentsOf(units) : []).map(({ units: chosen, ...deployment }) => ({
+    deployments: Iterator.from(needsComparison ? deploymentsOf(units) : []).map(({ units: chosen, ...deployment }) => ({
       ...deployment,
       read: () =>
         both((side) => repositoryOf(chosen.map(({ before, after }) => [{ resources: side ? after : before }]))),

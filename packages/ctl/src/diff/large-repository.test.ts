@@ -44,7 +44,7 @@ const admit = (matchLabels: object): object =>
 const DELETED = { ns: undefined, deny: undefined };
 
 const CASES: readonly (readonly [title: string, before: Files, change: Files, code: number, output: RegExp])[] = [
-  ["a label that nothing selects", { in: admit({ tier: "a" }) }, { web: web({ version: "2" }) }, 0, /^no flow changes/],
+  ["a label that nothing selects", { in: admit({ tier: "a" }) }, { web: web({ version: "2" }) }, 0, /\(0 flows/],
   [
     "a client whose own policy denies egress",
     { out: egress(), in: policy("pay/in", {}) },
