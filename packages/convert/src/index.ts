@@ -52,10 +52,12 @@ export {
   confirmedVersion,
   mapVersions,
   readRollback,
+  readRollbackAnnotations,
+  type SpecRollback,
   resourceInEffect,
   withRollback,
 } from "./rollback/annotations.ts";
-export { expiredRollback, LAST_APPLIED, withPreviousSpec } from "./boundary/restore.ts";
+export { expiredRollback, LAST_APPLIED, withLastApplied, withPreviousSpec } from "./boundary/restore.ts";
 export { builtInResources } from "./store/built-in.ts";
 export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";

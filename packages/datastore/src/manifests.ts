@@ -30,3 +30,4 @@ export {
 } from "./manifest/read-file.ts";
 export { readSubmitted } from "./manifest/submitted.ts";
 export { withPreviousVersion } from "./drivers/kubernetes/writer/restore-object.ts";
+export { translateUid } from "./manifest/uid.ts";

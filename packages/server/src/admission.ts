@@ -1,5 +1,5 @@
 /** The entry point `@bulrush/server/admission`: how the worker threads of both webhooks read a review. */
-import { printable, truncate } from "@bulrush/base";
+import { printable, truncate, tryParseJson } from "@bulrush/base";
 import {
   type Budget,
   type ConvertedItem,
@@ -39,8 +39,23 @@ const admissionRequest = v.object({
   object: v.nullish(submitted),
   oldObject: v.nullish(submitted),
 });
-export type AdmissionRequest = v.InferOutput<typeof admissionRequest>;
-const admissionReview = v.pipe(v.string(), v.parseJson(), v.object({ request: admissionRequest }));
+export type AdmissionRequest = v.InferOutput<typeof admissionRequest> & {
+  /** Set if another tool than Bulrush writes the spec with server-side apply: the fields of the spec that such tools manage. */
+  readonly managedSpec?: readonly string[];
+};
+const admissionReview = v.object({ request: admissionRequest });
+
+const owner = v.object({
+  manager: v.string(),
+  operation: v.string(),
+  fieldsV1: v.object({ "f:spec": v.optional(v.record(v.string(), v.unknown())) }),
+});
+const ownershipReview = v.object({
+  request: v.object({
+    options: v.object({ fieldManager: v.string() }),
+    object: v.object({ metadata: v.object({ managedFields: v.array(owner) }) }),
+  }),
+});
 
 /** An API server may truncate a warning after 256 characters, and drops the warnings beyond 4,096 in total. */
 const MAX_WARNING_LENGTH = 256;
@@ -48,8 +63,22 @@ const MAX_MESSAGES = 10;
 
 /** Returns the request of an AdmissionReview in JSON, or undefined if the body is not one. */
 export function parseReview(body: Uint8Array): AdmissionRequest | undefined {
-  const parsed = v.safeParse(admissionReview, new TextDecoder().decode(body), { abortEarly: true });
-  return parsed.success ? parsed.output.request : undefined;
+  const review = tryParseJson(new TextDecoder().decode(body));
+  const parsed = v.safeParse(admissionReview, review, { abortEarly: true });
+  if (!parsed.success) return undefined;
+  const managedSpec = managedSpecOf(review);
+  return { ...parsed.output.request, ...(managedSpec && { managedSpec }) };
+}
+
+function managedSpecOf(review: unknown): string[] | undefined {
+  if (!v.is(ownershipReview, review)) return undefined;
+  const { options, object } = review.request;
+  const tools = object.metadata.managedFields.filter(
+    ({ manager, fieldsV1 }) => !/^bulrush(?:-restore)?$/.test(manager) && fieldsV1["f:spec"],
+  );
+  const isApply = tools.some(({ manager, operation }) => manager === options.fieldManager && operation === "Apply");
+  if (!isApply) return undefined;
+  return tools.flatMap(({ fieldsV1 }) => Object.keys(fieldsV1["f:spec"] ?? {})).map((key) => key.replace(/^f:/, ""));
 }
 
 /** Returns whether a write changes only finalizers, owners or the status. */

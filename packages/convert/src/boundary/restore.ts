@@ -39,8 +39,12 @@ export function withPreviousSpec<T extends Resource>(object: T): T {
   const hasNewSpec =
     applied && readRollback(object) && sameValue(specOf({ ...object, spec: applied["spec"] }), specOf(object));
   if (!hasNewSpec && !annotations[LAST_APPLIED]?.includes(ROLLBACK_ANNOTATIONS.deadline)) return { ...object, spec };
-  const restored = { ...annotations, [LAST_APPLIED]: JSON.stringify({ ...applied, spec }) };
-  // The previous spec is still there, so a large one may not fit a second time.
-  const fits = new TextEncoder().encode(Object.entries(restored).flat().join("")).length <= MAX_ANNOTATION_BYTES;
-  return { ...object, spec, metadata: { ...object.metadata, annotations: fits ? restored : annotations } };
+  return withLastApplied({ ...object, spec }, { ...applied, spec });
+}
+
+/** Returns an object with `manifest` as the record of `kubectl apply`, or unchanged if that is too large to store. */
+export function withLastApplied<T extends Resource>(object: T, manifest: object): T {
+  const annotations = { ...object.metadata.annotations, [LAST_APPLIED]: JSON.stringify(manifest) };
+  const bytes = new TextEncoder().encode(Object.entries(annotations).flat().join("")).length;
+  return bytes <= MAX_ANNOTATION_BYTES ? { ...object, metadata: { ...object.metadata, annotations } } : object;
 }

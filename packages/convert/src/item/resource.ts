@@ -7,6 +7,8 @@ export interface ManifestResource {
   readonly source: SourcePosition;
   /** Set if the document is malformed and `resource` is a copy that was repaired so that it can be enforced. */
   readonly isSalvaged?: true;
+  /** Set if the document is a Calico policy without `types`, so that those of `resource` were derived from its rules. */
+  readonly hasImpliedTypes?: true;
 }
 
 /** A resource with its position in a manifest, if it was loaded from a file. */

@@ -2,7 +2,7 @@ import { isDraft } from "@bulrush/analysis/suggest";
 import { formatList } from "@bulrush/base";
 import { applyResource, budgetFromEnvironment, type StoredResource } from "@bulrush/datastore";
 import { readRollback, resourceIdOf } from "@bulrush/convert";
-import { formatTimestamp, isObject, objectName, type Resource } from "@bulrush/model";
+import { fieldsOf, formatTimestamp, isObject, objectName, type Resource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { parseDurationOption } from "../cli/option-values.ts";
@@ -64,6 +64,7 @@ export const apply: Command = withOutputFormat({
     // Annotations have a resolution of one second.
     const deadlineMs = confirmWithinMs && Math.ceil((Date.now() + confirmWithinMs) / 1000) * 1000;
     const [unconfirmed, permanent] = [new Set<Resource>(), new Set<string>()];
+    const untyped = new Set(input.resources.filter((entry) => entry.hasImpliedTypes).map(({ resource }) => resource));
     const results = await withWriter(io, async (writer, signal) => {
       const conflicts = await findConflicts(writer, input.resources, budgetFromEnvironment(io.env), signal);
       await reportProblems(conflicts, io);
@@ -74,7 +75,8 @@ export const apply: Command = withOutputFormat({
         const prepare = (stored?: StoredResource): Resource => {
           // suggest may not have seen the stored policy, such as a newer one.
           if (!force && stored && isDraft(resource) && !isDraft(stored.resource)) throw inputError(NAME_IS_TAKEN);
-          return (written = withDeadline(resource, stored, deadlineMs));
+          written = withDeadline(resource, stored, deadlineMs);
+          return writer.apply && untyped.has(resource) ? withoutTypes(written) : written;
         };
         const { action } = await applyResource(writer, resource, signal, { prepare, force, isDryRun });
         if (!isDryRun && readRollback(written)) unconfirmed.add(resource);
@@ -113,6 +115,12 @@ export const apply: Command = withOutputFormat({
     return exitCode;
   },
 });
+
+/** Leaves a Calico policy's `types` to the writer, which stores them only in an API group that needs them. */
+function withoutTypes(policy: Resource): Resource {
+  const { types: _, ...spec } = fieldsOf(policy.spec);
+  return { ...policy, spec };
+}
 
 function confirmWithinMsOf(args: Arguments): number | undefined {
   const text = args.get("confirm-within");

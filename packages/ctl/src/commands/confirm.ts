@@ -40,6 +40,7 @@ export const confirm: Command = withOutputFormat({
   usage: ["confirm [-n NAMESPACE] [-o FORMAT]", "confirm KIND NAME... [-n NAMESPACE]", "confirm -f PATH"],
   description: [
     "Make the changes of `bulrushctl apply --confirm-within` permanent. Without names or -f, confirm the one change that is pending in any namespace, or in -n. If you may not list all namespaces, the default is your context's. If there are pending or expired changes with different deadlines, name the policies.",
+    "On Kubernetes, the policies are handed back: Helm or kubectl can then change and remove their rules without a conflict. With -f, this includes the policies that have no deadline.",
     "A change cannot be confirmed after its deadline; apply it again. If any named policy is missing, has expired, or has neither a deadline nor its manifest's spec, nothing is confirmed and the exit code is 1.",
     DATASTORE_HELP,
   ],
@@ -109,16 +110,18 @@ async function readSelection(args: Arguments, io: CommandIo, verb: "confirm" | "
 
 /** Fails if the policy has changed since it was read, so that no change is confirmed unseen. A new status is no change. */
 export async function removeDeadline(
-  writer: Pick<DatastoreWriter, "get" | "update">,
+  writer: Pick<DatastoreWriter, "get" | "update" | "confirm">,
   seen: StoredResource,
   signal: AbortSignal,
 ): Promise<Action> {
-  if (deadlineOf(seen) === Infinity) return "unchanged";
+  const isPending = deadlineOf(seen) < Infinity;
   return retryConflicts<Action>(async () => {
     const stored = await writer.get(idOf(seen), signal);
     if (!stored || !isEquivalent(stored.resource, seen.resource)) throw inputError("Another write has just changed it");
-    await writer.update(withRollback(stored.resource, undefined), stored.revision, signal);
-    return "confirmed";
+    // Bulrush may also own the fields of a policy without a deadline, such as one that release 0.1 confirmed.
+    if (writer.confirm) await writer.confirm(idOf(stored), stored.revision, signal);
+    else if (isPending) await writer.update(withRollback(stored.resource, undefined), stored.revision, signal);
+    return isPending ? "confirmed" : "unchanged";
   });
 }
 

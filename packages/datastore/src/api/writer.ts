@@ -78,6 +78,11 @@ export interface DatastoreWriter {
   /** Deletes a resource. If `revision` is set, it must be the current revision. */
   delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void>;
   /**
+   * Removes a policy's deadline, if it has one, and hands its fields back to the tool that manages it, if `revision` is
+   * current. Only a datastore that tracks the owners of fields implements it.
+   */
+  confirm?(id: ResourceId, revision: string, signal: AbortSignal): Promise<void>;
+  /**
    * Restores a policy's recorded spec and metadata and removes its deadline, if `revision` is current. Only
    * a datastore that tracks the owners of fields implements it; in the others, `update` does the same. It is not
    * atomic: after a failure, the policy can have the previous spec and still its deadline, and the call can be repeated.

@@ -9,6 +9,7 @@ import {
 import { readYamlDocuments } from "@bulrush/kube/yaml";
 import {
   applyDefaults,
+  fieldsOf,
   isObject,
   type Issue,
   type JsonObject,
@@ -115,9 +116,13 @@ export function readObject(
   const value = namespace === undefined ? written : withNamespace(written, namespace);
   const issues = validateEnvelope(value);
   const sanitized = issues.length === 0 ? (value as JsonObject) : salvagePolicy(value);
-  const resource = sanitized === undefined ? undefined : applyDefaults(decode(toResource(sanitized)));
+  const decoded = sanitized === undefined ? undefined : decode(toResource(sanitized));
+  const resource = decoded && applyDefaults(decoded);
+  const hasImpliedTypes = "types" in fieldsOf(resource?.spec) && !("types" in fieldsOf(decoded?.spec));
+  const isSalvaged = issues.length > 0;
+  const flags = { ...(isSalvaged && { isSalvaged }), ...(hasImpliedTypes && { hasImpliedTypes }) };
   return {
-    resources: resource ? [{ resource, source: position, ...(issues.length > 0 && { isSalvaged: true }) }] : [],
+    resources: resource ? [{ resource, source: position, ...flags }] : [],
     problems: issues.map((issue) => problemOf(issue, resource ?? value, { ...position, line: lineOf(issue.path) })),
   };
 }

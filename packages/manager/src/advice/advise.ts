@@ -52,7 +52,7 @@ const NO_RECORD =
  * object that it refuses as invalid gets no advice.
  */
 export async function advise(request: AdmissionRequest, context: AdviceContext): Promise<readonly string[]> {
-  if (isUnchanged(request)) return [];
+  if (isUnchanged(request)) return keptRules(request);
   const { object, oldObject, userInfo: user } = request;
   const { nowMs, cluster } = context;
   const { entry, updates = [], problems = [] } = object ? validateSubmitted(object, NO_BUDGET) : {};
@@ -85,18 +85,27 @@ export async function advise(request: AdmissionRequest, context: AdviceContext):
 }
 
 /**
- * Warns about rules that `kubectl apply` leaves in force although its manifest has none. kubectl removes only the fields
- * that it applied before, so this happens on its first write to a policy from `bulrushctl apply` or `kubectl create`.
+ * Warns about rules that an apply leaves in force although its manifest has none. A tool removes only the fields that
+ * it applied before, and that Bulrush does not own.
  */
-function keptRules({ object, oldObject }: AdmissionRequest): string[] {
-  const text = object?.metadata.annotations?.[LAST_APPLIED];
-  if (!text || !oldObject || text === oldObject.metadata.annotations?.[LAST_APPLIED]) return [];
-  const applied = fieldsOf(fieldsOf(tryParseJson(text))["spec"]);
+function keptRules(request: AdmissionRequest): string[] {
+  const { object, managedSpec } = request;
+  const applied = managedSpec ?? appliedByKubectl(request);
+  if (applied === undefined) return [];
   return ["ingress", "egress"].flatMap((field) => {
     const rules = fieldsOf(object?.["spec"])[field];
-    if (field in applied || !Array.isArray(rules) || rules.length === 0) return [];
-    return `spec.${field}: kubectl kept the existing rules, which the manifest omits. To remove them, set "${field}: []"`;
+    if (applied.includes(field) || !Array.isArray(rules) || rules.length === 0) return [];
+    return managedSpec
+      ? `spec.${field}: server-side apply kept the existing rules of ${object?.metadata.name}, which the manifest omits. Remove them with "kubectl edit"`
+      : `spec.${field}: kubectl kept the existing rules, which the manifest omits. To remove them, set "${field}: []"`;
   });
+}
+
+/** Returns the fields of the manifest's spec if the write is an update by a client-side apply. */
+function appliedByKubectl({ object, oldObject }: AdmissionRequest): string[] | undefined {
+  const text = object?.metadata.annotations?.[LAST_APPLIED];
+  if (!text || !oldObject || text === oldObject.metadata.annotations?.[LAST_APPLIED]) return undefined;
+  return Object.keys(fieldsOf(fieldsOf(tryParseJson(text))["spec"]));
 }
 
 /**

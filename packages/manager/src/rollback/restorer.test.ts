@@ -27,7 +27,8 @@ function setUp(t: TestContext) {
   const directory = tempDirectory();
   const datastore = datastoreConfigFromEnvironment({ DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: directory });
   const [state, clock, stopping] = [new ClusterStore(), systemClock({ keepAlive: true }), new AbortController()];
-  const context = { state, datastore, clock, isInCluster: false, random: () => 0, logger: recordingLogger() };
+  const auth = { fetch: () => assert.fail("A directory has no Events") };
+  const context = { auth, state, datastore, clock, isInCluster: false, random: () => 0, logger: recordingLogger() };
   const running = createRestorer(context)(stopping.signal);
   t.after(() => {
     stopping.abort();

@@ -1,6 +1,6 @@
 /** Makes the datastore show what agents enforce after a deadline. See docs/how-to/confirm-changes.md#after-the-deadline. */
 import { Backoff, messageOf, putRecent, setOrDelete, sleep } from "@bulrush/base";
-import { expiredRollback, resourceIdOf } from "@bulrush/convert";
+import { expiredRollback, resourceIdOf, type SpecRollback } from "@bulrush/convert";
 import {
   type DatastoreWriter,
   isWriteConflict,
@@ -9,9 +9,10 @@ import {
   type StoredResource,
   withDatastoreWriter,
 } from "@bulrush/datastore";
-import { objectName, POLICY_KINDS, rollbackOf } from "@bulrush/model";
+import { objectName, POLICY_KINDS, type Resource, rollbackOf } from "@bulrush/model";
 import type { Context } from "../context.ts";
 import type { TaskHealth } from "../leader/task-health.ts";
+import { writeRevertEvent } from "./revert-event.ts";
 
 const TICK_MS = 250;
 const RETRY = { initialMs: 1000, maxMs: 60_000 };
@@ -26,7 +27,9 @@ const MAX_REMEMBERED = 10_000;
  * replicas. The state only tells when to look: what is written depends on the stored object alone.
  */
 export function createRestorer(
-  context: Pick<Context, "state" | "datastore" | "isInCluster" | "clock" | "random" | "logger">,
+  context: Pick<Context, "state" | "datastore" | "isInCluster" | "clock" | "random" | "logger"> & {
+    readonly auth: Pick<Context["auth"], "fetch">;
+  },
   health?: TaskHealth,
 ): (signal: AbortSignal) => Promise<void> {
   const { state, datastore, clock, logger } = context;
@@ -53,12 +56,28 @@ export function createRestorer(
       await revertChange(writer, stored, rollback.previous, signal);
       putRecent(attempts, change, MAX_ATTEMPTS, MAX_REMEMBERED);
       logger.info(`${rollback.previous ? "Restored" : "Deleted"} a policy that was not confirmed in time`, { policy });
+      // The restore is complete, so a retry would not find the policy again.
+      await announce(writer, resource, rollback, signal).catch((error: unknown) =>
+        logger.warn("Failed to write the Event of a revert", { policy, problem: messageOf(error) }),
+      );
       return true;
     } catch (error) {
       if (isWriteConflict(error)) putRecent(attempts, change, count + 1, MAX_REMEMBERED);
       else warn(error, policy);
       return false;
     }
+  }
+
+  async function announce(
+    writer: DatastoreWriter,
+    policy: Resource,
+    rollback: SpecRollback,
+    signal: AbortSignal,
+  ): Promise<void> {
+    // Only Kubernetes has API groups, and Events.
+    const calicoVersion = await writer.apiGroup?.(signal);
+    if (calicoVersion === undefined) return;
+    await writeRevertEvent(context.auth.fetch, { policy, rollback, calicoVersion, nowMs: clock.nowMs() }, signal);
   }
 
   function warn(error: unknown, policy?: string): void {

@@ -1,9 +1,26 @@
 /** Finds the reasons to refuse a write. See docs/reference/admission.md#validating-webhook. */
 import { tryParseJson } from "@bulrush/base";
-import { type Budget, checkRollback, type Demand, demandOf, LAST_APPLIED, type Problem } from "@bulrush/convert";
+import {
+  type Budget,
+  checkRollback,
+  type Demand,
+  demandOf,
+  LAST_APPLIED,
+  type Problem,
+  readRollback,
+} from "@bulrush/convert";
 import type { CalicoGroupVersion } from "@bulrush/datastore";
 import { ENFORCED_KINDS, MIGRATED_BY } from "@bulrush/datastore/api-group";
-import { CALICO_CRD_V1, CALICO_V3, type Issue, type JsonObject, sameValue, validateResource } from "@bulrush/model";
+import {
+  CALICO_CRD_V1,
+  CALICO_V3,
+  type Issue,
+  type JsonObject,
+  ROLLBACK_ANNOTATIONS,
+  sameValue,
+  validateResource,
+  warningAt,
+} from "@bulrush/model";
 import {
   type AdmissionRequest,
   asWarning,
@@ -60,17 +77,32 @@ function findProblems(
   const { object, oldObject } = request;
   const ofManager = reviewRestore(request, resourceOf, nowMs);
   if (ofManager) return { problems: ofManager };
-  if (!object || isUnchanged(request)) return { problems: [] };
+  if (!object) return { problems: [] };
+  // A tool that applies the tried spec changes nothing, but its user takes the change for permanent.
+  if (isUnchanged(request)) return { problems: request.managedSpec ? pendingDeadline(request, nowMs) : [] };
   const { deletionTimestamp } = object.metadata;
   const { entry, item, problems: found } = validateSubmitted(object, budget);
   if (entry === undefined) return { problems: found };
-  const rollback = checkRollback(resourceOf(oldObject), entry.resource, nowMs);
+  const rollback = [...pendingDeadline(request, nowMs), ...checkRollback(resourceOf(oldObject), entry.resource, nowMs)];
   // A controller that removes its finalizer may also add empty fields to the spec.
   const isExempt = oldObject && (deletionTimestamp || sameValue(contentOf(object), contentOf(oldObject)));
   if (found.some(isError) && isExempt && validateSubmitted(oldObject, budget).problems.some(isError))
     return { problems: [...rollback, ...found.map(asWarning)] };
   const problems = [...found, ...rollback, ...droppedFields(object, oldObject)];
   return { problems, demand: item && !problems.some(isError) ? demandOf(item) : undefined };
+}
+
+/** Warns about a deadline that a write leaves in place, because its author may not know of it. */
+function pendingDeadline({ object, oldObject }: AdmissionRequest, nowMs: number): Issue[] {
+  const key = ROLLBACK_ANNOTATIONS.deadline;
+  const deadline = object?.metadata.annotations?.[key];
+  if (deadline === undefined || deadline !== oldObject?.metadata.annotations?.[key]) return [];
+  const policy = resourceOf(object);
+  const rollback = policy && readRollback(policy);
+  if (!rollback || rollback.deadlineMs <= nowMs) return [];
+  const outcome = rollback.previous ? "return to its previous spec" : "be deleted";
+  const message = `Policy ${policy.metadata.name} will ${outcome} at the deadline ${deadline}, despite this write. To keep it, run "bulrushctl confirm"`;
+  return [warningAt([], message)];
 }
 
 function contentOf({ metadata: _metadata, status: _status, ...content }: Submitted): JsonObject {

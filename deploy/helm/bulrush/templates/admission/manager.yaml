@@ -87,6 +87,10 @@ rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [networkpolicies, globalnetworkpolicies]
     verbs: [get, list, update, delete]
+  # status-events.yaml confines these.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create]
   # For bulrush-tiers.
   - apiGroups: [projectcalico.org]
     resources: [tiers]

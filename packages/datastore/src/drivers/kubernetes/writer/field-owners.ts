@@ -1,13 +1,15 @@
 /** Reads and edits `metadata.managedFields`, where the API server records which tool set each field. */
+import { tryParseJson } from "@bulrush/base";
 import { LAST_APPLIED } from "@bulrush/convert";
 import { isObject, type JsonObject, type Resource, sameValue, STATUS_ANNOTATION } from "@bulrush/model";
 import { flatten } from "../../../api/merge-metadata.ts";
 import { METADATA_ANNOTATION } from "../../../api/original-name.ts";
+import { withoutNulls } from "../../../api/without-nulls.ts";
 import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import { parseMetadataAnnotation } from "../../../manifest/crd-codec.ts";
 
 /** A set of fields in the FieldsV1 format. */
-interface Fields {
+export interface Fields {
   readonly [name: string]: Fields | undefined;
 }
 
@@ -25,22 +27,33 @@ export type Managed = Resource & { readonly metadata: { readonly managedFields?:
 type Path = readonly string[];
 
 export const FIELD_MANAGER = "bulrush";
+/** kubectl's record as a flattened key. */
+export const LAST_APPLIED_KEY: string = `annotations/${LAST_APPLIED}`;
 
 /** The tools with which a user writes a whole manifest by hand. Their fields are the user's own. */
 const BY_HAND =
   /^(?:bulrush(?:-restore)?|calicoctl|before-first-apply|kubectl(?:-client-side-apply|-create|-replace)?)$/;
 
-const pathOf = (key: string): Path => ["metadata", ...key.split(/\/(.*)/s, 2)];
-const at = (fields: Fields | undefined, path: Path) => path.reduce((it, name) => it?.[`f:${name}`], fields);
+export const pathOf = (key: string): Path => ["metadata", ...key.split(/\/(.*)/s, 2)];
+export const at = (fields: Fields | undefined, path: Path): Fields | undefined =>
+  path.reduce((it, name) => it?.[`f:${name}`], fields);
 const ownersOf = ({ metadata }: Managed, path: Path) => metadata.managedFields?.filter((it) => at(it.fieldsV1, path));
+
+/** Returns the flattened labels and annotations in kubectl's record of the last applied manifest. */
+export function lastAppliedMetadata({ metadata }: Resource): Record<string, string> {
+  const manifest = tryParseJson(metadata.annotations?.[LAST_APPLIED] ?? "{}");
+  return isObject(manifest) && isObject(manifest["metadata"]) ? flatten(withoutNulls(manifest["metadata"])) : {};
+}
 
 /** Returns the flattened labels and annotations that only the user's manifests have set. */
 export function appliedKeysOf(object: Managed): string[] {
   const nested = flatten(parseMetadataAnnotation(object.metadata.annotations?.[METADATA_ANNOTATION]));
+  const recorded = lastAppliedMetadata(object);
   return Object.keys({ ...flatten(object.metadata), ...nested }).filter((key) => {
     const owners = ownersOf(object, pathOf(key)) ?? [];
-    const isOwn = owners.length > 0 ? owners.every(({ manager }) => BY_HAND.test(manager)) : key in nested;
-    return isOwn && key !== `annotations/${LAST_APPLIED}`;
+    const isOwn =
+      owners.length > 0 ? owners.every(({ manager }) => BY_HAND.test(manager)) : key in nested || key in recorded;
+    return isOwn && key !== LAST_APPLIED_KEY;
   });
 }
 
@@ -91,7 +104,8 @@ function fieldsOf(value: unknown): Fields {
   return Object.fromEntries(Object.entries(object).map(([name, it]) => [`f:${name}`, fieldsOf(it)]));
 }
 
-function withField(fields: Fields | undefined, [name, ...rest]: Path, value?: Fields): Fields {
+/** Sets the fields below a path, or removes the path if `value` is undefined. */
+export function withField(fields: Fields | undefined, [name, ...rest]: Path, value?: Fields): Fields {
   return { ...fields, [`f:${name}`]: rest.length > 0 ? withField(fields?.[`f:${name}`], rest, value) : value };
 }
 

@@ -34,6 +34,7 @@ import { notServed, throwAsDatastoreError, toDatastoreError } from "../errors.ts
 import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
 import type { CalicoGroupVersion, KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import { appliedKeysOf, changedFields, FIELD_MANAGER, findConflicts, type Managed, takeOver } from "./field-owners.ts";
+import { asConfirmed } from "./hand-back.ts";
 import { restoreObject } from "./restore-object.ts";
 import { isCalicoNode, notSupported, type WriteTarget, writeTargetOf } from "./write-target.ts";
 import { withoutNulls } from "../../../api/without-nulls.ts";
@@ -191,7 +192,7 @@ export class KubernetesWriter implements DatastoreWriter {
       const body = { ...object, metadata: { ...object.metadata, managedFields } };
       object = (await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError)) as Managed;
     }
-    const body = bodyOf(target, resource, name);
+    const body = withoutImpliedTypes(bodyOf(target, resource, name), resource);
     // kubectl and Helm keep the metadata on the object itself, and look for it there.
     const isPlain = target.isCrd && object && !object.metadata.annotations?.[METADATA_ANNOTATION];
     const { labels } = resource.metadata;
@@ -232,14 +233,21 @@ export class KubernetesWriter implements DatastoreWriter {
       .catch(throwAsDatastoreError);
   }
 
+  async confirm(id: ResourceId, revision: string, signal: AbortSignal): Promise<void> {
+    const { object, path } = await this.#readRevision(id, revision, signal);
+    const confirmed = asConfirmed(object);
+    if (sameValue(confirmed, object)) return;
+    // The only field that this write can set is kubectl's record. kubectl looks for the owner of that record when its
+    // user switches to server-side apply.
+    const query = { fieldManager: "kubectl-client-side-apply" };
+    await this.#client.transport
+      .fetch({ op: `Confirm ${objectName(id)}`, method: "PUT", path, query, body: JSON.stringify(confirmed), signal })
+      .catch(throwAsDatastoreError);
+  }
+
   async restore(id: ResourceId, revision: string, signal: AbortSignal): Promise<void> {
-    const target = await this.#targetOf(id, signal);
-    const found = await this.#find(target, id, signal);
-    if (found === undefined || metadataOf(found.object)["resourceVersion"] !== revision)
-      throw errorFor(id, "DATASTORE_CONFLICT", "has changed");
-    const path = `${collectionPath(referenceTo(target, id, found.name))}/${found.name}`;
+    const { object, path } = await this.#readRevision(id, revision, signal);
     const request = { op: `Restore ${objectName(id)}`, path, signal };
-    const object = found.object as unknown as Resource;
     await restoreObject(this.#client.transport, request, object).catch(throwAsDatastoreError);
   }
 
@@ -300,6 +308,20 @@ export class KubernetesWriter implements DatastoreWriter {
     const versions = lookupKind(type.apiVersion, type.kind)?.apiVersions;
     const served = versions && (await this.#discovery.servedVersion(versions, target.plural, signal));
     return { ...target, apiVersion: served ?? target.apiVersion };
+  }
+
+  /** Returns a stored object and its URL path. Throws DATASTORE_CONFLICT unless it has `revision`. */
+  async #readRevision(
+    id: ResourceId,
+    revision: string,
+    signal: AbortSignal,
+  ): Promise<{ object: Managed; path: string }> {
+    const target = await this.#targetOf(id, signal);
+    const found = await this.#find(target, id, signal);
+    if (found === undefined || metadataOf(found.object)["resourceVersion"] !== revision)
+      throw errorFor(id, "DATASTORE_CONFLICT", "has changed");
+    const path = `${collectionPath(referenceTo(target, id, found.name))}/${found.name}`;
+    return { object: found.object as unknown as Managed, path };
   }
 
   /** Finds a stored object by name. For a policy, also tries the `default.` prefix. */
@@ -387,6 +409,15 @@ function bodyOf(target: WriteTarget, resource: Resource, name?: string): Resourc
   if (!target.isCrd) return { ...body, apiVersion: target.apiVersion, kind: target.kind };
   const stored = writeCrd({ ...body, kind: target.kind });
   return name === undefined ? stored : { ...stored, metadata: { ...stored.metadata, name } };
+}
+
+/**
+ * In projectcalico.org/v3, absent `types` follow the rules. If Bulrush stored them, in the spec or the previous spec,
+ * they would no longer follow when the policy's owner adds or removes a direction.
+ */
+function withoutImpliedTypes(body: Resource, { spec, metadata: { annotations } }: Resource): Resource {
+  if (body.apiVersion !== CALICO_V3 || !hasOriginalName(body.kind)) return body;
+  return { ...body, spec, metadata: { ...body.metadata, ...(annotations && { annotations }) } };
 }
 
 function metadataOf(object: JsonObject): JsonObject {
