@@ -316,27 +316,29 @@ spec:
                     anyOf:
                       - required:
                           - protocol
-                      - properties:
-                          source:
+                      - not:
+                          not:
                             properties:
-                              ports:
-                                items:
-                                  maximum: -1
-                                  pattern: "[A-Za-z]"
-                              notPorts:
-                                items:
-                                  maximum: -1
-                                  pattern: "[A-Za-z]"
-                          destination:
-                            properties:
-                              ports:
-                                items:
-                                  maximum: -1
-                                  pattern: "[A-Za-z]"
-                              notPorts:
-                                items:
-                                  maximum: -1
-                                  pattern: "[A-Za-z]"
+                              source:
+                                properties:
+                                  ports:
+                                    items:
+                                      maximum: -1
+                                      pattern: "[A-Za-z]"
+                                  notPorts:
+                                    items:
+                                      maximum: -1
+                                      pattern: "[A-Za-z]"
+                              destination:
+                                properties:
+                                  ports:
+                                    items:
+                                      maximum: -1
+                                      pattern: "[A-Za-z]"
+                                  notPorts:
+                                    items:
+                                      maximum: -1
+                                      pattern: "[A-Za-z]"
                   maxItems: 10000
                   description: Ingress rules, in evaluation order.
                 egress:
@@ -591,27 +593,29 @@ spec:
                     anyOf:
                       - required:
                           - protocol
-                      - properties:
-                          source:
+                      - not:
+                          not:
                             properties:
-                              ports:
-                                items:
-                                  maximum: -1
-                                  pattern: "[A-Za-z]"
-                              notPorts:
-                                items:
-                                  maximum: -1
-                                  pattern: "[A-Za-z]"
-                          destination:
-                            properties:
-                              ports:
-                                items:
-                                  maximum: -1
-                                  pattern: "[A-Za-z]"
-                              notPorts:
-                                items:
-                                  maximum: -1
-                                  pattern: "[A-Za-z]"
+                              source:
+                                properties:
+                                  ports:
+                                    items:
+                                      maximum: -1
+                                      pattern: "[A-Za-z]"
+                                  notPorts:
+                                    items:
+                                      maximum: -1
+                                      pattern: "[A-Za-z]"
+                              destination:
+                                properties:
+                                  ports:
+                                    items:
+                                      maximum: -1
+                                      pattern: "[A-Za-z]"
+                                  notPorts:
+                                    items:
+                                      maximum: -1
+                                      pattern: "[A-Za-z]"
                   maxItems: 10000
                   description: Egress rules, in evaluation order.
                 namespaceSelector:

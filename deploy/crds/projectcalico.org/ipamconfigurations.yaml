@@ -42,6 +42,7 @@ spec:
                   description: Forbid borrowing addresses from another host's block.
                 autoAllocateBlocks:
                   type: boolean
+                  default: true
                   description: Claim a new block when a host needs one.
                 maxBlocksPerHost:
                   type: integer
@@ -59,7 +60,6 @@ spec:
                   description: Used only by Calico's IPAM plugin.
               required:
                 - strictAffinity
-                - autoAllocateBlocks
               x-kubernetes-preserve-unknown-fields: true
       additionalPrinterColumns:
         - name: Age

@@ -130,6 +130,21 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
     assert.deepEqual((await kube.admin.get(policy))["spec"], policy["spec"]);
   });
 
+  test("the error for a numeric port without a protocol names the protocol, and a named port needs none", async () => {
+    const policy = (ports: readonly unknown[]): KubeObject => ({
+      apiVersion: CALICO_V3,
+      kind: "GlobalNetworkPolicy",
+      metadata: { name: "no-protocol" },
+      spec: { ingress: [{ action: "Allow", source: { selector: "all()" }, destination: { ports } }] },
+    });
+    for (const ports of [[5432], ["http", "80:90"]]) {
+      const message = (await tryCreate(policy(ports))) ?? "";
+      assert.match(message, /spec\.ingress\[0\]\.protocol: Required value/);
+      assert.doesNotMatch(message, /equal to -1|should match/);
+    }
+    assert.equal(await tryCreate(policy(["http"])), undefined);
+  });
+
   const DEFAULTS: readonly (readonly [object: KubeObject, spec: object])[] = [
     [
       { apiVersion: CALICO_V3, kind: "IPPool", metadata: { name: "bare" }, spec: { cidr: "10.9.0.0/16" } },

@@ -33,6 +33,8 @@ const ipPool: Defaulter = (spec) => ({
 const felixConfiguration: Defaulter = (spec, resource) =>
   resource.metadata.name === "default" ? { ...FELIX_CONFIGURATION_DEFAULTS, ...spec } : spec;
 
+const ipamConfig: Defaulter = (spec) => ({ ...spec, autoAllocateBlocks: spec["autoAllocateBlocks"] ?? true });
+
 const pod: Defaulter = (spec) => {
   const account = spec["serviceAccountName"] || spec["serviceAccount"] || "default";
   return {
@@ -53,6 +55,8 @@ const DEFAULTERS: Readonly<Record<string, Defaulter>> = {
   [`${CALICO_V3} StagedKubernetesNetworkPolicy`]: kubernetesPolicy,
   [`${CALICO_V3} Tier`]: (spec, resource) => ({ ...tierDefaults(resource.metadata.name), ...withoutEmpty(spec) }),
   [`${CALICO_V3} IPPool`]: ipPool,
+  [`${CALICO_V3} IPAMConfig`]: ipamConfig,
+  [`${CALICO_V3} IPAMConfiguration`]: ipamConfig,
   [`${CALICO_V3} FelixConfiguration`]: felixConfiguration,
   "networking.k8s.io/v1 NetworkPolicy": kubernetesPolicy,
   "v1 Pod": pod,

@@ -228,7 +228,7 @@ export const ipamHandleSpec = object({
 
 export const ipamConfigSpec = object({
   strictAffinity: required(describe("Forbid borrowing addresses from another host's block.", boolean)),
-  autoAllocateBlocks: required(describe("Claim a new block when a host needs one.", boolean)),
+  autoAllocateBlocks: describe("Claim a new block when a host needs one.", refine(boolean, openApi({ default: true }))),
   maxBlocksPerHost: describe("The maximum number of blocks per host. 0 means no limit.", integer(0, 1_000_000)),
   ipCooldownSeconds: describe("How long an address stays unused after its release.", integer(0)),
   kubeVirtVMAddressPersistence: describe("Used only by Calico's IPAM plugin.", string()),

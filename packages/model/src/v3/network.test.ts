@@ -246,6 +246,7 @@ describeCases("IPAM and pass-through kinds", [
     "spec.deleted",
   ],
   [buildResource("BlockAffinity", { state: "perhaps", node: "n", cidr: "x" }), "spec.state", "spec.cidr"],
+  [buildResource("IPAMConfiguration", { strictAffinity: true })],
   [buildResource("IPAMConfiguration", { strictAffinity: false, autoAllocateBlocks: true, maxBlocksPerHost: 20 })],
   [
     buildResource("FelixConfiguration", { bpfEnabled: "yes", reportingInterval: 30 }),

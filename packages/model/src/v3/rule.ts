@@ -224,7 +224,14 @@ const numericPortsHaveProtocol = inspect<RuleSpec>(
         if (isNumericPort(port)) report("A numeric port needs a protocol: TCP, UDP or SCTP", side, field, index);
     }
   },
-  { anyOf: [{ required: ["protocol"] }, { properties: { source: NAMED_PORTS, destination: NAMED_PORTS } }] },
+  // The API server prints the errors of the closest alternative. The double negation hides the second one's details,
+  // so that it prints "protocol: Required value".
+  {
+    anyOf: [
+      { required: ["protocol"] },
+      { not: { not: { properties: { source: NAMED_PORTS, destination: NAMED_PORTS } } } },
+    ],
+  },
 );
 
 const singleFamily = inspect<RuleSpec>((rule, report) => {
