@@ -10,6 +10,7 @@ import {
   type Rule,
   type Update,
 } from "@bulrush/model";
+import { objectAt } from "../repository/object-at.ts";
 import type { ManifestResource } from "@bulrush/convert";
 
 export type Direction = "ingress" | "egress";
@@ -107,4 +108,10 @@ export function activeRules({ v1 }: KnownPolicy, direction: Direction): readonly
 /** Returns whether a policy applies to a direction. One without types applies to both. */
 export function coversDirection({ types }: Policy, direction: Direction): boolean {
   return !types?.length || types.includes(direction);
+}
+
+/** Returns whether a Calico or Kubernetes NetworkPolicy applies to every pod of the namespaces that it covers. */
+export function selectsEveryPod({ spec, isCalico }: PolicyView): boolean {
+  if (!isCalico) return !Object.values(objectAt(spec, "podSelector")).some(isSet);
+  return [spec["selector"], spec["serviceAccountSelector"]].every((text) => !isSet(text) || text === "all()");
 }

@@ -1,6 +1,6 @@
 import { type FieldPath, isClusterKind } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
-import { actionOf, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
+import { actionOf, type DirectionView, isUnconditional, type PolicyView, selectsEveryPod } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** Lists the policy types that have no rules on purpose. An empty list cannot say so, because the API server drops it. */
@@ -19,7 +19,7 @@ export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Wa
         yield { code: "rules-without-type", entry, path: ["spec", direction], message };
         continue;
       }
-      const isIntended = entry.resource.metadata.annotations?.[DENY_ALL_ANNOTATION]?.includes(typeOf(view)) === true;
+      const isIntended = isMeantToDeny(policy, view);
       // Do not warn about a policy that has no rules at all, because that is the usual way to write a default deny.
       if (isInTypes && rules.length === 0 && hasRules && !isIntended && deniesWithoutRules(policy, endsInDeny)) {
         const message = `${typeOf(view)} is in the policy's types but has no rules, so all ${direction} of the selected endpoints is denied unless another policy allows or passes it`;
@@ -30,6 +30,15 @@ export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Wa
       yield* unreachableWarnings(policy, view);
     }
   }
+}
+
+/** Recognizes a default deny that has exceptions in the other direction, such as for DNS. */
+function isMeantToDeny(policy: PolicyView, view: DirectionView): boolean {
+  const { name, annotations } = policy.entry.resource.metadata;
+  if (annotations?.[DENY_ALL_ANNOTATION]?.includes(typeOf(view)) || name.includes("deny")) return true;
+  // Kubernetes adds Ingress to a policy that lists no types, which surprises the author of an egress policy.
+  const isExplicit = policy.isCalico || view.direction === "egress";
+  return isExplicit && selectsEveryPod(policy);
 }
 
 function typeOf({ direction }: DirectionView): string {

@@ -1,6 +1,7 @@
 import { formatList } from "@bulrush/base";
 import {
   type FieldPath,
+  type JsonObject,
   isClusterKind,
   isWithin,
   NAMESPACE_LABEL,
@@ -10,7 +11,7 @@ import {
 import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
 import { peerSelectors, SELECTOR_FIELDS } from "../peer-selectors.ts";
-import { isSet, type PolicyView } from "../policy-view.ts";
+import { isSet, type PolicyView, selectsEveryPod } from "../policy-view.ts";
 import type { LintInventory } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
 import { orphanedPolicies } from "./namespaces.ts";
@@ -101,6 +102,7 @@ function* ownSideWarnings(policy: PolicyView, inventory: LintInventory): Iterabl
     for (const { path, original, v1 } of rules) {
       const name = SELECTOR_FIELDS.find((field) => isSet(objectAt(original, localSide)[field]));
       if (name === undefined || Object.values(objectAt(original, peerSide)).some(isSet)) continue;
+      if (narrowsPolicy(policy, objectAt(original, localSide))) continue;
       const selector = (direction === "ingress" ? v1[0]?.dst_selector : v1[0]?.src_selector) ?? "";
       const matched = inventory.select(selector);
       if (selected !== undefined && matched !== undefined && [...selected].some((member) => matched.has(member)))
@@ -109,4 +111,11 @@ function* ownSideWarnings(policy: PolicyView, inventory: LintInventory): Iterabl
       yield { code: "selector-on-own-side", entry: policy.entry, path: [...path, localSide, name], message };
     }
   }
+}
+
+/** Returns whether the local side of a rule can select only endpoints of its policy, whichever pods exist. */
+function narrowsPolicy(policy: PolicyView, side: JsonObject): boolean {
+  const isClusterWide = policy.key.namespace === "" && !isSet(policy.spec["namespaceSelector"]);
+  if (isSet(side["namespaceSelector"]) && !isClusterWide) return false;
+  return selectsEveryPod(policy) || (isSet(side["selector"]) && side["selector"] === policy.spec["selector"]);
 }

@@ -228,8 +228,18 @@ export const RULE_CASES: readonly LintCase[] = [
   [
     "Egress is a type and has no rules",
     "type-without-rules",
-    [np("p", { types: ["Ingress", "Egress"], ingress: [allow] })],
+    [np("p", { selector: "app == 'web'", types: ["Ingress", "Egress"], ingress: [allow] })],
     "spec.types",
+  ],
+  [
+    "a default deny has exceptions in one direction",
+    "type-without-rules",
+    [
+      np("p", { types: ["Ingress", "Egress"], egress: [allow] }),
+      np("default-deny", { selector: "has(app)", types: ["Ingress", "Egress"], egress: [allow] }),
+      knp({ podSelector: {}, policyTypes: ["Ingress", "Egress"], ingress: [{}] }),
+    ],
+    undefined,
   ],
   [
     "a Kubernetes policy lists Ingress but has only egress rules",

@@ -189,6 +189,15 @@ export const SELECTOR_CASES: readonly LintCase[] = [
     undefined,
   ],
   [
+    "the destination narrows or repeats the policy's selector, and no pods are known",
+    "selector-on-own-side",
+    [
+      np("p", { ingress: [{ ...allow, destination: { selector: web } }] }),
+      np("q", { selector: web, ingress: [{ ...allow, destination: { selector: web } }] }),
+    ],
+    undefined,
+  ],
+  [
     "the destination specifies only a port",
     "selector-on-own-side",
     [np("p", { ingress: [{ ...allow, protocol: "TCP", destination: { ports: [80] } }] })],
