@@ -67,7 +67,7 @@ export const ALL_WARNING_CODES: readonly string[] = [
   "incorrect-case",
   /** A namespace uses 80% or more of its budget. See docs/reference/budgets.md. */
   "near-budget",
-  /** An object is defined again with different content. The last definition wins. */
+  /** An object is defined again with different content, or a YAML key is repeated. The last definition wins. */
   "duplicate-definition",
 ];
 

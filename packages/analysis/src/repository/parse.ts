@@ -68,7 +68,9 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
     return EMPTY_MANIFEST;
   };
   const source = substitute(text, options.variables);
-  const { resources, problems } = parseManifest(source, file, read, kubectlItemsOf, options.isRendered);
+  // A repeated key in another tool's file, or in a chart's output, is not worth a warning.
+  const duplicates = !options.isRendered && mayBeRelevant(text) ? "warn" : "accept";
+  const { resources, problems } = parseManifest(source, file, read, kubectlItemsOf, duplicates);
   const isMalformed = problems.length > 0 && problems.every(({ path }) => path === undefined);
   if (isMalformed && options.isDiscovered && resources.length === 0 && !mayBeRelevant(text))
     return { ...EMPTY_MANIFEST, foreign, isUnreadable: mayDefineObjects(text) };

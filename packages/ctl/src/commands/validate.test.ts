@@ -216,3 +216,10 @@ test("validate prints a namespace's usage, warns from 80% of the budget, and fai
   assert.match(over.out, / 4 of 3 addresses and ports/);
   assert.match(over.err, /^error: .*NetworkSet shop\/feed: .*\[over-budget\]$/m);
 });
+
+test("validate reads a repeated key as kubectl does, and warns", async () => {
+  const manifest = "apiVersion: projectcalico.org/v3\nkind: Tier\nmetadata: {name: a}\nspec:\n  order: x\n  order: 1\n";
+  const { code, err } = await runCli(["validate", "-f", "-"], manifest);
+  assert.match(err, /^warning: .*:6: .*The key "order" is repeated/);
+  assert.equal(code, 0);
+});

@@ -59,24 +59,34 @@ export interface ManifestObject {
  * @param file The file name to use in source positions.
  * @param read Turns each object into resources and problems.
  * @param listItems Returns the items of a list, given whether the value is itself an item.
- * @param lastKeyWins See {@link readYamlDocuments}.
+ * @param duplicates How to treat a repeated key. Unless it is rejected, its last value wins.
  */
 export function parseManifest(
   text: string,
   file: string,
   read: (object: ManifestObject) => ParsedManifest = readObject,
   listItems: ListItems = itemsOf,
-  lastKeyWins = false,
+  duplicates: "reject" | "warn" | "accept" = "reject",
 ): ParsedManifest {
   const resources: ManifestResource[] = [];
   const problems: Problem[] = [];
-  for (const [i, document] of readYamlDocuments(text, lastKeyWins).entries()) {
+  for (const [i, document] of readYamlDocuments(text, duplicates !== "reject").entries()) {
     const positionAt = (line: number): SourcePosition => ({ file, document: i + 1, line });
     if ("problem" in document) {
       const message = `Cannot read this document: ${document.problem}`;
       problems.push({ severity: "error", message, source: positionAt(document.line) });
     } else if (document.value !== null) {
-      const { value, lineOf } = document;
+      const { value, lineOf, repeatedKeys = [] } = document;
+      for (const { name, line } of duplicates === "warn" ? repeatedKeys : []) {
+        const message = `The key "${name}" is repeated. kubectl uses the last value; bulrushctl apply and a file datastore reject the document`;
+        problems.push({
+          severity: "warning",
+          code: "duplicate-definition",
+          path: [],
+          message,
+          source: positionAt(line),
+        });
+      }
       const issue = plainDataIssue(value, MAX_DOCUMENT_NESTING);
       if (issue !== undefined && !salvagePolicy(value)) {
         const message = `Cannot read this document: ${issue.message}`;

@@ -22,9 +22,14 @@ const MAX_EXPANDED_SIZE = 16 * 1024 * 1024;
  *
  * @param fileLength The length of the whole file, whose documents share the expansion limit in proportion to their
  *   length.
+ * @param onRepeatedKey If set, a repeated key is no error, and its last value wins.
  * @throws YAMLParseError for a syntax error, an invalid or duplicate key, or an unknown or excessive alias.
  */
-export function documentValue(document: Document, fileLength: number, lastKeyWins: boolean): unknown {
+export function documentValue(
+  document: Document,
+  fileLength: number,
+  onRepeatedKey?: (name: string, offset: number) => void,
+): unknown {
   const [syntaxError] = document.errors;
   if (syntaxError !== undefined) throw syntaxError;
   const [start = 0, end = 0] = document.range ?? [];
@@ -57,7 +62,10 @@ export function documentValue(document: Document, fileLength: number, lastKeyWin
         );
       }
       const name = keyName(nodeValue(key)) ?? fail(key, "Map keys must be strings, numbers or booleans");
-      if (names.has(name) && !lastKeyWins) fail(key, "Map keys must be unique");
+      if (names.has(name)) {
+        if (onRepeatedKey === undefined) fail(key, "Map keys must be unique");
+        onRepeatedKey(name, (isNode(key) && key.range?.[0]) || start);
+      }
       names.add(name);
       return [[name, nodeValue(value)]];
     });

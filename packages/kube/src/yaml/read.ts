@@ -5,6 +5,11 @@ import { type Document, isNode, LineCounter, parseAllDocuments, YAMLError } from
 import { documentValue } from "./document-value.ts";
 import { resolvePlainScalar, YAML_OPTIONS } from "./schema.ts";
 
+interface RepeatedKey {
+  readonly name: string;
+  readonly line: number;
+}
+
 /** One document of a file, or the reason why it is invalid. Lines count from 1. */
 export type YamlDocument =
   | {
@@ -12,13 +17,15 @@ export type YamlDocument =
       readonly value: unknown;
       /** Returns the line of a field, or of its nearest ancestor if the field is absent. Always 1 in JSON. */
       readonly lineOf: (path: FieldPath) => number;
+      /** The keys that replaced an earlier value. */
+      readonly repeatedKeys?: readonly RepeatedKey[];
     }
   | { readonly problem: string; readonly line: number };
 
 /**
  * Reads YAML or JSON as kubectl does. An invalid document does not affect the others. Never throws.
  *
- * @param lastKeyWins Accepts a repeated key, as Helm does when it installs what a chart renders.
+ * @param lastKeyWins Accepts a repeated key, as kubectl and Helm do.
  */
 export function readYamlDocuments(text: string, lastKeyWins = false): readonly YamlDocument[] {
   const source = text.replace(/^\uFEFF/, "");
@@ -76,8 +83,10 @@ function readFullYaml(source: string, lastKeyWins: boolean): YamlDocument[] {
   try {
     return parseAllDocuments(source, YAML_OPTIONS).map((document) => {
       try {
-        const value = documentValue(document, source.length, lastKeyWins);
-        return { value, lineOf: (path) => lineAt(offsetOf(document, path)) };
+        const repeatedKeys: RepeatedKey[] = [];
+        const record = (name: string, offset: number): void => void repeatedKeys.push({ name, line: lineAt(offset) });
+        const value = documentValue(document, source.length, lastKeyWins ? record : undefined);
+        return { value, repeatedKeys, lineOf: (path) => lineAt(offsetOf(document, path)) };
       } catch (error) {
         return invalid(error);
       }
