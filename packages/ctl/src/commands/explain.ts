@@ -11,6 +11,7 @@ import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
 import { type BlockedPods, readBlockedPods } from "../flow/blocked-pods.ts";
 import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { policyReader, type SourcedVerdict, withSources } from "../flow/find-source.ts";
+import { withIdleWorkloads } from "../flow/idle-workloads.ts";
 import { namespaceOfEnds } from "../flow/kubectl-names.ts";
 import { verdictRecord, verdictText } from "../flow/print-verdict.ts";
 import { namedNamespaces, unreadEndProblem, withUnread } from "../flow/unread-ends.ts";
@@ -147,8 +148,14 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
     return 0;
   }
   const cluster = await readState(namedNamespaces(text), args, io);
-  const explainer = explainerFor(cluster, await namespaceOfEnds(args, io));
-  const result = explainFlow(text, explainer, await readBlockedPods(explainer, args, io), true);
+  const namespace = await namespaceOfEnds(args, io);
+  const explainer = explainerFor(cluster, namespace);
+  const blocked = await readBlockedPods(explainer, args, io);
+  let result = explainFlow(text, explainer, blocked, true);
+  if ("problem" in result && args.has("live")) {
+    const extended = await withIdleWorkloads(cluster, explainer, text, namespace, io);
+    if (extended) result = explainFlow(text, explainerFor(extended, namespace), blocked, true);
+  }
   if ("problem" in result) throw inputError(result.problem);
   const { service, paths } = result;
   const read = policyReader(cluster, args, io);
