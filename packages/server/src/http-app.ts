@@ -36,7 +36,9 @@ export function createHttpApp(logger: Logger): HttpApp {
   app.setSerializerCompiler(() => (body) => JSON.stringify(body));
   app.setErrorHandler<FastifyError>((error, request, reply) => {
     const { statusCode = 500, message } = error;
-    if (statusCode >= 500) logger.error("Failed to handle HTTP request", { path: request.routeOptions.url, error });
+    const isCanceled = reply.raw.destroyed && error.name === "AbortError";
+    if (statusCode >= 500 && !isCanceled)
+      logger.error("Failed to handle HTTP request", { path: request.routeOptions.url, error });
     return reply.code(statusCode).send({ error: message });
   });
   return app;
