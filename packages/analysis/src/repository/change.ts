@@ -148,7 +148,7 @@ async function listInputs(
     const found = await pMap(copies, async (path = "-") => path !== "-" && isDirectory(path));
     const areDirectories = found.every(Boolean);
     const link = areDirectories && findLinkBetween(...trees());
-    if (link) incomplete.push(`the baseline's ${link} is a link into the proposed files`);
+    if (link) incomplete.push(`the baseline's ${link} is a link into the proposed files; replace the link with a copy`);
 
     const declaration = options.declarations[input];
     const mayStop = areDirectories && count === 1 && !options.needsState;

@@ -36,6 +36,14 @@ export function pathsNamedBy({ kind, spec }: JsonObject): readonly string[] {
   return paths.filter((path) => !/^(?:\.\.?(?:\/|$)|[^/]*[{$])/.test(path));
 }
 
+/** Returns whether an object is a Flux Kustomization that deploys, without patches, a directory that has been read. */
+export function isFollowed(object: JsonObject, readPaths: readonly string[]): boolean {
+  if (object["kind"] !== "Kustomization") return false;
+  const isPatched = Object.keys(objectAt(object, "spec")).some((field) => field.startsWith("patch"));
+  const isRead = (directory: string): boolean => readPaths.some((path) => `/${path}/`.includes(`/${directory}/`));
+  return !isPatched && pathsNamedBy(object).some(isRead);
+}
+
 /** Returns the directories below `root` that a path names. A name with a wildcard matches every directory. */
 export function expand(root: string, path: string): readonly string[] {
   const step = (parent: string, name: string): readonly string[] =>

@@ -4,11 +4,12 @@ import { pluralize } from "@bulrush/base";
 import { isObject } from "@bulrush/model";
 import pMap from "p-map";
 import { chooseDefinitions } from "./choose.ts";
+import { isFollowed } from "./deployers.ts";
 import { listParts, NO_INPUTS, type Part } from "./parts.ts";
 import { type Rendered, unrendered } from "./render.ts";
 import { formatNames, type PolicyInputs, type Repository, type RepositoryOptions, type Skip } from "./repository.ts";
 import { readRegistrations } from "./registrations.ts";
-import { reasonOf, skipNotes, skipObject } from "./skipped.ts";
+import { nameOf, reasonOf, skipNotes, skipObject } from "./skipped.ts";
 import { digestOf } from "./tree.ts";
 
 export const RENDERING: { readonly concurrency: number } = { concurrency: Math.min(availableParallelism(), 8) };
@@ -100,13 +101,15 @@ export function repositoryOf(
     ...(otherFiles > 0 ? [`${pluralize(otherFiles, "file")} without Kubernetes objects`] : []),
   ];
   const built = parts.flatMap((it) => it.built ?? []).sort();
+  const readPaths = [...new Set([...built, ...chosen.resources.map(({ source }) => source.file)])];
+  const followed = new Set(foreign.flatMap(({ value }) => (isFollowed(value, readPaths) ? nameOf(value) : [])));
   return {
     ...chosen,
     registrations: foreign.flatMap(({ value }) => readRegistrations(value)),
     problems: [...parts.flatMap((it) => it.problems ?? []), ...chosen.problems],
     notes: [
       ...(built.length > 0 ? [`Rendered ${formatNames(built)}`] : []),
-      ...skipNotes(skipped),
+      ...skipNotes(skipped.filter(({ object = "" }) => !followed.has(object))),
       ...(harmless.length > 0 ? [`Skipped ${harmless.join(" and ")}`] : []),
       ...chosen.notes,
     ],

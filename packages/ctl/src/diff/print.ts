@@ -58,9 +58,9 @@ function sideText({ side, before, after }: SideChange): string {
   return `${side}: was ${formatDecision(before)}; now ${formatDecision(after)}`;
 }
 
-function formatSummary({ changes, incomplete, evaluatedFlows, endpointClasses, trafficClasses }: Comparison): string {
+function formatSummary({ changes, incomplete, evaluatedFlows }: Comparison): string {
   const opened = changes.filter(({ after }) => after === "allow").length;
   const unchanged = incomplete.length === 0 ? "no flow changes" : "no flow changes found";
   const totals = changes.length === 0 ? unchanged : `${opened} opened, ${changes.length - opened} closed`;
-  return `${totals} (${evaluatedFlows} flows evaluated: ${endpointClasses} endpoint classes, ${trafficClasses} traffic classes)`;
+  return `${totals} (${evaluatedFlows} flows evaluated to cover the possible connections)`;
 }
