@@ -51,7 +51,7 @@ test("wait returns only after the agents have applied the manifests", async (t) 
   typha.write("a.json", manifest);
   const { code, out, err } = await waiting;
   assert.equal(code, 0, err);
-  assert.match(out, /^\d+ keys are applied on 1 node; policy can be enforced on 0 pods\n$/);
+  assert.match(out, /^The manifests are applied on 1 node; policy can be enforced on 0 pods\n$/);
 });
 
 test("wait reports missing keys, missing agents and lagging nodes on timeout", async (t) => {

@@ -137,7 +137,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   );
   if (!view.healthy) return 1;
   const [applied, pods] = [pluralize(view.agents.connected, "node"), pluralize(view.pods.running, "pod")];
-  await io.out.write(`${kvs.length} keys are applied on ${applied}; policy can be enforced on ${pods}\n`);
+  await io.out.write(`The manifests are applied on ${applied}; policy can be enforced on ${pods}\n`);
   return 0;
 }
 

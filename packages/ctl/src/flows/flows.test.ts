@@ -93,6 +93,8 @@ test("flows names no node in a total that covers each pod's own node", async () 
     [["n1", "n10"], /^\(own node\), node:n1 /m],
   ] as const)
     assert.match((await run("", JSON.stringify(testRecord(nodes.map((node) => ({ ...flow, node })))))).out, source);
+  const { err } = await run("--from node:n1", JSON.stringify(testRecord([{ ...flow, node: "n1" }])));
+  assert.match(err, /counts of all nodes/);
 });
 
 test("flows escapes the control characters that a node sends", async () => {

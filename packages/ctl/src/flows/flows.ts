@@ -1,7 +1,14 @@
 import { setTimeout } from "node:timers/promises";
 import { messageOf } from "@bulrush/base";
 import { formatTimestamp } from "@bulrush/model";
-import { connectionsOf, type FlowGap, flowKey, type FlowRecord, type RecordedFlow } from "@bulrush/proto/flows";
+import {
+  connectionsOf,
+  isOwnNode,
+  type FlowGap,
+  flowKey,
+  type FlowRecord,
+  type RecordedFlow,
+} from "@bulrush/proto/flows";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportNotes, reportWarnings } from "../cli/report.ts";
@@ -63,6 +70,13 @@ export const flows: Command = withOutputFormat({
     if (query.node !== undefined)
       await reportNotes(
         ["A flow of replicas on several nodes is listed, with all their counts, under the node that saw it last"],
+        io,
+      );
+    const hasOwnNode = (flow: RecordedFlow): boolean =>
+      isOwnNode(flow, flow.source) || isOwnNode(flow, flow.destination);
+    if (query.workload?.startsWith("node:") && record.flows.some(hasOwnNode))
+      await reportNotes(
+        ["A row with (own node) has the counts of all nodes that run the workload, not only of this one"],
         io,
       );
     if (isFollowing) {
