@@ -99,9 +99,13 @@ export function needsUpdate({ resource: stored, revision }: StoredResource, desi
   if (!isEquivalent(stored, desired)) return true;
   // In a copy of the current revision, a different status or finalizer is the user's edit. In an older copy, it may be
   // a controller's update.
-  return (
-    desired.metadata.resourceVersion === revision && !sameValue(withWriteDefaults(stored), withWriteDefaults(desired))
-  );
+  return desired.metadata.resourceVersion === revision && !sameValue(editable(stored), editable(desired));
+}
+
+/** Omits the record of applied keys, which `apply` adds even to an unedited copy. */
+function editable(resource: Resource): Resource {
+  const metadata = patchMetadata(resource.metadata, { [`annotations/${APPLIED_ANNOTATION}`]: null });
+  return withWriteDefaults({ ...resource, metadata });
 }
 
 /** Returns true if another writer changed, created or deleted the resource. */
