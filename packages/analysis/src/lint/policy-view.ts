@@ -10,7 +10,6 @@ import {
   type Rule,
   type Update,
 } from "@bulrush/model";
-import { objectAt } from "../repository/object-at.ts";
 import type { ManifestResource } from "@bulrush/convert";
 
 export type Direction = "ingress" | "egress";
@@ -110,8 +109,7 @@ export function coversDirection({ types }: Policy, direction: Direction): boolea
   return !types?.length || types.includes(direction);
 }
 
-/** Returns whether a Calico or Kubernetes NetworkPolicy applies to every pod of the namespaces that it covers. */
-export function selectsEveryPod({ spec, isCalico }: PolicyView): boolean {
-  if (!isCalico) return !Object.values(objectAt(spec, "podSelector")).some(isSet);
+/** Returns whether a Calico policy applies to every pod of the namespaces that it covers. */
+export function selectsEveryPod({ spec }: PolicyView): boolean {
   return [spec["selector"], spec["serviceAccountSelector"]].every((text) => !isSet(text) || text === "all()");
 }

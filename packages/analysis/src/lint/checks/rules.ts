@@ -36,9 +36,8 @@ export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Wa
 function isMeantToDeny(policy: PolicyView, view: DirectionView): boolean {
   const { name, annotations } = policy.entry.resource.metadata;
   if (annotations?.[DENY_ALL_ANNOTATION]?.includes(typeOf(view)) || name.includes("deny")) return true;
-  // Kubernetes adds Ingress to a policy that lists no types, which surprises the author of an egress policy.
-  const isExplicit = policy.isCalico || view.direction === "egress";
-  return isExplicit && selectsEveryPod(policy);
+  // Egress without rules also denies DNS, and Kubernetes adds Ingress unasked to a policy that lists no types.
+  return policy.isCalico && view.direction === "ingress" && selectsEveryPod(policy);
 }
 
 function typeOf({ direction }: DirectionView): string {

@@ -228,7 +228,7 @@ export const RULE_CASES: readonly LintCase[] = [
   [
     "Egress is a type and has no rules",
     "type-without-rules",
-    [np("p", { selector: "app == 'web'", types: ["Ingress", "Egress"], ingress: [allow] })],
+    [np("p", { types: ["Ingress", "Egress"], ingress: [allow] })],
     "spec.types",
   ],
   [
@@ -237,7 +237,6 @@ export const RULE_CASES: readonly LintCase[] = [
     [
       np("p", { types: ["Ingress", "Egress"], egress: [allow] }),
       np("default-deny", { selector: "has(app)", types: ["Ingress", "Egress"], egress: [allow] }),
-      knp({ podSelector: {}, policyTypes: ["Ingress", "Egress"], ingress: [{}] }),
     ],
     undefined,
   ],
