@@ -12,7 +12,7 @@ import { formatList } from "@bulrush/base";
 import { formatAddress, outermostCidrs } from "@bulrush/ip";
 import { type FlowPeer, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import type { Direction } from "@bulrush/verdict";
-import { CLUSTER_DNS } from "../peers/cluster-dns.ts";
+import { exampleDnsServer, exampleFlow } from "../replay/example-flows.ts";
 import type { Registration } from "../repository/registrations.ts";
 import type { Subject } from "./blind-spots.ts";
 import { parseNetworks } from "./networks.ts";
@@ -21,8 +21,7 @@ import type { Peers, Rule, Traffic } from "./rules.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { selects, type Term } from "./workloads.ts";
 
-/** Addresses that are reserved for documentation, which no real rule names. */
-const EXAMPLE_POD_ADDRESS = { 4: "192.0.2.254", 6: "2001:db8:ffff::fe" } as const;
+/** An address that is reserved for documentation, which no real rule names. */
 const EXAMPLE_OUTSIDE_ADDRESS = "203.0.113.254";
 const EXAMPLE_NAMESPACE = "a-future-namespace";
 
@@ -125,25 +124,6 @@ function examplePeers(peers: Peers): FlowPeer[] {
   if (!("namespace" in peers)) return [outside(EXAMPLE_OUTSIDE_ADDRESS)];
   return peers.selectors.map((terms) => {
     const labels = Object.fromEntries(terms.map(({ key, values }) => [key, values?.[0] ?? ""]));
-    return { ...unnamedPod, namespace: peers.namespace, labels, ports: [...CLUSTER_DNS.ports] };
+    return exampleDnsServer(peers.namespace, labels);
   });
-}
-
-function exampleFlow(direction: Direction, pod: FlowPeer, peer: FlowPeer, traffic: Traffic): RecordedFlow {
-  const ipVersion = peer.address.includes(":") ? 6 : 4;
-  const local = { ...pod, address: EXAMPLE_POD_ADDRESS[ipVersion] };
-  const ends = direction === "egress" ? { source: local, destination: peer } : { source: peer, destination: local };
-  return {
-    ...ends,
-    direction,
-    ipVersion,
-    protocol: traffic.protocol,
-    port: traffic.port ?? 0,
-    node: pod.node ?? "",
-    decision: { verdict: "allow", tier: "", policy: "", rule: null, by: "" },
-    count: 1,
-    answered: 1,
-    firstMs: 0,
-    lastMs: 0,
-  };
 }

@@ -13,6 +13,7 @@ import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { policyReader, type SourcedVerdict, withSources } from "../flow/find-source.ts";
 import { withIdleWorkloads } from "../flow/idle-workloads.ts";
 import { namespaceOfEnds } from "../flow/kubectl-names.ts";
+import { whyUnresolvable } from "../flow/name-resolution.ts";
 import { verdictRecord, verdictText } from "../flow/print-verdict.ts";
 import { namedNamespaces, unreadEndProblem, withUnread } from "../flow/unread-ends.ts";
 import { readLines } from "../input/lines.ts";
@@ -32,6 +33,7 @@ export const explain: Command = {
     "Evaluate the first packet of a connection with the agents' calculation graph, and show the deciding policy and rule for the source (egress) and the destination (ingress). A connection is allowed if every side that is a known pod or host allows it. For a pod that Kubernetes NetworkPolicies isolate, the output says why each rule does not match and which rule is missing. Kubernetes rules are counted from 1, and Calico rules from 0.",
     "The output shows the file, line and field that define the deciding rule (see also `rules`), the verdict without that rule, and the verdict with staged policies enforced. Host endpoints on the path are evaluated in kernel order: doNotTrack, preDNAT, then normal policy for the host's own traffic or applyOnForward for forwarded traffic. Failsafe ports take precedence.",
     'Specify a pod as namespace/name, and a workload such as a Deployment as namespace/workload. As in kubectl, -n sets the namespace of NAME, pod/NAME, deploy/NAME and svc/NAME. With --flows, each line of the file (or - for standard input) is a flow, {"from","to","protocol","port"}, and results are printed in the same order. A flow that cannot be evaluated yields {"error"}. A flow to a Service yields its "backends" and a combined verdict: allow, deny or mixed.',
+    'If the destination is a name or a Service, and policy denies the source\'s queries to cluster DNS, the output has a warning, or "unresolvable" in JSON.',
     "With --steps or -o json, the output includes every evaluation step, the selector terms that did not match, and the policies that do not apply to the endpoint.",
     "With --agent, the local agent evaluates the flow against the policy that it has received, and notes if that policy may not be in the kernel yet. Compare with --live to find updates that have not reached the node. Only local pods can be named; specify a remote peer by address. An agent that reads from Typha knows only the peers that its rules select, and may not recognize the address of a Service; use --live for those. Protection problems that affect the flow are shown with their remedies. If the node cannot enforce policy on the flow, the verdict is unprotected.",
     'With --live or --agent, the output gives the reason if an agent blocks either pod regardless of policy. In JSON, "blocked" lists those pods and "verdict" remains the verdict of policy. --live asks Typha, as `status` does, and warns if it cannot. With a file or etcd datastore, it asks only if --admin is set.',
@@ -225,6 +227,10 @@ function explainFlow(
     const notes = targets.note === undefined ? {} : { notes: [...(verdict.notes ?? []), targets.note] };
     paths.push({ flow, verdict: blocked.annotate({ ...verdict, ...notes }, flow) });
   }
+  // All paths start with the same lookup.
+  const [first] = paths;
+  const unresolvable = first && whyUnresolvable(first.flow, text.to, targets.service, explainer);
+  if (first && unresolvable) first.verdict = { ...first.verdict, unresolvable };
   return { service: targets.service, paths };
 }
 
@@ -235,7 +241,15 @@ function recordOf({ service, paths }: Explained, withSteps: boolean): Record<str
   const { verdict, egress, ingress } = records.find((record) => record["verdict"] === "deny") ?? records[0] ?? {};
   const isMixed = records.some((record) => record["verdict"] !== verdict);
   const backends = paths.map(({ flow: { to, port } }, i) => ({ to, port, ...records[i] }));
-  return { service, verdict: isMixed ? "mixed" : verdict, egress, ingress, backends };
+  const unresolvable = paths[0]?.verdict.unresolvable;
+  return {
+    service,
+    verdict: isMixed ? "mixed" : verdict,
+    ...(unresolvable && { unresolvable }),
+    egress,
+    ingress,
+    backends,
+  };
 }
 
 /** Parses a JSON flow or returns an error message. Unknown fields are dropped because the result echoes the flow. */

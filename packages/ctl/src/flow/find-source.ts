@@ -32,6 +32,8 @@ export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" |
   readonly unread?: Unread;
   /** Whether an address of the flow may belong to that part. */
   readonly isUnknown?: boolean;
+  /** Why the source cannot resolve the name of the destination, if policy denies its DNS queries. */
+  readonly unresolvable?: string;
   readonly egress?: Sourced<SideVerdict>;
   readonly ingress?: Sourced<SideVerdict>;
   readonly hosts?: readonly Sourced<HostVerdict>[];

@@ -29,6 +29,7 @@ export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Reco
       : { verdict: verdict.verdict }),
     ...(verdict.isUnknown && { verdict: "unknown", policyVerdict: verdict.verdict }),
     ...(verdict.unread !== undefined && { unread: verdict.unread }),
+    ...(verdict.unresolvable !== undefined && { unresolvable: verdict.unresolvable }),
     ...(blockedPods(verdict).length > 0 && { blocked: blockedPods(verdict) }),
     ...(verdict.problems !== undefined && { problems: verdict.problems }),
     ...(verdict.sourceNode !== undefined && { sourceNode: verdict.sourceNode }),
@@ -69,6 +70,8 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
         : policyHeadline(verdict, flow, out),
     ...nodeEndsText(verdict),
   ];
+  if (verdict.unresolvable !== undefined)
+    lines.push("", `${out.style("yellow", "warning:")} ${printable(verdict.unresolvable)}`);
   for (const problem of verdict.problems ?? [])
     lines.push("", `${out.style("yellow", "warning:")} ${problemText(problem)}`);
   const sides = [

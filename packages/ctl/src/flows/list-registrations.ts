@@ -1,7 +1,8 @@
 import { readRegistrations, type Registration, REGISTRATION_KINDS } from "@bulrush/analysis/suggest";
-import { hasCode, pushAll } from "@bulrush/base";
+import { pushAll } from "@bulrush/base";
 import type { JsonObject } from "@bulrush/model";
 import type { CommandIo } from "../cli/io.ts";
+import { isForbidden } from "../cluster/access.ts";
 import { listCollection } from "../preflight/read-cluster.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 
@@ -31,7 +32,7 @@ export async function listRegistrations(io: CommandIo): Promise<ListedRegistrati
     try {
       await listCollection(config, { apiVersion, plural }, collect);
     } catch (error) {
-      if (!hasCode(error, "KUBE_UNAUTHORIZED")) throw error;
+      if (!isForbidden(error)) throw error;
       forbidden.push(plural);
     }
   }
