@@ -10,6 +10,8 @@ import type { Difference } from "../peers/search.ts";
 import type { ChangedTraffic, Comparison, FlowChange, SideChange } from "./comparison.ts";
 import { sideChanges } from "./side-changes.ts";
 
+/** Matches a decision that a rule made. */
+const RULE = /\brule \d/;
 const DNS_QUERY: Traffic = { protocol: "udp", ports: [{ first: 53, last: 53 }] };
 
 /** A {@link FlowChange} under construction. */
@@ -111,14 +113,22 @@ export class ChangeTable {
   }
 }
 
-/** Returns the ends that exist in only one state or, without any, the rules that allow or deny the flow differently. */
+/**
+ * Returns the ends that exist in only one state, and the rules that admit a new source. If both ends exist in both
+ * states, returns the rules that allow or deny the flow differently.
+ */
 function causesOf({ source, destination }: Difference, sides: readonly SideChange[]): string[] {
   const unmatched = [source, destination].filter(({ end }) => end.versions.includes(undefined));
-  if (unmatched.length > 0) return unmatched.map(({ end }) => end.name);
+  if (unmatched.length > 0) {
+    // The pods that admit a new client may be missing from the input, as those of a database operator are.
+    const grants = sides.filter(({ side, after }) => side === "ingress" && RULE.test(after.by));
+    const newGrants = source.end.versions[0] === undefined ? grants : [];
+    return [...unmatched.map(({ end }) => end.name), ...newGrants.map(({ after }) => `${source.end.name} ${after.by}`)];
+  }
   const rules = sides
     .filter(({ before, after }) => before.verdict !== after.verdict)
     .flatMap(({ before, after }) => [before, after])
-    .filter(({ verdict, by }) => verdict === "allow" || /\brule \d/.test(by));
+    .filter(({ verdict, by }) => verdict === "allow" || RULE.test(by));
   return rules.length > 0 ? rules.map(({ by }) => by) : [JSON.stringify(sides)];
 }
 

@@ -33,10 +33,12 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
   const parties = [...known.workloads, ...known.hosts, ...known.addresses];
   const table = new ChangeTable(cluster, parties);
   const hostPods = [onlyOnHosts(before, after), onlyOnHosts(after, before)];
+  const possibleSubjects = possible.subjects(known.hosts);
+  const newWorkloads = known.workloads.filter(({ ends }) => ends[0].versions[0] === undefined);
   const subjects = [
     ...known.workloads,
     ...known.hosts,
-    ...possible.subjects(known.hosts),
+    ...possibleSubjects,
     ...hostPods.flatMap((names, index) => names.map((name) => possible.hostPod(name, index))),
   ];
   const hasNewSettings = cluster.settingsNodes.some((node) => {
@@ -74,6 +76,9 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
       families.push(family);
       const explorer = new Explorer({ cluster, search, known, possible }, family, (...found) => table.add(...found));
       compareSubjects(explorer, subjects);
+      // The rules of a new workload do not tell apart the pods outside the input that admit it.
+      for (const client of newWorkloads)
+        for (const server of possibleSubjects) explorer.pair(server, "ingress", client);
       // A node's source address and its exemptions depend on where both ends are, which neither end's policy shows.
       compareWith(
         explorer,

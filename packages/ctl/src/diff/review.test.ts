@@ -129,3 +129,8 @@ test("deleting a workload's egress policy breaks DNS only if the workload stays"
   assert.match(retired.out, /Removed/);
   assert.doesNotMatch(retired.out, /breaks DNS/);
 });
+
+test("lists the access of a new workload to isolated pods that are not in the repository", async () => {
+  const { out } = await diff({ "app/policy.yaml": admit("app: load") }, { "app/load.yaml": job("load") });
+  assert.match(out, /1 opened, 0 closed[^]*any pod with app.*db[^]*TCP 5432/);
+});
