@@ -33,7 +33,7 @@ export interface Deployment {
   readonly names: readonly string[];
   /** Whether the repository has other environments, so that a report must say which one changes. */
   readonly isEnvironment: boolean;
-  /** Whether it only adds alternatives in other namespaces, which matter if no other deployment shows a change. */
+  /** Whether it only pairs a changed overlay with other overlays of other namespaces. It matters if no change was found yet. */
   readonly isOptional: boolean;
 }
 
@@ -100,6 +100,7 @@ function* combinationsOf(units: readonly Unit[]): Iterable<Deployment> {
     pending = pending.filter((unit) => !changed.includes(unit));
     const others = sortByLikeness(units, changed);
     const isNear = nearnessTo(changed);
+    const isShared = !changed.some(hasAlternative);
     let missing = others.filter((it) => it.environment !== "" && (isNear(it) || it.after.some(isPolicy)));
     for (let round = 0; ; round++) {
       const preferred = round > 0 ? [...missing.filter(isNear), ...missing] : [];
@@ -108,14 +109,14 @@ function* combinationsOf(units: readonly Unit[]): Iterable<Deployment> {
       if (round > 0 && added.length === 0) break;
       missing = missing.filter((unit) => !chosen.has(unit));
       // A change to something that all environments share is named after the overlays beside it.
-      const overlays = changed.some(hasAlternative) ? changed : [...chosen].filter(hasAlternative).filter(isNear);
+      const overlays = isShared ? [...chosen].filter(hasAlternative).filter(isNear) : changed;
       const isEnvironment = overlays.length > 0;
       yield {
         units: [...chosen].reverse().sort((a, b) => a.input - b.input),
         digest: digestOf(contentsOf(chosen).sort(), contentsOf(changed)),
         names: (isEnvironment ? overlays : changed).map(({ name }) => name),
         isEnvironment,
-        isOptional: round > 0 && !added.some(isNear),
+        isOptional: round > 0 && !isShared && !added.some(isNear),
       };
     }
   } while (pending.length > 0);

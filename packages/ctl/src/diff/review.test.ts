@@ -134,3 +134,12 @@ test("lists the access of a new workload to isolated pods that are not in the re
   const { out } = await diff({ "app/policy.yaml": admit("app: load") }, { "app/load.yaml": job("load") });
   assert.match(out, /1 opened, 0 closed[^]*any pod with app.*db[^]*TCP 5432/);
 });
+
+test("a shared change is compared with every environment of another namespace", async () => {
+  const fromTools = (port: number): string =>
+    admit("app: scan", port).replace("from: [{", "from: [{namespaceSelector: {}, ");
+  const before = { "dev/policy.yaml": fromTools(1111), "prod/policy.yaml": fromTools(2222) };
+  const { out } = await diff(before, { "tools/scan.yaml": job("scan, namespace: tools", "scan") });
+  assert.match(out, /TCP 1111/);
+  assert.match(out, /TCP 2222/);
+});
