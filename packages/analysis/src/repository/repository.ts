@@ -80,7 +80,7 @@ export const SKIP_REASONS = {
   values: ["values of other objects"],
   unused: ["files that no kustomization or chart includes", "Pass their directory with -f to check them"],
   undeclared: ["files outside the declared roots"],
-  tool: ["kustomizations and charts in a root of plain manifests"],
+  tool: ["kustomizations and charts in a root of another type"],
   variable: ["variables whose values are unknown", "Placeholders stand for them"],
   encrypted: ["encrypted files", "Decrypt them, or list them in .bulrushignore"],
   unreadable: ["unreadable manifests"],

@@ -47,11 +47,15 @@ export function listRoots(tree: Tree, declaration: Declaration): Listing {
     for (const path of pattern.values ?? [])
       if (typeof path === "string" && !path.includes(NAME) && !locate(tree, path)) missing.push(`values ${path}`);
   }
+  const chartDirectories = new Set(parts.filter(({ type }) => type === "chart").map(({ entry }) => dirname(entry)));
   for (const entry of scanned.files) {
     const path = tree.id(entry);
-    const isCandidate = hasManifestExtension(path) || TEMPLATE_NAME.test(path) || path.endsWith(".tpl");
+    const replacesChart = isKustomization(entry) && chartDirectories.has(dirname(entry));
+    const isCandidate =
+      replacesChart || hasManifestExtension(path) || TEMPLATE_NAME.test(path) || path.endsWith(".tpl");
     if (!isCandidate || usedFiles.has(entry) || isUndeployed(path)) continue;
-    const render = (): Promise<Rendered> => describeUndeclared(tree, entry);
+    const render = async (): Promise<Rendered> =>
+      replacesChart ? describeOtherTool(tree, entry) : describeUndeclared(tree, entry);
     parts.push({
       type: "unused",
       tree,
@@ -106,8 +110,7 @@ function manifestSources(tree: Tree, path: string, placement: Placement): readon
     const render = async (): Promise<Rendered> => {
       const rendered = await renderFile(tree, entry, { ...placement, isDiscovered: true }, true);
       if (!isKustomization(entry) && basename(entry) !== "Chart.yaml") return rendered;
-      // Flux and Argo CD choose their tool by these files, and would then deploy something else.
-      return { ...rendered, skipped: [{ ...tree.skip(entry, "tool"), policy: () => [tree.digest(entry)] }] };
+      return { ...rendered, ...describeOtherTool(tree, entry) };
     };
     return { type: "file", entry, files: [entry], used: [entry], render };
   });
@@ -149,6 +152,11 @@ function chartSources(tree: Tree, directory: string, root: Root, isUndeployed: I
   const files = [...chart.files.values(), ...valuesFiles];
   const layout = [...chart.files.keys(), chart.errors.length];
   return [{ type: "chart", entry, files, used: [...ownFiles, ...valuesFiles], layout, render }];
+}
+
+/** Describes a file that makes Flux or Argo CD choose another tool than the declared one, and so deploy something else. */
+function describeOtherTool(tree: Tree, file: string): Rendered {
+  return { skipped: [{ ...tree.skip(file, "tool"), policy: () => [tree.digest(file)] }] };
 }
 
 /** Describes a file that no root uses. Its resources never take part in a comparison. */

@@ -143,3 +143,13 @@ test("a shared change is compared with every environment of another namespace", 
   assert.match(out, /TCP 1111/);
   assert.match(out, /TCP 2222/);
 });
+
+const CHART: Files = { ...APP, "web/Chart.yaml": "name: web", "web/values.yaml": "{role: web, volumes: []}" };
+
+test("a kustomization that would replace a declared chart is incomplete", async () => {
+  const before = { ...CHART, [ROOTS]: "roots: [{type: chart, path: web}]" };
+  for (const name of ["kustomization.yaml", "Kustomization"]) {
+    const { out } = await diff(before, { [`web/${name}`]: "resources: [ci/ssh.yaml]" });
+    assert.match(out, /incomplete.*root of another type/);
+  }
+});
