@@ -22,6 +22,7 @@ import {
   renderKustomization,
   renderText,
   TEMPLATE_NAME,
+  topLevelKeys,
 } from "./render.ts";
 import type { PolicyInputs, RepositoryOptions } from "./repository.ts";
 import { holdsPolicy, policyDocuments, valuesReadBy } from "./skipped.ts";
@@ -298,7 +299,12 @@ function listDirectory(tree: Tree): Listing {
 export function policyInputsOf({ policies, references, root }: Scan, parts: readonly Part[]): PolicyInputs {
   const documents = [...policies.values()].flatMap(policyDocuments);
   const withPolicies = parts.filter((part) => part.type !== "unused" && part.files.some((file) => policies.has(file)));
+  const charts = new Map(parts.filter(({ type }) => type === "chart").map((part) => [part.entry, part]));
   return {
+    chartKeys: Array.from(charts.values(), ({ tree, entry, files }) => {
+      const defaults = join(dirname(entry), "values.yaml");
+      return files.includes(defaults) ? topLevelKeys(tree, defaults) : new Set();
+    }),
     values: valuesReadBy(documents),
     variables: new Set(documents.join().match(/(?<=\$\{)\w+/g)),
     references,

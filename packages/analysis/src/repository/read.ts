@@ -45,6 +45,7 @@ export function combineInputs(copies: readonly (readonly PolicyInputs[])[]): Pol
     values: [...new Set(all.flatMap(({ values }) => values))].sort(),
     variables: new Set(all.flatMap(({ variables }) => [...variables])),
     references: all.map(({ references }) => references).join(),
+    chartKeys: all.flatMap(({ chartKeys = [] }) => chartKeys),
     isDeclared: all.some(({ isDeclared }) => isDeclared),
     hasPolicies: (path) => copies.some((sides) => sides.every((it) => it.hasPolicies(path))),
   };
@@ -75,24 +76,28 @@ export function repositoryOf(
   const foreign = parts.flatMap((it) => it.foreign ?? []);
   const isValues = ({ path, policy }: Skip): boolean =>
     policyInputs.references.includes(`/${basename(path)},`) || Boolean(policy?.(policyInputs).length);
-  const skipped = parts.flatMap(({ skipped = [], values, foreign = [], scope, mayHaveMoved = false, edited = [] }) =>
-    [
-      ...skipped,
-      ...(values && isValues(values) ? [values] : []),
-      ...foreign.flatMap((it) => skipObject(it, policyInputs)),
-    ].map(({ policy, ...input }) => {
-      const contents = policy?.(policyInputs) ?? [];
-      const cause = edited.length > 0 && !edited.includes(input.path) && { editedFiles: formatNames(edited) };
-      return {
-        ...input,
-        ...cause,
-        ...(contents.length > 0 && {
-          policyDigest: digestOf(scope, input.id, contents),
-          policyValues: valuesIn(contents),
-          move: { digest: digestOf(input.reason, input.object, contents), mayHaveMoved },
-        }),
-      };
-    }),
+  // Any value can become a label. The files of other tools share a key or two with a chart, such as `volumes`.
+  const configuresChart = (keys: ReadonlySet<string> = new Set()): boolean =>
+    policyInputs.chartKeys?.some((known) => keys.intersection(known).size > keys.size / 2) ?? false;
+  const skipped = parts.flatMap(
+    ({ skipped = [], values, valuesKeys, foreign = [], scope, mayHaveMoved = false, edited = [] }) =>
+      [
+        ...skipped,
+        ...(values && (isValues(values) || configuresChart(valuesKeys)) ? [values] : []),
+        ...foreign.flatMap((it) => skipObject(it, policyInputs)),
+      ].map(({ policy, ...input }) => {
+        const contents = policy?.(policyInputs) ?? [];
+        const cause = edited.length > 0 && !edited.includes(input.path) && { editedFiles: formatNames(edited) };
+        return {
+          ...input,
+          ...cause,
+          ...(contents.length > 0 && {
+            policyDigest: digestOf(scope, input.id, contents),
+            policyValues: valuesIn(contents),
+            move: { digest: digestOf(input.reason, input.object, contents), mayHaveMoved },
+          }),
+        };
+      }),
   );
   const kinds = foreign.flatMap((object) => (reasonOf(object) ? [] : String(object.value["kind"]))).sort();
   const otherFiles = parts.filter(({ isOther }) => isOther).length;

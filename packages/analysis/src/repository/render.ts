@@ -25,8 +25,10 @@ export interface Rendered {
   readonly problems?: readonly Problem[];
   readonly foreign?: readonly ForeignObject[];
   readonly skipped?: readonly Skip[];
-  /** Set for a file that may hold Helm values. It counts as skipped if a deployer names it or it configures a policy. */
+  /** Set for a file that may hold Helm values. It counts as skipped if a deployer names it, or if it configures a policy or a chart. */
   readonly values?: Skip;
+  /** The top-level keys of that file. */
+  readonly valuesKeys?: ReadonlySet<string>;
   /** The name of the directory, if it was built. */
   readonly built?: string;
   /** Whether it is a file without Kubernetes objects. */
@@ -116,7 +118,11 @@ export function possibleValues(tree: Tree, file: string): Rendered {
     tree
       .documents(tree.text(file))
       .flatMap((it) => [...valuesAt(it, { values, isChartUnknown: true }), ...policyValues(it, { values: [] })]);
-  return { values: { ...tree.skip(file, "template"), policy } };
+  return { values: { ...tree.skip(file, "template"), policy }, valuesKeys: topLevelKeys(tree, file) };
+}
+
+export function topLevelKeys(tree: Tree, file: string): ReadonlySet<string> {
+  return new Set(tree.documents(tree.text(file)).flatMap((it) => Object.keys(it)));
 }
 
 /** Describes a directory that was not rendered. The inputs of its policies are estimated from the text of its files. */

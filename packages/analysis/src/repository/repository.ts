@@ -55,6 +55,8 @@ export interface Repository {
 
 /** The values and variables that a repository's policies read from other files. */
 export interface PolicyInputs {
+  /** For each chart, the top-level keys of its default values. */
+  readonly chartKeys?: readonly ReadonlySet<string>[];
   /** The Helm values that templates of policies read, as dotted paths. */
   readonly values: readonly string[];
   /** The names of the `${NAME}` variables in files with policies. */

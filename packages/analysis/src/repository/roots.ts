@@ -34,7 +34,8 @@ export function listRoots(tree: Tree, declaration: Declaration): Listing {
   const missing: string[] = [];
   for (const pattern of declaration.roots) {
     const count = parts.length;
-    for (const root of expandRoot(tree, pattern)) {
+    const roots = expandRoot(tree, pattern);
+    for (const root of roots) {
       for (const { used, layout, ...source } of sourcesOf(tree, root, isUndeployed)) {
         const target = JSON.stringify(root);
         const id = `${source.type} ${tree.id(source.entry)} ${target}`;
@@ -44,8 +45,11 @@ export function listRoots(tree: Tree, declaration: Declaration): Listing {
       }
     }
     if (parts.length === count) missing.push(`${pattern.type} ${pattern.path}`);
-    for (const path of pattern.values ?? [])
-      if (typeof path === "string" && !path.includes(NAME) && !locate(tree, path)) missing.push(`values ${path}`);
+    for (const [i, path] of (pattern.values ?? []).entries()) {
+      const files = roots.map(({ values }) => values?.[i]);
+      const isFound = files.some((file) => typeof file === "string" && locate(tree, file) !== undefined);
+      if (typeof path === "string" && roots.length > 0 && !isFound) missing.push(`values ${path}`);
+    }
   }
   const chartDirectories = new Set(parts.filter(({ type }) => type === "chart").map(({ entry }) => dirname(entry)));
   for (const entry of scanned.files) {

@@ -153,3 +153,17 @@ test("a kustomization that would replace a declared chart is incomplete", async 
     assert.match(out, /incomplete.*root of another type/);
   }
 });
+
+test("a change to values outside a chart is a note, unlike one to the file of another tool", async () => {
+  const values = await diff(CHART, { "env/prod.yaml": "role: load" });
+  assert.match(values.out, /Not rendered.*env\/prod\.yaml.*Declare the chart/);
+  const other = await diff(CHART, { "compose.yaml": "{services: {}, volumes: {}}" });
+  assert.equal(other.out, "### Network connectivity: no changes\n");
+});
+
+test("a declared values path is a note only if no chart has the file", async () => {
+  const roots = 'roots: [{type: chart, path: "*", values: ["env/{name}.yaml"]}]';
+  const before = { ...CHART, "api/Chart.yaml": "name: api", [ROOTS]: roots };
+  assert.match((await diff(before, {})).out, /found nothing at the declared values env/);
+  assert.doesNotMatch((await diff({ ...before, "env/web.yaml": "role: a" }, {})).out, /found nothing/);
+});
