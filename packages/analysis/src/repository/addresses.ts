@@ -30,12 +30,14 @@ interface Block {
 
 const slash16 = (first: number, second: number): Cidr => parseCidr(`${first}.${second}.0.0/16`) as Cidr;
 
+const USUAL_NETWORK = slash16(10, 244);
+
 /**
  * Only RFC 1918 networks are candidates: a rule about "the internet" or "all private networks" is written on the
  * premise that pods have private addresses.
  */
 const CANDIDATES: readonly Cidr[] = [
-  slash16(10, 244),
+  USUAL_NETWORK,
   ...Array.from({ length: 256 }, (_, i) => slash16(10, 255 - i)),
   ...Array.from({ length: 16 }, (_, i) => slash16(172, 31 - i)),
   slash16(192, 168),
@@ -90,9 +92,18 @@ export function planAddresses(resources: readonly Pick<Resource, "kind" | "spec"
   };
 }
 
+/** A rule for "everything except 10.0.0.0/8" means "outside the cluster", so the pods are among its exceptions. */
+function candidatesFor(blocks: readonly Block[]): readonly Cidr[] {
+  const internetRules = blocks.filter(({ nets }) => nets.some(({ prefixLength }) => prefixLength === 0));
+  const exceptions = internetRules.flatMap(({ except }) => except);
+  const isExcepted = (network: Cidr): boolean => exceptions.some((net) => containsCidr(net, network));
+  // Exceptions that leave out the usual pod network may only describe a LAN.
+  return isExcepted(USUAL_NETWORK) ? CANDIDATES.filter(isExcepted) : CANDIDATES;
+}
+
 function leastMatched(blocks: readonly Block[]): { readonly network: Cidr; readonly reason: string } {
-  let best = { network: CANDIDATES[0] as Cidr, matches: Infinity };
-  for (const network of CANDIDATES) {
+  let best = { network: USUAL_NETWORK, matches: Infinity };
+  for (const network of candidatesFor(blocks)) {
     const matches = blocks.filter(
       ({ nets, except }) =>
         nets.some((net) => containsCidr(net, network) || containsCidr(network, net)) &&

@@ -167,3 +167,15 @@ test("a declared values path is a note only if no chart has the file", async () 
   assert.match((await diff(before, {})).out, /found nothing at the declared values env/);
   assert.doesNotMatch((await diff({ ...before, "env/web.yaml": "role: a" }, {})).out, /found nothing/);
 });
+
+test("a port that opens to everything except 10.0.0.0/8 does not open to pods", async () => {
+  const rule = (block: string, port: number): string => `{to: [{ipBlock: {${block}}}], ports: [{port: ${port}}]}`;
+  const egress = (port: number): Files => {
+    const internal = [53, 443].map((it) => rule("cidr: 10.0.0.0/8", it));
+    const rules = [...internal, rule("cidr: 0.0.0.0/0, except: [10.0.0.0/8]", port)];
+    return { "app/policy.yaml": policy("out", `podSelector: {matchLabels: {app: load}}, egress: [${rules.join()}]`) };
+  };
+  const { out } = await diff({ ...APP, ...egress(80) }, egress(4001));
+  assert.match(out, /opened.*TCP 4001/);
+  assert.doesNotMatch(out, /default\/db/);
+});
