@@ -209,9 +209,13 @@ function failureNotes(pairs: readonly RenderedPair[]): readonly string[] {
   // The defaults of a chart need not be complete if it has environments.
   const deployed = pairs.filter(({ part }) => part.type !== "unused" && part.environment !== "");
   const failed = deployed.filter(({ results }) => results.every(({ failure }) => failure));
+  const names = failed.map(({ part, results }) => {
+    const path = results[1].skipped?.[0]?.path ?? part.tree.name(part.entry);
+    return part.root?.environment ? `${path} in ${part.root.environment}` : path;
+  });
   return note(
     "the comparison lacks what renders neither before nor after the change:",
-    failed.map(({ part, results }) => results[1].skipped?.[0]?.path ?? part.tree.name(part.entry)),
+    names,
     `Repair it, or declare the deployed roots and their values in ${DECLARATION_FILE}. The first error: ${failed[0]?.results[1].failure}`,
   );
 }

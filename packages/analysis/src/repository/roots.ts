@@ -178,7 +178,7 @@ async function describeUndeclared(tree: Tree, file: string): Promise<Rendered> {
  * Returns the roots that declare what discovery found.
  *
  * @param parts All discovered parts of one directory.
- * @param hasObjects Tells the manifests from the YAML and JSON files of other tools.
+ * @param hasObjects Rules out most YAML and JSON files of other tools without parsing them.
  */
 export function inferRoots(parts: readonly Part[], hasObjects: (part: Part) => boolean): readonly Root[] {
   const roots = new Map<string, Root>();
@@ -196,9 +196,15 @@ export function inferRoots(parts: readonly Part[], hasObjects: (part: Part) => b
       ...(type !== "chart" && Object.keys(variables).length > 0 && { variables }),
       ...(valuesFile && { values: [tree.id(valuesFile)], environment: part.environment }),
     };
-    roots.set(JSON.stringify(root), root);
+    const key = JSON.stringify(root);
+    if (!roots.has(key) && (type !== "file" || isManifest(part))) roots.set(key, root);
   }
   return [...roots.values()];
+}
+
+/** Tells a manifest from Helm values and dashboards, which can have an `apiVersion` in a nested field. */
+function isManifest({ tree, entry }: Part): boolean {
+  return tree.documents(tree.text(entry)).some((it) => "apiVersion" in it && "kind" in it);
 }
 
 /** Returns the directories that have more than their own plain files. A root of manifests would include the rest. */

@@ -179,3 +179,14 @@ test("a port that opens to everything except 10.0.0.0/8 does not open to pods", 
   assert.match(out, /opened.*TCP 4001/);
   assert.doesNotMatch(out, /default\/db/);
 });
+
+test("the inferred declaration leaves out values that embed an object", async () => {
+  const { err } = await diff({ ...APP, "config/prod.yaml": "grafana: {apiVersion: 1}" }, { "app/ssh.yaml": SSH });
+  assert.deepEqual(err.match(/(?<=path: ")[^"]*/g), ["app"]);
+});
+
+test("names the declared environment that does not render", async () => {
+  const roots = "roots: [{type: manifests, path: app}, {type: chart, path: web, environment: prod}]";
+  const { out } = await diff({ ...CHART, [ROOTS]: roots }, { "app/ssh.yaml": SSH });
+  assert.match(out, /renders neither.*web in prod/);
+});
