@@ -252,6 +252,20 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
       assert.equal(result.code, code);
     });
 
+  test("a disabled template of a declared chart does not make the values of another policy incomplete", async () => {
+    const files = {
+      ...CHART,
+      ...OFF,
+      "c/templates/q.yaml": named("q", "{{ .Values.networkPolicy.port }} "),
+      ".bulrush-roots.yaml": "roots: [{type: chart, path: c, values: [prod.yaml]}]",
+    };
+    const copy = (port: number): string =>
+      writeFiles(tempDirectory(), { ...files, "prod.yaml": `networkPolicy: {port: ${port}}` });
+    const { out, err } = await runCli(["diff", "--against", copy(80), "--prune", "-f", copy(22)], "", env);
+    assert.match(out, /TCP 22/);
+    assert.doesNotMatch(out + err, /incomplete/i);
+  });
+
   test("a failed build is an error with its reason", async () => {
     const root = withOverlays({ dev: "resources: [../base, absent.yaml]" });
     const { code, err } = await runCli(["validate", "-f", root], "", env);

@@ -287,7 +287,13 @@ function disabledTemplates(
     if (isRenderedInFull(policies.join("\n") || text, output.join("\n"))) return [];
     if (policies.length === 0) return [tree.skip(file, "template")];
     const skip = tree.skip(file, "disabled", [file, ...shared], read([text, ...shared.map((it) => tree.text(it))]));
-    return [{ ...skip, policy: () => [policies, read(policies)] }];
+    // With declared values, the render shows the effect of the settings of other policies.
+    const ownValues = (): readonly unknown[] =>
+      settings.flatMap((it) => valuesAt(it, { values: valuesReadBy(policies) }));
+    const isSubchart = ![...chart.files].some(([name, it]) => it === file && name.startsWith("templates/"));
+    return [
+      { ...skip, policy: ({ isDeclared }) => [policies, isDeclared && !isSubchart ? ownValues() : read(policies)] },
+    ];
   });
 }
 
