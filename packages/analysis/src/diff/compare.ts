@@ -68,6 +68,14 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
     for (const subject of chosen)
       for (const peer of peers) for (const direction of DIRECTIONS) explorer.pair(subject, direction, peer);
   };
+  /** Finds the pods outside the input whose policies admit a new workload. Its own rules do not tell them apart. */
+  const findGrants = (family: Family): void => {
+    const explorer = new Explorer({ cluster, search, known, possible }, family, (found, from, to) => {
+      // A profile, which allows by default, has no tier.
+      if (found.verdicts[1]?.ingress?.tier) table.add(found, from, to);
+    });
+    for (const client of newWorkloads) for (const server of possibleSubjects) explorer.pair(server, "ingress", client);
+  };
   const families: Family[] = [];
   const incomplete: string[] = [];
   try {
@@ -76,9 +84,7 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
       families.push(family);
       const explorer = new Explorer({ cluster, search, known, possible }, family, (...found) => table.add(...found));
       compareSubjects(explorer, subjects);
-      // The rules of a new workload do not tell apart the pods outside the input that admit it.
-      for (const client of newWorkloads)
-        for (const server of possibleSubjects) explorer.pair(server, "ingress", client);
+      findGrants(family);
       // A node's source address and its exemptions depend on where both ends are, which neither end's policy shows.
       compareWith(
         explorer,

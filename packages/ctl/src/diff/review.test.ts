@@ -190,3 +190,11 @@ test("names the declared environment that does not render", async () => {
   const { out } = await diff({ ...CHART, [ROOTS]: roots }, { "app/ssh.yaml": SSH });
   assert.match(out, /renders neither.*web in prod/);
 });
+
+test("a new workload has no row for a namespace whose policies do not admit it", async () => {
+  const before = { "other/policy.yaml": admit("app: load", 5432, "db, namespace: unrelated") };
+  const argv = ["diff", "--against", write(before), "--prune", "-f", write({ ...before, "app/new.yaml": job("new") })];
+  const { out, code } = await runCli(argv, "", { PATH: "/nonexistent" });
+  assert.equal(code, 1);
+  assert.doesNotMatch(out, /unrelated/);
+});
