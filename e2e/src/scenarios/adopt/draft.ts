@@ -146,7 +146,7 @@ async function checkWebhook(quick: boolean, check: () => Promise<void>): Promise
 
 /**
  * Asserts that neither `validate` nor the webhook warns about the draft. The draft must be in effect, because the webhook
- * judges one policy at a time, and a workload needs both its own and the shared ones.
+ * judges one policy at a time, and a workload may need both a Kubernetes and a Calico policy.
  */
 export async function expectNoWarnings(cluster: Cluster, quick: boolean): Promise<void> {
   await bulrushctl(cluster, `validate --warnings-as-errors -f ${DRAFT_FILE}`);

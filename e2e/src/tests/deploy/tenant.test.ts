@@ -230,6 +230,7 @@ describe("a tenant", { skip: skipWithoutKube() || skipWithoutServiceProxy() }, (
       assert.doesNotMatch(control.out, /you may/);
     }
     assert.match((await tenant("explain --live --from 10.1.0.3 --to db --port 80")).out, /^unknown /);
+    assert.match((await tenant("explain --live --from web --to x.bank --port 80")).out, /^unknown /);
     const byName = await tenant("explain --live --from deploy/web --to db.sql.shop.svc.cluster.local --port 80");
     assert.match(byName.out, /^allow [^]*NetworkPolicy shop\/clients/);
     for (const end of ["bank/secret", "bank/absent", "service:bank/x", "x.bank.svc.cluster.local"])
@@ -293,7 +294,7 @@ describe("a tenant", { skip: skipWithoutKube() || skipWithoutServiceProxy() }, (
   test("does the five steps, and widens no rule for a peer that it may not read", async () => {
     assert.match((await tenant("flows")).out, /bank\/\* +shop\/db/);
     const { out: draft, err } = await tenant("suggest");
-    assert.match(err, /Keep the rules for: bank\/\* -> shop\/db TCP 80$/m);
+    assert.match(err, /^warning: Whether the existing rules .* is unknown.*: bank\/\* -> shop\/db TCP 80$/m);
     assert.match(err, /In web, you may not read .* whole namespace is allowed/);
     assert.match(err, /bulrush-calico-edit/);
     // The node uploads only once.

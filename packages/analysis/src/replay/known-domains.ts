@@ -7,19 +7,17 @@ import { networkOf, type RecordedFlow, workloadIdentity } from "@bulrush/proto/f
 
 /** Returns the flows in the same order. Those that gain a name are copies, and all others are the same objects. */
 export function withKnownDomains(flows: readonly RecordedFlow[]): RecordedFlow[] {
-  const domains = new Map<string, string>();
-  for (const flow of flows) {
-    const worked = flow.answered > 0 && flow.decision.verdict === "allow" && !flow.unverified;
-    if (flow.domain === undefined || !worked || !isToOutside(flow)) continue;
-    const key = serverKey(flow);
-    const earlier = domains.get(key);
-    // The choice between two names must not depend on the order of the flows.
-    if (earlier === undefined || flow.domain < earlier) domains.set(key, flow.domain);
-  }
+  const worked = flows.filter((flow) => flow.answered > 0 && flow.decision.verdict === "allow" && !flow.unverified);
+  const named = worked.filter((flow) => flow.domain !== undefined && isToOutside(flow));
+  const byServer = Map.groupBy(named, serverKey);
   return flows.map((flow) => {
     const lacksName = flow.domain === undefined && flow.decision.verdict === "allow" && isToOutside(flow);
-    const domain = lacksName ? domains.get(serverKey(flow)) : undefined;
-    return domain === undefined ? flow : { ...flow, domain };
+    const byName = lacksName ? byServer.get(serverKey(flow)) : undefined;
+    if (byName === undefined) return flow;
+    // Such a client has stopped resolving the name, so a rule for the name would deny it.
+    const keepsAddress = byName.every(({ lastMs, count }) => flow.firstMs > lastMs && flow.count > count);
+    const [domain = ""] = byName.map((each) => each.domain).sort();
+    return keepsAddress ? flow : { ...flow, domain };
   });
 }
 

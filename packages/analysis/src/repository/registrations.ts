@@ -21,7 +21,7 @@ export interface RegistrationKind {
 }
 
 const DEFAULT_PORT = 443;
-const SERVICE_URL = /^https:\/\/([^./]+)\.([^./]+)\.svc(?:\.[^:/]*)?(?::(\d+))?(?:\/|$)/;
+const SERVICE_URL = /^https:\/\/([^./]+)\.([^./]+)\.svc(?:\.cluster\.local)?(?::(\d+))?(?:\/|$)/;
 
 function webhookConfigs(object: JsonObject): JsonObject[] {
   return listOf(object, "webhooks").map((webhook) => objectAt(webhook, "clientConfig"));

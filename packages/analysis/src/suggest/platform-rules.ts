@@ -37,19 +37,48 @@ interface Need extends Omit<Rule, "flows"> {
   readonly pod: FlowPeer;
 }
 
+export interface PlatformRules {
+  readonly rules: readonly Rule[];
+  /** Describes the traffic that gets no rule, because other policies deny it. */
+  readonly denied: readonly string[];
+}
+
 /** Returns a subject's rules for DNS and for the API server's calls, without the traffic that other policies deny. */
-export function platformRules(subject: Subject, platform: Platform, around: Surroundings): Rule[] {
+export function platformRules(subject: Subject, platform: Platform, around: Surroundings): PlatformRules {
   const pods = subject.flows.map(localEnd);
   const needs = [
     ...dnsNeeds(pods, platform.resolvers, around),
     ...registeredPortNeeds(pods, platform.registrations, around),
   ];
-  return needs.flatMap(({ pod, ...rule }) => {
+  const rules: Rule[] = [];
+  const denied: string[] = [];
+  for (const { pod, ...rule } of needs) {
     const examplesOf = (traffic: Traffic): RecordedFlow[] =>
       examplePeers(rule.peers).map((peer) => exampleFlow(rule.direction, pod, peer, traffic));
-    const traffic = rule.traffic.filter((each) => examplesOf(each).every(platform.isAllowed));
-    return traffic.length === 0 ? [] : { ...rule, traffic, flows: traffic.flatMap(examplesOf) };
-  });
+    const allowed = rule.traffic.filter((each) => examplesOf(each).every(platform.isAllowed));
+    // A policy that allows DNS only over UDP has forgotten TCP, so a port is kept with both.
+    const traffic = rule.traffic.filter(({ port }) => allowed.some((each) => each.port === port));
+    if (traffic.length > 0) rules.push({ ...rule, traffic, flows: traffic.flatMap(examplesOf) });
+    if (traffic.length < rule.traffic.length)
+      denied.push(`${subject.workload.name} ${rule.direction === "egress" ? "to" : "from"} ${rule.comment}`);
+  }
+  return { rules, denied };
+}
+
+/** Returns the registered ports of a namespace, as `service:port`, for which the state shows no port of a pod. */
+export function unresolvedRegistrations(
+  namespace: string,
+  registrations: readonly Registration[],
+  around: Surroundings,
+): string[] {
+  return registrations
+    .filter((each) => each.namespace === namespace && targetPortsOf(each, around).length === 0)
+    .map(({ service, port }) => `${service}:${port}`);
+}
+
+function targetPortsOf({ namespace, service, port }: Registration, { services }: Surroundings): readonly number[] {
+  const ports = services.get(`${namespace}/${service}`)?.ports ?? [];
+  return ports.find((each) => each.protocol === "tcp" && each.port === port)?.targets ?? [];
 }
 
 function dnsNeeds(pods: readonly FlowPeer[], { servers, caches }: Resolvers, { nodes }: Surroundings): Need[] {
@@ -87,13 +116,14 @@ function dnsNeeds(pods: readonly FlowPeer[], { servers, caches }: Resolvers, { n
 function registeredPortNeeds(
   pods: readonly FlowPeer[],
   registrations: readonly Registration[],
-  { services }: Surroundings,
+  around: Surroundings,
 ): Need[] {
-  const calls = registrations.flatMap(({ object, namespace, service: name, port }) => {
-    const service = services.get(`${namespace}/${name}`);
+  const calls = registrations.flatMap((registration) => {
+    const { object, namespace } = registration;
+    const service = around.services.get(`${namespace}/${registration.service}`);
     if (service === undefined || service.terms.length === 0) return [];
     const pod = findPod(pods, namespace, service.terms);
-    const targets = service.ports.find((each) => each.protocol === "tcp" && each.port === port)?.targets ?? [];
+    const targets = targetPortsOf(registration, around);
     return pod === undefined ? [] : targets.map((target) => ({ object, pod, target }));
   });
   const [first] = calls;

@@ -38,6 +38,9 @@ const CONVENTIONAL: DnsServers = {
   ports: [DNS_PORT],
 };
 
+/** A distribution that chooses another name for the Service keeps the conventional label in its selector. */
+const DNS_SERVICES: readonly string[] = [CONVENTIONAL.service, "openshift-dns/dns-default"];
+
 /** @param flows The recorded flows that can be trusted. */
 export function findResolvers(state: KnownState, flows: readonly RecordedFlow[], around: Surroundings): Resolvers {
   const lookups = flows.filter((flow) => flow.direction === "egress" && flow.answered > 0 && isLookup(flow));
@@ -57,9 +60,9 @@ function statedServers({ services }: Surroundings): DnsServers | undefined {
   );
   const [labelName, labelValue] = CLUSTER_DNS.label;
   const isConventional = ({ service, terms }: DnsServers): boolean =>
-    service === CONVENTIONAL.service ||
+    DNS_SERVICES.includes(service) ||
     terms.some(({ key, values }) => key === labelName && values?.includes(labelValue));
-  return candidates.find(isConventional) ?? candidates[0];
+  return candidates.find(isConventional);
 }
 
 function recordedServers(lookups: readonly RecordedFlow[], { services }: Surroundings): DnsServers | undefined {

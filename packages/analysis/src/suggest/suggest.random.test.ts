@@ -109,7 +109,7 @@ function* randomFlows(choose: Choices): Generator<RecordedFlow> {
   for (const source of peers)
     for (const destination of peers.filter((peer) => peer !== source))
       for (const [protocol, port] of [["tcp", 80] as const, ["tcp", 81] as const, ["udp", 80] as const]) {
-        // Most pods use one port of one address, which calls for shared policies.
+        // Most pods use one port of one address.
         const answered = choose.chance(destination.name === "192.0.2.1" && port === 81 ? 0.9 : 0.15) ? 1 : 0;
         const decision = {
           verdict: choose.chance(0.2) ? "deny" : "allow",

@@ -1,4 +1,4 @@
-import { compareStrings, formatList } from "@bulrush/base";
+import { compareStrings, formatList, pushAll } from "@bulrush/base";
 import { isStaged } from "@bulrush/calc";
 import { convertResources, formatProblem } from "@bulrush/convert";
 import { parseManifest } from "@bulrush/datastore/manifests";
@@ -14,9 +14,9 @@ import type { Replayer } from "../replay/replayer.ts";
 import { blindSpots, flowText, listed, type Subject } from "./blind-spots.ts";
 import { EarlierDraft } from "./earlier-draft.ts";
 import { flowsToOtherBackends } from "./other-backends.ts";
-import { type OwnPolicy, withFreeNames, withSharedRules } from "./policies.ts";
+import { withFreeNames } from "./policy-names.ts";
 import { type DraftPolicy, policyYaml } from "./policy-yaml.ts";
-import { platformRules } from "./platform-rules.ts";
+import { platformRules, unresolvedRegistrations } from "./platform-rules.ts";
 import { findResolvers } from "./resolvers.ts";
 import { allows, nameOf, remoteEnd, type Rule, rulesFor } from "./rules.ts";
 import { type KnownState, type Surroundings, surroundingsOf } from "./surroundings.ts";
@@ -40,6 +40,9 @@ export interface Draft {
   /** One document for each policy that is new or changed. */
   readonly yaml: string;
   readonly policies: number;
+  readonly hasCalicoPolicies: boolean;
+  /** Whether existing rules may or may not allow a flow, because the user may not read its peer. */
+  readonly hasUndecidedFlows: boolean;
   /** The number of workloads that have traffic. */
   readonly workloads: number;
   /** Why the draft would be refused, such as an exceeded budget. */
@@ -85,12 +88,14 @@ export function suggestPolicies(input: SuggestInput): Draft {
   const subjects = subjectsOf(namespace, [...usable, ...expected], around);
   const resolvers = findResolvers(state, flows.filter(isTrusted), around);
   const platform = { resolvers, registrations: input.registrations ?? [], isAllowed };
-  const unshared = subjects.flatMap((subject) =>
-    policiesOf(subject, platformRules(subject, platform, around), input, around, earlier),
-  );
-  const policies = withFreeNames(withSharedRules(unshared, around.workloads.in(namespace)), earlier.taken, state);
-  // Policies arrive one by one. Once the shared ones are in effect, no other can cut off their traffic, such as DNS.
-  policies.sort((a, b) => Number("subject" in a) - Number("subject" in b));
+  const deniedNeeds: string[] = [];
+  const unnamed = subjects.flatMap((subject) => {
+    const { rules, denied } = platformRules(subject, platform, around);
+    pushAll(deniedNeeds, denied);
+    return policiesOf(subject, rules, input, around, earlier);
+  });
+  const policies = withFreeNames(unnamed, earlier.taken, state);
+  const undecided = usable.filter((flow) => earlier.selectsHiddenPeer(flow));
   const yaml = policies.map((policy) => policyYaml(policy, namespace)).join("---\n");
 
   const parsed = parseManifest(yaml, "draft");
@@ -112,6 +117,8 @@ export function suggestPolicies(input: SuggestInput): Draft {
   return {
     yaml,
     policies: policies.length,
+    hasCalicoPolicies: policies.some(({ kind }) => kind === "calico"),
+    hasUndecidedFlows: undecided.length > 0,
     workloads: subjects.length,
     problems: [...parsed.problems, ...converted.problems]
       .filter(({ severity }) => severity === "error")
@@ -119,10 +126,6 @@ export function suggestPolicies(input: SuggestInput): Draft {
     broken: broken.map(({ flow }) => flowText(flow)),
     notes: [
       ...omitted("denied"),
-      ...listed(
-        "No new rule for peers that you may not read, and that existing rules select. Keep the rules for",
-        usable.filter((flow) => earlier.selectsHiddenPeer(flow)).map(flowText),
-      ),
       ...listed(
         "No rule for addresses that a drafted domain name covers. Add one if a client dials the address itself",
         input.kind === "kubernetes" ? [] : nameless.map(flowText),
@@ -142,7 +145,16 @@ export function suggestPolicies(input: SuggestInput): Draft {
         usable.filter((flow) => earlier.isDenied(flow)).map(textOf),
       ),
       ...listed(
-        "No DNS lookup was recorded, and the cluster's resolver could not be read. Check that it is",
+        'Whether the existing rules allow peers that you may not read is unknown, and a new rule could widen them. Check with "bulrushctl flows --verdict deny"',
+        undecided.map(flowText),
+      ),
+      ...listed("Other policies deny traffic that Kubernetes needs, so it gets no rule. Review them for", deniedNeeds),
+      ...listed(
+        "The API server calls Services whose target port is unknown. Allow that port from any address",
+        unresolvedRegistrations(namespace, platform.registrations, around),
+      ),
+      ...listed(
+        "Neither the record nor the readable objects show the cluster's resolver. Check that it is",
         resolvers.isAssumed && policies.length > 0 ? [resolvers.servers.service] : [],
       ),
       ...blindSpots(input, subjects, policies, around),
@@ -205,6 +217,9 @@ function subjectsOf(namespace: string, flows: readonly RecordedFlow[], { workloa
 /**
  * Returns a subject's policy and its Calico companion, with the rules that the applied drafts lack.
  *
+ * Workloads share no policy, although that would shorten the draft. Policies take effect one by one, and the first one
+ * isolates a pod, so the rules in a shared policy would be missing for a moment.
+ *
  * @param required The rules that do not come from the record. A flow that one of them allows needs no other.
  */
 function policiesOf(
@@ -213,22 +228,26 @@ function policiesOf(
   { kind }: SuggestInput,
   around: Surroundings,
   earlier: EarlierDraft,
-): OwnPolicy[] {
+): DraftPolicy[] {
   const { workload, members, selector, flows } = subject;
   // A dot in the name of a Calico policy would name a tier.
   const name = workload.name.replaceAll(".", "-");
   const names = formatList(members.map((each) => `${each.kind} ${each.name}`));
-  const withExisting = (policy: OwnPolicy): OwnPolicy => ({
+  const withExisting = (policy: DraftPolicy): DraftPolicy => ({
     ...policy,
     existing: earlier.find(policy, flows.map(localEnd)),
   });
-  const common = { subject, selector, rules: [] };
+  const common = { selector, rules: [] };
   const main = withExisting({ ...common, kind: kind ?? "kubernetes", name, comment: names, isolates: DIRECTIONS });
   const comment = `${names}: a Kubernetes NetworkPolicy cannot name a domain or the API server, or allow a protocol without ports`;
   const companion = withExisting({ ...common, kind: "calico", name: `${name}-calico`, comment, isolates: [] });
 
   const isMissing = (flow: RecordedFlow): boolean => !earlier.allows(flow, main.existing !== undefined);
-  const rulesOf = (policy: OwnPolicy, some: readonly RecordedFlow[] = [], fixed: readonly Rule[] = []): OwnPolicy => {
+  const rulesOf = (
+    policy: DraftPolicy,
+    some: readonly RecordedFlow[] = [],
+    fixed: readonly Rule[] = [],
+  ): DraftPolicy => {
     const draft = (from: readonly RecordedFlow[]): Rule[] => rulesFor(from, around, policy.kind === "calico");
     const known = draft(some);
     const missing = known.flatMap((rule) =>
@@ -244,7 +263,9 @@ function policiesOf(
   });
   // A Kubernetes rule could allow a protocol without ports only by opening every port, so a portable draft breaks it.
   const policies = [rulesOf(main, plain, required), ...(kind === undefined ? [rulesOf(companion, other)] : [])];
-  return flows.some(isMissing) || policies.some(({ rules }) => rules.length > 0) ? policies : [];
+  const isNeeded = flows.some(isMissing) || policies.some(({ rules }) => rules.length > 0);
+  if (!isNeeded) return [];
+  return policies.filter(({ rules, isolates, existing }) => rules.length > 0 || (isolates.length > 0 && !existing));
 }
 
 /** Returns a flow for each address in a rule that has to list the nodes, so that an applied draft gets the new ones. */

@@ -13,6 +13,8 @@ import { conventionalLabels, findSeries, isJob, JOB_LABELS, type NamedPod } from
 const INJECTED =
   /(?:^|\.)(?:topology\.kubernetes\.io|istio\.io|linkerd\.io|eks\.amazonaws\.com|datadoghq\.com|skaffold\.dev)\/|managed-by$|^heritage$/;
 
+const INSTANCE_LABEL = "app.kubernetes.io/instance";
+
 /** A term of a label selector. Without values, it tests whether the label exists. */
 export interface Term {
   readonly key: string;
@@ -139,6 +141,9 @@ export class Workloads {
     const known = this.#selectors.get(workload);
     if (known !== undefined) return known;
     const terms = workload.identity.length > 0 ? [...workload.identity] : identifyingTerms(workload);
+    // A Job has no selector of its own, so its labels may also be those of a future Deployment.
+    const jobTerm = jobTermOf(workload);
+    if (jobTerm !== undefined && terms.every(({ key }) => key === INSTANCE_LABEL)) terms.push(jobTerm);
     for (const other of this.in(workload.namespace)) {
       if (other === workload || !selectsAnyPod(terms, other) || this.#areVersions(workload, other)) continue;
       // Any other label is the last resort, because a rollout can change it. Without it, the two would share all rules.
@@ -225,7 +230,10 @@ function identityOf({ name, labels }: Pick<NamedPod, "name" | "labels">): Term[]
   const authored = authoredLabels(labels);
   const conventional = authored.filter(([key]) => isIdentityLabel(key));
   const naming = authored.filter(([, value]) => value === name.replace(SERIAL, ""));
-  return termsOf([conventional, naming, authored].find(({ length }) => length > 0));
+  // The instance label alone names a whole release, including its future workloads.
+  if (conventional.some(([key]) => key !== INSTANCE_LABEL)) return termsOf(conventional);
+  const specific = naming.filter(([key]) => key !== INSTANCE_LABEL);
+  return termsOf(specific.length > 0 ? [...conventional, ...specific] : authored);
 }
 
 function authoredLabels(labels: StringMap): [string, string][] {
@@ -260,8 +268,12 @@ function separatingTerm(
 /** Returns the terms that a workload's controller or a convention guarantees for its next pods too. */
 function identifyingTerms(workload: Workload): Term[] {
   const conventional = commonTerms(workload).filter(({ key }) => isIdentityLabel(key));
-  const job = JOB_LABELS.map((key) => ({ key })).find((term) => selectsEveryPod(term, workload));
+  const job = jobTermOf(workload);
   return [...workload.identity, ...(workload.declared ?? []), ...conventional, ...(job ? [job] : [])];
+}
+
+function jobTermOf(workload: Workload): Term | undefined {
+  return JOB_LABELS.map((key) => ({ key })).find((term) => selectsEveryPod(term, workload));
 }
 
 /** Returns a term for each label that the author gave to all known pods of a workload. */

@@ -111,6 +111,9 @@ export const apply: Command = withOutputFormat({
           ? "No policy changed, so nothing will be reverted.\n"
           : `Run "bulrushctl confirm" before ${formatTimestamp(deadlineMs)}, or the change will be reverted.\nTo revert it now, run "bulrushctl rollback".\n`,
       );
+      const [namespace, ...others] = new Set(Array.from(unconfirmed, ({ metadata }) => metadata.namespace));
+      if (namespace !== undefined && others.length === 0)
+        await io.err.write(`If you may not read other namespaces, add "-n ${namespace}".\n`);
     }
     return exitCode;
   },

@@ -21,11 +21,13 @@ export interface BlockedPods {
 
 /** Asks Typha for the blocked pods if --live is set. Prints a warning instead of failing if Typha does not respond. */
 export async function readBlockedPods(
-  { updates, core }: Explainer,
+  { updates, core, unread }: Explainer,
   args: Arguments,
   io: CommandIo,
 ): Promise<BlockedPods> {
-  const reports = (await readClients(args, io)).flatMap(({ hostname, nodeReport }) =>
+  // A tenant may not ask Typha, and each of its verdicts already says that it is partial.
+  const clients = unread?.outside === undefined ? await readClients(args, io) : [];
+  const reports = clients.flatMap(({ hostname, nodeReport }) =>
     nodeReport?.notices ? [{ hostname, ...nodeReport.notices }] : [],
   );
   if (reports.length === 0) return { annotate: (verdict) => verdict, annotateError: (problem) => problem };

@@ -99,7 +99,7 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
 
 function policyHeadline({ verdict, unread, isUnknown }: SourcedVerdict, flow: string, out: Output): string {
   const policy = styleVerdict(verdict, out);
-  if (isUnknown) return `${out.style("yellow", "unknown")}  ${flow}  (${policy} if the address is outside the cluster)`;
+  if (isUnknown) return `${out.style("yellow", "unknown")}  ${flow}  (${policy} if the peer is outside the cluster)`;
   return `${policy}  ${flow}${unread === undefined ? "" : "  (by the policies that you may read)"}`;
 }
 

@@ -8,6 +8,9 @@ const ADVICE = '"bulrushctl flows" shows the verdicts that the nodes recorded';
 /** Matches `shop/web`, `service:shop/web` and `web.shop.svc`. */
 const NAMESPACE_OF_END = /^(?:service:)?([a-z0-9-]+)\/|\.([a-z0-9-]+)\.svc(?:\.|$)/;
 
+/** Matches `web.shop` and `pg-0.pg.shop`. A pod's search path tries such a name in the cluster first. */
+const SHORT_NAME = /^[a-z][a-z0-9-]*(?:\.[a-z][a-z0-9-]*){1,2}$/;
+
 /** Returns the namespaces that the ends of a flow name explicitly. */
 export function namedNamespaces({ from, to }: FlowText): string[] {
   return [from, to].flatMap((end) => {
@@ -28,13 +31,14 @@ export function unreadEndProblem(flow: FlowText, unread: Unread | undefined): st
   return undefined;
 }
 
-/** Marks a verdict as partial, and as unknown if an address may belong to something that was not read. */
-export function withUnread(verdict: SourcedVerdict, flow: Flow, unread: Unread | undefined): SourcedVerdict {
+/** Marks a verdict as partial, and as unknown if an address or a name may belong to something that was not read. */
+export function withUnread(verdict: SourcedVerdict, flow: Flow & FlowText, unread: Unread | undefined): SourcedVerdict {
   if (unread === undefined) return verdict;
   const hasForeignAddress =
     ("address" in flow.source && verdict.egress === undefined) ||
     ("address" in flow.destination && verdict.ingress === undefined);
   const note = `the effect of other policies is unknown, because ${unreadText(unread)}. ${ADVICE}`;
-  const isUnknown = hasForeignAddress && unread.outside !== undefined;
+  const mayBeService = verdict.ingress === undefined && SHORT_NAME.test(String(flow.to));
+  const isUnknown = (hasForeignAddress || mayBeService) && unread.outside !== undefined;
   return { ...verdict, unread, isUnknown, notes: [...(verdict.notes ?? []), note] };
 }

@@ -192,3 +192,36 @@ test("selectors have no label that the pods only happen to carry", async () => {
   assert.doesNotMatch(await draft(objects, flows), /scrape|owner|topology|istio/);
   await expectVerdicts({ "shop/web 198.51.100.7 tcp 80": "allow", "shop/worker 198.51.100.7 tcp 80": "deny" });
 });
+
+for (const own of [{}, { task: "backup" }])
+  test(`a Job with the labels ${JSON.stringify(own)} lends its access to no later workload of its release`, async () => {
+    const release = { "app.kubernetes.io/instance": "shop" };
+    const job = pod("shop/backup", { ...release, ...own, "job-name": "backup" });
+    await draft([deployment(WEB)], [ingress({ ...job, address: "10.244.0.9" }, WEB)]);
+    writeState([WEB, job, pod("shop/later", release)].map((each) => deployment(each)));
+    await expectVerdicts({ "shop/backup shop/web tcp 80": "allow", "shop/later shop/web tcp 80": "deny" });
+  });
+
+test("a client that has stopped resolving a name keeps a rule for its address", async () => {
+  const once = testFlow(WEB, SERVER, { domain: "api.example.com" });
+  const later = { firstMs: once.lastMs + 1, lastMs: once.lastMs + 2, count: 5000 };
+  await draft([deployment(WEB)], [once, testFlow(WEB, SERVER, later)]);
+  await expectVerdicts({ "shop/web 198.51.100.7 tcp 80": "allow" });
+});
+
+test("neither another DNS server nor a policy that forgot TCP changes the rule for cluster DNS", async () => {
+  const filter = pod("kube-system/filter", { app: "filter" });
+  const egress = [{ ports: [{ port: 53, protocol: "UDP" }, { port: 80 }] }];
+  const spec = { podSelector: {}, policyTypes: ["Egress"], egress };
+  const objects = [
+    deployment(WEB),
+    deployment(filter),
+    service("filter", filter, { port: 53, protocol: "UDP" }),
+    { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "old", namespace: "shop" }, spec },
+  ];
+  await draft(objects, [testFlow(WEB, SERVER)]);
+  await expectVerdicts({
+    "shop/web kube-system/coredns tcp 53": "allow",
+    "shop/web kube-system/filter tcp 53": "deny",
+  });
+});

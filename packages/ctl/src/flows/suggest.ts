@@ -1,7 +1,6 @@
 import { type KnownState, type Registration, suggestPolicies } from "@bulrush/analysis/suggest";
 import { formatList, pluralize, printable } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
-import { CALICO_V3 } from "@bulrush/model";
 import { whyIncomplete } from "@bulrush/proto/flows";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -17,8 +16,6 @@ import { listRegistrations } from "./list-registrations.ts";
 import { defaultPeriodWarnings, minCoverage, periodText, readRecord, RECORD_OPTIONS } from "./read-record.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
-/** The less important warnings are printed as notes, so that the first ones stand out. */
-const MAX_WARNINGS = 5;
 const NO_CALICO = `You may not write Calico policies, so the draft is that of --kind kubernetes. To allow domain names or ICMP, ask for the role bulrush-calico-edit (${TENANT_GUIDE})`;
 
 interface VisibleState extends KnownState {
@@ -32,7 +29,7 @@ interface VisibleState extends KnownState {
 export const suggest: Command = {
   usage: ["suggest [-n NAMESPACE] [--since TIME] [--kind KIND] [--flows FILE] [-f PATH]"],
   description: [
-    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Every workload may use cluster DNS, and a port that the API server calls admits any address. Rules that most workloads have go into shared policies. Denied flows, refused connections and scans get no rule. The draft goes to standard output, and the warnings about it to standard error.",
+    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Every workload may use cluster DNS, and a port that the API server calls admits any address. Denied flows, refused connections and scans get no rule. The draft goes to standard output, and the warnings about it to standard error.",
     "After a draft has been applied, the command prints only the policies that need more rules, each with its existing ones. A draft never takes the name of another policy.",
     "The command replays the record against the draft and the existing policies. If a connection that works now would break, it prints no draft and exits with 1.",
     "Read the draft before you apply it: it also allows the unwanted connections that succeeded during the period.",
@@ -73,7 +70,7 @@ export const suggest: Command = {
       : await listRegistrations(io);
     const input = { namespace, kind, flows: record.flows, fromMs: record.fromMs, state, registrations };
     let draft = suggestPolicies(input);
-    const addsCalico = kind === undefined && draft.yaml.includes(`apiVersion: ${CALICO_V3}`);
+    const addsCalico = kind === undefined && draft.hasCalicoPolicies;
     if (addsCalico && state.isPartial && !(await mayWriteCalicoPolicies(namespace, io))) {
       await reportNotes([NO_CALICO], io);
       draft = suggestPolicies({ ...input, kind: "kubernetes" });
@@ -85,12 +82,11 @@ export const suggest: Command = {
       ...gaps
         .slice(0, 1)
         .map((reason) => `Incomplete: ${reason}. Observe for longer; "bulrushctl flows" lists the gaps`),
-      ...state.warnings.slice(0, 1),
-      ...(forbidden.length > 0 ? [unreadRegistrationsWarning(forbidden, namespace)] : []),
       ...draft.warnings,
     ];
-    await reportWarnings(warnings.slice(0, MAX_WARNINGS), io);
-    await reportNotes(warnings.slice(MAX_WARNINGS), io);
+    await reportWarnings(state.warnings, io);
+    if (forbidden.length > 0) await reportWarnings([unreadRegistrationsWarning(forbidden, namespace)], io);
+    await reportWarnings(warnings, io);
     if (draft.problems.length > 0) throw inputError(`The draft is not valid: ${printable(draft.problems.join("; "))}`);
     if (draft.workloads === 0)
       throw inputError(`Nothing to draft: no workload in namespace ${namespace} has recorded traffic`);
@@ -102,7 +98,10 @@ export const suggest: Command = {
       if (record.gaps.some((gap) => gap.kind === "truncated")) throw inputError(`The record is truncated. ${advice}`);
     }
     if (draft.policies === 0) {
-      await io.err.write(`No changes: the applied policies already allow the recorded traffic of ${namespace}.\n`);
+      const known = draft.hasUndecidedFlows ? " with the peers that you may read. The rest is unknown" : "";
+      await io.err.write(
+        `No changes: the applied policies already allow the recorded traffic of ${namespace}${known}.\n`,
+      );
       return 0;
     }
     await io.out.write(draft.yaml);

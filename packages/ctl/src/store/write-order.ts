@@ -14,7 +14,7 @@ export function groupByDependencyOrder(resources: readonly Resource[]): readonly
 
 /**
  * The first policy that selects a pod isolates it, so a pod with several policies lacks some rules between two writes
- * in any order. It lacks the fewest if its own policy comes first: a shared one alone would allow little more than DNS.
+ * in any order. It lacks the fewest if its own policy comes first. Only the drafts of release 0.1 have shared policies.
  */
 function rankOf(resource: Resource): number {
   if (resource.kind === "Namespace") return 0;
