@@ -5,10 +5,10 @@ import { readFileSync } from "node:fs";
 const LAYERS = [
   ["base", "ip"],
   ["config", "netlink", "selector"],
-  ["model", "nftables", "service"],
+  ["model", "nftables", "runtime"],
   ["convert", "kube", "proto"],
-  ["calc", "datastore", "sync-client"],
-  ["server"],
+  ["calc", "datastore", "fleet", "sync-client"],
+  ["control-plane"],
   // Typha only fans out, so neither it nor anything that it imports may evaluate or analyze policy.
   ["typha", "verdict"],
   ["analysis", "dataplane", "ipam"],
@@ -92,7 +92,7 @@ const rules = [
   },
   {
     name: "client-node-on-every-node",
-    from: { pathNot: [...["kube", "server", "typha", "manager", "ctl"].map(packagePath), ...TEST_CODE] },
+    from: { pathNot: [...["kube", "control-plane", "typha", "manager", "ctl"].map(packagePath), ...TEST_CODE] },
     to: { path: "^packages/kube/src/(client-node|typed-client)\\.ts$" },
   },
   { name: "file-cycle", from: {}, to: { circular: true } },

@@ -101,6 +101,9 @@ importers:
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../packages/datastore
+      '@bulrush/fleet':
+        specifier: workspace:*
+        version: link:../packages/fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../packages/ip
@@ -213,9 +216,9 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
-      '@bulrush/service':
+      '@bulrush/runtime':
         specifier: workspace:*
-        version: link:../service
+        version: link:../runtime
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
@@ -314,12 +317,12 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
+      '@bulrush/runtime':
+        specifier: workspace:*
+        version: link:../runtime
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
-      '@bulrush/service':
-        specifier: workspace:*
-        version: link:../service
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
@@ -376,6 +379,9 @@ importers:
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../calc
+      '@bulrush/fleet':
+        specifier: workspace:*
+        version: link:../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -422,6 +428,52 @@ importers:
       '@types/d3-zoom':
         specifier: 3.0.9
         version: 3.0.9
+
+  packages/control-plane:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../datastore
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../kube
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      '@kubernetes/client-node':
+        specifier: 2.0.1
+        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
+      fastify:
+        specifier: 5.12.8
+        version: 5.12.8
+      jose:
+        specifier: 6.3.1
+        version: 6.3.1
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
+      workerpool:
+        specifier: 10.0.3
+        version: 10.0.3
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/convert:
     dependencies:
@@ -471,6 +523,9 @@ importers:
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore
+      '@bulrush/fleet':
+        specifier: workspace:*
+        version: link:../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -596,9 +651,9 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
-      '@bulrush/service':
+      '@bulrush/runtime':
         specifier: workspace:*
-        version: link:../service
+        version: link:../runtime
       '@grpc/grpc-js':
         specifier: 1.14.7
         version: 1.14.7
@@ -612,6 +667,18 @@ importers:
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit
+
+  packages/fleet:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
 
   packages/ip: {}
 
@@ -691,12 +758,18 @@ importers:
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
+      '@bulrush/control-plane':
+        specifier: workspace:*
+        version: link:../control-plane
       '@bulrush/convert':
         specifier: workspace:*
         version: link:../convert
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore
+      '@bulrush/fleet':
+        specifier: workspace:*
+        version: link:../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -709,15 +782,12 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
+      '@bulrush/runtime':
+        specifier: workspace:*
+        version: link:../runtime
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
-      '@bulrush/server':
-        specifier: workspace:*
-        version: link:../server
-      '@bulrush/service':
-        specifier: workspace:*
-        version: link:../service
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
@@ -825,62 +895,7 @@ importers:
         specifier: workspace:*
         version: link:../testkit
 
-  packages/selector:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      quick-lru:
-        specifier: 8.0.0
-        version: 8.0.0
-
-  packages/server:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/convert':
-        specifier: workspace:*
-        version: link:../convert
-      '@bulrush/datastore':
-        specifier: workspace:*
-        version: link:../datastore
-      '@bulrush/kube':
-        specifier: workspace:*
-        version: link:../kube
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/service':
-        specifier: workspace:*
-        version: link:../service
-      '@kubernetes/client-node':
-        specifier: 2.0.1
-        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
-      fastify:
-        specifier: 5.12.8
-        version: 5.12.8
-      jose:
-        specifier: 6.3.1
-        version: 6.3.1
-      valibot:
-        specifier: 1.6.0
-        version: 1.6.0(typescript@7.0.2)
-      workerpool:
-        specifier: 10.0.3
-        version: 10.0.3
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/service:
+  packages/runtime:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
@@ -905,6 +920,15 @@ importers:
         specifier: workspace:*
         version: link:../testkit
 
+  packages/selector:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      quick-lru:
+        specifier: 8.0.0
+        version: 8.0.0
+
   packages/sync-client:
     dependencies:
       '@bulrush/base':
@@ -919,9 +943,9 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
-      '@bulrush/service':
+      '@bulrush/runtime':
         specifier: workspace:*
-        version: link:../service
+        version: link:../runtime
       ws:
         specifier: 8.23.0
         version: 8.23.0
@@ -950,12 +974,18 @@ importers:
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
+      '@bulrush/control-plane':
+        specifier: workspace:*
+        version: link:../control-plane
       '@bulrush/convert':
         specifier: workspace:*
         version: link:../convert
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore
+      '@bulrush/fleet':
+        specifier: workspace:*
+        version: link:../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -968,15 +998,12 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
+      '@bulrush/runtime':
+        specifier: workspace:*
+        version: link:../runtime
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
-      '@bulrush/server':
-        specifier: workspace:*
-        version: link:../server
-      '@bulrush/service':
-        specifier: workspace:*
-        version: link:../service
       '@fastify/swagger':
         specifier: 9.9.5
         version: 9.9.5(supports-color@7.2.0)

@@ -54,7 +54,7 @@ const NODE_OPTIONS: Readonly<Record<string, readonly string[]>> = {
 /** Modules that the programs load synchronously on demand, which esbuild cannot see. Each is bundled on its own. */
 const ON_DEMAND = {
   "@bulrush/kube/yaml": "packages/kube/src/yaml.ts",
-  "pino-pretty": "packages/service/node_modules/pino-pretty/index.js",
+  "pino-pretty": "packages/runtime/node_modules/pino-pretty/index.js",
 };
 /** Native addons, each with a package that depends on it. They are copied with their dependencies. */
 const ADDONS = {

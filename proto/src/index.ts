@@ -100,3 +100,4 @@ export { hashValue } from "./sync/value-hash.ts";
 export { isToolClient, MANAGER_INFO, SHADOW_AGENT_INFO } from "./sync/message.ts";
 export { BGP_INFO, bgpReport } from "./sync/bgp-report.ts";
 export { NODE_REPORT_LIMITS, type NodeReport, type Report } from "./sync/reports.ts";
+export type { BgpReport } from "./sync/bgp-report.ts";

@@ -1,6 +1,6 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
 import "../src/thread-pool.ts";
-import { readCommandLine } from "@bulrush/service";
+import { readCommandLine } from "@bulrush/runtime";
 import { runCleanup, runHandOver } from "../src/cleanup/cleanup.ts";
 import { DEFAULT_CONFIG_FILE } from "../src/config/local-settings.ts";
 import { runDaemon } from "../src/daemon.ts";

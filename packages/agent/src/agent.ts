@@ -33,7 +33,7 @@ import {
   type KindPosition,
   type Sandbox,
 } from "@bulrush/proto";
-import type { DaemonRuntime, LiveLog, LogFields, Shutdown } from "@bulrush/service";
+import type { DaemonRuntime, LiveLog, LogFields, Shutdown } from "@bulrush/runtime";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
 import { AgentError } from "./errors.ts";
 import { CalcDriver, type CalcDriverEvents, type GraphSetup } from "./pipeline/calc-driver.ts";

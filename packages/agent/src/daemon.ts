@@ -15,7 +15,7 @@ import {
   startMetrics,
   switchableLogger,
   extendConnectTimeout,
-} from "@bulrush/service";
+} from "@bulrush/runtime";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
 import { Agent, type AgentListener, EXIT_RESTART } from "./agent.ts";
 import { waitForFelixToStop } from "./cleanup/running-agent.ts";

@@ -5,7 +5,7 @@
 import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
 import { type NodeResource, STARTUP_TAINT, type Update } from "@bulrush/model";
 import type { NodeProblem } from "@bulrush/proto";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 import type { AgentListener } from "./agent.ts";
 
 /** How often a tainted node checks whether it enforces policy. The check makes no request. */

@@ -1,6 +1,6 @@
 import type { CalicoGroupVersion } from "@bulrush/datastore";
 import type { KubeTransport } from "@bulrush/kube";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 
 /** The dependencies that all components share. */
 export interface Context extends Runtime {

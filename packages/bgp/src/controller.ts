@@ -3,7 +3,7 @@ import { messageOf, tryParseJson } from "@bulrush/base";
 import { readOrEmpty, replaceFile } from "@bulrush/base/files";
 import { bgpReport } from "@bulrush/proto";
 import { fieldsOf, type JsonObject } from "@bulrush/model";
-import type { HealthAggregator, HealthReporter } from "@bulrush/service";
+import type { HealthAggregator, HealthReporter } from "@bulrush/runtime";
 import type { HostNetwork } from "./config/cluster.ts";
 import { render } from "./config/render.ts";
 import type { Context } from "./context.ts";

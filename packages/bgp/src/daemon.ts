@@ -15,7 +15,7 @@ import {
   serveHealth,
   silentLogger,
   startMetrics,
-} from "@bulrush/service";
+} from "@bulrush/runtime";
 import { typhaDiscovery, typhaTls } from "@bulrush/sync-client";
 import { Bird } from "./bird/bird.ts";
 import type { Context } from "./context.ts";

@@ -1,4 +1,4 @@
-import { createMetrics, type Metrics } from "@bulrush/service";
+import { createMetrics, type Metrics } from "@bulrush/runtime";
 import type { SyncClient } from "@bulrush/sync-client";
 import { isEstablished } from "./bird/replies.ts";
 import type { Router } from "./router.ts";

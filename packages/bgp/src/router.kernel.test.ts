@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { must } from "@bulrush/base";
-import { silentLogger } from "@bulrush/service";
+import { silentLogger } from "@bulrush/runtime";
 import { kernelTests, tempDirectory, waitFor } from "@bulrush/testkit";
 import { Bird } from "./bird/bird.ts";
 import { networksOf } from "./config/resources.ts";

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
-import { readCommandLine } from "@bulrush/service";
+import { readCommandLine } from "@bulrush/runtime";
 import { runManager } from "../src/run-manager.ts";
 
 const HELP = `Usage: bulrush-manager [--config-file PATH]

@@ -1,6 +1,6 @@
 import type { DatastoreConfig } from "@bulrush/datastore";
-import type { Auth, AuthDependencies } from "@bulrush/server";
-import type { DaemonRuntime } from "@bulrush/service";
+import type { Auth, AuthDependencies } from "@bulrush/control-plane";
+import type { DaemonRuntime } from "@bulrush/runtime";
 import type { ClusterState } from "./cluster-state.ts";
 import type { ManagerConfig } from "./config/manager-table.ts";
 

@@ -1,4 +1,4 @@
-import { createAuth, stateDirectory } from "@bulrush/server";
+import { createAuth, stateDirectory } from "@bulrush/control-plane";
 import { serveAdvice } from "./advice/serve-advice.ts";
 import { StoredIndex } from "./advice/stored-index.ts";
 import { flowRoutes } from "./api/flow-routes.ts";

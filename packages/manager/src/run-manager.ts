@@ -1,7 +1,7 @@
 import { tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { readLocalSources } from "@bulrush/config/node";
 import { openServerTransport } from "@bulrush/kube/client-node";
-import { kubernetesConfig, runDaemon } from "@bulrush/server";
+import { kubernetesConfig, runDaemon } from "@bulrush/control-plane";
 import { loadManagerConfig, usesTypha } from "./config/load-manager-config.ts";
 import { createManager } from "./create-manager.ts";
 

@@ -4,7 +4,7 @@ import { createWireValidator, ValueInterner } from "@bulrush/convert";
 import { createSyncer, openDatastore } from "@bulrush/datastore";
 import type { SyncStatus, Update, WorkloadEndpoint } from "@bulrush/model";
 import { MANAGER_INFO } from "@bulrush/proto";
-import { programVersion } from "@bulrush/service";
+import { programVersion } from "@bulrush/runtime";
 import { createSyncClient } from "@bulrush/sync-client";
 import type { ClusterStore } from "./cluster-state.ts";
 import type { Context } from "./context.ts";

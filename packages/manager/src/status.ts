@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { FleetProblem, ManagerStatus } from "@bulrush/proto/admin";
-import { programVersion } from "@bulrush/service";
+import { programVersion } from "@bulrush/runtime";
 import type { ClusterStore } from "./cluster-state.ts";
 import { usesTypha } from "./config/load-manager-config.ts";
 import type { Context } from "./context.ts";

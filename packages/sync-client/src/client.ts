@@ -1,5 +1,5 @@
 import { assert, Backoff, CodedError, hasCode, messageOf } from "@bulrush/base";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
 import { Delivery } from "./delivery.ts";

@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
 import type { AddressChange, KindPosition, ScopeRequest, SyncerType, Report } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import type { ServerAddress } from "./server-address.ts";
 import type { Servers } from "./server-source.ts";
 import type { TLSSource } from "./tls.ts";

@@ -1,6 +1,6 @@
 /** Turns the `Typha*` settings of the programs on a node into discovery and TLS. */
 import type { KubeSettings } from "@bulrush/kube";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 import { addressServers } from "./discovery/address-servers.ts";
 import { ServiceServers } from "./discovery/service-servers.ts";
 import { sliceFeed } from "./discovery/slice-feed.ts";

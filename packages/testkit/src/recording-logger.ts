@@ -8,7 +8,7 @@ interface LogRecord {
   readonly fields: Fields;
 }
 
-/** An in-memory `Logger`. The type is redeclared here to avoid a dependency cycle with `@bulrush/service`. */
+/** An in-memory `Logger`. The type is redeclared here to avoid a dependency cycle with `@bulrush/runtime`. */
 export interface RecordingLogger extends Record<Level, (message: string, fields?: Fields) => void> {
   /** Everything logged by this logger and its children, oldest first. */
   readonly records: readonly LogRecord[];

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
-import { readCommandLine } from "@bulrush/service";
+import { readCommandLine } from "@bulrush/runtime";
 import { runTypha } from "../src/daemon/run-daemon.ts";
 
 const HELP = `Usage: bulrush-typha [--config-file PATH]

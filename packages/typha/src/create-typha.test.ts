@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import { must, systemClock } from "@bulrush/base";
 import { DatastoreError, openDatastore } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
-import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
+import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/runtime";
 import {
   ManualClock,
   type RecordingLogger,

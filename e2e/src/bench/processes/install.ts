@@ -1,5 +1,5 @@
 /** The shape of a default install, for which `processes` measures each process and the report computes totals. */
-import { replicaCount } from "@bulrush/proto/admin";
+import { replicaCount } from "@bulrush/fleet";
 
 /** Each pod is created or deleted once in this time. */
 export const SECONDS_PER_POD_EVENT = 3600;

@@ -1,7 +1,8 @@
 /** Changes the limits of running Typha processes through bulrushctl and Helm. */
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
-import { type LimitForecast, type LimitsData, parseLimits } from "@bulrush/proto/admin";
+import { type LimitsData, parseLimits } from "@bulrush/fleet";
+import type { LimitForecast } from "@bulrush/proto/admin";
 import { helmBinary } from "../../harness/real-cluster/tools.ts";
 import { HELM_VERSIONS } from "../../tests/deploy/chart.ts";
 import type { ScenarioFigures, ScenarioOptions } from "../scenario.ts";

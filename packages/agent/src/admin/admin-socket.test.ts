@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { DriftReport, HostReport } from "@bulrush/dataplane";
-import { HealthAggregator } from "@bulrush/service";
+import { HealthAggregator } from "@bulrush/runtime";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import { type AdminSocketOptions, serveAdminSocket } from "./admin-socket.ts";

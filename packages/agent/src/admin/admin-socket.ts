@@ -10,7 +10,7 @@ import {
   serveUnixSocket,
   simpleRouter,
   textReply,
-} from "@bulrush/service";
+} from "@bulrush/runtime";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import { type GraphOutput, graphReply } from "./graph-stream.ts";
 

@@ -13,7 +13,7 @@ import { loadFelixConfig } from "@bulrush/config";
 import { dataplaneConfig } from "@bulrush/dataplane";
 import { CALICO_V3, parseKey, type Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
-import { silentLogger } from "@bulrush/service";
+import { silentLogger } from "@bulrush/runtime";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { agentRig, readyFlag, update } from "../testing/agent-rig.ts";
 import { type AdminSocketOptions, serveAdminSocket } from "./admin-socket.ts";

@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { type Clock, messageOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
-import { type Logger, type Reply, textReply } from "@bulrush/service";
+import { type Logger, type Reply, textReply } from "@bulrush/runtime";
 import type { LiveDataplane } from "../pipeline/live-dataplane.ts";
 import { replay } from "../pipeline/replay.ts";
 

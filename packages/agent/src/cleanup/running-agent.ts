@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { createServer } from "node:net";
 import { type Clock, sleep } from "@bulrush/base";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 
 const SOCKET_PREFIX = "bulrush-agent.running.";
 const PROBE_TIMEOUT_MS = 5000;

@@ -8,7 +8,7 @@ import {
   type ReloadClass,
   type SettingsTable,
 } from "@bulrush/config";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { AgentError } from "../errors.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { type LocalSettings, saveLastGood } from "./local-settings.ts";

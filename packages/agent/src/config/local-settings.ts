@@ -11,7 +11,7 @@ import {
   loadFelixConfig,
 } from "@bulrush/config";
 import { readLocalSources } from "@bulrush/config/node";
-import type { SettingsReadResult } from "@bulrush/service";
+import type { SettingsReadResult } from "@bulrush/runtime";
 import { FLOWS_DIRECTORY } from "../state/state-files.ts";
 import { standaloneDefaults } from "./standalone-defaults.ts";
 

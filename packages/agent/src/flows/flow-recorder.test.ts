@@ -8,7 +8,7 @@ import { formatKey, type Update } from "@bulrush/model";
 import { flowUpload } from "@bulrush/proto/admin";
 import type { FlowUpload } from "@bulrush/proto/flows";
 import { testFlow, testPeer } from "@bulrush/proto/testing";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import * as v from "valibot";
 import { FlowRecorder } from "./flow-recorder.ts";

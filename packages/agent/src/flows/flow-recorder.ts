@@ -4,7 +4,7 @@ import type { FelixConfig } from "@bulrush/config";
 import type { FlowBatch, FromDataplane, ObservedFlow } from "@bulrush/dataplane";
 import type { Update, WorkloadEndpoint } from "@bulrush/model";
 import { type AddressChange, ANY_ADDRESS, type NodeProblem } from "@bulrush/proto";
-import type { Metrics, Runtime } from "@bulrush/service";
+import type { Metrics, Runtime } from "@bulrush/runtime";
 import type { AgentListener } from "../agent.ts";
 import { FlowUploader, type Progress } from "./flow-uploader.ts";
 import type { Gap } from "./gaps.ts";

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { Backoff, type Clock, Throttle } from "@bulrush/base";
 import type { NodeProblem } from "@bulrush/proto";
 import { type FlowUpload, MAX_REPEAT_DELAY_MS } from "@bulrush/proto/flows";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import type { ManagerClient, UploadResult } from "./manager-client.ts";
 import type { Batch, Spool } from "./spool.ts";
 import { TicketCache } from "./ticket-cache.ts";

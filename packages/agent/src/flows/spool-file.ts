@@ -5,7 +5,7 @@ import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
 import { hasCode } from "@bulrush/base";
 import { replaceFile } from "@bulrush/base/files";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { SerialQueue } from "../serial-queue.ts";
 
 /** Holds a CRC-32 in 4 big-endian bytes, and then V8's serialization of a value. Rename it when that value's type changes. */

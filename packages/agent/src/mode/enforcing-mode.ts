@@ -10,7 +10,7 @@ import {
 } from "@bulrush/dataplane";
 import { removeStartupTaint } from "@bulrush/datastore";
 import { openNftConnection } from "@bulrush/nftables";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import type { Agent } from "../agent.ts";
 import { markAgentRunning } from "../cleanup/running-agent.ts";
 import { createControllers } from "../controllers.ts";

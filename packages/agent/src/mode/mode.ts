@@ -1,4 +1,4 @@
-import type { DaemonRuntime, Shutdown } from "@bulrush/service";
+import type { DaemonRuntime, Shutdown } from "@bulrush/runtime";
 import type { AdminSocketOptions } from "../admin/admin-socket.ts";
 import type { Agent, AgentOptions } from "../agent.ts";
 import type { EffectiveSettings } from "../config/effective-settings.ts";

@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, test } from "node:test";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { NOT_ASSESSED } from "@bulrush/dataplane";
-import { HealthAggregator, silentLogger } from "@bulrush/service";
+import { HealthAggregator, silentLogger } from "@bulrush/runtime";
 import { ManualClock, tempDirectory, waitFor } from "@bulrush/testkit";
 import { nodeReport } from "../report/typha-reports.ts";
 import { CniController } from "./cni-controller.ts";

@@ -8,7 +8,7 @@ import { type NodeNetwork, publishNodeNetwork, runtimeNetworkError } from "@bulr
 import type { Block, NodeResource, Update } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { NodeProblem } from "@bulrush/proto";
-import type { HealthAggregator, Logger } from "@bulrush/service";
+import type { HealthAggregator, Logger } from "@bulrush/runtime";
 import type { AgentListener } from "../agent.ts";
 import { AgentError } from "../errors.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";

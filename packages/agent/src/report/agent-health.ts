@@ -2,7 +2,7 @@ import type { CancelTimer, Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { DataplaneHandle, DataplaneStatus, ProtectionProblem } from "@bulrush/dataplane";
 import { problemText, protectionReport } from "@bulrush/proto";
-import type { HealthAggregator, HealthReporter } from "@bulrush/service";
+import type { HealthAggregator, HealthReporter } from "@bulrush/runtime";
 
 const DATAPLANE_REPORTER = "InternalDataplaneMainLoop";
 const REPORT_INTERVAL_MS = 10_000;

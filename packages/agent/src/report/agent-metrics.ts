@@ -8,7 +8,7 @@ import {
 } from "@bulrush/dataplane";
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
-import type { Metrics } from "@bulrush/service";
+import type { Metrics } from "@bulrush/runtime";
 import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
 import type { StateReport } from "../state/state-store.ts";
 

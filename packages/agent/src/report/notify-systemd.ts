@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import type { AgentListener } from "../agent.ts";
 
 const TIMEOUT_MS = 60_000;

@@ -1,7 +1,7 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { PodNotice, ProtectionProblem } from "@bulrush/dataplane";
 import { degradedIdentitySummary } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 
 type Problem = ProtectionProblem | PodNotice;
 

@@ -1,6 +1,6 @@
 import type { Rejection } from "@bulrush/calc";
 import { objectName } from "@bulrush/model";
-import type { Logger, Metrics } from "@bulrush/service";
+import type { Logger, Metrics } from "@bulrush/runtime";
 
 /**
  * Maximum number of rejected policies per namespace that get their own metric series, or their own log line in one

@@ -1,6 +1,6 @@
 import { busiest, readRuleCounters } from "@bulrush/dataplane";
 import type { NftConnection } from "@bulrush/nftables";
-import type { Logger, Metrics } from "@bulrush/service";
+import type { Logger, Metrics } from "@bulrush/runtime";
 
 /** Limits the cardinality of rule metrics. Further rules are summed into one "(others)" series per direction. */
 const MAX_RULES = 1000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import { recordingLogger } from "@bulrush/testkit";
 import { registerWireguardMetrics } from "./wireguard-metrics.ts";
 

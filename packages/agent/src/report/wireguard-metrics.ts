@@ -1,6 +1,6 @@
 import type { FelixConfig } from "@bulrush/config";
 import type { readWireguardDevices } from "@bulrush/dataplane";
-import type { Logger, Metrics } from "@bulrush/service";
+import type { Logger, Metrics } from "@bulrush/runtime";
 
 type Settings = Pick<
   FelixConfig,

@@ -3,7 +3,7 @@ import { hostNets, isPodOf, workloadNets } from "@bulrush/calc";
 import type { PodAddressWriter } from "@bulrush/datastore";
 import { hasEarlyAddresses, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { parseRevision, type Sandbox } from "@bulrush/proto";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 import type { SyncClient } from "@bulrush/sync-client";
 import { isStaticUid } from "./cni-result.ts";
 

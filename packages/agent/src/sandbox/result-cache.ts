@@ -4,7 +4,7 @@ import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
 import { listDirectory } from "@bulrush/base/files";
 import type { Link, Route, RouteConnection } from "@bulrush/netlink";
 import type { Sandbox } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { type CniResult, parseCniResult } from "./cni-result.ts";
 
 /** Interval between reads of the directory: for interfaces that vanish, and instead of inotify while that fails. */

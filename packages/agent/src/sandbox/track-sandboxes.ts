@@ -5,7 +5,7 @@ import { DatastoreError, openPodAddressWriter, type PodAddressWriter } from "@bu
 import { sameValue } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { Sandbox } from "@bulrush/proto";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 import type { Agent, AgentListener } from "../agent.ts";
 import type { ProcessOptions } from "../config/local-settings.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";

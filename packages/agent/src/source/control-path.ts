@@ -14,7 +14,7 @@ import {
   readHostPaths,
 } from "@bulrush/dataplane";
 import { formatAddress, parseAddress } from "@bulrush/ip";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { parseServerAddress, type ServerAddress } from "@bulrush/sync-client";
 import * as v from "valibot";
 import { SerialQueue } from "../serial-queue.ts";

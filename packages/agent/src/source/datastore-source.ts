@@ -7,7 +7,7 @@ import {
   type Syncer,
 } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/model";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import type { ServerAddress } from "@bulrush/sync-client";
 import type { Source, SourceCallbacks, SourceReport } from "./source.ts";
 import { dedupeRestored } from "./dedupe-restored.ts";

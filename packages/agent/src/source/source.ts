@@ -1,7 +1,7 @@
 import type { FelixConfig } from "@bulrush/config";
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
 import type { AddressChange, KindPosition, NodeReport } from "@bulrush/proto";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
 import type { DirectoryTracker } from "./directory-tracker.ts";
 

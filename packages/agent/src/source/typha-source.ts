@@ -1,5 +1,5 @@
 import { MAX_SCOPE_NAMESPACES, SHADOW_AGENT_INFO } from "@bulrush/proto";
-import { programVersion } from "@bulrush/service";
+import { programVersion } from "@bulrush/runtime";
 import {
   createSyncClient,
   formatServerAddress,

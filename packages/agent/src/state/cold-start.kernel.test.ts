@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { FelixConfig } from "@bulrush/config";
 import { testConfig } from "@bulrush/dataplane/testing";
-import { silentLogger } from "@bulrush/service";
+import { silentLogger } from "@bulrush/runtime";
 import { kernelTests, tempDirectory } from "@bulrush/testkit";
 import { update } from "../testing/agent-rig.ts";
 import { closeWorkloads, recordAbsenceOfPolicy } from "./cold-start.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type CancelTimer, hasCode, messageOf, pushAll } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { KindPosition } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { AgentError } from "../errors.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { bytesOf } from "./record.ts";

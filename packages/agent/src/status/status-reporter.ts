@@ -2,7 +2,7 @@ import { type CancelTimer, messageOf, setOrDelete, withTimeout } from "@bulrush/
 import type { FelixConfig } from "@bulrush/config";
 import type { FromDataplane } from "@bulrush/dataplane";
 import type { StatusStore } from "@bulrush/datastore";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 import { endpointKey, isEndpointKey, statusPrefix } from "./status-keys.ts";
 
 export type StatusSettings = Pick<

@@ -7,7 +7,7 @@ import type {
 } from "@bulrush/dataplane";
 import { formatKey, type Key, type Update, type Value } from "@bulrush/model";
 import type { KindPosition, NodeReport, ToDataplane } from "@bulrush/proto";
-import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
+import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/runtime";
 import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import { Agent, type AgentOptions } from "../agent.ts";
 import { EffectiveSettings } from "../config/effective-settings.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { must } from "@bulrush/base";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import { formatKey, type Update } from "@bulrush/model";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import type { SourceCallbacks } from "../source/source.ts";
 import { TunnelAddresses } from "./tunnel-addresses.ts";

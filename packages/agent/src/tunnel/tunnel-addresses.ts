@@ -2,7 +2,7 @@ import { Backoff, type CancelTimer, setOrDelete } from "@bulrush/base";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
-import type { Metrics, Runtime } from "@bulrush/service";
+import type { Metrics, Runtime } from "@bulrush/runtime";
 import type { Source, SourceFactory } from "../source/source.ts";
 
 export interface TunnelAddressesOptions extends Runtime {

@@ -1,6 +1,6 @@
 import { Backoff, type CancelTimer } from "@bulrush/base";
 import type { FromDataplane } from "@bulrush/dataplane";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 
 export interface WireguardKeysOptions extends Runtime {
   /** Writes the public key to the local Node; "" removes it. Returns true if the Node changed; rejects on failure. */

@@ -1,4 +1,5 @@
-import { type IsolationView, isolationSummary, mostOpenFirst } from "@bulrush/proto/admin";
+import { isolationSummary, mostOpenFirst } from "@bulrush/fleet";
+import type { IsolationView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { formatCount, formatTime } from "../data/format.ts";
 import { usePolled } from "../data/use-polled.ts";

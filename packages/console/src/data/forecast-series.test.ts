@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ForecastInputs } from "@bulrush/proto/admin";
+import type { ForecastInputs } from "@bulrush/fleet";
 import { forecastSeries } from "./forecast-series.ts";
 import { clippedMaximum } from "./series.ts";
 

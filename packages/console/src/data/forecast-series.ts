@@ -1,4 +1,4 @@
-import { type ForecastInputs, forecastLimit } from "@bulrush/proto/admin";
+import { type ForecastInputs, forecastLimit } from "@bulrush/fleet";
 import type { Series } from "./series.ts";
 
 const STEPS = 100;

@@ -1,4 +1,5 @@
-import { DEFAULT_LIMITS, type ForecastInputs, forecastLimit, forecastQuery } from "@bulrush/proto/admin";
+import { DEFAULT_LIMITS, type ForecastInputs, forecastLimit } from "@bulrush/fleet";
+import { forecastQuery } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import * as v from "valibot";

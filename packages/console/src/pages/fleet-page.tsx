@@ -1,5 +1,6 @@
 import { maxOf, minOf } from "@bulrush/base";
-import { fleetLimits, type FleetView } from "@bulrush/proto/admin";
+import { fleetLimits } from "@bulrush/fleet";
+import type { FleetView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { LineChart } from "../components/line-chart.tsx";

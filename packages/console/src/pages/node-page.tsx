@@ -1,11 +1,5 @@
-import {
-  assessFleet,
-  bgpReports,
-  type FleetState,
-  isAgent,
-  isEnforcingAgent,
-  omittedProblems,
-} from "@bulrush/proto/admin";
+import { assessFleet, bgpReports, isAgent, isEnforcingAgent, omittedProblems } from "@bulrush/fleet";
+import type { FleetState } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { Pending } from "../components/pending.tsx";

@@ -1,6 +1,7 @@
 /** The part of `status` that shows what policy isolates. The manager counts it, and it never affects the exit code. */
 import { abortable, messageOf, pluralize, printable } from "@bulrush/base";
-import { type FleetView, type IsolationView, isolationSummary, mostOpenFirst, ROUTES } from "@bulrush/proto/admin";
+import { isolationSummary, mostOpenFirst } from "@bulrush/fleet";
+import { type FleetView, type IsolationView, ROUTES } from "@bulrush/proto/admin";
 import type { Output } from "../cli/io.ts";
 import { printRows } from "../store/print-table.ts";
 import { type AdminClient, readJson } from "./admin-http.ts";

@@ -1,15 +1,8 @@
 /** Collects the facts about a fleet for `status` and `wait`. `assessFleet` alone decides what they mean. */
 import { messageOf, printable, sleep, systemClock } from "@bulrush/base";
 import { TypedKubeClient } from "@bulrush/kube/typed-client";
-import {
-  assessFleet,
-  type ClusterFacts,
-  type FleetFacts,
-  type FleetState,
-  type FleetView,
-  type HealthScope,
-  type PeerState,
-} from "@bulrush/proto/admin";
+import { assessFleet, type ClusterFacts, type FleetFacts, type HealthScope } from "@bulrush/fleet";
+import type { FleetState, FleetView, PeerState } from "@bulrush/proto/admin";
 import type { V1Pod } from "@kubernetes/client-node";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";

@@ -3,7 +3,8 @@ import { formatList, messageOf, printable, sleep, systemClock } from "@bulrush/b
 import { convertResources, resourceIdOf, withRollback } from "@bulrush/convert";
 import type { DatastoreWriter } from "@bulrush/datastore";
 import { formatKey, objectName, policyKeyOf, type PolicyKey, type Resource, sameValue } from "@bulrush/model";
-import { type PolicyStatus, ROUTES } from "@bulrush/proto/admin";
+import type { PolicyStatus } from "@bulrush/fleet";
+import { ROUTES } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";

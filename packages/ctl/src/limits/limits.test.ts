@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { connectionLimit, type FleetView, type LimitForecast } from "@bulrush/proto/admin";
+import { connectionLimit } from "@bulrush/fleet";
+import type { FleetView, LimitForecast } from "@bulrush/proto/admin";
 import { seededRandom } from "@bulrush/base";
 import { IS_LONG, SEED, waitFor } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";

@@ -5,10 +5,10 @@ import {
   type ForecastInputs,
   forecastLimit,
   LIMIT_NAMES,
-  type LimitForecast,
   recommendSizing,
   type Sizing,
-} from "@bulrush/proto/admin";
+} from "@bulrush/fleet";
+import type { LimitForecast } from "@bulrush/proto/admin";
 import { reportWarnings } from "../cli/report.ts";
 import { ADMIN_OPTIONS, anyTypha } from "../fleet/admin-client.ts";
 import { namesCluster } from "../cli/cluster-options.ts";

@@ -2,19 +2,17 @@ import { isDeepStrictEqual } from "node:util";
 import { formatList, messageOf, pluralize, printable, sleep, systemClock } from "@bulrush/base";
 import {
   type FleetLimits,
-  type FleetView,
   fleetLimits,
   forecastLimit,
   forecastMoves,
   LIMIT_NAMES,
   LIMITS_CONFIG_MAP,
   type LimitName,
-  type LimitSettings,
   type LimitsData,
   parseLimits,
-  ROUTES,
   tuneLimit,
-} from "@bulrush/proto/admin";
+} from "@bulrush/fleet";
+import { type FleetView, type LimitSettings, ROUTES } from "@bulrush/proto/admin";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { parseDurationOption, timeoutMsOf, timeoutOption } from "../cli/option-values.ts";

@@ -2,7 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { formatList, messageOf, printable, pushAll, sleep, systemClock } from "@bulrush/base";
 import type { KeyDigest, StandaloneReport } from "@bulrush/dataplane";
-import { type ComparedKV, errorProblem, type FleetProblem, unconfirmedChanges } from "@bulrush/proto/admin";
+import { errorProblem, unconfirmedChanges } from "@bulrush/fleet";
+import type { ComparedKV, FleetProblem } from "@bulrush/proto/admin";
 import { queryAgent } from "../agent/agent-client.ts";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";

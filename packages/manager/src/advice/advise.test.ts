@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { lint } from "@bulrush/analysis/lint";
 import { convertResources, LAST_APPLIED } from "@bulrush/convert";
 import { applyDefaults, formatIssue, type Resource } from "@bulrush/model";
-import { formatFindings, isError, validateSubmitted } from "@bulrush/server/admission";
+import { formatFindings, isError, validateSubmitted } from "@bulrush/control-plane/admission";
 import fc from "fast-check";
 import { ClusterStore } from "../cluster-state.ts";
 import { StoredIndex } from "./stored-index.ts";

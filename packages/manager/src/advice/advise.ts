@@ -4,7 +4,7 @@ import { pushAll, tryParseJson } from "@bulrush/base";
 import { type Budget, convertResources, COUNTS, LAST_APPLIED } from "@bulrush/convert";
 import { fieldsOf, formatKey, type Resource, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { type FlowRecord, localEnd } from "@bulrush/proto/flows";
-import type { UserInfo } from "@bulrush/server";
+import type { UserInfo } from "@bulrush/control-plane";
 import {
   type AdmissionRequest,
   formatFindings,
@@ -12,7 +12,7 @@ import {
   isUnchanged,
   resourceOf,
   validateSubmitted,
-} from "@bulrush/server/admission";
+} from "@bulrush/control-plane/admission";
 import { selectorsOf, selectorTest, writeOf } from "./replay-state.ts";
 import { replayWarnings } from "./replay-warnings.ts";
 import type { ReadStored } from "./stored-index.ts";

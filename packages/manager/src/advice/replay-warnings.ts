@@ -3,7 +3,7 @@ import type { BrokenConnection } from "@bulrush/analysis/replay";
 import { pluralize, pushAll } from "@bulrush/base";
 import { formatTimestamp } from "@bulrush/model";
 import { type FlowRecord, recordWarnings, whyIncomplete } from "@bulrush/proto/flows";
-import { formatFindings } from "@bulrush/server/admission";
+import { formatFindings } from "@bulrush/control-plane/admission";
 import { DAY_MS } from "../record/storage/buckets.ts";
 import { replayWrite, type Write } from "./replay-state.ts";
 import type { ReadStored } from "./stored-index.ts";

@@ -19,8 +19,8 @@ import {
   statusOf,
   tenantOf,
   type UserInfo,
-} from "@bulrush/server";
-import type { HttpServerHandle } from "@bulrush/service";
+} from "@bulrush/control-plane";
+import type { HttpServerHandle } from "@bulrush/runtime";
 import { queryAs } from "../api/tenant-view.ts";
 import type { Context } from "../context.ts";
 import type { FlowRecorder } from "../record/create-record.ts";

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import type { HttpApp } from "@bulrush/server";
-import type { Logger } from "@bulrush/service";
+import type { HttpApp } from "@bulrush/control-plane";
+import type { Logger } from "@bulrush/runtime";
 
 const CONSOLE_HEADERS = {
   "content-security-policy":

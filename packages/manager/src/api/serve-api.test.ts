@@ -8,7 +8,7 @@ import type { KubeTransport } from "@bulrush/kube";
 import { formatKey, type Update } from "@bulrush/model";
 import { decodeServerMessage, type ServerMessage } from "@bulrush/proto";
 import { ADMIN_AUDIENCE, type ManagerStatus, ROUTES, TENANT_PREFIX, TOKEN_HEADER } from "@bulrush/proto/admin";
-import { FakeCluster } from "@bulrush/server/testing";
+import { FakeCluster } from "@bulrush/control-plane/testing";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { startTestManager } from "../testing/index.ts";
 

@@ -1,7 +1,7 @@
 import { messageOf } from "@bulrush/base";
 import { type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
-import { type HttpApp, httpError, limitRequests, serveAdmin, type UserInfo } from "@bulrush/server";
-import type { HttpServerHandle } from "@bulrush/service";
+import { type HttpApp, httpError, limitRequests, serveAdmin, type UserInfo } from "@bulrush/control-plane";
+import type { HttpServerHandle } from "@bulrush/runtime";
 import type { ClusterStore } from "../cluster-state.ts";
 import type { Context } from "../context.ts";
 import { isolationReader } from "../isolation/isolation-reader.ts";

@@ -1,8 +1,9 @@
 /** The routes for the API server's Service proxy. Anyone can reach their port, so each request needs a token. */
 import { sleep } from "@bulrush/base";
 import { objectName, parseKey } from "@bulrush/model";
-import { type PolicyStatus, RolloutAssessment, ROUTES, TENANT_PREFIX, TOKEN_HEADER } from "@bulrush/proto/admin";
-import { type HttpApp, httpError, tenantOf, type UserInfo } from "@bulrush/server";
+import { type PolicyStatus, RolloutAssessment } from "@bulrush/fleet";
+import { ROUTES, TENANT_PREFIX, TOKEN_HEADER } from "@bulrush/proto/admin";
+import { type HttpApp, httpError, tenantOf, type UserInfo } from "@bulrush/control-plane";
 import type { Context } from "../context.ts";
 import { typhaObserver } from "../policy-status/typha-observer.ts";
 import type { TyphaLink } from "../typha/typha-link.ts";

@@ -11,7 +11,7 @@ import {
   matchesQuery,
   type RecordedFlow,
 } from "@bulrush/proto/flows";
-import { type AccessReviewer, httpError, type UserInfo } from "@bulrush/server";
+import { type AccessReviewer, httpError, type UserInfo } from "@bulrush/control-plane";
 import { withPolicyVerdict } from "../record/denials/episode.ts";
 
 /** Reads the record. With `readable`, it reads only the flows that were recorded at the pods of these namespaces. */

@@ -1,5 +1,5 @@
 import { type ConfigSources, incompleteTls, loadConfig, type LoadedConfig } from "@bulrush/config";
-import { serverTlsProblems } from "@bulrush/server";
+import { serverTlsProblems } from "@bulrush/control-plane";
 import { MANAGER_TABLE, type ManagerConfig } from "./manager-table.ts";
 
 /** Reads all settings: environment, then file, then defaults. Never throws; see `errors` of the result. */

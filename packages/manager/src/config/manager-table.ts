@@ -11,7 +11,7 @@ import {
   type ValuesOf,
 } from "@bulrush/config";
 import { parseQuantity } from "@bulrush/convert";
-import { SERVER_SETTINGS } from "@bulrush/server";
+import { SERVER_SETTINGS } from "@bulrush/control-plane";
 
 /** The parsed settings of a manager process. */
 export type ManagerConfig = ValuesOf<typeof MANAGER_TABLE>;

@@ -1,6 +1,6 @@
 import { addCount, messageOf, truncate } from "@bulrush/base";
 import { type FlowGap, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
-import type { Counter, Logger } from "@bulrush/service";
+import type { Counter, Logger } from "@bulrush/runtime";
 
 /** A namespace may use only as much of the queue as it leaves free. */
 const MAX_QUEUED_BYTES = 32 * 1024 * 1024;

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { must } from "@bulrush/base";
 import type { FlowGap, RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow, testPeer } from "@bulrush/proto/testing";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import { ManualClock, recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { loadManagerConfig } from "../config/load-manager-config.ts";
 import { type Entry, ExportQueue } from "./export-queue.ts";

@@ -1,7 +1,7 @@
 import { type Clock, getOrInsert, messageOf, truncate } from "@bulrush/base";
 import { programVersion } from "@bulrush/base/version";
 import { localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { type Attributes, diag, DiagLogLevel, type HrTime, SeverityNumber } from "@opentelemetry/api";
 import { OTLPLogExporter } from "@opentelemetry/exporter-logs-otlp-proto";
 import { detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";

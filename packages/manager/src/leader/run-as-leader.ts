@@ -1,6 +1,6 @@
 import { messageOf, putRecent } from "@bulrush/base";
 import { openServerTransport } from "@bulrush/kube/client-node";
-import { kubernetesConfig } from "@bulrush/server";
+import { kubernetesConfig } from "@bulrush/control-plane";
 import type { Context } from "../context.ts";
 import { type ClusterAccess, whileElected } from "./lease.ts";
 import type { TaskHealth } from "./task-health.ts";

@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import type { Collection, KubeFetch, KubeRequest } from "@bulrush/kube";
 import { typedApi } from "@bulrush/kube/client-node";
 import { formatTimestamp, KIND_BY_KEY, objectName, STATUS_ANNOTATION } from "@bulrush/model";
-import type { PolicyStatus } from "@bulrush/proto/admin";
+import type { PolicyStatus } from "@bulrush/fleet";
 import type { CoreV1Event, V1Condition } from "@kubernetes/client-node";
 import { V1MicroTime } from "@kubernetes/client-node/dist/types.js";
 import type { ClusterAccess } from "../leader/lease.ts";

@@ -1,6 +1,7 @@
 import { type Clock, hasCode, messageOf, must, putRecent } from "@bulrush/base";
 import type { PolicyKind } from "@bulrush/model";
-import { ANY_NAMESPACE, type PolicyStatus, type Rollout, RolloutAssessment } from "@bulrush/proto/admin";
+import { ANY_NAMESPACE, type PolicyStatus, RolloutAssessment } from "@bulrush/fleet";
+import type { Rollout } from "@bulrush/proto/admin";
 
 /** A stored policy. */
 export interface PolicyObject {

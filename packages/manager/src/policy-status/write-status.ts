@@ -2,7 +2,7 @@ import { sleep } from "@bulrush/base";
 import type { CalicoGroupVersion } from "@bulrush/datastore";
 import { detectApiGroup } from "@bulrush/datastore/api-group";
 import { isCalicoKind, isClusterKind, KIND_BY_KEY, POLICY_KINDS, type PolicyKind } from "@bulrush/model";
-import { kubernetesConfig } from "@bulrush/server";
+import { kubernetesConfig } from "@bulrush/control-plane";
 import type { Context } from "../context.ts";
 import type { ClusterAccess } from "../leader/lease.ts";
 import type { TaskHealth } from "../leader/task-health.ts";

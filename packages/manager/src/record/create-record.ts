@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { abortable } from "@bulrush/base";
 import type { FleetProblem } from "@bulrush/proto/admin";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
-import { httpError, statusOf } from "@bulrush/server";
+import { httpError, statusOf } from "@bulrush/control-plane";
 import type { StoredIndex } from "../advice/stored-index.ts";
 import { storageLimitBytes } from "../config/manager-table.ts";
 import type { Context } from "../context.ts";

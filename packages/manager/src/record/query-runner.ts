@@ -4,7 +4,7 @@ import { deserialize } from "node:v8";
 import { pushAll } from "@bulrush/base";
 import { serviceOfSlice, type EndpointSliceResource, type Update } from "@bulrush/model";
 import type { FlowDenial, FlowQuery, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
-import { FairWorkers } from "@bulrush/server";
+import { FairWorkers } from "@bulrush/control-plane";
 import { readStateFor } from "../advice/read-state.ts";
 import type { Ref, StoredIndex } from "../advice/stored-index.ts";
 import type { Context } from "../context.ts";

@@ -4,7 +4,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { sleep, withTimeout } from "@bulrush/base";
-import { httpError } from "@bulrush/server";
+import { httpError } from "@bulrush/control-plane";
 import workerpool, { type Pool } from "workerpool";
 import type { Context } from "../context.ts";
 import { ClusterWatch, type WatchBatch } from "./naming/cluster-watch.ts";

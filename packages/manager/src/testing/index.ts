@@ -1,5 +1,5 @@
 import { systemClock } from "@bulrush/base";
-import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
+import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/runtime";
 import { tempDirectory, testRandom } from "@bulrush/testkit";
 import { loadManagerConfig } from "../config/load-manager-config.ts";
 import type { ManagerDependencies } from "../context.ts";

@@ -1,7 +1,7 @@
 import { type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { messageOf, readAtMost, withTimeout } from "@bulrush/base";
-import { kubernetesConfig } from "@bulrush/server";
+import { kubernetesConfig } from "@bulrush/control-plane";
 import { formatServerAddress, type ServerSource, tlsOptions, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
 import type { Context } from "../context.ts";
 

@@ -3,7 +3,7 @@ import { printable, truncate } from "@bulrush/base";
 import { canonicalAddress } from "@bulrush/ip";
 import { flowUpload } from "@bulrush/proto/admin";
 import type { FlowDecision, FlowUpload, RepeatedFlow, UploadedFlow } from "@bulrush/proto/flows";
-import { httpError } from "@bulrush/server";
+import { httpError } from "@bulrush/control-plane";
 import * as v from "valibot";
 import { invalidNumberIn } from "../record/storage/flow-row.ts";
 

@@ -8,7 +8,7 @@ import { DatabaseSync } from "node:sqlite";
 import { type TestContext, test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import type { RecordedFlow } from "@bulrush/proto/flows";
-import { silentLogger } from "@bulrush/service";
+import { silentLogger } from "@bulrush/runtime";
 import { CertificateAuthority, tempDirectory, waitFor } from "@bulrush/testkit";
 import { loadManagerConfig } from "../config/load-manager-config.ts";
 import type { Upload } from "../record/write/store-uploads.ts";

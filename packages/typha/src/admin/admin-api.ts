@@ -1,15 +1,15 @@
+import { forecastLimit } from "@bulrush/fleet";
 import {
   type CachesView,
   type ClientsView,
   type CompareRequest,
   type CompareResponse,
-  forecastLimit,
   type PeerState,
   ROUTES,
   type StatusView,
 } from "@bulrush/proto/admin";
-import { type AdminServerOptions, type HttpApp, limitRequests, serveAdmin } from "@bulrush/server";
-import type { HttpServerHandle } from "@bulrush/service";
+import { type AdminServerOptions, type HttpApp, limitRequests, serveAdmin } from "@bulrush/control-plane";
+import type { HttpServerHandle } from "@bulrush/runtime";
 import type { Fleet } from "../fleet/fleet.ts";
 
 /** The data behind the admin API. `compare` returns undefined for an unknown syncer type. */

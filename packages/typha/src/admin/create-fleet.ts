@@ -1,7 +1,8 @@
 import { maxOf, must } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { objectName, type PolicyKey, rollbackOf, type Update } from "@bulrush/model";
-import { isEnforcingAgent, limitOf, type PeerState, type Rollout, type RolloutRequest } from "@bulrush/proto/admin";
+import { isEnforcingAgent, limitOf } from "@bulrush/fleet";
+import type { PeerState, Rollout, RolloutRequest } from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { certificateViews } from "../fleet/certificates.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HealthAggregator } from "@bulrush/service";
+import { HealthAggregator } from "@bulrush/runtime";
 import type { KindReport } from "@bulrush/datastore";
 import { ManualClock } from "@bulrush/testkit";
 import type { Pipeline } from "../pipeline/pipeline.ts";

@@ -1,6 +1,6 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import { formatTimestamp } from "@bulrush/model";
-import type { HealthAggregator, HealthReporter } from "@bulrush/service";
+import type { HealthAggregator, HealthReporter } from "@bulrush/runtime";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 
 export interface TyphaHealthOptions {

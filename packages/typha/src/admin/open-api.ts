@@ -3,8 +3,8 @@ import { toJsonSchema } from "@valibot/to-json-schema";
 import type { FastifySchema } from "fastify";
 import type { GenericSchema } from "valibot";
 import { ROUTES } from "@bulrush/proto/admin";
-import { createHttpApp } from "@bulrush/server";
-import { silentLogger } from "@bulrush/service";
+import { createHttpApp } from "@bulrush/control-plane";
+import { silentLogger } from "@bulrush/runtime";
 
 /** Generates one OpenAPI document for all ports, from a temporary app that declares every route. */
 export async function openApiDocument(): Promise<object> {

@@ -2,7 +2,7 @@ import { compareStrings } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { formatTimestamp } from "@bulrush/model";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
-import { type DaemonRuntime, programVersion } from "@bulrush/service";
+import { type DaemonRuntime, programVersion } from "@bulrush/runtime";
 import type { BgpFeed } from "../bgp/bgp-feed.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { LiveLimits } from "../config/live-limits.ts";

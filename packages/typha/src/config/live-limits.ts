@@ -7,13 +7,12 @@ import {
   DEFAULT_LIMITS,
   impossibleBounds,
   LIMITS_CONFIG_MAP,
-  type LimitSettings,
   type LimitsData,
-  type LimitsView,
   parseLimits,
   tunedLimits,
-} from "@bulrush/proto/admin";
-import type { Logger } from "@bulrush/service";
+} from "@bulrush/fleet";
+import type { LimitSettings, LimitsView } from "@bulrush/proto/admin";
+import type { Logger } from "@bulrush/runtime";
 import type { TyphaConfig } from "./typha-table.ts";
 
 /** The settings that SIGHUP applies. All others need a restart. */

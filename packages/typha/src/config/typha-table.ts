@@ -13,8 +13,8 @@ import {
   text,
   type ValuesOf,
 } from "@bulrush/config";
-import { DEFAULT_LIMITS, LIMITS_CONFIG_MAP } from "@bulrush/proto/admin";
-import { SERVER_SETTINGS } from "@bulrush/server";
+import { DEFAULT_LIMITS, LIMITS_CONFIG_MAP } from "@bulrush/fleet";
+import { SERVER_SETTINGS } from "@bulrush/control-plane";
 
 /** The parsed settings of a Typha process. Times are in seconds. */
 export type TyphaConfig = ValuesOf<typeof TYPHA_TABLE>;

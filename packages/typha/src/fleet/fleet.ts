@@ -1,12 +1,6 @@
 import { type Clock, compareStrings, messageOf, sleep, withTimeout } from "@bulrush/base";
-import {
-  assessFleet,
-  type FleetClientsView,
-  type FleetState,
-  type FleetView,
-  type PeerState,
-  ROUTES,
-} from "@bulrush/proto/admin";
+import { assessFleet } from "@bulrush/fleet";
+import { type FleetClientsView, type FleetState, type FleetView, type PeerState, ROUTES } from "@bulrush/proto/admin";
 import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
 import { fetchReplica } from "../server/fetch-replica.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";

@@ -7,7 +7,7 @@ import {
   findLegacyData,
   legacyDataError,
 } from "@bulrush/datastore";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 
 export interface DatastoreInitializerOptions {
   /** The InitializeDatastore setting. An empty string means `auto`. */

@@ -1,7 +1,7 @@
 import { ADDRESS_CONFLICT } from "@bulrush/convert";
 import type { KindReport } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
-import type { Metrics } from "@bulrush/service";
+import type { Metrics } from "@bulrush/runtime";
 import type { Pipeline } from "./pipeline.ts";
 
 type KindSource = Pick<Pipeline, "type" | "kinds" | "backlogs" | "problems">;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KindReport } from "@bulrush/datastore";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import { registerKindMetrics } from "./kind-metrics.ts";
 import { formatKindProblems } from "./kind-status.ts";
 

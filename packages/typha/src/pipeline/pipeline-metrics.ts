@@ -1,5 +1,5 @@
 import type { SyncerType } from "@bulrush/proto";
-import type { Metrics } from "@bulrush/service";
+import type { Metrics } from "@bulrush/runtime";
 import type { PublishResult, SnapshotCache } from "../cache/snapshot-cache.ts";
 
 /** Records the metrics of one snapshot cache. */

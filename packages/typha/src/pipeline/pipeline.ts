@@ -3,7 +3,7 @@ import type { Backlog, KindReport, SyncedKind, Syncer, SyncerConsumer } from "@b
 import type { Problem } from "@bulrush/convert";
 import { formatKey, rollbackOf, type SyncStatus, type Update } from "@bulrush/model";
 import { frameMessage, type SyncerType } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { FeaturesInUse } from "./features-in-use.ts";

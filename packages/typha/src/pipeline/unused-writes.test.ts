@@ -20,7 +20,7 @@ import {
   SYNCER_TYPES,
   validateResource,
 } from "@bulrush/model";
-import { createMetrics, silentLogger } from "@bulrush/service";
+import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { ManualClock } from "@bulrush/testkit";
 import { BgpFeed } from "../bgp/bgp-feed.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";

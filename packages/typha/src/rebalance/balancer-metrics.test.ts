@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { createBalancerMetrics } from "./balancer-metrics.ts";
 

@@ -1,4 +1,4 @@
-import type { Counter, Metrics } from "@bulrush/service";
+import type { Counter, Metrics } from "@bulrush/runtime";
 
 export type BalancerMetrics = ReturnType<typeof createBalancerMetrics>;
 

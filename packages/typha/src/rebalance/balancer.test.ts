@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { IS_LONG, ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { seededRandom } from "@bulrush/base";
-import { forecastMoves } from "@bulrush/proto/admin";
-import { silentLogger } from "@bulrush/service";
+import { forecastMoves } from "@bulrush/fleet";
+import { silentLogger } from "@bulrush/runtime";
 import { SimulatedFleet } from "../testing/simulated-fleet.ts";
 import { Balancer, type BalancerSettings } from "./balancer.ts";
 

@@ -1,6 +1,7 @@
 import { addCount, assert, type CancelTimer, messageOf, withTimeout } from "@bulrush/base";
-import { type BalanceView, type ConnectionLimit, connectionLimit, type ServerLoad } from "@bulrush/proto/admin";
-import type { Runtime } from "@bulrush/service";
+import { connectionLimit } from "@bulrush/fleet";
+import type { BalanceView, ConnectionLimit, ServerLoad } from "@bulrush/proto/admin";
+import type { Runtime } from "@bulrush/runtime";
 import type { BalancerMetrics } from "./balancer-metrics.ts";
 import { PeerTable } from "./peer-table.ts";
 import { pickTargets, planShed, type ShedPlan } from "./plan-shed.ts";

@@ -3,7 +3,7 @@
  * the replacement cannot start until this process has released the host port. This module ends such a drain early.
  */
 import { type Clock, sleep } from "@bulrush/base";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import type { TyphaService } from "./typha-service.ts";
 
 /** Long enough for the Service to list a replacement that is starting on another node. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { get } from "node:https";
 import { after, test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import { type RecordingLogger, recordingLogger, testRandom } from "@bulrush/testkit";
 import { RateLimitedLog } from "../server/rate-limited-log.ts";
 import { SyncListener } from "../server/listener.ts";

@@ -1,4 +1,4 @@
-import { toleratedDifference } from "@bulrush/proto/admin";
+import { toleratedDifference } from "@bulrush/fleet";
 
 /** Stream counts by syncer type. A missing type has no streams. */
 export type TypeCounts = ReadonlyMap<string, number>;

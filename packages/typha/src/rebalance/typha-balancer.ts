@@ -1,6 +1,6 @@
 import { isToolClient } from "@bulrush/proto";
 import type { LimitSettings } from "@bulrush/proto/admin";
-import type { Metrics } from "@bulrush/service";
+import type { Metrics } from "@bulrush/runtime";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { ClientSession } from "../server/client-session.ts";

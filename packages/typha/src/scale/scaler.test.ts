@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { silentLogger } from "@bulrush/service";
+import { silentLogger } from "@bulrush/runtime";
 import { ManualClock } from "@bulrush/testkit";
 import type { ScaleTarget } from "./scale-target.ts";
 import { type Demand, Scaler } from "./scaler.ts";

@@ -3,8 +3,8 @@
  * without a leader: they compute the same count, and a write fails if another one came first.
  */
 import { type Clock, messageOf, sleep } from "@bulrush/base";
-import { replicaCount } from "@bulrush/proto/admin";
-import type { Logger } from "@bulrush/service";
+import { replicaCount } from "@bulrush/fleet";
+import type { Logger } from "@bulrush/runtime";
 import type { Scale, ScaleTarget } from "./scale-target.ts";
 
 const POLL_MS = 5000;

@@ -6,7 +6,7 @@ import { type KV, labelMap, networkSet, policy, update, workload } from "@bulrus
 import { convertResources } from "@bulrush/convert";
 import { formatKey, NAMESPACE_LABEL, type NetworkSet, parseKey, type PeerGroup, type Update } from "@bulrush/model";
 import { ADDRESS_CHANGES, type Hello } from "@bulrush/proto";
-import { createMetrics, silentLogger } from "@bulrush/service";
+import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { Choices, ManualClock } from "@bulrush/testkit";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";

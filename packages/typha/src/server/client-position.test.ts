@@ -5,7 +5,7 @@ import { seededRandom } from "@bulrush/base";
 import { createSyncer } from "@bulrush/datastore";
 import { parseKey } from "@bulrush/model";
 import type { KindPosition, KV } from "@bulrush/proto";
-import { createMetrics, silentLogger } from "@bulrush/service";
+import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { Choices, IS_LONG, ManualClock, SEED } from "@bulrush/testkit";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { HistoryStore, LaggingDriver } from "../testing/lagging-datastore.ts";

@@ -7,7 +7,7 @@ import {
   type ScopeRequest,
   type SyncerType,
 } from "@bulrush/proto";
-import type { Runtime } from "@bulrush/service";
+import type { Runtime } from "@bulrush/runtime";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ClientPosition } from "./client-position.ts";
 import { LagMonitor } from "./lag-monitor.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { IS_LONG, ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { encodeMessage, type Hello, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
-import { createMetrics, silentLogger } from "@bulrush/service";
+import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { memoryServer } from "../testing/memory-server.ts";
 import { settingUpdate } from "../testing/updates.ts";

@@ -1,5 +1,5 @@
 import { addMember, type CancelTimer, type Clock, removeMember } from "@bulrush/base";
-import { FairPool } from "@bulrush/service";
+import { FairPool } from "@bulrush/runtime";
 
 /** Maximum number of concurrent handshakes. Each blocks the event loop for about 1 ms. */
 const MAX_RUNNING = 64;

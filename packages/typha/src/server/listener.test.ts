@@ -10,7 +10,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { connect as tlsConnect, type TLSSocket } from "node:tls";
 import { systemClock } from "@bulrush/base";
 import { encodeMessage, type IdentityRule, SYNC_SUBPROTOCOL } from "@bulrush/proto";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import {
   ManualClock,
   type RecordingLogger,

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import type { LogFields, Logger } from "@bulrush/service";
+import type { LogFields, Logger } from "@bulrush/runtime";
 
 /** Maximum log lines per message and minute. Further lines are only counted. */
 const LINES_PER_MINUTE = 30;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { connect } from "node:tls";
-import { createMetrics, silentLogger } from "@bulrush/service";
+import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { ManualClock, tempDirectory, testRandom } from "@bulrush/testkit";
 import { fetchLoad } from "../rebalance/fetch-load.ts";
 import { certificateFile } from "../testing/certificates.ts";

@@ -1,5 +1,5 @@
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
-import type { Family, Gauge, Metrics, Observer } from "@bulrush/service";
+import type { Family, Gauge, Metrics, Observer } from "@bulrush/runtime";
 
 export type ServerMetrics = ReturnType<typeof createServerMetrics>;
 

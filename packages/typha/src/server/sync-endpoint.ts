@@ -6,8 +6,15 @@ import type { TLSSocket } from "node:tls";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
 import { type PeerState, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
-import { createHttpApp, type HttpApp, httpError, type NodeIdentity, requestListener, takeTurns } from "@bulrush/server";
-import type { Logger } from "@bulrush/service";
+import {
+  createHttpApp,
+  type HttpApp,
+  httpError,
+  type NodeIdentity,
+  requestListener,
+  takeTurns,
+} from "@bulrush/control-plane";
+import type { Logger } from "@bulrush/runtime";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { peerName } from "./peer-name.ts";

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { encodeMessage, frameMessage, type Hello, type KindPosition, PROTOCOL_VERSION } from "@bulrush/proto";
 import type { SyncStatus } from "@bulrush/model";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics } from "@bulrush/runtime";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { FakeKind, fakeSource } from "../testing/fake-source.ts";

@@ -7,7 +7,7 @@ import {
   type RejectCode,
   type SyncerType,
 } from "@bulrush/proto";
-import { FairPool, type Runtime } from "@bulrush/service";
+import { FairPool, type Runtime } from "@bulrush/runtime";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { StreamSource } from "./client-position.ts";

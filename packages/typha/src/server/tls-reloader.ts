@@ -1,5 +1,5 @@
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
-import type { Logger } from "@bulrush/service";
+import type { Logger } from "@bulrush/runtime";
 import { checkTlsFiles, readTlsFiles, sameTlsFiles, type SyncTlsSettings, type TlsMaterial } from "./tls-material.ts";
 
 export interface TlsReloaderOptions {

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { systemClock } from "@bulrush/base";
-import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
+import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/runtime";
 import { testRandom } from "@bulrush/testkit";
 import { loadTyphaConfig, RANDOM_PORT } from "../config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "../create-typha.ts";

@@ -1,7 +1,7 @@
 import { after } from "node:test";
 import { type Clock, systemClock } from "@bulrush/base";
 import { frameMessage, type IdentityRule, type SyncerType } from "@bulrush/proto";
-import { createMetrics, type Metrics } from "@bulrush/service";
+import { createMetrics, type Metrics } from "@bulrush/runtime";
 import { type RecordingLogger, recordingLogger, testRandom } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { SyncListener } from "../server/listener.ts";

@@ -1,5 +1,5 @@
 import type { SyncedKind } from "@bulrush/datastore";
-import { createMetrics, type Metrics, silentLogger } from "@bulrush/service";
+import { createMetrics, type Metrics, silentLogger } from "@bulrush/runtime";
 import type { ManualClock } from "@bulrush/testkit";
 import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";

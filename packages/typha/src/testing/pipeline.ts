@@ -1,4 +1,4 @@
-import { createMetrics, silentLogger } from "@bulrush/service";
+import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { ManualClock } from "@bulrush/testkit";
 import { createPipelineMetrics } from "../pipeline/pipeline-metrics.ts";
 import { Pipeline, type PipelineOptions } from "../pipeline/pipeline.ts";

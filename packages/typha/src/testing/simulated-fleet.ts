@@ -1,5 +1,5 @@
 import { must, type Random } from "@bulrush/base";
-import { silentLogger } from "@bulrush/service";
+import { silentLogger } from "@bulrush/runtime";
 import type { ManualClock } from "@bulrush/testkit";
 import { Balancer, type BalancedStream, type BalancerSettings, type Reserve } from "../rebalance/balancer.ts";
 import type { TyphaEndpoint } from "../rebalance/typha-endpoints.ts";

@@ -30,7 +30,7 @@ import {
   resourceOf,
   type Submitted,
   validateSubmitted,
-} from "@bulrush/server/admission";
+} from "@bulrush/control-plane/admission";
 import { reviewRestore } from "./restore-review.ts";
 
 export interface ReviewInput {

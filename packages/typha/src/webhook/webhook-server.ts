@@ -1,8 +1,8 @@
 import { messageOf } from "@bulrush/base";
 import { type Budget, BudgetLedger } from "@bulrush/convert";
 import { notEnforcedMessage } from "@bulrush/datastore/api-group";
-import { type Decision, httpError, type Review, serveWebhook, statusOf } from "@bulrush/server";
-import type { DaemonRuntime, HttpServerHandle } from "@bulrush/service";
+import { type Decision, httpError, type Review, serveWebhook, statusOf } from "@bulrush/control-plane";
+import type { DaemonRuntime, HttpServerHandle } from "@bulrush/runtime";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";

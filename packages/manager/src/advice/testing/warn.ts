@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { convertResources } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import type { FlowRecord } from "@bulrush/proto/flows";
-import { parseReview } from "@bulrush/server/admission";
+import { parseReview } from "@bulrush/control-plane/admission";
 import { ClusterStore } from "../../cluster-state.ts";
 import { advise, type Cluster } from "../advise.ts";
 import { StoredIndex } from "../stored-index.ts";

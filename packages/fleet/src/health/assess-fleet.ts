@@ -1,0 +1,641 @@
+/** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
+import { compareStrings, formatList, pluralize, printable } from "@bulrush/base";
+import { describeChanges, STARTUP_TAINT } from "@bulrush/model";
+import { isToolClient, SHADOW_AGENT_INFO, NODE_REPORT_LIMITS, type NodeReport } from "@bulrush/proto";
+import { assessBgp } from "./assess-bgp.ts";
+import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport, ClientView } from "@bulrush/proto/admin";
+import { error, warning } from "./fleet-problem.ts";
+import { usageOf } from "./usage.ts";
+
+type Replica = FleetState["replicas"][number] & {
+  /** The scope's manifests that the replica lacks, and the sequence number at which it first had all of them. */
+  readonly compared?: { readonly lacking: readonly string[]; readonly sequence: number };
+};
+
+/** The observed state. `replicas` is empty, and `discoveryError` gives the reason, if no Typha responds. */
+export interface FleetFacts extends FleetState {
+  readonly replicas: readonly Replica[];
+  readonly cluster?: ClusterFacts | undefined;
+  /** Unix time in milliseconds, against which certificate expiry is checked. */
+  readonly nowMs: number;
+}
+
+/** The installation's state in Kubernetes. Each `reason` has the form "pod NAME is not ready: CAUSE". */
+export interface ClusterFacts {
+  readonly namespace: string;
+  readonly unreadyTyphas: readonly { readonly pod: string; readonly reason: string; readonly hasCrashed: boolean }[];
+  readonly unreadyAgents: readonly { readonly pod: string; readonly reason: string; readonly node: string }[];
+  /** Why some agents may not be up to date. */
+  readonly pendingRollout?: string | undefined;
+  /** The most nodes that the chart's resource requests cover. Undefined if the user has set them. */
+  readonly sizedForNodes?: number | undefined;
+}
+
+/** The question to assess. By default, it is whether all nodes and all objects are healthy. */
+export interface HealthScope {
+  /** Replaces the expected Nodes. The agents of other nodes are ignored. */
+  readonly nodes?: readonly string[] | undefined;
+  /** Also requires these manifests on every node. The problems of other objects become warnings. */
+  readonly manifests?: {
+    /** The `objectName` of each resource as written, and of each tier that a policy names. */
+    readonly objects: ReadonlySet<string>;
+    /** The `objectName` of each policy as agents know it. */
+    readonly policies: ReadonlySet<string>;
+  };
+  /** Also requires up-to-date agents. The problems of single objects, which any tenant can cause, become warnings. */
+  readonly isInstallation?: boolean;
+}
+
+/** An agent lags if it has not applied a change of this age. */
+const MAX_UNAPPLIED_MS = 10_000;
+const DAY_MS = 86_400_000;
+/** Shorter than the time at which cert-manager renews a 90-day certificate, 30 days before expiry. */
+const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
+/** Limit per kind, so that one tenant's invalid objects cannot hide a missing agent. */
+const MAX_PROBLEMS_PER_KIND = 50;
+const MAX_PROBLEMS = 500;
+const MAX_NAMES = 20;
+/** The requests have this much headroom, so an autoscaled cluster may exceed its size a little without a warning. */
+const SIZE_TOLERANCE = 1.2;
+const LAG_REMEDY = "Check the agent's log and CPU usage";
+const CAPACITY_REMEDY =
+  "Add replicas, or raise the limit with bulrushctl limits set. Run bulrushctl limits for the recommended values";
+const NO_CLUSTER: ClusterFacts = { namespace: "", unreadyTyphas: [], unreadyAgents: [] };
+
+/**
+ * Computes the fleet's totals and problems. Healthy means protected and observed: every replica responds and is in sync,
+ * at least one agent is connected, and every expected node has an agent that keeps up and reports no problem. Takes time
+ * linear in the number of clients and nodes.
+ */
+export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetView {
+  const { replicas, nowMs } = facts;
+  const nodes = scope.nodes ?? facts.nodes;
+  const expected = new Set(nodes);
+  const isSelected = (node: string): boolean => scope.nodes === undefined || expected.has(node);
+  const isEnforcing = (client: ClientView): boolean => isEnforcingAgent(client) && isSelected(client.hostname);
+  const states = replicas.flatMap(({ value }) => value ?? []);
+  const clients = states.flatMap((state) => state.clients.filter((each) => isAgent(each) && isSelected(each.hostname)));
+  const connections = clients.filter(isEnforcing);
+  const byNode = Map.groupBy(connections, ({ hostname }) => hostname);
+  // An agent that is moving between replicas has two connections. Only the one with the latest report counts.
+  const latestOf = (groups: ReadonlyMap<string, ClientView[]>) =>
+    [...groups.values()].map((all) => all.reduce(latestReport));
+  const agents = latestOf(byNode);
+  // If two hosts use one node name, the report of one must not hide the problems of the other.
+  const processes = latestOf(Map.groupBy(connections, ({ hostname, clientId }) => `${hostname} ${clientId}`));
+  const shadows = new Set(clients.flatMap(({ hostname }) => (byNode.has(hostname) ? [] : hostname)));
+  const absent = [...expected].filter((node) => !byNode.has(node));
+  const withoutAgent = absent.filter((node) => !shadows.has(node));
+  const unexpected = nodes === undefined ? [] : [...byNode.keys()].filter((node) => !expected.has(node));
+  const isComplete = facts.discoveryError === undefined && states.length === replicas.length;
+  const lagging = agents.filter(({ unappliedMs = 0 }) => unappliedMs > MAX_UNAPPLIED_MS);
+  const objects = objectProblems(states, processes);
+  const unconfirmed = states.flatMap((state) => state.unconfirmed);
+  const ofObjects = [...processes.flatMap(noticeProblems), ...objects, ...unconfirmedChanges(unconfirmed, nowMs)];
+  const { cluster = NO_CLUSTER } = facts;
+  const missing = new Set(isComplete ? absent : []);
+  const rejected = rejectedHosts(states).filter(isSelected);
+  const bgp = assessBgp(states, isComplete ? [...expected] : [], isSelected);
+  const usage = usageOf(states, clients);
+  const all = [
+    ...discoveryProblems(facts),
+    ...replicas.flatMap(replicaProblems),
+    ...(rejected.length > 0 ? [clientsRejected(rejected)] : []),
+    ...certificateProblems(states, nowMs),
+    ...(nodes?.length === 0 && agents.length === 0 ? [noAgents(shadows.size > 0)] : []),
+    ...(isComplete ? missingAgents(withoutAgent, unexpected, cluster) : unknownAgents(absent)),
+    ...[...shadows].map((node) => shadowAgent(node, missing.has(node))),
+    ...lagging.map(laggingAgent),
+    ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
+    ...processes.flatMap(agentProblems),
+    ...uploadProblems(clients),
+    ...(isComplete ? (facts.taintedNodes ?? []) : [])
+      .filter(isSelected)
+      .flatMap((node) => keptTaint(node, byNode.get(node) ?? [], shadows.has(node))),
+    // Routing does not decide whether manifests are enforced.
+    ...(bgp?.problems ?? []).map((problem) => (scope.manifests ? withinScope(problem, scope) : problem)),
+    ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
+    ...outgrownRequests(cluster, usage.size?.nodes ?? 0),
+    ...ofObjects.map((problem) => withinScope(problem, scope)),
+    ...(scope.manifests === undefined
+      ? []
+      : [
+          ...unlistedPolicies(processes, scope.manifests.policies),
+          ...replicas.flatMap((replica) => rolloutProblems(replica, isEnforcing)),
+        ]),
+  ];
+  const problems = selectProblems(all);
+  return {
+    healthy: all.every(({ severity }) => severity !== "error"),
+    typhas: replicas.map(({ name, address, value }) => ({ name, address, report: value?.report ?? null })),
+    agents: {
+      expected: nodes === undefined ? null : expected.size,
+      connected: agents.length,
+      missing: missing.size,
+      unknown: absent.length - missing.size,
+      lagging: lagging.length,
+      ...(unexpected.length > 0 && { unexpected: unexpected.length }),
+    },
+    pods: {
+      running: sum(agents, ({ nodeReport }) => nodeReport?.protection.workloads ?? 0),
+      unprotected: sum(agents, ({ nodeReport }) => nodeReport?.unprotectedPods ?? 0),
+    },
+    ...(bgp && { bgp: bgp.totals }),
+    usage,
+    rejectedObjects: new Set(objects.flatMap(({ severity, subject }) => (severity === "error" ? subject : []))).size,
+    ...(rejected.length > 0 && { rejectedClients: rejected.length }),
+    problems,
+    omittedProblems: all.length - problems.length + sum(agents, omittedProblems),
+  };
+}
+
+export function isAgent(client: ClientView): boolean {
+  return client.syncer === "felix" && !isToolClient(client);
+}
+
+export function isEnforcingAgent(client: ClientView): boolean {
+  return isAgent(client) && client.info !== SHADOW_AGENT_INFO;
+}
+
+/** Returns whether an agent has acknowledged a sequence number of the replica that serves it. */
+export function hasApplied({ appliedSequence }: Pick<ClientView, "appliedSequence">, sequence: number): boolean {
+  return (appliedSequence ?? -1) >= sequence;
+}
+
+/** Returns the namespace in a policy's `objectName`, or "" if the policy is cluster-scoped. */
+export function namespaceOf(policy: string): string {
+  return /^\S+ (.*)\//.exec(policy)?.[1] ?? "";
+}
+
+/** Stands for every namespace in the result of {@link unlistedNamespaces}. */
+export const ANY_NAMESPACE = "*";
+
+/** Returns the namespaces that may have a policy that failed closed on a node and did not fit in its report. */
+export function unlistedNamespaces(report: Pick<NodeReport, "rejected" | "omitted"> | undefined): string[] {
+  if (!report?.omitted) return [];
+  // A report names one policy of every affected namespace before a second one of any.
+  const listed = new Set(report.rejected.map(({ policy }) => namespaceOf(policy)));
+  return listed.size >= NODE_REPORT_LIMITS.rejected ? [ANY_NAMESPACE] : [...listed];
+}
+
+function latestReport(a: ClientView, b: ClientView): ClientView {
+  if ((a.appliedSequence === null) !== (b.appliedSequence === null)) return a.appliedSequence === null ? b : a;
+  return a.connectedAt > b.connectedAt ? a : b;
+}
+
+/** Returns the number of an agent's problems and notices that did not fit in its report. */
+export function omittedProblems({ nodeReport: report }: ClientView): number {
+  return report === undefined ? 0 : report.protection.omitted + report.omitted + (report.notices?.omitted ?? 0);
+}
+
+/**
+ * @problem FleetUnknown No Typha responds. Remedy: Check that Typha is running and that you may reach it. See
+ * docs/reference/rbac.md.
+ * @problem DiscoveryFailed Typha cannot list its replicas. Remedy: Let it list EndpointSlices, or set `TYPHA_PEERS`.
+ * @problem NodesUnknown Typha has not read the Nodes yet. Remedy: Check its access to the datastore.
+ */
+function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): FleetProblem[] {
+  if (replicas.length === 0) {
+    const remedy = "Check that Typha is running and that you may reach it: see docs/reference/rbac.md#bulrushctl";
+    return [error("FleetUnknown", "Typha", discoveryError ?? "No Typha responds", remedy)];
+  }
+  const problems: FleetProblem[] = [];
+  if (discoveryError !== undefined) {
+    const remedy = "Check that Typha can list EndpointSlices in its namespace, or set TYPHA_PEERS";
+    problems.push(error("DiscoveryFailed", "Typha", `Cannot list the Typha replicas: ${discoveryError}`, remedy));
+  }
+  if (nodes === undefined) {
+    const message = "Cannot check for missing agents: this Typha has not read the Nodes yet";
+    problems.push(error("NodesUnknown", "Typha", message, "Check Typha's access to the datastore"));
+  }
+  return problems;
+}
+
+/**
+ * @problem TyphaTerminating A replica is shutting down, and its clients are moving to other replicas.
+ * @problem TyphaUnreachable A replica does not respond. Remedy: Check that it is running, and that the other replicas
+ * can reach its sync port.
+ * @problem LimitsNotApplied A replica could not use new connection limit settings, and keeps its current ones. Remedy:
+ * Correct the ConfigMap or the settings file.
+ * @problem ScalingFailed A replica cannot scale its Deployment, so the replicas may not follow the node count. Remedy:
+ * Grant `get` and `update` on `deployments/scale` to ServiceAccount `bulrush-typha`, or set `typha.replicas`.
+ * @problem TyphaStale A replica receives no changes from the datastore. Remedy: Check the datastore and the network.
+ * @problem TyphaNotReady A replica is not ready. Remedy: Read its log, or the response of its `/readiness`.
+ */
+function replicaProblems(replica: Replica): FleetProblem[] {
+  const { name, address } = replica;
+  const terminating = warning(
+    "TyphaTerminating",
+    name,
+    `Typha ${name} is shutting down`,
+    "Wait for its clients to move to other replicas",
+  );
+  if (replica.value === undefined) {
+    if (replica.isTerminating) return [terminating];
+    const where = address === null || name === address ? "" : ` at ${address}`;
+    const remedy = "Check that the replica is running, and that the other replicas can reach its sync port";
+    return [error("TyphaUnreachable", name, `Typha ${name} does not respond${where}: ${replica.error}`, remedy)];
+  }
+  const { report, staleMs, staleKinds = [] } = replica.value;
+  if (report.status.state === "draining") return [terminating];
+  const problems = limitProblems(name, report);
+  for (const problem of report.status.limits.problems) {
+    const message = `Typha ${name} keeps its current limit settings: ${problem}`;
+    const remedy = "Correct the ConfigMap or the settings file: see docs/how-to/scale-typha.md#invalid-settings";
+    problems.push(warning("LimitsNotApplied", name, message, remedy));
+  }
+  const scalingProblem = report.status.scaling?.problem;
+  if (scalingProblem) {
+    const message = `Typha ${name} cannot adjust the number of replicas: ${scalingProblem}`;
+    const remedy = "Check that Role bulrush-typha allows get and update on deployments/scale, or set typha.replicas";
+    problems.push(warning("ScalingFailed", name, message, remedy));
+  }
+  if (staleMs !== null || staleKinds.length > 0) {
+    const message =
+      staleMs === null
+        ? `Typha ${name} has a stale watch of ${formatList(staleKinds, 5)}`
+        : `Typha ${name} has had no response from the datastore for ${seconds(staleMs)}`;
+    const remedy = "Check the datastore, and the network between it and this replica";
+    problems.unshift(error("TyphaStale", name, message, remedy));
+  } else if (!report.status.ready) {
+    const remedy = "Read the replica's log, or the table that its /readiness returns";
+    problems.unshift(error("TyphaNotReady", name, `Typha ${name} is not ready`, remedy));
+  }
+  return problems;
+}
+
+/**
+ * @problem TyphaFull A replica is at its upper connection limit and rejects new clients. Remedy: Add replicas or raise
+ * the limit, as `bulrushctl limits` recommends.
+ * @problem TyphaOverLimit A replica has more connections than its current limit. Remedy: If this persists, check that
+ * the other replicas have capacity and are reachable.
+ */
+function limitProblems(name: string, { streams, limit, status }: ReplicaReport): FleetProblem[] {
+  if (streams >= status.connections.limit) {
+    const message = `Typha ${name} has reached its upper limit of ${status.connections.limit} connections and rejects new clients`;
+    return [error("TyphaFull", name, message, CAPACITY_REMEDY)];
+  }
+  const remedy = "If this persists, check that the other replicas have capacity and that the clients can reach them";
+  return streams > limit
+    ? [warning("TyphaOverLimit", name, `Typha ${name} has ${streams} connections, above its limit of ${limit}`, remedy)]
+    : [];
+}
+
+/** Returns the host of each distinct client that a replica has rejected and that no replica serves. */
+function rejectedHosts(states: readonly PeerState[]): string[] {
+  const keyOf = ({ hostname, syncer }: Pick<ClientView, "hostname" | "syncer">): string => `${syncer} ${hostname}`;
+  const hosts = new Map(states.flatMap(({ rejected }) => rejected).map((each) => [keyOf(each), each.hostname]));
+  if (hosts.size > 0) for (const { clients } of states) for (const client of clients) hosts.delete(keyOf(client));
+  return [...hosts.values()];
+}
+
+/**
+ * @problem ClientsRejected Clients were rejected at the upper connection limit, and no replica serves them. Remedy:
+ * Add replicas or raise the limit, as `bulrushctl limits` recommends.
+ */
+function clientsRejected(hosts: readonly string[]): FleetProblem {
+  const names = formatList([...new Set(hosts)].sort(compareStrings));
+  const message = `Typha rejects ${pluralize(hosts.length, "client")} at its upper limit, from ${names}`;
+  return error("ClientsRejected", "Typha", message, CAPACITY_REMEDY);
+}
+
+/**
+ * @problem CertificateExpired A certificate has expired. Remedy: Renew it. See docs/how-to/rotate-certificates.md.
+ * @problem CertificateExpiring A certificate expires within 14 days. Remedy: Renew it.
+ */
+function certificateProblems(states: readonly PeerState[], nowMs: number): FleetProblem[] {
+  const certificates = new Map(
+    states.flatMap(({ report }) => report.certificates).map((each) => [JSON.stringify(each), each]),
+  );
+  return [...certificates.values()].flatMap(({ role, subject, notAfter }) => {
+    const leftMs = Date.parse(notAfter) - nowMs;
+    const name = `The ${role === "ca" ? "CA" : role} certificate (${subject})`;
+    const remedy = "Renew the certificate; Typha and the agents load it without a restart";
+    if (leftMs <= 0) return error("CertificateExpired", subject, `${name} expired at ${notAfter}`, remedy);
+    return leftMs < CERTIFICATE_WARNING_MS
+      ? warning("CertificateExpiring", subject, `${name} expires at ${notAfter}`, remedy)
+      : [];
+  });
+}
+
+/**
+ * @problem NoAgents No enforcing agent is connected, and no Node is expected to run one. Remedy: Check that the
+ * agent's node selector and affinity match a node.
+ */
+function noAgents(hasShadows: boolean): FleetProblem {
+  return error(
+    "NoAgents",
+    "agents",
+    hasShadows
+      ? "Only agents in shadow mode are connected"
+      : "No agent is connected, and no Node is expected to run one",
+    "Start an enforcing agent. In Kubernetes, check that the agent's node selector and affinity match a node",
+  );
+}
+
+/**
+ * @problem AgentMissing No agent is connected from a node that should run one. Remedy: Check the agent's pod and log
+ * on that node.
+ */
+function missingAgents(nodes: readonly string[], unexpected: readonly string[], cluster: ClusterFacts): FleetProblem[] {
+  const pods = new Map(cluster.unreadyAgents.map((each) => [each.node, each]));
+  const remedy =
+    unexpected.length > 0
+      ? `Check the agent on the node, and that FELIX_FELIXHOSTNAME is the Node's name: agents are connected as ${formatList(unexpected)}`
+      : "Check the agent's pod and log on the node. If the node should run no agent, change TYPHA_AGENTNODESELECTOR";
+  return nodes.map((node) => {
+    const [message, unready] = [`No agent is connected from node ${node}`, pods.get(node)];
+    return unready === undefined
+      ? error("AgentMissing", node, message, remedy)
+      : error("AgentMissing", node, `${message}: ${unready.reason}`, inspectPod(unready.pod, cluster));
+  });
+}
+
+/**
+ * During a migration, Calico protects the nodes that are not yet expected to run an agent.
+ *
+ * @problem AgentInShadowMode A node's agent enforces nothing. Remedy: Finish migrating the node.
+ */
+function shadowAgent(node: string, isExpected: boolean): FleetProblem {
+  const message = `The agent on node ${node} is in shadow mode and enforces nothing`;
+  return (isExpected ? error : warning)("AgentInShadowMode", node, message, "Finish migrating the node");
+}
+
+/**
+ * Reports a tainted node, unless one of its enforcing `agents` gives the reason in a notice.
+ *
+ * @problem StartupTaintKept A node has the startup taint, so ordinary pods are not scheduled on it. This is normal while
+ * the node starts. Remedy: Follow the reason in the message. See docs/how-to/startup-taint.md.
+ */
+function keptTaint(node: string, agents: readonly ClientView[], isShadow: boolean): FleetProblem[] {
+  const notices = agents.flatMap(({ nodeReport }) => nodeReport?.notices?.listed ?? []);
+  if (notices.some(({ kind }) => kind === "StartupTaintKept")) return [];
+  const kept = (reason: string, remedy: string): FleetProblem[] => {
+    const message = `Node ${node}: The taint ${STARTUP_TAINT} keeps pods off the node, because ${reason}`;
+    return [warning("StartupTaintKept", node, message, remedy)];
+  };
+  if (agents.length > 0) return kept("its agent has not removed it yet", "If this persists, read the agent's log");
+  if (isShadow) return kept("its agent is in shadow mode", "Finish migrating the node, or remove the taint");
+  return kept(
+    "no agent is connected from it",
+    "Check the agent's pod. If the node should run no agent, remove the taint",
+  );
+}
+
+/**
+ * @problem AgentsUnknown Some agents may be connected to a replica that does not respond. Remedy: Restore the replica,
+ * or wait for the agents to move.
+ */
+function unknownAgents(nodes: readonly string[]): FleetProblem[] {
+  if (nodes.length === 0) return [];
+  const message = `Cannot check the agents of ${formatList(nodes)}: they may be connected to a replica that does not respond`;
+  return [error("AgentsUnknown", "Typha", message, "Restore the replica, or wait for the agents to move")];
+}
+
+/**
+ * @problem AgentLagging An agent has not applied a change within 10 seconds. Remedy: Check its log and CPU usage.
+ */
+function laggingAgent({ hostname, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem {
+  const delay =
+    appliedSequence === null
+      ? `has applied nothing since it connected ${seconds(unappliedMs)} ago`
+      : `has not applied a change from ${seconds(unappliedMs)} ago`;
+  return error("AgentLagging", hostname, `The agent on node ${hostname} ${delay}`, LAG_REMEDY);
+}
+
+/**
+ * @problem AgentDuplicate Several agents use one node name. Remedy: Stop the extra agent, or give each host its own
+ * `FELIX_FELIXHOSTNAME`.
+ */
+function duplicateAgent(node: string, connections: readonly ClientView[]): FleetProblem[] {
+  if (connections.every(({ clientId }) => clientId === connections[0]?.clientId)) return [];
+  const peers = connections.slice(0, 5).map(({ peer }) => peer);
+  const message = `Several agents use the node name ${node}: ${peers.join(", ")}`;
+  const remedy = "Stop the extra agent, or give each host its own FELIX_FELIXHOSTNAME";
+  return [warning("AgentDuplicate", node, message, remedy)];
+}
+
+/**
+ * @problem AgentStarting An agent has not reported its status yet. Remedy: Check again in a few seconds.
+ */
+function agentProblems({ hostname, nodeReport, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem[] {
+  // This is an error because an agent that crashes before each first report never starts to lag.
+  if (appliedSequence === null && unappliedMs <= MAX_UNAPPLIED_MS) {
+    const message = `The agent on node ${hostname} has not reported its status yet`;
+    return [error("AgentStarting", hostname, message, "Check again in a few seconds")];
+  }
+  return (nodeReport?.protection.problems ?? []).map(({ kind, subject, message, remedy }) =>
+    error(kind, kind === "UnprotectedPod" ? subject : hostname, `Node ${hostname}: ${message}`, remedy),
+  );
+}
+
+/**
+ * @problem RequestsOutgrown The cluster has more nodes than the chart sized its resource requests for. Remedy: Run
+ * `helm upgrade`, and raise `nodeCount` if you set it.
+ */
+function outgrownRequests({ namespace, sizedForNodes = Infinity }: ClusterFacts, nodes: number): FleetProblem[] {
+  if (nodes <= sizedForNodes * SIZE_TOLERANCE) return [];
+  const message = `The cluster has ${nodes} nodes, but the chart set the resource requests for up to ${sizedForNodes}`;
+  const remedy = `Run helm upgrade RELEASE CHART -n ${namespace} --reset-then-reuse-values with the installed chart version. If you set nodeCount, or use Argo CD or Flux, set nodeCount to ${nodes} or more`;
+  return [warning("RequestsOutgrown", "resource requests", message, remedy)];
+}
+
+function inspectPod(pod: string, { namespace }: ClusterFacts): string {
+  return `Run kubectl -n ${namespace} describe pod ${pod}, and read its log`;
+}
+
+/**
+ * Reports the pods that are not ready. `missingAgents` names the pods of the nodes that `isReported` rejects.
+ *
+ * @problem TyphaPodNotReady A Typha pod is not ready. Remedy: Describe the pod and read its log.
+ * @problem AgentPodNotReady An agent pod is not ready. Remedy: Describe the pod and read its log.
+ * @problem AgentRollout Some agents may not be up to date. Remedy: Wait for the rollout of the DaemonSet.
+ */
+function clusterProblems(
+  cluster: ClusterFacts,
+  scope: HealthScope,
+  isReported: (node: string) => boolean,
+): FleetProblem[] {
+  const { unreadyTyphas, unreadyAgents, pendingRollout } = cluster;
+  const remedy = `Run kubectl -n ${cluster.namespace} rollout status daemonset/bulrush-agent`;
+  return [
+    // A pending or starting replica is only a warning, because the others serve its clients.
+    ...unreadyTyphas.map(({ pod, reason, hasCrashed }) =>
+      (hasCrashed ? error : warning)("TyphaPodNotReady", pod, `Typha ${reason}`, inspectPod(pod, cluster)),
+    ),
+    ...unreadyAgents
+      .filter(({ node }) => isReported(node))
+      .map(({ node, pod, reason }) =>
+        error("AgentPodNotReady", node, `On node ${node}: ${reason}`, inspectPod(pod, cluster)),
+      ),
+    ...(pendingRollout === undefined
+      ? []
+      : [(scope.isInstallation ? error : warning)("AgentRollout", "bulrush-agent", pendingRollout, remedy)]),
+  ];
+}
+
+/** Turns the problem of an object outside the scope into a warning. Otherwise one tenant could block every pipeline. */
+function withinScope(problem: FleetProblem, { manifests, isInstallation }: HealthScope): FleetProblem {
+  if (manifests === undefined && !isInstallation) return problem;
+  const own = ["PolicyFailedClosed", "ChangeExpired"].includes(problem.kind) ? manifests?.policies : manifests?.objects;
+  return own?.has(problem.subject) ? problem : { ...problem, severity: "warning" };
+}
+
+/**
+ * Reports the nodes that could not list all policies that failed closed. It is an error if `policies` may be among
+ * those.
+ *
+ * @problem PoliciesUnlisted More policies have failed closed on a node than its report can list. Remedy: Find them in
+ * the agent's log, and correct them.
+ */
+function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<string>): FleetProblem[] {
+  const own = new Set([...policies].map(namespaceOf));
+  return agents.flatMap(({ hostname, nodeReport }) => {
+    if (own.size === 0 || !nodeReport?.omitted) return [];
+    const mayBeOwn = unlistedNamespaces(nodeReport).some((name) => name === ANY_NAMESPACE || own.has(name));
+    const message = `Too many policies have failed closed on ${hostname} to check them all`;
+    const remedy = "Read the agent's log, and correct them";
+    return (mayBeOwn ? error : warning)("PoliciesUnlisted", hostname, message, remedy);
+  });
+}
+
+/**
+ * Reports what keeps the manifests from being in effect on a replica's agents.
+ *
+ * @problem TyphaNotQueried Some agents use a replica that `bulrushctl wait` did not query. Remedy: Use a kubeconfig,
+ * or set `--admin` for every replica.
+ * @problem ManifestsNotStored A replica does not have the manifests. Remedy: Check that these versions were applied to
+ * this cluster. Create the tier, if the message names one.
+ * @problem ManifestsNotApplied Some agents have not applied the manifests yet. Remedy: Check their logs and CPU usage.
+ */
+function rolloutProblems({ name, value, compared }: Replica, counts: (client: ClientView) => boolean): FleetProblem[] {
+  const agents = value?.clients.filter(counts) ?? [];
+  const names = (list: readonly ClientView[]): string =>
+    formatList(
+      list.map(({ hostname }) => hostname),
+      MAX_NAMES,
+    );
+  if (compared === undefined) {
+    const message = `Cannot check the agents of ${names(agents)}: Typha ${name} serves them and was not queried`;
+    const remedy = "Use a kubeconfig, or set --admin for each replica";
+    return agents.length === 0 ? [] : [error("TyphaNotQueried", name, message, remedy)];
+  }
+  if (compared.lacking.length > 0) {
+    const message = `Typha ${name} does not have the manifests' version of ${formatList(compared.lacking, MAX_NAMES)}`;
+    return [error("ManifestsNotStored", name, message, "Check that these versions were applied to this cluster")];
+  }
+  const late = agents.filter((agent) => !hasApplied(agent, compared.sequence));
+  const message = `Not yet applied on ${names(late)}, served by Typha ${name}`;
+  return late.length === 0 ? [] : [error("ManifestsNotApplied", name, message, LAG_REMEDY)];
+}
+
+/** A kind that only newer agents know is a warning. */
+function noticeProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
+  const notices = nodeReport?.notices?.listed.filter(({ kind }) => kind !== "UploadFailing") ?? [];
+  return notices.map(({ kind, subject, message, remedy }) =>
+    kind === "BlockedPod"
+      ? error(kind, subject, `Node ${hostname}: ${message}`, remedy)
+      : warning(kind, hostname, `Node ${hostname}: ${message}`, remedy),
+  );
+}
+
+/** Returns one warning for all agents that fail alike, as they do when the manager is down. Shadow agents count too. */
+function uploadProblems(agents: readonly ClientView[]): FleetProblem[] {
+  const failures = agents.flatMap(
+    ({ hostname, nodeReport }) =>
+      nodeReport?.notices?.listed.flatMap((each) => (each.kind === "UploadFailing" ? { hostname, ...each } : [])) ?? [],
+  );
+  return [...Map.groupBy(failures, ({ message }) => message).values()].flatMap((group) => {
+    const nodes = [...new Set(group.map(({ hostname }) => hostname))].sort();
+    const where = `${nodes.length === 1 ? "Node" : "Nodes"} ${formatList(nodes)}`;
+    return group
+      .slice(0, 1)
+      .map(({ kind, subject, message, remedy }) => warning(kind, subject, `${where}: ${message}`, remedy));
+  });
+}
+
+/**
+ * Returns a warning for each change that is pending at `nowMs` (Unix time), and an error for each policy whose change
+ * has expired.
+ *
+ * @problem ChangePending A change will revert at its deadline. Remedy: If it works, run `bulrushctl confirm`.
+ * @problem ChangeExpired Agents have reverted a change, but the datastore still has it. Remedy: Read the manager's
+ * log, or run `bulrushctl apply` or `bulrushctl delete`.
+ */
+export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs: number): FleetProblem[] {
+  const policies = new Map(unconfirmed.map((each) => [each.policy, each])).values();
+  const { pending = [], expired = [] } = Object.groupBy(policies, (it) =>
+    nowMs < it.deadlineMs ? "pending" : "expired",
+  );
+  const remedy = "The datastore still has the change. Read the manager's log, or run bulrushctl apply or delete";
+  return [
+    ...describeChanges(pending, nowMs).map(({ subject, message }) =>
+      warning("ChangePending", subject, message, "Check that the change works, then run bulrushctl confirm"),
+    ),
+    // An error's subject decides whose rollout it fails.
+    ...expired
+      .flatMap((each) => describeChanges([each], nowMs))
+      .map(({ subject, message }) => error("ChangeExpired", subject, message, remedy)),
+  ];
+}
+
+/**
+ * @problem ObjectRejected A stored object is invalid or over its namespace's budget. Remedy: Correct or delete it, or
+ * make room. See docs/reference/budgets.md.
+ * @problem ObjectWarning A stored object has a problem, but is not rejected. Remedy: Correct or delete it.
+ * @problem PolicyFailedClosed A node does not enforce a policy as written, usually because of a limit. Remedy: Narrow
+ * the namespace's selectors, or combine policies that select the same pods. See docs/design/fail-closed.md.
+ */
+function objectProblems(states: readonly PeerState[], agents: readonly ClientView[]): FleetProblem[] {
+  const stored = new Map(
+    states.flatMap(({ objects }) => objects).map((object) => [`${object.isRejected} ${object.subject}`, object]),
+  );
+  const remedy = "Correct or delete the object; bulrushctl validate checks a manifest before it is applied";
+  const failures = agents.flatMap(
+    ({ hostname, nodeReport }) => nodeReport?.rejected.map((each) => ({ hostname, ...each })) ?? [],
+  );
+  return [
+    ...[...stored.values()].map(({ subject, message, isRejected }) =>
+      isRejected
+        ? error("ObjectRejected", subject, message, remedy)
+        : warning("ObjectWarning", subject, message, remedy),
+    ),
+    ...[...Map.groupBy(failures, ({ policy }) => policy)].map(([policy, [first, ...others]]) => {
+      const where = `node ${first?.hostname}${others.length > 0 ? ` and ${others.length} more` : ""}`;
+      return error(
+        "PolicyFailedClosed",
+        policy,
+        `${policy} failed closed on ${where}: ${first?.reason}`,
+        "Simplify or correct the policy; it is not enforced as written until then",
+      );
+    }),
+  ];
+}
+
+/**
+ * Bounds the list, errors first, and escapes the text that agents and tenants control. The cut is by rank within each
+ * kind, so that every kind keeps its first problems.
+ */
+function selectProblems(all: readonly FleetProblem[]): FleetProblem[] {
+  return [...Map.groupBy(all, ({ severity, kind }) => `${severity} ${kind}`).values()]
+    .flatMap((group) => group.slice(0, MAX_PROBLEMS_PER_KIND).map((problem, rank) => ({ problem, rank })))
+    .map((entry, position) => ({ ...entry, position }))
+    .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.rank - b.rank)
+    .slice(0, MAX_PROBLEMS)
+    .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.position - b.position)
+    .map(({ problem: { severity, kind, subject, message, remedy } }) => ({
+      severity,
+      kind: printable(kind),
+      subject: printable(subject),
+      message: printable(message),
+      remedy: printable(remedy),
+    }));
+}
+
+function seconds(ms: number): string {
+  return `${Math.round(ms / 1000)} s`;
+}
+
+function sum<T>(items: readonly T[], count: (item: T) => number): number {
+  return items.reduce((total, item) => total + count(item), 0);
+}

@@ -1,0 +1,31 @@
+export { bgpReports } from "./health/assess-bgp.ts";
+export {
+  ANY_NAMESPACE,
+  assessFleet,
+  unconfirmedChanges,
+  type ClusterFacts,
+  type FleetFacts,
+  type HealthScope,
+  isAgent,
+  isEnforcingAgent,
+  omittedProblems,
+} from "./health/assess-fleet.ts";
+export { type PolicyStatus, RolloutAssessment } from "./health/assess-rollout.ts";
+export { connectionLimit, limitOf, toleratedDifference } from "./limits/connection-limit.ts";
+export { type FleetLimits, fleetLimits } from "./limits/fleet-limits.ts";
+export { error as errorProblem } from "./health/fleet-problem.ts";
+export { isolationSummary, mostOpenFirst } from "./health/isolation.ts";
+export { type ForecastInputs, forecastLimit, forecastMoves } from "./limits/limit-forecast.ts";
+export {
+  DEFAULT_LIMITS,
+  impossibleBounds,
+  LIMIT_NAMES,
+  LIMITS_CONFIG_MAP,
+  type LimitName,
+  type LimitsData,
+  parseLimits,
+  tunedLimits,
+  tuneLimit,
+} from "./limits/limit-settings.ts";
+export { replicaCount } from "./limits/replica-count.ts";
+export { recommendSizing, type Sizing } from "./limits/recommend-sizing.ts";

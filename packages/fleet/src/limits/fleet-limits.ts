@@ -1,0 +1,43 @@
+import type { FleetView, StatusView } from "@bulrush/proto/admin";
+import type { ForecastInputs } from "./limit-forecast.ts";
+
+/** The connection limit and its inputs, as a running fleet reports them. */
+export interface FleetLimits {
+  /** `connections` includes the rejected clients, and is absent if a replica does not respond. */
+  readonly inputs: ForecastInputs;
+  /** The replica whose settings the inputs have. */
+  readonly status: StatusView;
+  /** The connections of each ready replica. */
+  readonly streams: readonly number[];
+  readonly rejected: number;
+}
+
+/** Returns the inputs from which the replicas compute their limit, or the reason why they are unknown. */
+export function fleetLimits(fleet: FleetView): FleetLimits | string {
+  const reports = fleet.typhas.flatMap(({ report }) => report ?? []);
+  const ready = reports.filter(({ status }) => status.ready);
+  // During a rollout, the newest replica has the settings that will remain.
+  const status = ready
+    .map((report) => report.status)
+    .toSorted((a, b) => a.startedAt.localeCompare(b.startedAt))
+    .at(-1);
+  if (status === undefined) return "No Typha is ready";
+  const { balance, limits } = status;
+  // A new replica first counts before it is in sync, and counts again only after its poll interval.
+  const hasCounted = balance !== null && (balance.nodes !== null || balance.typhas === null);
+  const { typhas, nodes } = hasCounted ? balance : { typhas: ready.length, nodes: fleet.agents.expected };
+  if (typhas === null || nodes === null)
+    return `Typha ${status.name} cannot count Typhas and nodes: ${balance?.problem ?? "the node list is not in sync yet"}`;
+  const { rejectedClients: rejected = 0 } = fleet;
+  const connections = reports.reduce((sum, { streams }) => sum + streams, rejected);
+  const inputs = {
+    typhas,
+    nodes,
+    syncerTypes: balance?.settings.syncerTypes ?? 1,
+    lower: balance?.settings.lower ?? limits.settings.lower,
+    upper: status.connections.limit,
+    rebalancing: balance !== null,
+    ...(reports.length === fleet.typhas.length && { connections }),
+  };
+  return { inputs, status, streams: ready.map(({ streams }) => streams), rejected };
+}
