@@ -6,7 +6,7 @@ import type { ClusterStore } from "./cluster-state.ts";
 import { usesTypha } from "./config/load-manager-config.ts";
 import type { Context } from "./context.ts";
 import type { TaskHealth } from "./leader/task-health.ts";
-import type { Problem } from "./record/create-record.ts";
+import type { RecordProblem } from "./record/create-record.ts";
 
 /** A reconnection to Typha takes less than this. */
 const RESYNC_MS = 15_000;
@@ -15,7 +15,7 @@ const RESYNC_MS = 15_000;
  * @problem EphemeralStorage The flow record is lost with the manager's pod. Remedy: Give the manager a volume or
  * PostgreSQL. See docs/how-to/storage.md.
  */
-const EPHEMERAL: Problem = {
+const EPHEMERAL: RecordProblem = {
   kind: "EphemeralStorage",
   message: "The manager has no volume, so the flow record is lost whenever its pod is replaced",
   remedy: "Give it a volume or PostgreSQL: see docs/how-to/storage.md",
@@ -47,7 +47,7 @@ export function trackStatus(
     readonly statusWrites: TaskHealth;
     readonly restores: TaskHealth;
     readonly lastError: () => string | undefined;
-    readonly problems: () => readonly Problem[];
+    readonly problems: () => readonly RecordProblem[];
   },
 ): () => ManagerStatus {
   const [name, version, epoch, hasTypha] = [hostname(), programVersion(), randomUUID(), usesTypha(config)];
@@ -65,7 +65,7 @@ export function trackStatus(
       if (status === "in-sync") readiness.report({ ready: true, detail: "has been in sync" });
     },
   });
-  const notInSync = (): Problem => ({
+  const notInSync = (): RecordProblem => ({
     kind: "ManagerNotInSync",
     message: `The manager is not in sync with ${source}, so it cannot name peers: ${components.lastError() ?? state.status}`,
     remedy: `Check ${source}, and read the manager's log`,

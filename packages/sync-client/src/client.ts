@@ -6,7 +6,7 @@ import { Delivery } from "./delivery.ts";
 import { type DialOutcome, DialRace, type DialAttempt } from "./dial-race.ts";
 import { SyncClientError } from "./errors.ts";
 import { ExpectedPods } from "./expected-pods.ts";
-import { Link } from "./link.ts";
+import { ServerLink } from "./link.ts";
 import type { RestoredState, SyncClient, SyncClientOptions, SyncClientState } from "./options.ts";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 import { ReconnectPolicy } from "./reconnect-policy.ts";
@@ -60,9 +60,9 @@ type Upstream =
   /** Disconnected. The client dials after `delayMs`. */
   | { readonly type: "none"; readonly delayMs: number }
   /** The client is connected to a server. `ended` resolves when the client leaves this state. */
-  | { readonly type: "following"; readonly link: Link; readonly ended: PromiseWithResolvers<void> }
+  | { readonly type: "following"; readonly link: ServerLink; readonly ended: PromiseWithResolvers<void> }
   /** The client is switching servers. It keeps the old connection (`link`) until another server accepts the client. */
-  | { readonly type: "leaving"; readonly link: Link };
+  | { readonly type: "leaving"; readonly link: ServerLink };
 
 type LeaveReason = "goodbye" | "stale" | "overdue-pod";
 
@@ -219,7 +219,7 @@ class Client implements SyncClient {
     this.#upstream = upstream;
   }
 
-  get #link(): Link | undefined {
+  get #link(): ServerLink | undefined {
     return this.#upstream.type === "none" ? undefined : this.#upstream.link;
   }
 
@@ -292,7 +292,7 @@ class Client implements SyncClient {
   }
 
   #dialOne(address: ServerAddress, outcome: DialOutcome): DialAttempt {
-    let link: Link | undefined;
+    let link: ServerLink | undefined;
     let isClosed = false;
     this.#loadTLSMaterial().then(
       (tls) => {
@@ -312,8 +312,8 @@ class Client implements SyncClient {
     };
   }
 
-  #createLink(address: ServerAddress, tls: TLSMaterial | undefined, outcome: DialOutcome): Link {
-    const link: Link = new Link({
+  #createLink(address: ServerAddress, tls: TLSMaterial | undefined, outcome: DialOutcome): ServerLink {
+    const link: ServerLink = new ServerLink({
       ...this.#options,
       address,
       tls,
@@ -374,7 +374,7 @@ class Client implements SyncClient {
   }
 
   /** Makes `link` the active server connection and closes the previous connection. */
-  #activate(link: Link, welcome: Welcome): void {
+  #activate(link: ServerLink, welcome: Welcome): void {
     const previous = this.#link;
     previous?.connection.close();
     this.#enter({ type: "following", link, ended: Promise.withResolvers() });
@@ -402,7 +402,7 @@ class Client implements SyncClient {
     this.#leave("stale");
   }
 
-  #onGoodbye(link: Link): void {
+  #onGoodbye(link: ServerLink): void {
     const { goodbye } = link;
     if (this.#link !== link || goodbye === undefined) return;
     this.#log?.info("Sync server is closing the stream", { server: formatServerAddress(link.address), error: goodbye });
@@ -418,7 +418,7 @@ class Client implements SyncClient {
     if (this.#link !== undefined) this.#enter({ type: "leaving", link: this.#link });
   }
 
-  #onLost(link: Link, error: Error): void {
+  #onLost(link: ServerLink, error: Error): void {
     this.#enter({ type: "none", delayMs: this.#reconnect.delayAfter(link.address, error, link.isStable()) });
     this.#reports.disconnect();
     this.#state.recordFailure(error);

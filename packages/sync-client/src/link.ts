@@ -18,7 +18,7 @@ export interface LinkOptions extends Omit<ConnectionOptions, "onOpen" | "onMessa
 }
 
 /** Combines a connection with its protocol session. The constructor dials but invokes no callback synchronously. */
-export class Link {
+export class ServerLink {
   readonly address: ServerAddress;
   readonly connection: Connection;
   readonly session: Session;

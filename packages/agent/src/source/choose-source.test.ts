@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { loadFelixConfig } from "@bulrush/config";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import { chooseSource } from "./choose-source.ts";
-import type { Source, SourceCallbacks, SourceFactory } from "./source.ts";
+import type { UpdateSource, SourceCallbacks, SourceFactory } from "./source.ts";
 
 const callbacks: SourceCallbacks = { onUpdates: () => {}, onStatusUpdated: () => {}, onSequence: () => {} };
 
@@ -18,7 +18,7 @@ function factory(env: Record<string, string>, fileText?: string): SourceFactory 
   return chooseSource(options);
 }
 
-function choose(env: Record<string, string>, fileText?: string): Source {
+function choose(env: Record<string, string>, fileText?: string): UpdateSource {
   return factory(env, fileText)(callbacks);
 }
 

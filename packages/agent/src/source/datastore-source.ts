@@ -9,7 +9,7 @@ import {
 import type { SyncerType } from "@bulrush/model";
 import type { Logger } from "@bulrush/runtime";
 import type { ServerAddress } from "@bulrush/sync-client";
-import type { Source, SourceCallbacks, SourceReport } from "./source.ts";
+import type { UpdateSource, SourceCallbacks, SourceReport } from "./source.ts";
 import { dedupeRestored } from "./dedupe-restored.ts";
 import { DirectoryTracker } from "./directory-tracker.ts";
 
@@ -27,7 +27,7 @@ const OPEN_RETRY_MS = 1000;
 /**
  * Creates a source that reads the datastore with an in-process syncer. Opening the datastore is retried every second.
  */
-export function datastoreSource(options: DatastoreSourceOptions, callbacks: SourceCallbacks): Source {
+export function datastoreSource(options: DatastoreSourceOptions, callbacks: SourceCallbacks): UpdateSource {
   const { datastore, type, nodeName, clock, logger } = options;
   let driver: DatastoreDriver | undefined;
   let syncer: Syncer | undefined;

@@ -1,6 +1,6 @@
-import type { Source, SourceCallbacks, SourceFactory } from "./source.ts";
+import type { UpdateSource, SourceCallbacks, SourceFactory } from "./source.ts";
 
-export interface RestartableSource extends Source {
+export interface RestartableSource extends UpdateSource {
   /**
    * Stops the update source, awaits `whileStopped`, and starts a new source, which resends the full datastore contents.
    */

@@ -46,7 +46,7 @@ export interface SourceReport {
  * Supplies the agent with key-value updates, from Typha or directly from the datastore. A source reconnects
  * indefinitely; while disconnected, it sends no updates and shows the outage in `report()`.
  */
-export interface Source {
+export interface UpdateSource {
   /**
    * Starts receiving datastore updates. Call once. `restored` is the state that the agent loaded from disk. Its
    * unchanged keys are not delivered again, and its keys that no longer exist are deleted when the sync completes.
@@ -72,7 +72,7 @@ export interface Source {
  * Creates an update source, which invokes `callbacks` only between `start` and `stop`. `syncer` selects the stream and
  * defaults to `felix`.
  */
-export type SourceFactory = (callbacks: SourceCallbacks, syncer?: SyncerType) => Source;
+export type SourceFactory = (callbacks: SourceCallbacks, syncer?: SyncerType) => UpdateSource;
 
 /** The dependencies of a connection to Typha, the datastore or the manager. */
 export interface SourceOptions extends Runtime {

@@ -3,7 +3,7 @@ import type { TunnelAddressResult } from "@bulrush/ipam";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { Metrics, Runtime } from "@bulrush/runtime";
-import type { Source, SourceFactory } from "../source/source.ts";
+import type { UpdateSource, SourceFactory } from "../source/source.ts";
 
 export interface TunnelAddressesOptions extends Runtime {
   readonly hostname: string;
@@ -46,7 +46,7 @@ export class TunnelAddresses {
   readonly #failures: { inc(): void };
   readonly #runs: { inc(): void };
   /** The stream. Undefined until the agent is running. */
-  #source: Source | undefined;
+  #source: UpdateSource | undefined;
   #isStreamInSync = false;
   #cancel: CancelTimer | undefined;
   /** True if the pending timer is for a reconciliation without a known cause, which a change may preempt. */

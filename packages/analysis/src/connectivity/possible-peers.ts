@@ -4,7 +4,7 @@ import { type Direction, ruleListOf } from "@bulrush/verdict";
 import { type Traffic, unionOf } from "../classes/traffic-set.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Distinctions } from "../peers/distinctions.ts";
-import { Explorer, MAX_ALTERNATIVES, type Report } from "../peers/explore.ts";
+import { Explorer, MAX_ALTERNATIVES, type DifferenceListener } from "../peers/explore.ts";
 import { Names } from "../peers/names.ts";
 import { knownParties, type Party } from "../peers/parties.ts";
 import { PossibleParties } from "../peers/possible-parties.ts";
@@ -44,7 +44,7 @@ export function withPossiblePeers(known: Connectivity, input: Input, options: Co
     });
   };
   const reportFor =
-    (subjects: readonly Peer[], direction: Direction): Report =>
+    (subjects: readonly Peer[], direction: Direction): DifferenceListener =>
     (found, source, destination) => {
       const side = found.verdicts[0]?.[direction];
       const rules = cluster.states[0]?.state.policies.get(side?.policy ?? "")?.policy;

@@ -15,7 +15,7 @@ import type { Difference, Search } from "./search.ts";
 export const MAX_ALTERNATIVES = 20;
 
 /** Receives each difference with its parties. It may receive one difference more than once. */
-export type Report = (found: Difference, source: Party, destination: Party) => void;
+export type DifferenceListener = (found: Difference, source: Party, destination: Party) => void;
 
 /** A known workload, address or host, with one of its addresses in each state and the traits of that address. */
 interface KnownPeer {
@@ -38,7 +38,7 @@ export class Explorer {
   readonly #search: Search;
   readonly #possible: PossibleParties;
   readonly #family: Family;
-  readonly #report: Report;
+  readonly #report: DifferenceListener;
   readonly #known: KnownParties;
   #peers: readonly KnownPeer[] | undefined;
   /** The peers that each IP set or CIDR contains. */
@@ -48,7 +48,7 @@ export class Explorer {
   constructor(
     parts: { cluster: Cluster; search: Search; known: KnownParties; possible: PossibleParties },
     family: Family,
-    report: Report,
+    report: DifferenceListener,
   ) {
     this.#cluster = parts.cluster;
     this.#search = parts.search;

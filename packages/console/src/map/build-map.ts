@@ -2,7 +2,7 @@
 import { compareStrings } from "@bulrush/base";
 import { formatCount } from "../data/format.ts";
 import { byUrgency, type Status, STATUSES } from "../flows/status.ts";
-import type { End, Link } from "./links.ts";
+import type { End, MapLink } from "./links.ts";
 
 export interface Box {
   readonly id: string;
@@ -19,7 +19,7 @@ export interface Edge {
   readonly status: Status;
   readonly source: Box;
   readonly target: Box;
-  readonly links: readonly Link[];
+  readonly links: readonly MapLink[];
 }
 
 export interface TrafficMap {
@@ -48,7 +48,7 @@ const OUTSIDE = {
  *
  * @param workloads Names of the namespace's workloads, which have a box even if they have no link.
  */
-export function buildMap(links: readonly Link[], workloads: readonly string[], namespace: string): TrafficMap {
+export function buildMap(links: readonly MapLink[], workloads: readonly string[], namespace: string): TrafficMap {
   const fanOut = Map.groupBy(links, ({ status, source, target }) => `${status} ${idOf(source)} ${target.kind}`);
   const edges = [...fanOut.values()].flatMap((group) => {
     const isNamed = new Set(group.map(({ target }) => target.name)).size <= MAX_SERVERS;

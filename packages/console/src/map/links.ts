@@ -15,7 +15,7 @@ export interface End {
 }
 
 /** The traffic between two ends on one port or range. It has either `connection` or `permitted`. */
-export interface Link {
+export interface MapLink {
   readonly id: string;
   readonly status: Status;
   readonly source: End;
@@ -25,7 +25,7 @@ export interface Link {
   readonly permitted?: Permitted;
 }
 
-export function observedLink(connection: Connection): Link {
+export function observedLink(connection: Connection): MapLink {
   const { latest } = connection;
   const endOf = (peer: FlowPeer, external: End): End => {
     const { kind, name, namespace } = peer;
@@ -44,14 +44,14 @@ export function observedLink(connection: Connection): Link {
 }
 
 /** Returns the permitted traffic that no allowed flow used. A partly used range remains, as "rest of" that range. */
-export function unusedLinks(all: readonly Permitted[], flows: readonly RecordedFlow[]): Link[] {
+export function unusedLinks(all: readonly Permitted[], flows: readonly RecordedFlow[]): MapLink[] {
   const endOf = ({ id, kind, namespace, workload = id, cidr = id }: Peer, external: End["kind"]): End => {
     if (kind === "workload" || kind === "namespace") return { kind, name: workload, namespace };
     return { kind: kind === "host" ? "node" : external, name: cidr.endsWith("/0") ? "Other addresses" : cidr };
   };
   const used = connectionsOf(flows).flatMap(({ allowed, latest }) => (allowed > 0 ? latest : []));
   const byNamespaces = Map.groupBy(used, ({ source, destination }) => `${source.namespace} ${destination.namespace}`);
-  return all.flatMap((permitted): Link | [] => {
+  return all.flatMap((permitted): MapLink | [] => {
     const { source, target, traffic } = permitted;
     const isUsed = byNamespaces
       .get(`${source.namespace} ${target.namespace}`)

@@ -15,7 +15,7 @@ import { ALL_NAMESPACES, hasWords, useFlows } from "../flows/use-flows.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { buildMap, pairId } from "../map/build-map.ts";
 import { Denials } from "../map/denials.tsx";
-import { type Link, observedLink, unusedLinks } from "../map/links.ts";
+import { type MapLink, observedLink, unusedLinks } from "../map/links.ts";
 import { useOverview } from "../map/use-overview.ts";
 
 /** Bounds the time that a layout takes. The least urgent edges are left out. */
@@ -142,7 +142,7 @@ function Legend({ showsUnused }: { readonly showsUnused: boolean }): JSX.Element
 }
 
 /** Lists the selected traffic, most urgent first. Takes the focus when it appears. */
-function Selection({ links }: { readonly links: readonly Link[] }): JSX.Element {
+function Selection({ links }: { readonly links: readonly MapLink[] }): JSX.Element {
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus(), []);
   const sorted = links.toSorted((a, b) => byUrgency(a, b) || compareStrings(a.id, b.id));

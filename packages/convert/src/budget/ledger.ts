@@ -87,8 +87,8 @@ export function demandOf(item: ConvertedItem): Demand | undefined {
 
 interface Account {
   readonly entries: Map<string, Entry>;
-  readonly quotas: readonly Quota[];
-  readonly retentions: readonly Quota[];
+  readonly quotas: readonly BudgetQuota[];
+  readonly retentions: readonly BudgetQuota[];
   setSelectors: number;
 }
 
@@ -177,10 +177,10 @@ export class BudgetLedger {
     return (
       this.#accounts.get(namespace) ?? {
         entries: new Map(),
-        quotas: COUNTS.map((count) => new Quota(count, this.budget[count])),
+        quotas: COUNTS.map((count) => new BudgetQuota(count, this.budget[count])),
         retentions: [
-          new Quota("bytes", RETAINED_BUDGETS * this.budget.bytes),
-          new Quota("memory", RETAINED_MEMORY_BUDGETS * this.budget.memory),
+          new BudgetQuota("bytes", RETAINED_BUDGETS * this.budget.bytes),
+          new BudgetQuota("memory", RETAINED_MEMORY_BUDGETS * this.budget.memory),
         ],
         setSelectors: 0,
       }
@@ -276,7 +276,7 @@ export class BudgetLedger {
  * Invariant: `#queue` has the versions that use the count, in the order of admission. Between calls, `#admitted` is the
  * length of its longest prefix that fits, and `#used` is the use of that prefix.
  */
-class Quota {
+class BudgetQuota {
   readonly count: Count;
   /** The use of all versions, whether or not they fit. */
   readonly requested: Tally = new Tally();

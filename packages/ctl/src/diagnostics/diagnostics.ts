@@ -23,7 +23,7 @@ import {
   logSources,
   nodeSources,
   nodesByUrgency,
-  type Source,
+  type DiagnosticSource,
   settingsSource,
   typhaSources,
 } from "./sources.ts";
@@ -128,8 +128,8 @@ class Bundle {
     this.#io = io;
   }
 
-  async add(sources: readonly Source[]): Promise<void> {
-    const addOne = async (source: Source, index: number): Promise<void> => {
+  async add(sources: readonly DiagnosticSource[]): Promise<void> {
+    const addOne = async (source: DiagnosticSource, index: number): Promise<void> => {
       await this.#report(`[${index + 1}/${sources.length}] ${source.path}`);
       try {
         if (this.#bytes > MAX_TOTAL_BYTES) throw new Error("The archive has reached its size limit");

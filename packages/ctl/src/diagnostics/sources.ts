@@ -19,12 +19,12 @@ const MAX_LISTED = 1000;
 const SETTINGS_KINDS = new Set(["ClusterInformation", "FelixConfiguration", "IPPool"]);
 
 /** A file of the archive. `read` resolves with text for a `.log` file, and otherwise with a JSON value. */
-export interface Source {
+export interface DiagnosticSource {
   readonly path: string;
   read(): Promise<unknown>;
 }
 
-export function typhaSources(admin: AdminClient): Source[] {
+export function typhaSources(admin: AdminClient): DiagnosticSource[] {
   const directory = admin.url.replace(/^pod\/|^https?:\/\//, "").replaceAll(/[^\w.-]/g, "_");
   return ["status", "clients", "caches"].map((route) => ({
     path: `typhas/${directory}/${route}.json`,
@@ -32,7 +32,7 @@ export function typhaSources(admin: AdminClient): Source[] {
   }));
 }
 
-export function settingsSource(io: CommandIo): Source {
+export function settingsSource(io: CommandIo): DiagnosticSource {
   const kinds = KINDS.filter(({ kind }) => SETTINGS_KINDS.has(kind));
   return {
     path: "settings.json",
@@ -40,8 +40,8 @@ export function settingsSource(io: CommandIo): Source {
   };
 }
 
-export function clusterSources({ transport, namespace }: Installation): Source[] {
-  const source = (name: string, path: string, query = {}): Source => ({
+export function clusterSources({ transport, namespace }: Installation): DiagnosticSource[] {
+  const source = (name: string, path: string, query = {}): DiagnosticSource => ({
     path: `kubernetes/${name}.json`,
     read: () => request(`get ${path}`, transport.fetch({ op: "Get", path, query, timeoutMs: TIMEOUT_MS })),
   });
@@ -65,7 +65,7 @@ export function clusterSources({ transport, namespace }: Installation): Source[]
 }
 
 /** The log of each container that has started, and of its previous run if it has restarted. */
-export function logSources({ transport, namespace }: Installation, pod: V1Pod): Source[] {
+export function logSources({ transport, namespace }: Installation, pod: V1Pod): DiagnosticSource[] {
   const containers = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
   return containers.flatMap(({ name, restartCount, state }) =>
     [...(state?.waiting === undefined ? [false] : []), ...(restartCount > 0 ? [true] : [])].map((previous) => ({
@@ -84,9 +84,9 @@ export function logSources({ transport, namespace }: Installation, pod: V1Pod): 
   );
 }
 
-export function nodeSources(installation: Installation, node: string): Source[] {
+export function nodeSources(installation: Installation, node: string): DiagnosticSource[] {
   const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
-  const object: Source = {
+  const object: DiagnosticSource = {
     path: `nodes/${node}/node.json`,
     read: () => request(`get Node ${node}`, installation.transport.fetch({ op: "Get", path, timeoutMs: TIMEOUT_MS })),
   };

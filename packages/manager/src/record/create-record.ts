@@ -25,14 +25,14 @@ import { causeOf } from "./threads.ts";
 import type { Receipt, Upload } from "./write/store-uploads.ts";
 import { WriteLoop } from "./write-loop.ts";
 
-export type Problem = Pick<FleetProblem, "kind" | "message" | "remedy">;
+export type RecordProblem = Pick<FleetProblem, "kind" | "message" | "remedy">;
 
 export interface FlowRecorder {
   /** Resolves once an upload is committed, or refused for its tickets. Rejects with HTTP status 503 for a retry. */
   store(upload: Upload): Promise<Receipt>;
   /** Rejects with HTTP status 429 if the caller has too many queries, and 503 if the database cannot answer in time. */
   query(query: FlowQuery, options: QueryOptions): Promise<FlowRecord>;
-  problems(): Problem[];
+  problems(): RecordProblem[];
   stop(): Promise<void>;
 }
 
@@ -89,7 +89,7 @@ export function createRecord(
 
     problems() {
       const isRecent = (ms: number): boolean => clock.nowMs() - ms < DAY_MS;
-      const problems: Problem[] = [];
+      const problems: RecordProblem[] = [];
       if (writes.failure !== undefined) problems.push(storageFailing(location, config.StateDir, writes.failure));
       if (replacedMs !== undefined && isRecent(replacedMs)) problems.push(recordLost(file, replacedMs));
       if (eviction !== undefined && isRecent(eviction.atMs)) problems.push(storageFull(eviction.owner));
@@ -107,7 +107,7 @@ export function createRecord(
  * @problem FlowStorageFailing The manager cannot write the flow record. Remedy: Enlarge the volume, or restore
  * PostgreSQL, before the agents' spools overflow.
  */
-function storageFailing({ url }: Location, directory: string, cause: string): Problem {
+function storageFailing({ url }: Location, directory: string, cause: string): RecordProblem {
   return {
     kind: "FlowStorageFailing",
     message: `The manager cannot write the flow record, so agents keep flows until their spools are full: ${cause}`,
@@ -122,7 +122,7 @@ function storageFailing({ url }: Location, directory: string, cause: string): Pr
  * @problem FlowRecordLost A corrupt flow database was replaced. Remedy: Check the volume. Until the new record has seen
  * the rare connections, checks and drafts miss them.
  */
-function recordLost(file: string, replacedMs: number): Problem {
+function recordLost(file: string, replacedMs: number): RecordProblem {
   return {
     kind: "FlowRecordLost",
     message: `The flow database was corrupt. A new record began at ${new Date(replacedMs).toISOString()}`,
@@ -134,7 +134,7 @@ function recordLost(file: string, replacedMs: number): Problem {
  * @problem FlowStorageFull The manager has evicted history from the namespace that uses the most storage. Remedy: Look
  * for a scan or a controller that keeps rewriting objects there. Otherwise, raise `manager.storage.size`.
  */
-function storageFull(owner: string): Problem {
+function storageFull(owner: string): RecordProblem {
   return {
     kind: "FlowStorageFull",
     message: `The flow record has evicted history of ${owner || "the nodes"}, which uses the most of its storage`,

@@ -30,12 +30,12 @@ export interface NodeFacts extends Omit<KernelTunnels, "isNode"> {
   /** The rules of all policies and profiles in `state`. */
   readonly ruleLists: readonly DataplaneProfile[];
   /** The interface through which the node sends to itself. */
-  readonly loopback: Link;
+  readonly loopback: NodeInterface;
   readonly settings: NodeSettings;
 }
 
 /** The interface through which a packet enters or leaves a node. */
-export interface Link {
+export interface NodeInterface {
   /** Absent unless the interface leads to a workload. "unknown" is a workload that has no endpoint. */
   readonly workload?: StateWorkload | "unknown" | undefined;
   /** Whether the interface is a bridge that carries pods. */
@@ -51,10 +51,10 @@ export interface NodePacket {
   /** The packet before DNAT. Absent unless its destination was translated. */
   readonly original?: Packet | undefined;
   /** Absent for a packet from the node itself. Likewise `to` is absent for a packet to the node. */
-  readonly from: Link | undefined;
-  readonly to: Link | undefined;
+  readonly from: NodeInterface | undefined;
+  readonly to: NodeInterface | undefined;
   /** For a packet from the node, the interface to which it was routed before DNAT. */
-  readonly originalTo: Link | undefined;
+  readonly originalTo: NodeInterface | undefined;
   readonly isResolved: NonNullable<RuleContext["isResolved"]>;
 }
 
@@ -143,7 +143,8 @@ export class NodeEvaluator {
   *#path(flow: NodePacket, staged?: ReadonlySet<string>, end?: Direction): Generator<NodeDecision | undefined> {
     const { from, isResolved, original, packet, to } = flow;
     const { localAddresses, loopback, settings, state } = this.#facts;
-    const sideOf = (link: Link | undefined): Hop["from"] => (link ? (link.workload ? "workload" : "network") : "host");
+    const sideOf = (link: NodeInterface | undefined): Hop["from"] =>
+      link ? (link.workload ? "workload" : "network") : "host";
     const hop: Hop = {
       node: settings.FelixHostname,
       settings,
@@ -166,7 +167,7 @@ export class NodeEvaluator {
     };
     const options = staged ? { whatIf: true, replacedByStaged: staged } : {};
     /** Returns the decision of one stage of a host endpoint's policy, or `undefined` if the stage does not decide. */
-    const host = (link: Link | undefined, direction: Direction, stage: HostVerdict["stage"]) => {
+    const host = (link: NodeInterface | undefined, direction: Direction, stage: HostVerdict["stage"]) => {
       const id = link?.hostEndpoint ?? "";
       const endpoint = state.hostEndpoints.get(id);
       if (endpoint === undefined || direction !== (end ?? direction)) return undefined;
@@ -176,7 +177,7 @@ export class NodeEvaluator {
       const enforced = staged && findReplacedPolicies(lists, staged);
       return result && decision(result.staged ?? result, `hostendpoint:${id}`, lists, enforced);
     };
-    const pod = ({ workload }: Link, direction: Direction): NodeDecision | undefined => {
+    const pod = ({ workload }: NodeInterface, direction: Direction): NodeDecision | undefined => {
       if (workload === undefined || direction !== (end ?? direction)) return undefined;
       if (workload === "unknown" && state.allowsUnknownPods) return builtIn("allow", "default (no policy applies)");
       if (workload === "unknown") return builtIn("deny", "Unknown interface");
@@ -224,7 +225,7 @@ export class NodeEvaluator {
   }
 
   /** Returns true for the requests that a workload may send to its node whatever its policy. */
-  #isHostService(hop: Hop, { isPodBridge }: Link): boolean {
+  #isHostService(hop: Hop, { isPodBridge }: NodeInterface): boolean {
     const { ipVersion, port, protocol, sourcePort } = hop.packet;
     const isDhcp = ipVersion === 4 && protocol === UDP && sourcePort === DHCP_CLIENT && port === DHCP_SERVER;
     return (isDhcp && isPodBridge === true) || hostService(hop) !== undefined;

@@ -1,12 +1,12 @@
 import { Worker } from "node:worker_threads";
 import { messageOf } from "@bulrush/base";
 import type { QueueLosses } from "@bulrush/netlink";
-import type { InspectorConfig, Report } from "./inspector.ts";
+import type { InspectorConfig, InspectionReport } from "./inspector.ts";
 import { BEST_EFFORT_QUEUE, DNS_QUEUE } from "./queue-table.ts";
 import type { ScopeUpdate } from "./scope.ts";
 
 export type ToDnsThread = ScopeUpdate | "processed" | "stop";
-export type FromDnsThread = Report | QueueLosses | "updated";
+export type FromDnsThread = InspectionReport | QueueLosses | "updated";
 
 /** Runs an `Inspector` on the DNS queues, in a worker thread. */
 export class DnsThread {
@@ -18,7 +18,7 @@ export class DnsThread {
 
   constructor(
     { DNSAllowedInternalNetworks, DNSMinimumTTL, marks }: InspectorConfig,
-    onReport: (report: Report) => void,
+    onReport: (report: InspectionReport) => void,
     onLoss?: (losses: QueueLosses) => void,
   ) {
     // The worker script has the same extension as this file: .ts in a checkout, .js in a build.

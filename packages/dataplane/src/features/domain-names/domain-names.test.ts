@@ -9,7 +9,7 @@ import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/m
 import { dropAs, dropChain } from "../policy/render/named-drop.ts";
 import { equals, meta } from "../policy/render/statements.ts";
 import { cnameTargets, parseAnswer, parseQuestion } from "./dns-message.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { StartTimeFairQueue } from "./fair-queue.ts";
 import { Lookups } from "./lookups.ts";
 import { MessageStream } from "./message-stream.ts";
 import { QueueTable } from "./queue-table.ts";
@@ -222,7 +222,7 @@ test("a kernel that cannot queue is reported while a rule selects a pod, and the
 });
 
 test("the fair queue shares time and not turns, and a new owner goes first", () => {
-  const queue = new FairQueue<string>(Infinity);
+  const queue = new StartTimeFairQueue<string>(Infinity);
   for (let i = 0; i < 100; i++) for (const owner of ["slow", "fast"]) queue.push(owner, owner, 1);
   const served: string[] = [];
   const serve = (): void => queue.serve((owner) => (served.push(owner), owner === "slow" ? 10 : 1));
@@ -234,7 +234,7 @@ test("the fair queue shares time and not turns, and a new owner goes first", () 
 });
 
 test("a full fair queue evicts the newest items of the largest backlog, and keeps each owner's order", () => {
-  const queue = new FairQueue<string>(30);
+  const queue = new StartTimeFairQueue<string>(30);
   for (const item of ["a1", "a2", "a3"]) assert.deepEqual(queue.push("a", item, 10), []);
   assert.deepEqual(queue.push("b", "b1", 5), ["a3"]);
   assert.deepEqual(queue.push("a", "a4", 10), ["a4"]);
@@ -244,7 +244,7 @@ test("a full fair queue evicts the newest items of the largest backlog, and keep
 });
 
 test("owners that queue one item at a time do not starve an owner with two", () => {
-  const queue = new FairQueue<string>(Infinity);
+  const queue = new StartTimeFairQueue<string>(Infinity);
   for (const owner of ["victim", "victim", "a", "b"]) queue.push(owner, owner, 1);
   const served: string[] = [];
   for (let i = 0; i < 6; i++) {

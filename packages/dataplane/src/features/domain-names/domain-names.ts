@@ -11,7 +11,7 @@ import { DomainPatterns, type PatternList } from "../policy/managers/domain-patt
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { DnsThread } from "./dns-thread.ts";
 import { addUpdateChains, DomainSet, elementOf, readDomainSets } from "./domain-set.ts";
-import type { Report } from "./inspector.ts";
+import type { InspectionReport } from "./inspector.ts";
 import { BEST_EFFORT_QUEUE, DNS_QUEUE, QueueTable, type Resolvers } from "./queue-table.ts";
 import { Resolutions } from "./resolutions.ts";
 import { Scope, type ScopedPod, type ScopeUpdate } from "./scope.ts";
@@ -269,7 +269,7 @@ export class DomainNames implements Reconciler {
     await thread?.stop();
   }
 
-  #onReport(report: Report): void {
+  #onReport(report: InspectionReport): void {
     this.#resolutions.onReport(report);
     // The next apply publishes the notice or the problem.
     if (report.replies["untrusted-resolver"] || report.replies["write-failed"]) this.#host.requestApply(1000);

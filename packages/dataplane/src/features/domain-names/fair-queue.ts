@@ -11,7 +11,7 @@ interface Backlog<T> {
  * Shares processing time equally between owners, by start-time fair queuing (Goyal, Vin and Cheng, 1996). An owner
  * that has used no time recently goes ahead of those that have. The items of one owner stay in order.
  */
-export class FairQueue<T> {
+export class StartTimeFairQueue<T> {
   readonly #maxBytes: number;
   /** Invariant: no backlog is empty. */
   readonly #backlogs = new Map<string, Backlog<T>>();

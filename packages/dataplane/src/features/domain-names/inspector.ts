@@ -4,7 +4,7 @@ import type { ClosedReason, ReplyResult } from "../../api/resolution.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { type Answer, cnameTargets, hostNameOf, parseAnswer, parseQuestion, type Question } from "./dns-message.ts";
 import { type DomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { StartTimeFairQueue } from "./fair-queue.ts";
 import { Lookups } from "./lookups.ts";
 import { elementsOf, Scope, type ScopedPod, type ScopeUpdate, sourcesFor } from "./scope.ts";
 import { parseSegment, type Segment } from "./segment.ts";
@@ -55,7 +55,7 @@ export interface Observation {
 }
 
 /** The results of the replies since the last report. Supports structured cloning. */
-export interface Report {
+export interface InspectionReport {
   /** The number of packets that were dropped because too many waited, or for too long. */
   dropped: number;
   /** The number of packets that the kernel accepted unread. */
@@ -110,10 +110,10 @@ export class Inspector {
   readonly #set: Pick<DomainSet, "write">;
   readonly #onResult: () => void;
   readonly #scope: Scope;
-  readonly #backlog = new FairQueue<HeldPacket>(BACKLOG_BYTES);
-  readonly #copies = new FairQueue<ReplyCopy>(BACKLOG_BYTES);
+  readonly #backlog = new StartTimeFairQueue<HeldPacket>(BACKLOG_BYTES);
+  readonly #copies = new StartTimeFairQueue<ReplyCopy>(BACKLOG_BYTES);
   #byAddress = new Map<string, PodState>();
-  #report: Report = { observations: [], replies: {}, dropped: 0, bypassed: 0 };
+  #report: InspectionReport = { observations: [], replies: {}, dropped: 0, bypassed: 0 };
   #nextTurn: NodeJS.Immediate | undefined;
   /** When the first packet since the last turn was read, if another turn is due. */
   #readingSinceMs: number | undefined;
@@ -166,7 +166,7 @@ export class Inspector {
     while (!this.#backlog.isEmpty || !this.#copies.isEmpty) this.#takeTurn();
   }
 
-  takeReport(): Report {
+  takeReport(): InspectionReport {
     const report = this.#report;
     this.#report = { observations: [], replies: {}, dropped: 0, bypassed: 0 };
     for (const state of this.#byAddress.values()) state.unreported = 0;
@@ -229,7 +229,7 @@ export class Inspector {
   }
 
   /** Handles items until `endMs`, but at least one, so that another pod's flood does not starve a quiet pod. */
-  #serve<T>(queue: FairQueue<T>, endMs: number, handle: (item: T, nowMs: number) => void): void {
+  #serve<T>(queue: StartTimeFairQueue<T>, endMs: number, handle: (item: T, nowMs: number) => void): void {
     let nowMs = this.#clock.monotonicMs();
     while (!queue.isEmpty) {
       queue.serve((item) => {

@@ -4,7 +4,7 @@ import type { ReplyResult } from "../../api/resolution.ts";
 import { Alarm } from "../../core/alarm.ts";
 import type { Host } from "../../core/reconciler.ts";
 import { type DomainSet, OUTAGE_MARGIN_MS } from "./domain-set.ts";
-import type { Report } from "./inspector.ts";
+import type { InspectionReport } from "./inspector.ts";
 import { PodResolutions } from "./pod-resolutions.ts";
 import { decodeResolutions, encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
 import type { Scope, ScopedPod } from "./scope.ts";
@@ -70,7 +70,7 @@ export class Resolutions {
     if (size + this.#byKey.size > 0) this.#scheduleSave();
   }
 
-  onReport({ bypassed, dropped, observations, replies }: Report): void {
+  onReport({ bypassed, dropped, observations, replies }: InspectionReport): void {
     const { clock, counters } = this.#host;
     const nowMs = clock.monotonicMs();
     const totals = { ...counters.dnsReplies };

@@ -52,7 +52,7 @@ const SEEN_REPLY = 2;
 const ENDS = ["source", "destination"] as const;
 
 /** A subscription to kernel events. It is opened again after a failure. */
-export interface Source {
+export interface KernelSubscription {
   /** The data that the source provides, as a plural noun for messages. */
   readonly name: string;
   readonly open: (onLost: () => void) => EventReader;
@@ -64,7 +64,7 @@ export interface Source {
 interface CaptureOptions extends JudgeOptions, Pick<Host, "log"> {
   readonly kernel: Pick<Kernel, "routes" | "sysctls"> & Pick<FlowSockets, "dumpFlows" | "openFlowEvents">;
   /** Sources besides conntrack. They are read last, so that every connection finds the packets that preceded it. */
-  readonly sources?: readonly Source[];
+  readonly sources?: readonly KernelSubscription[];
   /** Says what the capture cannot see at present, if anything. */
   readonly blindSpot: () => string | undefined;
   /** Returns true if an address without an endpoint is that of a pod which the dataplane allows nonetheless. */
@@ -91,7 +91,7 @@ export class FlowCapture {
   readonly judge: FlowJudge;
   readonly window: FlowWindow;
   readonly #options: CaptureOptions;
-  readonly #sources: readonly Source[];
+  readonly #sources: readonly KernelSubscription[];
   /** Whether each host endpoint has untracked policy. */
   readonly #hostEndpoints = new Map<string, boolean>();
   readonly #gaps = new Map<string, FlowBatch["gaps"][number]>();

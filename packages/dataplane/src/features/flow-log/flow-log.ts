@@ -15,7 +15,7 @@ import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
 import { DeniedNames } from "./denied-names.ts";
 import { EarlyReplies } from "./early-replies.ts";
-import { FlowCapture, type Source } from "./flow-capture.ts";
+import { FlowCapture, type KernelSubscription } from "./flow-capture.ts";
 import { ObservedNames } from "./observed-names.ts";
 import { REPLY_GROUP, ReplyTable, UNTRACKED_REPLY } from "./reply-table.ts";
 import { FIRST_EPHEMERAL_PORT, packetKey, type Tally, toObservedFlow } from "./tally.ts";
@@ -47,7 +47,7 @@ export class FlowLog implements Reconciler {
   readonly #drops: DropWatch;
   readonly #capture: FlowCapture;
   readonly #table: ReplyTable;
-  readonly #replies: Source;
+  readonly #replies: KernelSubscription;
   readonly #deniedNames: DeniedNames;
   readonly #earlyReplies = new EarlyReplies();
   readonly #names = new ObservedNames((resolver, isService) => this.#isTrusted(resolver, isService));
@@ -64,7 +64,11 @@ export class FlowLog implements Reconciler {
     this.#drops = options.drops;
     this.#table = new ReplyTable(replyTable);
     this.#deniedNames = new DeniedNames((pod, address) => domainNames.resolutionsOf(pod, address));
-    const source = (name: string, groups: readonly number[], onPacket: (packet: LogPacket) => void): Source => ({
+    const source = (
+      name: string,
+      groups: readonly number[],
+      onPacket: (packet: LogPacket) => void,
+    ): KernelSubscription => ({
       name,
       open(onLost) {
         if (!host.config.packetLog) throw new Error("the kernel lacks nft_log, nft_limit or nfnetlink_log");

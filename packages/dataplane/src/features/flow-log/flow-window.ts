@@ -24,7 +24,7 @@ type Slot = Tally | "remote" | "over-limit";
 type Owner = Pick<Tally, "direction" | "isWaiting" | "origin" | "pod">;
 
 /** Limits the flows of one kind, namespace and direction. */
-class Quota {
+class FlowQuota {
   isExceeded = false;
   readonly #limit: number;
   readonly #byPeer: Map<string, number> | undefined;
@@ -71,7 +71,7 @@ export class FlowWindow {
   readonly contested: Set<string> = new Set();
   readonly #options: WindowOptions;
   readonly #entries = new Map<string, { readonly flow: Flow; egress: Slot; ingress: Slot }>();
-  readonly #quotas = new Map<string, Quota>();
+  readonly #quotas = new Map<string, FlowQuota>();
   readonly #attached = new Map<string, boolean>();
   readonly #kindOf: (device: number) => string;
   #tallies: Tally[] = [];
@@ -171,9 +171,9 @@ export class FlowWindow {
     return tally;
   }
 
-  #quota({ direction, isWaiting, origin, pod }: Owner, isAnswered: boolean): Quota {
+  #quota({ direction, isWaiting, origin, pod }: Owner, isAnswered: boolean): FlowQuota {
     const key = `${typeof origin === "string" ? origin : origin.verdict} ${isAnswered} ${isWaiting} ${direction} ${pod?.namespace}`;
-    return getOrInsert(this.#quotas, key, () => new Quota(isAnswered));
+    return getOrInsert(this.#quotas, key, () => new FlowQuota(isAnswered));
   }
 
   /** Returns the direction of a flow without a local pod. A forwarded flow is egress only if the host masquerades it. */

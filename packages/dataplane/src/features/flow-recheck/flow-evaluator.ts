@@ -3,7 +3,13 @@ import { must } from "@bulrush/base";
 import { type Family, parseAddress } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import type { PolicyID } from "@bulrush/proto";
-import { type Link, type NodeDecision, NodeEvaluator, type NodeFacts, type NodePacket } from "@bulrush/verdict/node";
+import {
+  type NodeInterface,
+  type NodeDecision,
+  NodeEvaluator,
+  type NodeFacts,
+  type NodePacket,
+} from "@bulrush/verdict/node";
 import type { Interface } from "../../kernel/interfaces.ts";
 import { type HostEndpointMatch, matchHostEndpoints } from "../policy/managers/host-endpoint-match.ts";
 import { FlowPaths, type Location, type PathInputs } from "./flow-paths.ts";
@@ -21,7 +27,7 @@ export interface FlowInputs extends PathInputs, Pick<NodeFacts, "ruleLists"> {
   /** Lists the active policies. */
   readonly policyIds: () => Iterable<PolicyID>;
   /** Returns the workload with an address behind an interface. Each workload must always be the same object. */
-  readonly workloadAt: (interfaceName: string, address: string) => Pick<Link, "workload" | "isPodBridge">;
+  readonly workloadAt: (interfaceName: string, address: string) => Pick<NodeInterface, "workload" | "isPodBridge">;
   /** Returns whether the flow's source resolved its destination for any of the patterns, or `undefined` if unknown. */
   readonly isResolved: (flow: Flow, patterns: readonly string[]) => boolean | undefined;
 }
@@ -56,7 +62,7 @@ const UNFILTERED: FlowVerdict = { verdict: "allow", decisions: [] };
  * Methods throw a NetlinkError if the kernel cannot be read.
  */
 export class FlowEvaluator {
-  readonly loopback: Link;
+  readonly loopback: NodeInterface;
   readonly #inputs: FlowInputs;
   readonly #paths: FlowPaths;
   readonly #nodes: { [F in Family]?: NodeEvaluator } = {};
@@ -197,11 +203,11 @@ export class FlowEvaluator {
   }
 
   /** Describes the interfaces of a location to policy, omitting those that it treats alike. */
-  #links(location: Location, address: string, pod?: StateWorkload): (Link | undefined)[] {
+  #links(location: Location, address: string, pod?: StateWorkload): (NodeInterface | undefined)[] {
     if (location === "host") return [undefined];
     const { byInterface, wildcard } = this.#hostEndpoints;
     if (pod !== undefined) return [{ hostEndpoint: wildcard, ...this.#links(location, address)[0], workload: pod }];
-    const links: Link[] = [];
+    const links: NodeInterface[] = [];
     for (const { name } of location) {
       const link = { ...this.#inputs.workloadAt(name, address), hostEndpoint: byInterface.get(name) ?? wildcard };
       if (!links.some(({ hostEndpoint, workload }) => hostEndpoint === link.hostEndpoint && workload === link.workload))

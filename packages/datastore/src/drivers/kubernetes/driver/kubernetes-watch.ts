@@ -7,7 +7,7 @@ import type { SkippedObjects } from "../../common/skipped-objects.ts";
 import { toDatastoreError } from "../errors.ts";
 import type { PodDigests } from "./pod-digests.ts";
 import { peekObject, readObject, type ReadResult } from "./read-object.ts";
-import { joinRevisions, type Selection, type Source } from "./source.ts";
+import { joinRevisions, type Selection, type SourceType } from "./source.ts";
 
 /** A watch on one of the Kubernetes resource types that a kind derives from. */
 export interface SourceWatch {
@@ -139,7 +139,7 @@ export class KubernetesWatch implements WatchStream {
 }
 
 /** A separate function, because a closure in `#convert` would retain the decoded object. */
-function frameReader(decode: Frame["decode"], source: Source, conversion: ConversionOptions): EncodedItem["read"] {
+function frameReader(decode: Frame["decode"], source: SourceType, conversion: ConversionOptions): EncodedItem["read"] {
   return (bytes) => itemOf(readObject(decode(bytes), source, conversion));
 }
 

@@ -12,7 +12,7 @@ import {
 import type { Item } from "../../../api/driver.ts";
 import { readStored } from "../../../manifest/crd-codec.ts";
 import { toDatastoreError } from "../errors.ts";
-import type { Source } from "./source.ts";
+import type { SourceType } from "./source.ts";
 import { withoutNulls } from "../../../api/without-nulls.ts";
 
 /** The result of converting an API server object. */
@@ -33,7 +33,7 @@ interface PeekResult {
  * Returns the key and revision of the item that {@link readObject} returns for a namespaced object, without validating
  * the object. Returns undefined if only the conversion can tell.
  */
-export function peekObject(raw: unknown, source: Source): PeekResult | undefined {
+export function peekObject(raw: unknown, source: SourceType): PeekResult | undefined {
   const { listedAs: kind, namespaced } = source;
   const metadata = isObject(raw) ? raw["metadata"] : undefined;
   if (!namespaced || kind === "WorkloadEndpoint" || kind === "Profile" || !isObject(metadata)) return undefined;
@@ -46,7 +46,7 @@ export function peekObject(raw: unknown, source: Source): PeekResult | undefined
  * Creates a function that returns what {@link readObject} returns, but converts a pod template only once. It remembers
  * only the last template, because a list is sorted by name.
  */
-export function listedObjectReader(source: Source, options: ConversionOptions): (raw: unknown) => ReadResult {
+export function listedObjectReader(source: SourceType, options: ConversionOptions): (raw: unknown) => ReadResult {
   let last: { readonly template: string; readonly item: Item } | undefined;
   return (raw) => {
     if (!(raw instanceof EncodedPod) || raw.template === undefined || raw.own === undefined)
@@ -63,7 +63,7 @@ export function listedObjectReader(source: Source, options: ConversionOptions): 
  * Converts an object from a list or watch to an item. Takes ownership of `object`, which it mutates and reuses. Throws
  * only DATASTORE_MALFORMED, for invalid protobuf.
  */
-export function readObject(object: unknown, source: Source, options: ConversionOptions): ReadResult {
+export function readObject(object: unknown, source: SourceType, options: ConversionOptions): ReadResult {
   const raw = object instanceof EncodedPod ? decodePod(object) : object;
   const metadata = isObject(raw) ? raw["metadata"] : undefined;
   if (!isObject(raw) || !isObject(metadata))
@@ -93,7 +93,7 @@ function decodePod(pod: EncodedPod): object {
 function convert(
   raw: JsonObject,
   metadata: JsonObject,
-  source: Source,
+  source: SourceType,
   options: ConversionOptions,
 ): ConvertedItem | undefined {
   // List items of native kinds omit apiVersion and kind.

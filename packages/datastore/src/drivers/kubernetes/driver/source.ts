@@ -3,7 +3,7 @@ import type { Collection } from "@bulrush/kube";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 
 /** A Kubernetes resource type from which a datastore kind derives. */
-export interface Source extends Pick<KindInfo, "apiVersion" | "kind" | "listedAs" | "plural" | "namespaced"> {
+export interface SourceType extends Pick<KindInfo, "apiVersion" | "kind" | "listedAs" | "plural" | "namespaced"> {
   /** The versions among which discovery chooses `apiVersion`, if the type has several. */
   readonly apiVersions?: readonly string[] | undefined;
   /** True for a Calico CRD, which may be installed after startup. */
@@ -12,7 +12,7 @@ export interface Source extends Pick<KindInfo, "apiVersion" | "kind" | "listedAs
 
 /** A resource type, or the object of that type with this name. */
 export interface Selection {
-  readonly source: Source;
+  readonly source: SourceType;
   readonly name?: string;
 }
 
@@ -22,8 +22,8 @@ export function isCalicoKind(kind: DatastoreKind): boolean {
 }
 
 /** Returns the Kubernetes resource types that a kind derives from. `group` applies only to Calico CRDs. */
-export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): readonly Source[] {
-  return KINDS.filter(({ listedAs }) => listedAs === kind).flatMap((facts): Source[] => {
+export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): readonly SourceType[] {
+  return KINDS.filter(({ listedAs }) => listedAs === kind).flatMap((facts): SourceType[] => {
     const { apiVersion, plural, namespaced, crd } = facts;
     const source = { kind: facts.kind, listedAs: kind, plural, namespaced };
     if (apiVersion !== CALICO_V3) return [{ ...source, apiVersion, apiVersions: facts.apiVersions, isCalico: false }];
