@@ -87,12 +87,15 @@ export function readApiConfig(
 }
 
 function kubernetesConfig(settings: Env, values: ReadonlyMap<string, string>): KubernetesDatastoreConfig {
-  const [kubeconfigInline, token] = [values.get("kubeconfigInline"), values.get("k8sAPIToken")];
+  const kubeconfigInline = values.get("kubeconfigInline");
+  const token = values.get("k8sAPIToken");
   return { ...kubernetesConfigFromEnvironment(settings), ...omitUndefined({ kubeconfigInline, token }) };
 }
 
 function etcdConfig(settings: Env, values: ReadonlyMap<string, string>): EtcdDatastoreConfig {
-  const [keyPem, certPem, caPem] = [values.get("etcdKey"), values.get("etcdCert"), values.get("etcdCACert")];
+  const keyPem = values.get("etcdKey");
+  const certPem = values.get("etcdCert");
+  const caPem = values.get("etcdCACert");
   return validateEtcdConfig({ ...etcdConfigFromEnvironment(settings), ...omitUndefined({ keyPem, certPem, caPem }) });
 }
 

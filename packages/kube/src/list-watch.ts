@@ -294,8 +294,10 @@ async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec
   try {
     for await (const chunk of body) {
       const total = pending.length + chunk.length;
-      if (pending.length === 0) [pending, spare] = [chunk, 0];
-      else if (chunk.length > spare) {
+      if (pending.length === 0) {
+        pending = chunk;
+        spare = 0;
+      } else if (chunk.length > spare) {
         spare = pending.length;
         pending = Buffer.concat([pending, chunk], total + spare).subarray(0, total);
       } else {

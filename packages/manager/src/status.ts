@@ -50,7 +50,10 @@ export function trackStatus(
     readonly problems: () => readonly RecordProblem[];
   },
 ): () => ManagerStatus {
-  const [name, version, epoch, hasTypha] = [hostname(), programVersion(), randomUUID(), usesTypha(config)];
+  const name = hostname();
+  const version = programVersion();
+  const epoch = randomUUID();
+  const hasTypha = usesTypha(config);
   const source = hasTypha ? "Typha" : "the datastore";
   const readiness = health.register("ClusterState");
   readiness.report({ ready: false, detail: `waiting for ${source}` });

@@ -180,7 +180,8 @@ export class FlowRecorder implements AgentListener {
 
   #start(): void {
     if (this.#cancelTick !== undefined) return;
-    const [fromMs, toMs] = [this.#tickMs, this.#nowMs()];
+    const fromMs = this.#tickMs;
+    const toMs = this.#nowMs();
     if (fromMs === undefined) this.#progress.coveredMs = toMs;
     else this.#spool.gaps.add({ kind: "not-recording", fromMs, toMs, message: "The agent was not running" });
     this.#tickMs = toMs;

@@ -115,7 +115,8 @@ export class FlowUploader {
       if (result.status === "refused") spool.drop(batch, result.problem.message);
       if (result.status !== "stored") return this.#onFailure(result.problem, startMs);
       if (this.notice !== undefined) this.#options.logger.info("Resumed uploading flows");
-      [this.#failure, this.notice] = [undefined, undefined];
+      this.#failure = undefined;
+      this.notice = undefined;
       this.#backoff.reset();
       progress.storedSinceMs ??= clock.nowMs();
     } while (progress.coveredMs < startMs || spool.newSinceMs <= startMs);

@@ -43,7 +43,8 @@ export class OwnEnds {
       if (value !== undefined) this.#peers = new WeakMap();
     }
     if (key.type !== "WorkloadEndpoint" || key.hostname !== this.#node) return [];
-    const [old, endpoint] = [this.#pods.get(key.workload), value as WorkloadEndpoint | undefined];
+    const old = this.#pods.get(key.workload);
+    const endpoint = value as WorkloadEndpoint | undefined;
     setOrDelete(this.#pods, key.workload, endpoint);
     if (old === undefined) return [];
     this.#podPeer(key.workload, old);
@@ -63,7 +64,8 @@ export class OwnEnds {
    * @param workload The local pod that the dataplane found at that end.
    */
   name(flow: ObservedFlow, side: "source" | "destination", workload: string | undefined): UploadedFlow["source"] {
-    const [address, primary] = [flow[side], flow.primary?.[side]];
+    const address = flow[side];
+    const primary = flow.primary?.[side];
     const end = { address, ...(primary !== undefined && { primary }) };
     if (workload === undefined)
       return flow.hostEnds?.includes(side) ? { ...end, peer: { kind: "node", name: this.#node, address } } : end;

@@ -46,7 +46,8 @@ export class SpoolFile<T> {
   save(value: T): Promise<void> {
     if (this.#directory === "") return Promise.resolve();
     this.#mayExist = true;
-    const [checksum, body] = [Buffer.alloc(4), serialize(value)];
+    const checksum = Buffer.alloc(4);
+    const body = serialize(value);
     checksum.writeUInt32BE(crc32(body));
     return this.#write(async () => {
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });

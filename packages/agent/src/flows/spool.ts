@@ -201,7 +201,9 @@ export class Spool {
     const keys: (string | undefined)[] = [];
     const texts: string[] = [];
     const namespaces = new Set<string>();
-    let [bytes, fromMs, toMs] = [0, Infinity, -Infinity];
+    let bytes = 0;
+    let fromMs = Infinity;
+    let toMs = -Infinity;
     for (const [id, total] of this.#totals) {
       if (bytes > maxBytes) break;
       if (!isSelected(total)) continue;

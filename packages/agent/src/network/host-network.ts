@@ -55,6 +55,7 @@ export function tunnelMtu(kernel: RouteConnection, networks: readonly PodNetwork
 
 /** Compares two addresses, ignoring their prefix lengths. */
 function sameAddress(a: string, b = ""): boolean {
-  const [left, right] = [parseCidr(a), parseCidr(b)];
+  const left = parseCidr(a);
+  const right = parseCidr(b);
   return left !== undefined && right !== undefined && compareAddresses(left, right) === 0;
 }

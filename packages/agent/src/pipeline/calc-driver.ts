@@ -355,7 +355,8 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   #revertDue(): void {
-    const [state, enforced] = [this.#state, this.#enforced()];
+    const state = this.#state;
+    const enforced = this.#enforced();
     if (enforced === undefined) return;
     const due = this.#rollbacks.takeDue();
     if (due.length === 0) return;

@@ -395,7 +395,8 @@ export class LiveDataplane implements DataplaneHandle {
 
   /** Returns the dataplane's counters, including totals from instances that it replaced. Gauges are not summed. */
   #countersWith(status: DataplaneStatus | undefined): DataplaneCounters | undefined {
-    const [before, current] = [this.#previousCounters, status?.counters];
+    const before = this.#previousCounters;
+    const current = status?.counters;
     if (before === undefined || current === undefined) return current ?? before;
     return {
       ...current,

@@ -97,7 +97,8 @@ export class Reachability {
     const name = source.endpoint?.node;
     if (name === undefined) return source;
     const { resolved, addresses = [] } = representative(destination, source) ?? {};
-    const [node, peer] = [explainer.nodeOf(name), resolved?.workload?.id.hostname];
+    const node = explainer.nodeOf(name);
+    const peer = resolved?.workload?.id.hostname;
     const pod = addresses.find(({ family }) => family === this.#family);
     if (node === undefined || peer === undefined || pod === undefined) return source;
     const { address } = sourceToRemotePod(explainer.state, node, explainer.nodeOf(peer), pod);
@@ -136,7 +137,8 @@ export class Reachability {
       : ([destination.endpoint?.node, "network", "host", source] as const);
     if (node === undefined) return traffic;
     const { explainer, nodeAddresses } = this.#context;
-    const [state, settings] = [explainer.state, explainer.settingsOf(node)];
+    const state = explainer.state;
+    const settings = explainer.settingsOf(node);
     const sideKey = `${from} ${dropSettingsKey(settings)}`;
     const side = getOrInsert(this.#builtInSides, sideKey, () => sideOf(builtInMatches(state, [settings]), "egress"));
     const key = peer.address ? `${nodeAddresses.has(formatAddress(peer.address))}${peerKey(side, peer)}` : "";

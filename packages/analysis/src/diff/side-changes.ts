@@ -4,10 +4,12 @@ import type { SideChange, SideDecision } from "./comparison.ts";
 
 /** Returns the sides of a flow whose verdict or deciding rule changed. */
 export function sideChanges(before: FlowVerdict | undefined, after: FlowVerdict | undefined): SideChange[] {
-  const [a, b] = [sidesOf(before), sidesOf(after)];
+  const a = sidesOf(before);
+  const b = sidesOf(after);
   const out: SideChange[] = [];
   for (const side of new Set([...a.keys(), ...b.keys()])) {
-    const [previous, current] = [a.get(side) ?? ABSENT, b.get(side) ?? ABSENT];
+    const previous = a.get(side) ?? ABSENT;
+    const current = b.get(side) ?? ABSENT;
     if (previous.verdict !== current.verdict || previous.by !== current.by)
       out.push({ side, before: previous, after: current });
   }

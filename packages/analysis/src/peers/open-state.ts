@@ -167,7 +167,8 @@ function scopeOf({ key, value }: Update): string | undefined {
 }
 
 function withScopeNode(update: Update): Update {
-  const [node, value] = [scopeOf(update), update.value as ScopedConfiguration];
+  const node = scopeOf(update);
+  const value = update.value as ScopedConfiguration;
   if (node === undefined) return update;
   const nodeSelector = `(!has(${SCOPE_LABEL}) && (${value.spec?.nodeSelector})) || ${SCOPE_LABEL} == '${node}'`;
   return { ...update, value: { ...value, spec: { ...value.spec, nodeSelector } } };

@@ -145,7 +145,8 @@ export function pairsOf(cluster: Cluster, a: Party, b: Party): (readonly [End, E
     const configured = cluster.settingsNodes.slice(1).map((name) => possibleHostName("node", name));
     return [...ends, ...[node, neighbor ?? [], configured].flat().map(on)];
   };
-  const [xs, ys] = [endsOf(a, b), endsOf(b, a)];
+  const xs = endsOf(a, b);
+  const ys = endsOf(b, a);
   const byNode = Map.groupBy(ys, nodeOf);
   const candidates = [
     ...pairs(xs.slice(0, 2), ys),
@@ -155,7 +156,8 @@ export function pairsOf(cluster: Cluster, a: Party, b: Party): (readonly [End, E
   const relationOf = ([x, y]: readonly [End, End]): string =>
     x.versions
       .map((version, index) => {
-        const [first, second] = [version?.node, y.versions[index]?.node];
+        const first = version?.node;
+        const second = y.versions[index]?.node;
         if (first === second) return "same node";
         return [
           subnetOf(cluster, first) === subnetOf(cluster, second),

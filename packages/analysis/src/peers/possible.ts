@@ -205,7 +205,8 @@ export function describe(
       .sort()
       .join(" and ");
   const [namespace, account = WILDCARD] = [NAMESPACE_LABEL, SERVICE_ACCOUNT_LABEL].map((label) => take(label).get(""));
-  const [ofNamespace, ofAccount] = [listed(take(NAMESPACE_LABEL_PREFIX)), listed(take(SERVICE_ACCOUNT_LABEL_PREFIX))];
+  const ofNamespace = listed(take(NAMESPACE_LABEL_PREFIX));
+  const ofAccount = listed(take(SERVICE_ACCOUNT_LABEL_PREFIX));
   const [ports, services] = [PORT_FACT, SERVICE_FACT].map((prefix) => [...take(prefix).keys()].join(" and "));
   const isNamed = (namespace ?? WILDCARD) !== WILDCARD;
   let place = isNamed && `in namespace ${namespace}${ofNamespace && ` (if it has ${ofNamespace})`}`;

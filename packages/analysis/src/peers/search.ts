@@ -183,10 +183,12 @@ export class Search {
   /** Returns a candidate flow in one state, or undefined if an end does not exist there. */
   #flowIn(index: number, { source, destination, family, traffic }: Omit<Difference, "verdicts" | "assignments">) {
     const open = must(this.#cluster.states[index], "state");
-    const [from, to] = [source.end.versions[index], destination.end.versions[index]];
+    const from = source.end.versions[index];
+    const to = destination.end.versions[index];
     if (from === undefined || to === undefined || to.route?.nodes?.includes(from.node) === false) return undefined;
     const header = { ...samplePacket(traffic), ipVersion: family, ...(to.route?.port && { port: to.route.port }) };
-    const [fromAddress, toAddress] = [addressOf(source, from, family), addressOf(destination, to, family)];
+    const fromAddress = addressOf(source, from, family);
+    const toAddress = addressOf(destination, to, family);
     const membership = (setId: string, address: Address | undefined): Condition => {
       const [{ end }, port] = address === toAddress ? [destination, header.port] : [source, header.sourcePort];
       if (end.possible === undefined || (address !== toAddress && address !== fromAddress)) return false;

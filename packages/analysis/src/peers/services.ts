@@ -80,7 +80,8 @@ export function* changedServices(
       }),
     );
     const only = (own: Path[], other: Path[]): Path[] => own.filter(({ key }) => !other.some((it) => it.key === key));
-    const [gone, added] = [only(old, next), only(next, old)];
+    const gone = only(old, next);
+    const added = only(next, old);
     const pairs = [
       ...added.map((path) => [gone[0] ?? old[0], path]),
       ...gone.slice(added.length > 0 ? 1 : 0).map((path) => [path, added[0] ?? next[0]]),
@@ -179,7 +180,8 @@ function backendsOf(
 /** Returns, for each state, a pod that the Service selects. A named target port gets a number that rules rarely list. */
 function selectedPods({ name, services, ports }: Frontend): Backend[][] {
   return services.map((service, index) => {
-    const [selector, port] = [Object.entries(service?.spec?.selector ?? {}), ports[index]];
+    const selector = Object.entries(service?.spec?.selector ?? {});
+    const port = ports[index];
     if (selector.length === 0 || port === undefined || service?.spec?.type === "ExternalName") return [];
     const target = port.targetPort || port.port;
     const named = typeof target === "string" ? [{ name: target, protocol: port.protocol || "TCP", port: 1 }] : [];
@@ -198,7 +200,8 @@ function pathsOf(
   backends: readonly Backend[],
   { hosts, local, family }: { hosts: readonly string[]; local: Route["nodes"]; family: Family },
 ): Path[] {
-  const [service, state] = [services[index], cluster.states[index]?.state];
+  const service = services[index];
+  const state = cluster.states[index]?.state;
   if (service === undefined || state === undefined) return [];
   // The cluster keeps an address or node port that a manifest leaves out.
   const addresses = ip ? [ip] : [service, ...services].flatMap((it) => (it ? serviceAddresses(it, use) : []));

@@ -100,8 +100,10 @@ export function replayChange(
   );
   const connections = Map.groupBy(allowed, (flow) => connectionKey(peerName(flow.source), flow));
   const traffic = realTraffic(flows);
-  const [broken, unknown]: [BrokenConnection[], BrokenConnection[]] = [[], []];
-  let [alreadyDenied, neverConnected] = [0, 0];
+  const broken: BrokenConnection[] = [];
+  const unknown: BrokenConnection[] = [];
+  let alreadyDenied = 0;
+  let neverConnected = 0;
   for (const recorded of connections.values()) {
     const isFutile = !recorded.some((flow) => traffic.has(flow));
     const siblings = recorded.filter((flow) => isFutile || traffic.has(flow));

@@ -68,7 +68,8 @@ export function planAddresses(resources: readonly Pick<Resource, "kind" | "spec"
         for (const { words } of networksIn([value]).filter(isHostCidr)) taken.add(words[0] ?? 0);
       if (typeof value === "string" || !isMatcher || !isObject(value)) return;
       const read = (fields: readonly string[]): Cidr[] => networksIn(fields.flatMap((field) => value[field]));
-      const [nets, except] = [read(MATCH_FIELDS), read(EXCEPT_FIELDS)];
+      const nets = read(MATCH_FIELDS);
+      const except = read(EXCEPT_FIELDS);
       if (nets.length + except.length > 0)
         blocks.push({ nets: nets.length > 0 ? nets : networksIn(["0.0.0.0/0"]), except });
     });

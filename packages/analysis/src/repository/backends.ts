@@ -64,12 +64,14 @@ function selectablePod(pod: PodResource): SelectablePod[] {
  * whose slices the change itself writes keeps them, and loses its assumed ones.
  */
 export function withUpdatedBackends(before: readonly Update[], after: readonly Update[]): Update[] {
-  const [old, next] = [new StoredServices(before), new StoredServices(after)];
+  const old = new StoredServices(before);
+  const next = new StoredServices(after);
   const podAddresses = new Set([...old.pods.values()].flat().flatMap(({ addresses }) => addresses));
   const result = new Map(after.map((update) => [update.path, update]));
   const put = (slice: EndpointSliceResource): void => void result.set(updateOf(slice).path, updateOf(slice));
   for (const name of new Set([...old.services.keys(), ...next.services.keys()])) {
-    const [slices, oldSlices] = [next.slices.get(name) ?? [], old.slices.get(name) ?? []];
+    const slices = next.slices.get(name) ?? [];
+    const oldSlices = old.slices.get(name) ?? [];
     const isWritten = slices.some(
       (slice) => !isAssumedSlice(slice) && !oldSlices.some((other) => sameValue(slice, other)),
     );

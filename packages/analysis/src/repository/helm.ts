@@ -46,7 +46,8 @@ export interface Release {
 export function readChart(tree: Tree, directory: string): Chart {
   const files = new Map<string, string>();
   const edits = new Map<string, { text: string }>();
-  const [omitted, errors]: [JsonObject[], string[]] = [[], []];
+  const omitted: JsonObject[] = [];
+  const errors: string[] = [];
   const fieldsOf = (path: string): JsonObject => tree.documents(tree.text(files.get(path) ?? ""))[0] ?? {};
   let count = 0;
   const add = (from: string, to: string, base: string): void => {

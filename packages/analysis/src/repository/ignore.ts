@@ -53,7 +53,8 @@ export function ignoreRulesOfChange(baseline: readonly string[], proposed: reado
   const depthOf = (directory: string): number => directory.split("/").length;
   return proposed.map(directoryOf).map((path, i) => {
     const old = directoryOf(baseline[i] ?? path);
-    const [before, after] = [readIgnoreRules(old), readIgnoreRules(path)];
+    const before = readIgnoreRules(old);
+    const after = readIgnoreRules(path);
     // A baseline that was copied into the working tree of the change would otherwise inherit the new rules.
     const isInherited = before.file === after.file && depthOf(old) > depthOf(path);
     return { baseline: isInherited ? () => false : before.ignores, proposed: after.ignores };

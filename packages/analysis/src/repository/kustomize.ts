@@ -64,7 +64,9 @@ function readLayer(tree: Tree, file: string): Layer {
   const base = dirname(file);
   const [written] = tree.resolve(file, base) ? tree.documents(tree.text(file)) : [];
   const { helmCharts, helmGlobals: _, ...own } = written ?? {};
-  const [files, bases, errors]: [string[], string[], string[]] = [[], [], []];
+  const files: string[] = [];
+  const bases: string[] = [];
+  const errors: string[] = [];
   const omitted: unknown[] = [helmCharts ?? []].flat();
   if (written === undefined) errors.push(`${tree.name(file)} is empty, malformed or outside the repository`);
   const valuesFiles = omitted

@@ -102,7 +102,8 @@ function readRepositoryObject(
   namespace: string | undefined,
 ): ParsedManifest | SkipReason | undefined {
   const { value } = object;
-  const [apiVersion, kind] = [String(value["apiVersion"]), String(value["kind"])];
+  const apiVersion = String(value["apiVersion"]);
+  const kind = String(value["kind"]);
   if (isObject(value["sops"])) return "encrypted";
   if (!isWorkload(value) && lookupKind(apiVersion, kind) === undefined) {
     if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);

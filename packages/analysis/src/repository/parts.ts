@@ -98,7 +98,8 @@ export async function listParts(
  * is much cheaper than listing their parts, and most changes to a large repository are of this kind.
  */
 export function haveSameInputs(before: Tree, after: Tree): boolean {
-  const [old, next] = [before.walk(before.root), after.walk(after.root)];
+  const old = before.walk(before.root);
+  const next = after.walk(after.root);
   const isListed = (file: string): boolean =>
     hasManifestExtension(file) || isKustomization(file) || TEMPLATE_NAME.test(basename(file));
   const [oldFiles = [], files = []] = [old, next].map((walk) => walk.files.filter(isListed));
@@ -151,7 +152,8 @@ export function scan(tree: Tree): Scan {
   const files = new Set(tree.list(tree.root));
   const placements = new Map<string, Map<string, Placement>>();
   const policies = new Map<string, string>();
-  const [listed, searched] = [new Set([tree.root]), new Set<string>()];
+  const listed = new Set([tree.root]);
+  const searched = new Set<string>();
   let references = "";
   let root: string | undefined;
   for (let queue: readonly string[] = [...files]; queue.length > 0; ) {
@@ -268,7 +270,8 @@ function listDirectory(tree: Tree): Listing {
 
   const reachedBy = (type: Part["type"]): Set<string> =>
     new Set(parts.values().flatMap((it) => (it.type === type ? it.files : [])));
-  const [inBuild, inChart] = [reachedBy("kustomization"), reachedBy("chart")];
+  const inBuild = reachedBy("kustomization");
+  const inChart = reachedBy("chart");
   const chartDirectories = new Set(charts.map(({ entry }) => dirname(entry)));
   const owners = new Set([...directories, ...chartDirectories, ...placements.keys()]);
   for (const entry of files) {

@@ -64,7 +64,8 @@ export function run(
       // Its own process group, so that a timeout also ends the programs that it started.
       detached: true,
     });
-    let [stderr, stopped] = ["", ""];
+    let stderr = "";
+    let stopped = "";
     const stop = (reason: string): void => {
       stopped ||= reason;
       for (const stream of [child.stdout, child.stderr]) stream.destroy();

@@ -121,7 +121,8 @@ export function inFamily(cidrs: readonly Cidr[], family: Family): Cidr[] {
 export function readCluster(resources: Resources, host: Host, versions: Versions): Cluster | undefined {
   const { problems } = versions;
   const settingsOf = readConfigurations(resources, host, versions);
-  const [defaults, overrides] = [settingsOf.get("default"), settingsOf.get(`node.${host.node}`)];
+  const defaults = settingsOf.get("default");
+  const overrides = settingsOf.get(`node.${host.node}`);
   if (defaults === undefined || overrides === undefined) return undefined;
 
   // Without its sessions, a node whose Node was deleted might lose the routes that it needs to register again.

@@ -47,7 +47,8 @@ class BackendGroup<Service> {
 
   count(address: string, change: 1 | -1): void {
     const list = this.#addresses[`v${familyOf(address)}`];
-    let [low, high] = [0, list.length];
+    let low = 0;
+    let high = list.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((list[middle] as string) < address) low = middle + 1;

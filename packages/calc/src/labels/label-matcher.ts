@@ -17,7 +17,8 @@ export function labelMatcher(labels: readonly LabelMap[]): (selector: string) =>
   return (text) => {
     const parsed = matches.has(text) ? undefined : tryParseSelector(text);
     if (parsed?.ok) {
-      const [selector, found] = [new IndexedSelector(parsed.selector), new Set<number>()];
+      const selector = new IndexedSelector(parsed.selector);
+      const found = new Set<number>();
       index.addSelector(selector);
       index.forEachMatch(selector, ({ position }) => found.add(position));
       matches.set(text, found);

@@ -96,7 +96,8 @@ export class ConfigBatcher {
       return parsed.ok && parsed.selector.evaluate(labels);
     });
     matching.sort((a, b) => {
-      const [x, y] = [a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? ""];
+      const x = a.metadata.creationTimestamp ?? "";
+      const y = b.metadata.creationTimestamp ?? "";
       return compareStrings(x, y) || compareStrings(a.metadata.name, b.metadata.name);
     });
     return matching[0];

@@ -162,7 +162,8 @@ export class OverloadGuard {
         const owner = ownerOf(name);
         const copies = FREE_COPIES[owner === "" ? "global" : owner === this.#namespace ? "own" : "otherNamespace"];
         const old = sources.get(name) ?? { sum: 0, largest: 0, excess: 0 };
-        const [sum, largest] = [old.sum + cost, Math.max(old.largest, cost)];
+        const sum = old.sum + cost;
+        const largest = Math.max(old.largest, cost);
         const excess = Math.max(0, sum - copies * largest);
         sources.set(name, { sum, largest, excess });
         total += excess - old.excess;

@@ -52,14 +52,16 @@ export class TierLists {
 export function compareTiers(a: string, b: string, tiers: ReadonlyMap<string, Tier>): number {
   if (a === UNKNOWN_TIER || b === UNKNOWN_TIER) return Number(b === UNKNOWN_TIER) - Number(a === UNKNOWN_TIER);
   if (a === LAST_TIER || b === LAST_TIER) return Number(a === LAST_TIER) - Number(b === LAST_TIER);
-  const [x, y] = [tiers.get(a), tiers.get(b)];
+  const x = tiers.get(a);
+  const y = tiers.get(b);
   if ((x === undefined) !== (y === undefined)) return x === undefined ? 1 : -1;
   return compareOrders(x?.order, y?.order) || compareStrings(a, b);
 }
 
 /** Compares two `order` values in ascending order; `undefined` sorts last. */
 export function compareOrders(a: number | undefined, b: number | undefined): number {
-  const [x, y] = [a ?? Number.POSITIVE_INFINITY, b ?? Number.POSITIVE_INFINITY];
+  const x = a ?? Number.POSITIVE_INFINITY;
+  const y = b ?? Number.POSITIVE_INFINITY;
   return x === y ? 0 : x < y ? -1 : 1;
 }
 
@@ -107,14 +109,16 @@ function select(
       if (policy.overload !== undefined) {
         const denies = policy.value?.[direction === "ingress" ? "inbound_rules" : "outbound_rules"]?.some(mayDeny);
         if (isStaged(policy.id) || (hasShed && !denies)) continue;
-        [hasShed, isOpen[direction]] = [true, !denies];
+        hasShed = true;
+        isOpen[direction] = !denies;
       }
       ids.push(policy.id);
     }
     return ids;
   };
   for (const tier of tiers) {
-    const [ingress, egress] = [listOf(tier, "ingress"), listOf(tier, "egress")];
+    const ingress = listOf(tier, "ingress");
+    const egress = listOf(tier, "egress");
     if (ingress.length + egress.length === 0) continue;
     out.push({
       name: tier.name,

@@ -152,7 +152,8 @@ export class L3RouteResolver {
       firstBlock ??= block;
       if (block !== firstBlock) borrowed = true;
     }
-    const [host, ref] = [leaf?.hosts[0], leaf?.refs[0]];
+    const host = leaf?.hosts[0];
+    const ref = leaf?.refs[0];
     if (host !== undefined) {
       node = host;
       types.add(this.#isLocal(host) ? "LOCAL_HOST" : "REMOTE_HOST");
@@ -206,7 +207,8 @@ export class L3RouteResolver {
   #replaceClaims(source: string, claims: readonly Claim[]): void {
     const byKey = (list: readonly Claim[] = []): Map<string, Claim> =>
       new Map(list.map((claim) => [`${claim.kind} ${formatCidr(claim.cidr)} ${claim.node}`, claim]));
-    const [old, next] = [byKey(this.#claims.get(source)), byKey(claims)];
+    const old = byKey(this.#claims.get(source));
+    const next = byKey(claims);
     for (const [key, claim] of next) if (!old.has(key)) this.#apply(claim, 1);
     for (const [key, claim] of old) if (!next.has(key)) this.#apply(claim, -1);
     setOrDelete(this.#claims, source, claims.length > 0 ? claims : undefined);

@@ -63,7 +63,8 @@ export class PodCidrPools {
 }
 
 function covers(outer: string, inner: string): boolean {
-  const [a, b] = [parseCidr(outer), parseCidr(inner)];
+  const a = parseCidr(outer);
+  const b = parseCidr(inner);
   return outer === inner || (a !== undefined && b !== undefined && containsCidr(a, b));
 }
 

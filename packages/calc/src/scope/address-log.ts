@@ -55,7 +55,8 @@ export class AddressLog {
 
   /** Records the change of a workload endpoint. `nowMs` is a Unix time, and is absent during the initial sync. */
   onWorkload(old: KV | undefined, next: KV, nowMs: number | undefined): void {
-    const [before, after] = [workloadNets(endpointOf(old)), workloadNets(endpointOf(next))];
+    const before = workloadNets(endpointOf(old));
+    const after = workloadNets(endpointOf(next));
     for (const net of after) this.#count(net, next, 1);
     for (const net of before) this.#count(net, old ?? next, -1);
     // A workload that gains or loses a disputed address keeps its old revision.

@@ -66,7 +66,8 @@ export class PeerGrouper {
 
   /** Replaces the KV of a workload endpoint. Returns the paths of the groups that were created, changed or deleted. */
   update(old: KV | undefined, next: KV): string[] {
-    const [before, after] = [identityOf(old), identityOf(next)];
+    const before = identityOf(old);
+    const after = identityOf(next);
     if (sameValue(before, after) && sameValue(netsOf(old), netsOf(next))) return [];
     const changed = new Set<string>();
     if (before !== undefined) this.#count(before, next, -1, changed);

@@ -109,7 +109,8 @@ export class PolicyIndex {
     const cost = 1 + Math.max(0, selector.termCount - FREE_TERMS);
     if (namespace === "" || (this.#costs.get(namespace) ?? 0) + cost <= this.#maxSelectors)
       return new Target(selector, id, id, cost);
-    const [wide, tag] = [widen(selector), TAGS.policies(namespace)];
+    const wide = widen(selector);
+    const tag = TAGS.policies(namespace);
     const wideId = `${tag} ${wide.text}`;
     return this.#targets.get(wideId) ?? new Target(wide, wideId, tag, 0);
   }

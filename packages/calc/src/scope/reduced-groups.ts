@@ -26,7 +26,8 @@ export class ReducedGroups {
   /** Sets or removes a peer group. Returns the path of its reduced group, which needs a `refresh`. */
   setGroup(groupPath: string, value: PeerGroup | undefined): string {
     const path = `${groupPath}.r`;
-    const [old, group] = [this.#sources.get(path), value?.unconfirmed ? undefined : value];
+    const old = this.#sources.get(path);
+    const group = value?.unconfirmed ? undefined : value;
     if (old !== undefined) removeFromBag(this.#pathsByNamespace, namespaceOf(old), path);
     if (group !== undefined) addToBag(this.#pathsByNamespace, namespaceOf(group), path);
     setOrDelete(this.#sources, path, group);

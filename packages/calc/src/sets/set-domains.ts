@@ -88,7 +88,8 @@ export class SetDomains {
 
   /** Returns the policies whose rules must be applied again. Call it after the IP sets are flushed. */
   flush(): PolicyState[] {
-    const [since, now] = [this.#flushedAt, this.#members.domainChanges];
+    const since = this.#flushedAt;
+    const now = this.#members.domainChanges;
     if (now === 0 || (now === since && !this.#isDirty)) return [];
     this.#flushedAt = now;
     this.#isDirty = false;
@@ -98,7 +99,8 @@ export class SetDomains {
       scope.selections = this.#select(scope);
       scope.isDirty = false;
       const isChanged = (id: string): boolean => {
-        const [before, after] = [old.get(id), scope.selections.get(id)];
+        const before = old.get(id);
+        const after = scope.selections.get(id);
         return (before?.domains ?? NONE) !== (after?.domains ?? NONE) || before?.omitted !== after?.omitted;
       };
       return [...scope.policies].flatMap(([policy, ids]) => (ids.some(isChanged) ? policy : []));

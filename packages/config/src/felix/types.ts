@@ -125,7 +125,8 @@ export const logRate = stringType("N/second, N/minute, N/hour or N/day", (input)
 
 function parseRange(input: string, pattern: RegExp, max: number): Range {
   const [, from, to = from] = pattern.exec(input) ?? [];
-  const [first, last] = [Number(from), Number(to)];
+  const first = Number(from);
+  const last = Number(to);
   return first >= 1 && first <= last && last <= max ? { first, last } : invalid(`is not a range within 1 to ${max}`);
 }
 

@@ -120,7 +120,8 @@ export class LoadedGraph {
   explain(input: FlowInput): ExplainResult {
     // Recorded flows name their ends as `namespace/workload`.
     const podOf = (name: string): string => this.#explainer.podOf(name) ?? name;
-    const [from, to] = [podOf(input.from.trim()), podOf(input.to.trim())];
+    const from = podOf(input.from.trim());
+    const to = podOf(input.to.trim());
     const text: FlowText = { ...input, from, to, protocol: input.protocol.trim(), port: input.port.trim() };
     const ends = knownEnds(this.#explainer.state, this.#updates);
     const targets = new Services(this.#explainer.state, ends, this.#updates).targetsOf(text);

@@ -51,7 +51,8 @@ export function useZoom(svg: SVGSVGElement | null, width: number, height: number
     reveal: (link) => {
       const shape = link?.querySelector("text") ?? link;
       if (svg === null || !(shape instanceof SVGGraphicsElement)) return;
-      const [box, transform] = [shape.getBBox(), zoomTransform(svg)];
+      const box = shape.getBBox();
+      const transform = zoomTransform(svg);
       const middle: [number, number] = [box.x + box.width / 2, box.y + box.height / 2];
       const [x, y] = transform.apply(middle);
       if (transform.k >= READABLE_SCALE && x > 0 && y > 0 && x < svg.clientWidth && y < svg.clientHeight) return;

@@ -118,7 +118,10 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
     const converted = usable && toV3 ? toV3(usable, options) : { resource: usable };
     let value = converted.resource;
     const tooLarge = value && info.namespaced ? checkConverted(kind, value) : undefined;
-    if (value && tooLarge) [value, found] = [placeholderOf(kind, value), [tooLarge, ...found]];
+    if (value && tooLarge) {
+      value = placeholderOf(kind, value);
+      found = [tooLarge, ...found];
+    }
     const issues = boundedIssues(found.concat(converted.issues ?? []));
     const item = { kind, namespace, name, subject, value, issues };
     if (usable?.kind === "EndpointSlice" && !tooLarge) return { ...item, facts: { readyNodes: readyNodesOf(usable) } };

@@ -143,7 +143,8 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
     for (let i = 0; i < copies; i++) sets.add(i === 0 ? id : id + i);
     return id;
   };
-  let [rules, addresses] = [0, 0];
+  let rules = 0;
+  let addresses = 0;
   for (const { source, destination } of [...(spec.ingress ?? []), ...(spec.egress ?? [])]) {
     // Each combination of named source and destination ports can need its own kernel rule.
     rules += (namesIn(source?.ports).length || 1) * (namesIn(destination?.ports).length || 1);

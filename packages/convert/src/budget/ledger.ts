@@ -128,7 +128,8 @@ export class BudgetLedger {
    */
   review(item: Demand): Issue[] {
     const { entries, quotas } = this.#accountOf(namespaceOf(item));
-    const [stored, written] = [entries.get(idOf(item))?.versions ?? [], this.#versionsOf(item)];
+    const stored = entries.get(idOf(item))?.versions ?? [];
+    const written = this.#versionsOf(item);
     const before = this.usageOf(item.namespace);
     const after = perCount((_, i) => must(quotas[i], "a quota").totalWith(stored, written));
     // A write that adds nothing is accepted, so that a namespace can shrink, unless the object itself can never fit.
@@ -210,7 +211,8 @@ export class BudgetLedger {
     const account = this.#accountOf(namespace);
     const { entries, quotas, retentions } = account;
     const entryOf = ({ id }: Version): Entry => must(entries.get(id), "a charged object");
-    const [removed, added] = [entries.get(idOf(key))?.versions ?? [], entry?.versions ?? []];
+    const removed = entries.get(idOf(key))?.versions ?? [];
+    const added = entry?.versions ?? [];
     for (const { charge } of removed) account.setSelectors -= charge.setSelectors;
     for (const { charge } of added) account.setSelectors += charge.setSelectors;
     setOrDelete(entries, idOf(key), entry);
@@ -337,7 +339,8 @@ class BudgetQuota {
 
   /** Returns the index of a version in the queue, or its insertion point if it is absent. */
   #positionOf({ isStaged, rank, share, id }: Version): number {
-    let [low, high] = [0, this.#queue.length];
+    let low = 0;
+    let high = this.#queue.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const other = this.#queue[middle] as Version;

@@ -65,7 +65,8 @@ export class RangeTable {
 }
 
 function compareRanges(a: Claim, b: Claim): number {
-  const [aMs, bMs] = [a.claimant.createdAtMs, b.claimant.createdAtMs];
+  const aMs = a.claimant.createdAtMs;
+  const bMs = b.claimant.createdAtMs;
   if (aMs !== bMs) return aMs < bMs ? -1 : 1;
   return compareStrings(a.claimant.node, b.claimant.node) || compareStrings(a.text, b.text);
 }

@@ -116,7 +116,8 @@ export function resourceInEffect(resource: Resource, nowMs: number): Resource | 
  * creation. `toItem` reports malformed annotations.
  */
 export function checkRollback(stored: Resource | undefined, written: Resource, nowMs: number): Issue[] {
-  const [before, after] = [stored && readRollback(stored), readRollback(written)];
+  const before = stored && readRollback(stored);
+  const after = readRollback(written);
   const isSameSpec = sameValue(specOf(stored), specOf(written));
   const [oldDeadline, deadline] = [stored, written].map(
     (each) => each?.metadata.annotations?.[ROLLBACK_ANNOTATIONS.deadline],

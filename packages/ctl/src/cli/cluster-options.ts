@@ -66,7 +66,8 @@ export function namesCluster(args: Arguments): boolean {
 
 /** Applies --kubeconfig and --context to the environment. They override every variable that selects another server. */
 export function withKubeconfigOptions(args: Arguments, env: CommandIo["env"]): CommandIo["env"] {
-  const [kubeconfig, context] = [args.get("kubeconfig"), args.get("context")];
+  const kubeconfig = args.get("kubeconfig");
+  const context = args.get("context");
   if (!kubeconfig && !context) return env;
   const overrides = Object.entries({
     DATASTORE_TYPE: "kubernetes",

@@ -60,10 +60,12 @@ export const apply: Command = withOutputFormat({
   async run(args, io, format) {
     const confirmWithinMs = confirmWithinMsOf(args);
     const input = await readManifests(args, io, "apply", (loaded) => requireValid(loaded, io));
-    const [isDryRun, force] = [args.has("dry-run"), args.has("force-conflicts")];
+    const isDryRun = args.has("dry-run");
+    const force = args.has("force-conflicts");
     // Annotations have a resolution of one second.
     const deadlineMs = confirmWithinMs && Math.ceil((Date.now() + confirmWithinMs) / 1000) * 1000;
-    const [unconfirmed, permanent] = [new Set<Resource>(), new Set<string>()];
+    const unconfirmed = new Set<Resource>();
+    const permanent = new Set<string>();
     const untyped = new Set(input.resources.filter((entry) => entry.hasImpliedTypes).map(({ resource }) => resource));
     const results = await withWriter(io, async (writer, signal) => {
       const conflicts = await findConflicts(writer, input.resources, budgetFromEnvironment(io.env), signal);

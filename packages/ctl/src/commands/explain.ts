@@ -187,7 +187,8 @@ async function* explainFlowFile(
   evaluate: (text: FlowText) => Record<string, unknown>,
   io: CommandIo,
 ): AsyncGenerator<Record<string, unknown>> {
-  let [count, failed] = [0, 0];
+  let count = 0;
+  let failed = 0;
   for await (const { number, text } of readLines(path, io)) {
     const line = parseFlowLine(text);
     const result =

@@ -53,7 +53,8 @@ export const validate: Command = withOutputFormat({
     },
   ],
   async run(args, io, format) {
-    const [ignored, fatal] = [warningCodes(args, "ignore-warning"), warningCodes(args, "fail-on-warning")];
+    const ignored = warningCodes(args, "ignore-warning");
+    const fatal = warningCodes(args, "fail-on-warning");
     const conflict = fatal.find((code) => ignored.includes(code));
     if (conflict !== undefined) throw usageError(`"${conflict}" is in both --ignore-warning and --fail-on-warning`);
     const repository = await readRepository(requiredPaths(args), repositoryOptions(args, io));

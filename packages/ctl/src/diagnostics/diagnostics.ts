@@ -99,7 +99,8 @@ async function collect(
   }
   const list = (item: string, labels: string) =>
     listPods(installation, labels).catch((error: unknown) => bundle.fail(item, error).then(() => []));
-  const [agents, managers] = [await list("agent pods", AGENT_PODS), await list("manager pods", MANAGER_PODS)];
+  const agents = await list("agent pods", AGENT_PODS);
+  const managers = await list("manager pods", MANAGER_PODS);
   const subjects = new Set(status.problems.map(({ subject }) => subject));
   const nodes = args.has("node") ? args.all("node") : nodesByUrgency(agents, subjects).slice(0, maxNodes);
   const pods = [...typhas.pods, ...managers, ...agents.filter((pod) => nodes.includes(nodeOf(pod)))];

@@ -73,7 +73,8 @@ export function isOutsideState({ apiVersion, kind }: Pick<Resource, "apiVersion"
  * discarded definition matters too.
  */
 export function differsInEffect(before: readonly RepositoryResource[], after: readonly RepositoryResource[]): boolean {
-  const [old, next] = [Map.groupBy(before, keyOf), Map.groupBy(after, keyOf)];
+  const old = Map.groupBy(before, keyOf);
+  const next = Map.groupBy(after, keyOf);
   const differs = (a: RepositoryResource, b: RepositoryResource | undefined): boolean =>
     b === undefined ||
     (!sameValue([a.resource, a.workload], [b.resource, b.workload]) && !sameValue(effectOf(a), effectOf(b)));
@@ -103,11 +104,13 @@ export function fieldChanges(
   after: ClusterState,
   { hasManifests, followsServices }: { readonly hasManifests: boolean; readonly followsServices: boolean },
 ): string[] {
-  const [old, next] = [objectsOf(before), objectsOf(after)];
+  const old = objectsOf(before);
+  const next = objectsOf(after);
   const assumedNodes = after.resources.filter(({ isAssumed, resource }) => isAssumed && resource.kind === "Node");
   const hasNodes = [...next.values()].filter(({ type }) => type === "Node").length > assumedNodes.length;
   const changes = [...new Map([...old, ...next])].flatMap(([id, { type, name }]) => {
-    const [a, b] = [old.get(id)?.value, next.get(id)?.value];
+    const a = old.get(id)?.value;
+    const b = next.get(id)?.value;
     if (sameValue(a, b) || (b === undefined && type === "WorkloadEndpoint")) return [];
     const covered = `${COVERED[type]} ${a && b ? "" : COVERED_WITH_OBJECT[type]}`.split(" ");
     const isCovered = (field: string): boolean => {

@@ -130,7 +130,8 @@ function invalidChanges(change: ChangeInputs, invalid: Parameters<typeof omissio
   const edited = new Set(changed(change, ({ resources }) => resources, contentOf).map(subjectOf));
   const errorsOf = (problems: readonly Problem[]): readonly Problem[] =>
     problems.filter(({ severity, enforceable }) => severity === "error" && !enforceable);
-  const [before, after] = [errorsOf(invalid.baseline), errorsOf(invalid.applied)];
+  const before = errorsOf(invalid.baseline);
+  const after = errorsOf(invalid.applied);
   const idOf = ({ kind, namespace, name }: Problem): string => `${kind} ${namespace} ${name}`;
   // A change can also push another resource over a budget.
   const found = [...without(after, before, idOf), ...[...after, ...before].filter((it) => edited.has(idOf(it)))];

@@ -75,7 +75,8 @@ export async function readStates(
 function unseenRollbacks(before: ClusterState, after: ClusterState): string[] {
   const baseline = new Map(before.updates.map(({ path, value }) => [path, value as Policy]));
   const unseen = after.updates.filter((update) => {
-    const [rollback, old] = [rollbackOf(update), baseline.get(update.path)];
+    const rollback = rollbackOf(update);
+    const old = baseline.get(update.path);
     if (rollback === undefined || sameValue(rollback.previous, old && { ...old, rollback: undefined })) return false;
     return !old?.rollback || !sameValue(rollback.previous, old.rollback.previous);
   });

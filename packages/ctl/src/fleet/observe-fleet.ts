@@ -79,7 +79,8 @@ export async function awaitHealthy(
   const clock = systemClock({ keepAlive: true });
   let typhas = question.typhas ?? (await withProgress(io.err, clock, () => "Looking for Typha", findTyphas(args, io)));
   const startMs = clock.monotonicMs();
-  let [reachedMs, progressMs] = [startMs, startMs];
+  let reachedMs = startMs;
+  let progressMs = startMs;
   for (;;) {
     const last = await withProgress(io.err, clock, () => "Waiting for Typha", observeFleet(typhas, args, io, question));
     const nowMs = clock.monotonicMs();

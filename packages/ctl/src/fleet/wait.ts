@@ -136,7 +136,8 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
     io.err,
   );
   if (!view.healthy) return 1;
-  const [applied, pods] = [pluralize(view.agents.connected, "node"), pluralize(view.pods.running, "pod")];
+  const applied = pluralize(view.agents.connected, "node");
+  const pods = pluralize(view.pods.running, "pod");
   await io.out.write(`The manifests are applied on ${applied}; policy can be enforced on ${pods}\n`);
   return 0;
 }
@@ -203,7 +204,8 @@ function comparer(kvs: readonly ComparedKV[], names: ReadonlyMap<string, string>
   const matched = new Map<string, { readonly epoch: string; readonly sequence: number }>();
   return async (admin) => {
     const differing: string[] = [];
-    let [epoch, sequence] = ["", 0];
+    let epoch = "";
+    let sequence = 0;
     for (const request of batchCompareRequests(kvs)) {
       const response = await admin.post<CompareResponse>("/api/v1/compare", request);
       pushAll(differing, response.differing);

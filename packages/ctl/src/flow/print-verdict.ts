@@ -60,7 +60,8 @@ export function flowText({ from, to, protocol, port }: FlowText): string {
 
 /** Formats a verdict as text, with the deciding rule on each side. `withSteps` adds every evaluation step. */
 export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Output, withSteps: boolean): string {
-  const [policy, flow] = [styleVerdict(verdict.verdict, out), flowText(title)];
+  const policy = styleVerdict(verdict.verdict, out);
+  const flow = flowText(title);
   const blocked = printable(blockedPods(verdict).join(" and "));
   const lines = [
     isUnprotected(verdict)

@@ -44,7 +44,9 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
   const nodeNames = new Set<string>();
   let namespaces: readonly string[] | undefined = [];
   let origin: Pick<FlowRecord, "recordStartMs" | "lostFromMs"> = {};
-  let [fromMs, toMs, nodes] = [Infinity, 0, 0];
+  let fromMs = Infinity;
+  let toMs = 0;
+  let nodes = 0;
   for (const path of paths)
     for await (const part of readParts(path, io, (message) => losses.set(message, "storage"))) {
       fromMs = Math.min(fromMs, part.fromMs);
@@ -107,7 +109,8 @@ function estimateCoverage(namespace: string, gaps: readonly FlowGap[], fromMs: n
   const losses = gaps.filter(
     (gap) => (gap.namespace ?? namespace) === namespace && !["partial", "truncated"].includes(gap.kind),
   );
-  let [lostMs, countedMs] = [0, fromMs];
+  let lostMs = 0;
+  let countedMs = fromMs;
   for (const gap of losses.sort((a, b) => a.fromMs - b.fromMs)) {
     lostMs += Math.max(0, Math.min(gap.toMs, toMs) - Math.max(gap.fromMs, countedMs));
     countedMs = Math.max(countedMs, gap.toMs);
@@ -122,7 +125,10 @@ async function* readParts(path: string, io: CommandIo, onLoss: (message: string)
   for await (const { number, text: line } of readLines(path, io)) {
     const text = line.replace(/^\uFEFF/, "").trimEnd();
     // The export can be cut off after its first character.
-    if (document === "{" && text.startsWith("{")) [document, cutLines] = ["", cutLines + 1];
+    if (document === "{" && text.startsWith("{")) {
+      document = "";
+      cutLines = cutLines + 1;
+    }
     const isIndented = document !== "" || text === "{";
     document += text.trim();
     if (document.length > MAX_DOCUMENT_CHARS) throw inputError(`${path} is too large; save a shorter period`);

@@ -55,7 +55,8 @@ export function flowFilter(args: Arguments, defaultNamespace: string | undefined
     if (value !== undefined && name !== "namespace" && name !== "port" && args.all(name).length > 1)
       throw usageError(`--${name} cannot be repeated`);
   const ports = args.all("port").map(parsePortOption);
-  const [node, policy] = [args.get("node"), args.get("policy")];
+  const node = args.get("node");
+  const policy = args.get("policy");
   const [verdict] = args.all("verdict").map((text) => parseChoice("verdict", text, VERDICTS));
   const selected = args.has("all-namespaces") ? undefined : (args.get("namespace") ?? defaultNamespace);
   const peers = Object.entries(ENDS).flatMap(([option, ends]) =>

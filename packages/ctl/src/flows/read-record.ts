@@ -58,7 +58,8 @@ export interface RecordSource {
 export async function openRecord(args: Arguments, io: CommandIo): Promise<RecordSource> {
   if (args.has("flows") && args.has("admin")) throw usageError("--flows cannot be used with --admin");
   minCoverage(args);
-  const [sinceMs, untilMs] = [timeOption(args, "since"), timeOption(args, "until")];
+  const sinceMs = timeOption(args, "since");
+  const untilMs = timeOption(args, "until");
   if ((sinceMs ?? 0) > (untilMs ?? Date.now())) throw usageError("--since must be in the past, and before --until");
   const defaults = {
     limit: MAX_FLOWS,

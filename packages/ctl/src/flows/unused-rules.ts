@@ -24,7 +24,8 @@ export function ruleUsage(
   minCoverage: number,
 ): RuleUsage[] {
   const replayer = new Replayer({ updates });
-  const [certain, possible] = [new Set<string>(), new Set<string>()];
+  const certain = new Set<string>();
+  const possible = new Set<string>();
   const unevaluated: RecordedFlow[] = [];
   for (const flow of withKnownDomains(record.flows).flatMap(labelVariants)) {
     const { matches, verdict } = replayer.replay(flow);

@@ -38,7 +38,8 @@ export interface ClusterState {
 
 /** Returns a state for the analyses that consider peers outside it. */
 export function analysisInput({ updates, resources }: ClusterState): Input {
-  const [assumed, written] = [new Set<string>(), new Set<string>()];
+  const assumed = new Set<string>();
+  const written = new Set<string>();
   const hostPods = new Set<string>();
   for (const { resource, isAssumed } of resources) {
     const { kind, metadata } = resource;

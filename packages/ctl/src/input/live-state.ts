@@ -116,7 +116,8 @@ async function readSnapshot(
     syncer.start();
     await withProgress(io.err, clock, describe, inSync.promise);
     await reportProblems(syncer.problems().filter(affectsEnforcement), io);
-    const [updates, nowMs] = [[...updatesByPath.values()], clock.nowMs()];
+    const updates = [...updatesByPath.values()];
+    const nowMs = clock.nowMs();
     await reportNotes(rollbackNotes(updates, nowMs), io);
     const hostEndpointSettings = syncer.hostEndpointSettings();
     return { updates: stateInEffect(updates, nowMs), hostEndpointSettings };

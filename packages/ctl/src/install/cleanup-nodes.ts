@@ -122,7 +122,8 @@ async function isReachable(kube: TypedKubeClient, name: string): Promise<boolean
 
 /** Deletes what Helm leaves behind: the test pod, the objects of an interrupted test, and the Job of a failed install. */
 async function deleteOtherHooks(kube: TypedKubeClient, namespace: string): Promise<void> {
-  const [core, rbac] = [kube.makeApiClient(CoreV1Api), kube.makeApiClient(RbacAuthorizationV1Api)];
+  const core = kube.makeApiClient(CoreV1Api);
+  const rbac = kube.makeApiClient(RbacAuthorizationV1Api);
   const networking = kube.makeApiClient(NetworkingV1Api);
   const named = (name: string) => ({ namespace, name, propagationPolicy: "Background" });
   const test = named("bulrush-test");

@@ -278,7 +278,8 @@ export class WatcherCache {
   /** Reads the datastore's revision, unless it was read a moment ago. Never rejects. */
   async #probe(): Promise<void> {
     const { clock, driver, logger, peers } = this.#options;
-    const [atMs, seen] = [clock.monotonicMs(), this.progress.read];
+    const atMs = clock.monotonicMs();
+    const seen = this.progress.read;
     if (atMs < this.#nextProbeMs) return;
     this.#nextProbeMs = Infinity;
     try {

@@ -344,7 +344,8 @@ function missingAgents(nodes: readonly string[], unexpected: readonly string[], 
       ? `Check the agent on the node, and that FELIX_FELIXHOSTNAME is the Node's name: agents are connected as ${formatList(unexpected)}`
       : "Check the agent's pod and log on the node. If the node should run no agent, change TYPHA_AGENTNODESELECTOR";
   return nodes.map((node) => {
-    const [message, unready] = [`No agent is connected from node ${node}`, pods.get(node)];
+    const message = `No agent is connected from node ${node}`;
+    const unready = pods.get(node);
     return unready === undefined
       ? error("AgentMissing", node, message, remedy)
       : error("AgentMissing", node, `${message}: ${unready.reason}`, inspectPod(unready.pod, cluster));

@@ -81,14 +81,16 @@ export class RolloutAssessment {
   }
 
   #countNodes(expected: readonly string[], sequences: readonly number[]): PolicyStatus {
-    const [connected, lagging] = [new Set<string>(), new Set<string>()];
+    const connected = new Set<string>();
+    const lagging = new Set<string>();
     for (const [i, sequence] of sequences.entries())
       for (const agent of this.#replicas[i]?.agents ?? []) {
         connected.add(agent.hostname);
         if (!hasApplied(agent, sequence)) lagging.add(agent.hostname);
       }
     const absent = expected.filter((node) => !connected.has(node));
-    const [done, total] = [connected.size - lagging.size, connected.size + absent.length];
+    const done = connected.size - lagging.size;
+    const total = connected.size + absent.length;
     const absence = this.#replicas.includes(undefined)
       ? "unknown while a Typha replica is unreachable"
       : "not connected";

@@ -40,7 +40,8 @@ export function forecastMoves(streams: readonly number[], limit: number, rebalan
     const [least = 0, most = 0] = [counts[0], counts.at(-1)];
     const sheds = most > limit || (rebalanceBelowLimit && most - least > toleratedDifference(mean));
     if (!sheds || least >= limit || most - least < 2) return moves;
-    [counts[0], counts[counts.length - 1]] = [least + 1, most - 1];
+    counts[0] = least + 1;
+    counts[counts.length - 1] = most - 1;
   }
 }
 

@@ -3,7 +3,9 @@ import { decodeResponse } from "../errors.ts";
 
 /** The most bytes of a pod's template, and of its other fields. A larger pod is not split. */
 const MAX_PART_BYTES = 16_384;
-const [VARINT, FIXED64, BYTES] = [0, 1, 2];
+const VARINT = 0;
+const FIXED64 = 1;
+const BYTES = 2;
 
 /** How to read the fields of one message, by field number. Fields without an entry are skipped, as the decoder does. */
 export type Layout = readonly (Layout | OwnField | "shared" | undefined)[];
@@ -34,7 +36,8 @@ class Part {
   length = 0;
 
   append(source: Buffer, start: number, end: number): void {
-    const [bytes, offset] = [this.#bytes, this.length - start];
+    const bytes = this.#bytes;
+    const offset = this.length - start;
     this.length += end - start;
     if (this.length <= MAX_PART_BYTES) for (let i = start; i < end; i++) bytes[offset + i] = source[i] as number;
   }
@@ -44,7 +47,8 @@ class Part {
   }
 }
 
-const [shared, own] = [new Part(), new Part()];
+const shared = new Part();
+const own = new Part();
 /** No field has the tag zero, so it marks the end of a message. */
 const END = Buffer.alloc(1);
 
@@ -90,7 +94,8 @@ export class EncodedPod {
     while (this.#position < messageEnd) {
       const tagStart = this.#position;
       const tag = this.#varint();
-      const [type, tagEnd] = [tag & 7, this.#position];
+      const type = tag & 7;
+      const tagEnd = this.#position;
       const value = type === VARINT || type === BYTES ? this.#varint() : type === FIXED64 ? 8 : 4;
       const end = this.#position + (type === VARINT ? 0 : value);
       if (!(end <= messageEnd)) throw new RangeError("truncated Pod");

@@ -30,7 +30,8 @@ function clusterAt(port: MessagePort): Cluster {
   }
   return {
     async read(named, limit = Infinity) {
-      const [refs, found] = [[...named], [] as unknown[]];
+      const refs = [...named];
+      const found = [] as unknown[];
       while (refs.length > 0 && found.length < limit)
         pushAll(found, await ask({ refs: refs.splice(0, REFS_PER_QUESTION), limit: limit - found.length }));
       return found as Update[];

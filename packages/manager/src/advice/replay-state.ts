@@ -112,7 +112,8 @@ export async function replayWrite(
     .filter(({ key }) => key.type === "Policy" && key.namespace === (namespace ?? key.namespace))
     .map(asEnforced)
     .filter(({ path }) => !paths.has(path));
-  const [before, after] = [stateOf([...kept, ...write.before]), stateOf([...kept, ...staged, ...write.after])];
+  const before = stateOf([...kept, ...write.before]);
+  const after = stateOf([...kept, ...staged, ...write.after]);
   return { ...replayChange(before, after, flows, namespace), isPartial };
 }
 

@@ -34,7 +34,8 @@ export function startFlowExport(context: Pick<Context, "config" | "env" | "clock
     labels: ["target", "result"],
   });
   const queues = Array.from(targets, ([target, send]) => {
-    const [sent, dropped] = [results.with({ target, result: "sent" }), results.with({ target, result: "dropped" })];
+    const sent = results.with({ target, result: "sent" });
+    const dropped = results.with({ target, result: "dropped" });
     return new ExportQueue({ send, logger: logger.child({ target }), sent, dropped });
   });
   metrics.gaugeFrom(

@@ -49,7 +49,8 @@ export function createRestorer(
     const rollback = expiredRollback(resource, clock.nowMs());
     if (rollback === undefined) return true;
     const id = resourceIdOf(resource);
-    const [policy, change] = [objectName(id), JSON.stringify([id, rollback.deadlineMs])];
+    const policy = objectName(id);
+    const change = JSON.stringify([id, rollback.deadlineMs]);
     const count = attempts.get(change) ?? 0;
     if (count >= MAX_ATTEMPTS) return true;
     try {

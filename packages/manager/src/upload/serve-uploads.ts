@@ -79,7 +79,8 @@ export function serveUploads(
   void app.register(async (scope) => {
     scope.addContentTypeParser("application/json", { parseAs: "string" }, (_request, body, done) => done(null, body));
     scope.addHook("onRequest", async (request, reply) => {
-      const [atMs, { socket }] = [clock.nowMs(), request];
+      const atMs = clock.nowMs();
+      const { socket } = request;
       // Without TLS, any web page could otherwise post to a manager on its reader's host.
       if (request.headers.origin !== undefined) throw httpError(403, "A browser may not upload flows");
       if (socket instanceof TLSSocket) {

@@ -15,14 +15,18 @@ import type { Flow } from "./flow.ts";
 const GROUPS = [1, 2];
 /** Holds the events of about 30,000 connections. The kernel allocates only what waits to be read. */
 const RECEIVE_BUFFER_BYTES = 32 * 1024 * 1024;
-const [ICMP, TCP, ICMPV6, SCTP] = [1, 6, 58, 132];
+const ICMP = 1;
+const TCP = 6;
+const ICMPV6 = 58;
+const SCTP = 132;
 
 /** Returns the offsets of the values in a tuple attribute. An ICMP ID is in the place of the source port. */
 function tupleLayout(addressBytes: number) {
   const protocol = 24 + 2 * addressBytes;
   return { protocol, sourcePort: protocol + 8, destinationPort: protocol + 16 };
 }
-const [IPV4, IPV6] = [tupleLayout(4), tupleLayout(16)];
+const IPV4 = tupleLayout(4);
+const IPV6 = tupleLayout(16);
 
 /** Options of {@link openFlowEvents}. Callbacks run inside `read`. */
 interface FlowEventOptions {

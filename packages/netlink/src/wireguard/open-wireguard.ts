@@ -66,7 +66,8 @@ export function* splitChange({ peers = [], ...device }: WireguardChange): Genera
     if (part.length > 0 && count + size > MAX_ALLOWED_IPS_PER_MESSAGE) {
       yield { ...deviceFields, peers: part };
       deviceFields = { name: device.name };
-      [part, count] = [[], 0];
+      part = [];
+      count = 0;
     }
     part.push(peer);
     count += size;

@@ -40,7 +40,8 @@ export function compileMatch(builder: RuleBuilder, match: Match): void {
     case "range": {
       const shape = loadSingle(builder, left);
       if (shape.order !== "big") throw invalid("range on a host-byte-order field, starting at", right.first);
-      const [first, last] = [shape.encode(right.first), shape.encode(right.last)];
+      const first = shape.encode(right.first);
+      const last = shape.encode(right.last);
       if (right.first > right.last) throw invalid("range", `${right.first}-${right.last}`);
       compareRange(builder, first, last, negated);
       return;

@@ -27,7 +27,8 @@ export function loadOperand(builder: RuleBuilder, operand: Operand): void {
   for (const shape of shapes) requireProtocols(builder, shape);
   let word = 0;
   for (const shape of shapes) {
-    const [register, xor] = [registerAt(word), shape.constant];
+    const register = registerAt(word);
+    const xor = shape.constant;
     builder.expressions.push(shape.load(register));
     if (xor !== undefined) builder.expressions.push(maskAndXor(register, new Uint8Array(4), xor));
     if (shape.mask !== undefined)

@@ -87,7 +87,8 @@ function planRules(
   if (desired === current) return undefined;
   let commonLength = 0;
   while (commonLength < desired.length && commonLength < current.length) {
-    const [desiredRule, currentRule] = [desired[commonLength], current[commonLength]];
+    const desiredRule = desired[commonLength];
+    const currentRule = current[commonLength];
     if (desiredRule === undefined || currentRule === undefined || !sameRule(desiredRule, currentRule, family)) break;
     commonLength++;
   }

@@ -78,7 +78,8 @@ export class ServiceAddresses {
   flush(): Update[] {
     const stale = new Set<string>();
     for (const id of this.#staleServices) {
-      const [before, after] = [this.#claimsOf.get(id) ?? [], this.#findClaims(id)];
+      const before = this.#claimsOf.get(id) ?? [];
+      const after = this.#findClaims(id);
       setOrDelete(this.#claimsOf, id, after.length > 0 ? after : undefined);
       for (const claim of [...before, ...after]) {
         const cidr = formatCidr(claim.address);
@@ -90,7 +91,8 @@ export class ServiceAddresses {
     }
     this.#staleServices = new Set();
     return [...stale].flatMap((cidr) => {
-      const [before, value] = [this.#advertised.get(cidr), this.#advertisementOf(this.#ownersOf(cidr))];
+      const before = this.#advertised.get(cidr);
+      const value = this.#advertisementOf(this.#ownersOf(cidr));
       if (sameValue(before, value)) return [];
       setOrDelete(this.#advertised, cidr, value);
       const key = { type: "ServiceAddress", cidr } as const;

@@ -49,7 +49,8 @@ export class PolicyVersions {
 
   #entry(path: string): [string, PolicyVersion][] {
     const { snapshot } = this.#cache.head;
-    const [version, policy] = [this.#versions.get(path), snapshot.get(path)?.value as Policy | undefined];
+    const version = this.#versions.get(path);
+    const policy = snapshot.get(path)?.value as Policy | undefined;
     if (version === undefined || policy === undefined) return [];
     const { tier, rollback: change } = policy;
     const hasTier = snapshot.get(formatKey({ type: "Tier", name: tier })) !== undefined;

@@ -244,7 +244,8 @@ export class Balancer {
     this.#limit = limit;
     metrics.setLimit(limit.limit, this.#typhas, this.#nodes);
     if (limit.limit === before && limit.reason === reason) return;
-    const [typhas, nodes] = [this.#typhas, this.#nodes];
+    const typhas = this.#typhas;
+    const nodes = this.#nodes;
     logger.info("Connection limit changed", { ...limit, previous: before, typhas, nodes, syncerTypes });
     const inputs = `ready Typhas: ${typhas ?? "unknown"}, nodes: ${nodes ?? "unknown"}, streams per node: ${syncerTypes}, bounds: ${lower} to ${upper}`;
     const problem = this.#problem === undefined ? "" : `: ${this.#problem}`;

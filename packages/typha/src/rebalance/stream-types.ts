@@ -41,7 +41,10 @@ export class StreamTypes {
     const counted = this.#counted;
     if (counted !== undefined && isComplete && seen > 0 && seen < counted) {
       this.#lower = { sinceMs: this.#lower?.sinceMs ?? nowMs, highest: Math.max(seen, this.#lower?.highest ?? 0) };
-      if (nowMs - this.#lower.sinceMs >= HOLD_MS) [this.#counted, this.#lower] = [this.#lower.highest, undefined];
+      if (nowMs - this.#lower.sinceMs >= HOLD_MS) {
+        this.#counted = this.#lower.highest;
+        this.#lower = undefined;
+      }
     } else {
       this.#lower = undefined;
       if (isComplete || counted !== undefined) this.#counted = Math.max(1, seen, counted ?? 0);

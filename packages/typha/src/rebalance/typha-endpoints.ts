@@ -72,7 +72,8 @@ function identityOf({ targetRef, nodeName }: Located, address: string): string {
 }
 
 function byFamily(a: string, b: string): number {
-  const [isIPv6A, isIPv6B] = [a.startsWith("["), b.startsWith("[")];
+  const isIPv6A = a.startsWith("[");
+  const isIPv6B = b.startsWith("[");
   if (isIPv6A !== isIPv6B) return isIPv6A ? 1 : -1;
   return compareStrings(a, b);
 }

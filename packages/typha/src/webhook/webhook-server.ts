@@ -64,7 +64,8 @@ export function serveRefusals(options: RefusalOptions): HttpServerHandle {
 
 /** Adds the effect on the namespace's budget to the findings. */
 export function decisionOf({ uid, demand, ...found }: Findings, ledger: Pick<BudgetLedger, "review">): Decision {
-  const [errors, warnings] = [[...found.errors], [...found.warnings]];
+  const errors = [...found.errors];
+  const warnings = [...found.warnings];
   for (const { severity, message } of demand ? ledger.review(demand) : [])
     (severity === "error" ? errors : warnings).push(message);
   const status = { code: 403, message: errors.join("\n") };

@@ -67,7 +67,9 @@ function nodeEnd(name: string, address: Address | undefined, role?: string): Nod
 /** Returns the address that a named node sends from, unless the flow gives one or goes through a Service. */
 function nodeSource(state: DataplaneState, flow: ResolvedFlow, { nodeOf }: ExplainDetails): NodeSource {
   if (flow.source.address !== undefined || flow.original !== undefined) return {};
-  const [name, peer, pod] = [flow.source.host?.name, flow.destination.workload?.id.hostname, flow.packet.destination];
+  const name = flow.source.host?.name;
+  const peer = flow.destination.workload?.id.hostname;
+  const pod = flow.packet.destination;
   const node = name === undefined ? undefined : nodeOf?.(name);
   if (node === undefined || peer === undefined || pod === undefined) return {};
   return peer === name ? sourceToOwnPod(state, node, pod) : sourceToRemotePod(state, node, nodeOf?.(peer), pod);

@@ -54,7 +54,8 @@ export function hopsOf(state: DataplaneState, flow: ResolvedFlow, lookup: NodeLo
   const { source, destination, original } = flow;
   const nodeOfEnd = ({ workload, host }: ResolvedEnd): string | undefined =>
     workload ? (workload.id.hostname ?? lookup.hostname ?? "") : host?.name;
-  const [first, last] = [nodeOfEnd(source), nodeOfEnd(destination)];
+  const first = nodeOfEnd(source);
+  const last = nodeOfEnd(destination);
   const translator = original && (original.node ?? first ?? last);
   const nodes = [first, translator, last]
     .filter((node) => node !== undefined)
@@ -63,7 +64,8 @@ export function hopsOf(state: DataplaneState, flow: ResolvedFlow, lookup: NodeLo
   let arriving = original ? { ...flow.packet, destination: original.address, port: original.port } : flow.packet;
   let from = sideOf(source);
   return nodes.map((node, i) => {
-    const [next, settings] = [nodes[i + 1], lookup.settingsOf(node)];
+    const next = nodes[i + 1];
+    const settings = lookup.settingsOf(node);
     const translates = node === translator && i === nodes.indexOf(node);
     const packet = translates ? { ...flow.packet, source: arriving.source } : arriving;
     const isToPod = i === nodes.length - 2 && destination.workload && packet.destination === flow.packet.destination;
@@ -75,7 +77,8 @@ export function hopsOf(state: DataplaneState, flow: ResolvedFlow, lookup: NodeLo
     if (to === "workload" || to === "host") return hop;
     const masquerade = masqueradeOf(state, hop, flow, route);
     // Masquerading picks a random source port.
-    [from, arriving] = [to, masquerade ? { ...packet, ...masquerade, sourcePort: undefined } : packet];
+    from = to;
+    arriving = masquerade ? { ...packet, ...masquerade, sourcePort: undefined } : packet;
     const outer = route.tunnel && next && outerFlow(hop, next, route.tunnel);
     return { ...hop, ...(masquerade && { masquerade }), ...(outer && { outer }) };
   });

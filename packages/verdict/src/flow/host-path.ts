@@ -86,7 +86,8 @@ export function evaluateHops(
       ? outer.staged === "deny"
       : outer.verdicts.some(({ verdict }) => verdict === "deny");
   }
-  const [first, last] = [hops[0], hops.at(-1)];
+  const first = hops[0];
+  const last = hops.at(-1);
   const isMasqueraded = hops.some(({ masquerade }) => masquerade !== undefined);
   if (first?.from === "workload" && last?.to === "host" && first !== last && !isMasqueraded && verdicts.length > 0)
     notes.add(

@@ -227,7 +227,8 @@ function sideMismatch(
 
 /** A destination matches either a rule's IP sets or its domain names. The other conditions apply to both. */
 function destinationMismatch(rule: DataplaneRule, context: RuleContext): string | undefined {
-  const [side, patterns] = [destinationOf(rule, context.packet), rule.dst_domains];
+  const side = destinationOf(rule, context.packet);
+  const patterns = rule.dst_domains;
   const byAddress = patterns && !isNonEmpty(side.sets) ? "" : sideMismatch(rule, "destination", side, context);
   if (patterns === undefined || byAddress === undefined) return byAddress;
   const byName =

@@ -62,7 +62,8 @@ export function icmpProtocolFor(ipVersion: 4 | 6): number {
 export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
   const source = resolveEnd(state, flow.source);
   const destination = resolveEnd(state, flow.destination);
-  const [from, to] = [endAddresses(state, source), endAddresses(state, destination)];
+  const from = endAddresses(state, source);
+  const to = endAddresses(state, destination);
   // A domain name is assumed to have an address of each version that the source has.
   const common = defaultVersion(from, "domain" in flow.destination ? from : to);
   const ipVersion = flow.ipVersion ?? source.address?.family ?? destination.address?.family ?? common;

@@ -32,10 +32,8 @@ const NAMESPACE_NAMES = [NAMESPACE_LABEL, NAMESPACE_LABEL_PREFIX + NAMESPACE_NAM
 export function itemName({ path, labels }: LabeledItem, address: Address): string {
   const key = parseKey(path);
   if (key?.type === "PeerGroup") {
-    const [kind, namespace] = [
-      labels.get(ORCHESTRATOR_LABEL) === "k8s" ? "pod" : "workload",
-      labels.get(NAMESPACE_LABEL),
-    ];
+    const kind = labels.get(ORCHESTRATOR_LABEL) === "k8s" ? "pod" : "workload";
+    const namespace = labels.get(NAMESPACE_LABEL);
     return `${kind} ${formatAddress(address)}${namespace === undefined ? "" : ` (namespace ${namespace})`}`;
   }
   if (key?.type === "WorkloadEndpoint") return key.workload;
@@ -89,8 +87,10 @@ export function scopeOf(label: string): "own" | "namespace" | "account" | "orche
 }
 
 function labelFact(label: string, name: string, labels: LabelReader): readonly [subject: string, fact: string] {
-  const [value, scope] = [labels.get(label), scopeOf(label)];
-  const [namespace, account] = [labels.get(NAMESPACE_LABEL), labels.get(SERVICE_ACCOUNT_LABEL)];
+  const value = labels.get(label);
+  const scope = scopeOf(label);
+  const namespace = labels.get(NAMESPACE_LABEL);
+  const account = labels.get(SERVICE_ACCOUNT_LABEL);
   if (scope === "orchestrator") return [name, value === "k8s" ? "is a pod" : "is not a pod"];
   if (scope === "namespace" && namespace === undefined) return [name, "is in no namespace"];
   if (scope === "account" && account === undefined) return [name, "has no service account"];

@@ -91,7 +91,9 @@ function isAccepted(state: TunnelState, hop: Hop): boolean {
   const { destination, ipVersion, source } = hop.packet;
   if (!kernel || !source || !destination || inNets(settings.ExternalNodesCIDRList, source))
     return isPeer(state, hop, source);
-  const [devices, own, main] = [devicesOf(hop), state.hostMetadata.get(node), [...nodeAddresses(state, node)]];
+  const devices = devicesOf(hop);
+  const own = state.hostMetadata.get(node);
+  const main = [...nodeAddresses(state, node)];
   const groups = devices.flatMap(({ peers }) => peers.filter((peer) => MULTICAST.test(peer)));
   // A node's address proves the origin only at the addresses for which that node drops what it would pass on.
   const isListed = main.some((ip) => kernel.localAddresses.has(ip) && ip.includes(":") === (ipVersion === 6));

@@ -16,7 +16,8 @@ export function translations(
   backend: ResolvedEnd,
   nodes: readonly string[],
 ): Pick<OriginalDestination, "node" | "masquerade" | "untracked">[] {
-  const [own, backendNode] = [nodeOf(client), nodeOf(backend)];
+  const own = nodeOf(client);
+  const backendNode = nodeOf(backend);
   const isPod = client?.workload !== undefined;
   const known = addressed.use === "nodePorts" ? addressed.node : (own ?? addressed.node);
   const node = known ?? backendNode;

@@ -54,7 +54,10 @@ export class Services {
    * @param isScoped Whether the state may lack Services and namespaces.
    */
   constructor(state: DataplaneState, ends: KnownEnds, updates?: readonly Update[], isScoped = false) {
-    [this.#state, this.#ends, this.#updates, this.#isScoped] = [state, ends, updates, isScoped];
+    this.#state = state;
+    this.#ends = ends;
+    this.#updates = updates;
+    this.#isScoped = isScoped;
     this.#stored = new StoredServices(updates ?? []);
     this.#services = updates ? this.#stored.services : new Map(state.services.values().map(asEntry));
     this.#frontends = Map.groupBy(
@@ -120,7 +123,8 @@ export class Services {
   #byAddress(flow: FlowText, to: string): Target | undefined {
     const end = this.#services.size === 0 ? undefined : this.#resolve(to);
     if (end === undefined) return undefined;
-    const [address, node] = [end.address && formatAddress(end.address), end.host?.name];
+    const address = end.address && formatAddress(end.address);
+    const node = end.host?.name;
     const keys = [address ?? "", ...(node === undefined ? [] : [`:${Number(flow.port)}`])];
     const claims = keys
       .flatMap((key) => this.#frontends.get(key) ?? [])

@@ -23,7 +23,8 @@ function* warningsOf(entry: ManifestResource): Iterable<Warning> {
       yield { code: "unknown-setting", entry, path, message };
       continue;
     }
-    const [own, twin] = [texts.get(setting.name), texts.get(setting.standsInFor ?? "")];
+    const own = texts.get(setting.name);
+    const twin = texts.get(setting.standsInFor ?? "");
     if (own !== undefined && twin !== undefined && own.toLowerCase() !== twin.toLowerCase()) {
       const message = `This setting has no effect in Bulrush: ${setting.standsInFor} is also set and takes precedence`;
       yield { code: "setting-without-effect", entry, path, message };

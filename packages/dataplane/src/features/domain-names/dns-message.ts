@@ -141,7 +141,8 @@ function ttlOf({ ttl = 0 }: DnsRecord): number {
 }
 
 function decodeAnswers(reply: Buffer): DnsRecord[] | undefined {
-  const [flags, count] = [reply.readUInt16BE(2), reply.readUInt16BE(6)];
+  const flags = reply.readUInt16BE(2);
+  const count = reply.readUInt16BE(6);
   if ((flags & FLAGS.error) !== 0) return [];
   if (count > MAX_ANSWERS) return undefined;
   // Zeroing NSCOUNT and ARCOUNT skips the unused sections. A crafted NSEC record there costs as much as 17 queries.

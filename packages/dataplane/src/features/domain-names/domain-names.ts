@@ -161,7 +161,9 @@ export class DomainNames implements Reconciler {
 
   /** Applies the messages to the scope and the resolutions. Returns the change, if there is one. */
   #updateScope(nowMs: number): ScopeUpdate | undefined {
-    const [targets, previousPods, previousLists] = [this.#targets, this.#pods, this.#lists];
+    const targets = this.#targets;
+    const previousPods = this.#pods;
+    const previousLists = this.#lists;
     const allPods = this.#isStale ? this.#selectPods() : undefined;
     const differs = <T>(next: readonly T[], previous: readonly T[], textOf: (item: T) => string): boolean =>
       next !== previous && next.map(textOf).join() !== previous.map(textOf).join();
@@ -175,7 +177,8 @@ export class DomainNames implements Reconciler {
     const addresses = targets.keys().some((key) => key.includes("/")) ? undefined : targets;
     if (targets.size > 0) for (const store of this.#resolutions.all()) store.rematch(nowMs, addresses);
     this.#released.clear();
-    [this.#targets, this.#isStale] = [new Map(), false];
+    this.#targets = new Map();
+    this.#isStale = false;
     return pods || lists || targets.size > 0 || hasReleased ? update : undefined;
   }
 
@@ -187,7 +190,8 @@ export class DomainNames implements Reconciler {
     const pods: ScopedPod[] = [];
     for (const workload of endpoints.all()) {
       if (endpoints.ownerOf(workload.endpoint.name) !== workload) continue;
-      const [name, own] = [workload.id.workload, this.#patterns.of(workload.endpoint)];
+      const name = workload.id.workload;
+      const own = this.#patterns.of(workload.endpoint);
       const addresses = allAddressesOf(workload).filter((text) => this.#policy.managers.tables.has(familyOf(text)));
       const key = [workload.endpoint.name, name, ...addresses].join(" ");
       const both = [...own, ...(this.#programmed.get(key) ?? [])];
@@ -303,7 +307,8 @@ export class DomainNames implements Reconciler {
   #addNotices(context: ApplyContext): void {
     const kind = "DomainNamesIgnored";
     for (const store of this.#resolutions.all()) {
-      const [subject, name] = [store.pod.name, store.untrustedName()];
+      const subject = store.pod.name;
+      const name = store.untrustedName();
       if (name === undefined) continue;
       const message = `Pod ${subject} resolved ${name} at a resolver that is not trusted, which opens no address`;
       context.notices.push({

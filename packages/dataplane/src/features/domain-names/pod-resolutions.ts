@@ -80,7 +80,8 @@ export class PodResolutions {
     const blank = { isExpired: false, wasOpen: false, closed: "name-not-allowed", elements: [] } as const;
     const entry: Entry = known ?? { key, names, address, refusal, ...(lists && { lists }), expiresAtMs, ...blank };
     if (known === undefined) addMember(this.#byAddress, address, entry);
-    [entry.expiresAtMs, entry.isExpired] = [expiresAtMs, false];
+    entry.expiresAtMs = expiresAtMs;
+    entry.isExpired = false;
     this.#place(entry, this.#outcomeOf(entry));
     for (const element of entry.elements) this.#write(element, nowMs);
     this.#evict(nowMs);

@@ -289,7 +289,8 @@ export class FlowCapture {
       if (nowMs - this.#lastMs.dump < (isUrgent ? MIN_DUMP_INTERVAL_MS : this.#dumpIntervalMs)) return false;
       this.#dumpedBucketMs = bucketMs;
       this.#dump = { flows: this.#options.kernel.dumpFlows(), includesClosed: this.#hasLostEvents };
-      [this.#lastMs.dump, this.#hasLostEvents] = [nowMs, false];
+      this.#lastMs.dump = nowMs;
+      this.#hasLostEvents = false;
       this.#dumpIntervalMs = Math.min(2 * this.#dumpIntervalMs, 2 * BUCKET_MS);
       this.judge.invalidate();
       return true;
@@ -350,7 +351,8 @@ export class FlowCapture {
     const [events] = this.#sources;
     if (events?.reader && kernel.sysctls.read(EVENTS_SYSCTL) === "0") {
       events.reader.close();
-      [events.reader, events.problem] = [undefined, "Another program disabled conntrack events"];
+      events.reader = undefined;
+      events.problem = "Another program disabled conntrack events";
     }
     for (const source of this.#sources) {
       const { name, open, problem } = source;

@@ -71,7 +71,8 @@ export class FlowJudge {
   refresh(): boolean {
     const replaced = this.#options.replacedByStaged?.();
     const isNew = this.#isStale || replaced !== this.#replaced;
-    [this.#isStale, this.#replaced] = [false, replaced];
+    this.#isStale = false;
+    this.#replaced = replaced;
     if (isNew) {
       this.#current = undefined;
       this.#cache.clear();
@@ -101,7 +102,8 @@ export class FlowJudge {
     const kind = answered > 0 ? "answered" : "other";
     const denial = typeof origin === "object" && origin.verdict === "deny" ? this.denialBy(origin) : undefined;
     if (denial?.builtIn !== undefined || !this.hasTime(kind)) return denial && { decision: denial };
-    const [startMs, nameLookups] = [clock.monotonicMs(), this.#nameLookups];
+    const startMs = clock.monotonicMs();
+    const nameLookups = this.#nameLookups;
     const result = this.#evaluate(tally, denial);
     const text = JSON.stringify(result);
     const verdicts = this.#results.get(text) ?? result;

@@ -113,7 +113,8 @@ export class FlowWindow {
     };
     const { dump = [], event = [], log = [] } = Object.groupBy(this.#tallies, kindOf);
     for (const map of [this.#entries, this.#quotas, this.#attached]) map.clear();
-    [this.#tallies, this.#ignored] = [[], 0];
+    this.#tallies = [];
+    this.#ignored = 0;
     return [...event, ...mergeLogs(log, event), ...dump];
   }
 

@@ -12,7 +12,8 @@ const MAX_CACHED_ROUTES = 20_000;
 /** Maximum number of packet marks for which a flow's route is looked up. With more, any interface is possible. */
 const MAX_MARKS = 16;
 /** IANA protocol numbers. */
-const [TCP, UDP] = [6, 17];
+const TCP = 6;
+const UDP = 17;
 /** Multicast and limited broadcast addresses, in canonical form. */
 const GROUP = /^(22[4-9]\.|23\d\.|255\.|ff[0-9a-f]{2}:)/;
 const LINK_LOCAL = /^fe[89ab][0-9a-f]:/;

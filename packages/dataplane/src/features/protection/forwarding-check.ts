@@ -215,7 +215,8 @@ export class ForwardingCheck implements Reconciler {
       Iterator.from(texts)
         .map((text) => parseAddress(text.split("/")[0] ?? ""))
         .find((address) => address?.family === family);
-    const [peer, local] = [find(this.#vxlanPeers.values()), find(this.#nodeAddresses)];
+    const peer = find(this.#vxlanPeers.values());
+    const local = find(this.#nodeAddresses);
     const device =
       local && Iterator.from(interfaces.all()).find(({ addresses }) => addresses.has(formatAddress(local)));
     if (peer === undefined || local === undefined || device === undefined || config.RouteSyncDisabled) return undefined;

@@ -38,7 +38,8 @@ export async function surveyFlows(
   using routes = closing(openRouteConnection());
   const evaluator = new FlowEvaluator(inputsOf(state, config, routes));
   const flows = new Map<string, Flow>();
-  let [evaluated, skipped] = [0, 0];
+  let evaluated = 0;
+  let skipped = 0;
   for (const flow of dumpFlows()) {
     if (!evaluator.isFiltered(flow)) continue;
     const key = evaluator.keyOf(flow);
@@ -78,11 +79,9 @@ export function inputsOf(state: DataplaneState, config: DataplaneConfig, routes:
     policies.set(policyIdText(id), { id, policy: { ...policy, ...rules } });
   }
   const { allowsUnknownPods, encapsulation, globalBgpConfig, hostMetadata, ipamPools } = state;
-  const [profiles, ipSets, hostEndpoints] = [
-    new Map(state.profiles),
-    new Map(state.ipSets),
-    new Map(state.hostEndpoints),
-  ];
+  const profiles = new Map(state.profiles);
+  const ipSets = new Map(state.ipSets);
+  const hostEndpoints = new Map(state.hostEndpoints);
   const bridges = new Set(links.flatMap(({ kind, name }) => (kind === "bridge" ? name : [])));
   return {
     config,

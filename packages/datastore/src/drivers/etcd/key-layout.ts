@@ -131,7 +131,8 @@ export function keyOf(kind: DatastoreKind, { namespace, name }: NamespacedName, 
 function nameToCidr(name: string): string | undefined {
   const slash = name.lastIndexOf("-");
   if (slash <= 0) return undefined;
-  const [address, length] = [name.slice(0, slash), name.slice(slash + 1)];
+  const address = name.slice(0, slash);
+  const length = name.slice(slash + 1);
   const isV4 = /^\d{1,3}(?:-\d{1,3}){3}$/.test(address) && Number(length) <= 32;
   const cidr = `${address.replaceAll("-", isV4 ? "." : ":")}/${length}`;
   return canonicalCidr(cidr);

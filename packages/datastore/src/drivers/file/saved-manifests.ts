@@ -149,7 +149,8 @@ export class SavedManifests {
     // The iterator also visits the paths that change while it runs.
     for (const path of failure === undefined ? this.#unsaved : []) {
       this.#unsaved.delete(path);
-      const [file, version] = [join(directory, nameOf(path)), this.#versions.get(path)];
+      const file = join(directory, nameOf(path));
+      const version = this.#versions.get(path);
       try {
         if (version === undefined) await writeAtomically(file, undefined).catch(ignoreMissing);
         else await writeAtomically(file, Buffer.from(version, "latin1"));

@@ -21,6 +21,7 @@ export function flowLogRules(
 ): RuleState[] {
   if (!packetLog) return [];
   const limit: Statement = { kind: "limit", rate: PER_SECOND, unit: "second", burst: BURST, over: false };
-  const [group, prefix] = [FLOW_LOG_GROUPS[source.direction], formatFlowPrefix(source)];
+  const group = FLOW_LOG_GROUPS[source.direction];
+  const prefix = formatFlowPrefix(source);
   return [rule(...condition, limit, { kind: "nflog", group, prefix, snaplen: SNAP_BYTES })];
 }

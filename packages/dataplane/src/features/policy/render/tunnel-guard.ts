@@ -155,7 +155,8 @@ export function tunnelGuard(
   const local = endpoints.filter(({ devices }) => devices.length > 0);
   const closed = endpoints.filter(({ traffic }) => !isOpenToWorkloads(traffic, config));
   const fromWorkload = workloadMatches("in", config, topology, family);
-  const [source, destination] = [address("src", family), address("dst", family)];
+  const source = address("src", family);
+  const destination = address("dst", family);
   const external = setElements(config.ExternalNodesCIDRList, family).map((cidr) =>
     cidr.includes("/") ? inNet(source, cidr) : equals(source, cidr),
   );

@@ -85,7 +85,8 @@ export function takeOver(object: Managed, paths: readonly Path[]): Owner[] | und
   const isOwn = ({ manager, operation }: Owner): boolean => manager === FIELD_MANAGER && operation === "Apply";
   const entries = metadata.managedFields ?? [];
   const own = entries.find(isOwn) ?? { manager: FIELD_MANAGER, operation: "Apply", apiVersion, fieldsType: "FieldsV1" };
-  let [fields, others] = [(own as Owner).fieldsV1, entries.filter((it) => !isOwn(it))];
+  let fields = (own as Owner).fieldsV1;
+  let others = entries.filter((it) => !isOwn(it));
   let isTaken = false;
   for (const path of paths) {
     const owners = ownersOf(object, path) ?? [];

@@ -147,10 +147,8 @@ export class KubernetesWriter implements DatastoreWriter {
     };
     // Confirming a change must not rewrite the spec and metadata that kubectl or Helm manages.
     const confirmed = withRollback(found.object as unknown as Resource, undefined);
-    const [kept, wanted] = [
-      withWriteDefaults(this.#toStoredOrThrow(id, confirmed).resource),
-      withWriteDefaults(resource),
-    ];
+    const kept = withWriteDefaults(this.#toStoredOrThrow(id, confirmed).resource);
+    const wanted = withWriteDefaults(resource);
     const body = {
       ...(sameValue(wanted, kept) ? confirmed : bodyOf(target, { ...resource, metadata }, found.name)),
       ...(sameValue(wanted.metadata, kept.metadata) && {

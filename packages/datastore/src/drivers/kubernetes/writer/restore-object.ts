@@ -24,7 +24,8 @@ export async function restoreObject(transport: KubeTransport, request: KubeReque
 
 /** Returns a stored Kubernetes object with the spec, labels and annotations that its change replaced. It keeps its deadline. */
 export function withPreviousVersion(object: Resource): Resource {
-  const [restored, changes] = [withPreviousSpec(object), previousMetadata(object)];
+  const restored = withPreviousSpec(object);
+  const changes = previousMetadata(object);
   if (Object.keys(changes).length === 0) return restored;
   const text = object.metadata.annotations?.[METADATA_ANNOTATION];
   const nested = text && JSON.stringify(patchMetadata(parseMetadataAnnotation(text), changes));
