@@ -4,7 +4,7 @@
  *
  * It then installs the earlier release (see build.ts), which needs the Git history, and follows the upgrade guide there
  * and back. Typha or the agents are held back until policy changes have taken effect in the mixed state. Throughout, no
- * allowed connection may lose a SYN and no denied one may open.
+ * allowed connection may lose a SYN and no denied one may open. The flow record and a tuned connection limit must survive.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -29,6 +29,7 @@ import {
   type Release,
 } from "./build.ts";
 import { checkDownloadGuides } from "./guides.ts";
+import { tuneLimit } from "./operator-state.ts";
 import { relayRegistry, withRegistry } from "./registry.ts";
 import { installRelease, upgradeAndRollBack } from "./upgrade.ts";
 
@@ -65,6 +66,7 @@ async function checkRelease(
     );
   await withInstalled(current, (cluster) => followGuide(cluster, "verify"));
   await withInstalled(earlier, async (cluster) => {
+    await tuneLimit(cluster);
     for (const held of quick ? (["typha"] as const) : COMPONENTS)
       figures[`${held}Held.connections`] = await upgradeAndRollBack(cluster, earlier, current, held);
   });

@@ -10,9 +10,11 @@ import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import type { Network } from "../../harness/real-cluster/install.ts";
 import { withoutDisruption } from "../../harness/real-cluster/lifecycle.ts";
+import { addDefaultStorage } from "../../harness/real-cluster/storage.ts";
 import { deployWorkloads } from "../../harness/real-cluster/workloads.ts";
 import { type Component, COMPONENTS, type Release } from "./build.ts";
 import { expectChangesToApply } from "./changes.ts";
+import { copyVolume, expectHistory, expectTunedLimit, fillRecord } from "./operator-state.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
 
 const NAMESPACE = "--namespace=kube-system";
@@ -69,6 +71,7 @@ export async function installRelease(cluster: Cluster, network: Network, release
     assert.doesNotMatch(await sandbox.shell("ctr --namespace=k8s.io images list --quiet"), /bulrush/);
   progress(`Installing version ${release.version} from ${RELEASE_REGISTRY}`);
   await cluster.apply(...HOLD_POLICY);
+  await addDefaultStorage(cluster);
   await cluster.controlPlane.shell(`
     helm install bulrush oci://${RELEASE_REGISTRY}/charts/bulrush --version ${release.version} --plain-http \
       ${NAMESPACE} --wait --set networking.enabled=${network === "bulrush"}`);
@@ -122,12 +125,20 @@ export async function upgradeAndRollBack(
   held: Component,
 ): Promise<number> {
   const variables = { REGISTRY: RELEASE_REGISTRY, VERSION: current.version, REVISION: "1" };
+  const history = await fillRecord(cluster, earlier.images.typha);
+  await copyVolume(cluster, "back up");
   const upgrade = await replace(cluster, { from: earlier, to: current, held }, () =>
     followGuide(cluster, "upgrade", { variables, flags: `--plain-http ${HELM_TIMEOUT}` }),
   );
+  await expectHistory(cluster, history);
+  await expectTunedLimit(cluster);
   await followGuide(cluster, "history");
   const rollback = await replace(cluster, { from: current, to: earlier, held }, () =>
     followGuide(cluster, "roll-back", { variables, flags: HELM_TIMEOUT }),
   );
+  // Enforcement has been checked with the migrated database, which the earlier manager cannot read.
+  await copyVolume(cluster, "restore");
+  await expectHistory(cluster, history);
+  await expectTunedLimit(cluster);
   return upgrade + rollback;
 }
