@@ -1,6 +1,6 @@
 /**
  * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm|boot] [--long] [--concurrency N]
- * [--changed [--base COMMIT]] [PATTERN...]
+ * [--shard INDEX/COUNT] [--changed [--base COMMIT]] [PATTERN...]
  *
  * Test files are found below the working directory. A pattern selects the files whose path contains it, and
  * `--changed` those that a change since COMMIT can affect.
@@ -17,9 +17,12 @@ import { affectedTests, changedFiles, defaultBase, packageOf } from "./test-sele
 
 /** The tests of `e2e` that need no server, browser or other download, and the one smoke test. */
 const LIGHT_E2E =
-  /^e2e\/src\/(?:tests\/(?:smoke\.|docs\.|explain\/)|harness\/(?:lab|oracles|random)\/|bench\/|scenarios\/robustness\/)/;
+  /^e2e\/src\/(?:tests\/(?:smoke\.|docs\.|explain\/)|harness\/(?:lab|oracles|random)\/|bench\/|scenarios\/(?:robustness\/|full-run\/|quiet-machine\.))/;
 const isUnit = (file: string): boolean =>
   file.startsWith("e2e/") ? LIGHT_E2E.test(file) : !file.endsWith(".slow.test.ts");
+
+/** These files run the short form of a scenario. `npm run test:full` runs the full forms, one at a time. */
+const isScenario = (file: string): boolean => file.startsWith("e2e/src/scenarios/tests/");
 
 /** These files run inside the guest of `npm run test:vm`. */
 const runsInVm = (file: string): boolean => file.endsWith(".vm.test.ts");
@@ -46,8 +49,10 @@ const MISSING_KERNEL_FEATURE = "on a kernel without";
 const SUITES = new Map([
   ["unit", { includes: (file: string) => isUnit(file) && !needsVm(file), filesPerCore: 3, testTimeoutSeconds: 180 }],
   ["e2e", { includes: (file: string) => !isUnit(file) && !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
-  // The full form of `hostile-tenant` takes over an hour on two cores that it shares with another file.
-  ["all", { includes: (file: string) => !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 7200 }],
+  [
+    "all",
+    { includes: (file: string) => !needsVm(file) && !isScenario(file), filesPerCore: 1, testTimeoutSeconds: 1800 },
+  ],
   [
     "vm",
     {
@@ -80,6 +85,7 @@ const { values, positionals: patterns } = parseArgs({
     long: { type: "boolean", default: false },
     concurrency: { type: "string" },
     changed: { type: "boolean", default: false },
+    shard: { type: "string", default: "1/1" },
     base: { type: "string" },
   },
 });
@@ -88,12 +94,14 @@ const suite =
 const concurrency = Number(values.concurrency ?? suite.filesPerCore * Math.min(availableParallelism(), 4));
 if (!Number.isInteger(concurrency) || concurrency < 1) usageError("--concurrency must be a positive integer");
 if (values.base !== undefined && !values.changed) usageError("--base needs --changed");
+const [shard = 0, shardCount = 0] = /^\d+\/\d+$/.test(values.shard) ? values.shard.split("/").map(Number) : [];
+if (shard < 1 || shard > shardCount) usageError("--shard must have the form INDEX/COUNT, such as 1/4");
 
 const matching = globSync(["{packages/*,proto,e2e}/src/**/*.test.ts", "scripts/**/*.test.ts"])
   .filter((file) => patterns.length === 0 || patterns.some((part) => file.includes(part)))
   .sort();
 const selected = values.changed ? await selectChanged(matching) : matching;
-const files = selected.filter(suite.includes);
+const files = selected.filter(suite.includes).filter((_, index) => index % shardCount === shard - 1);
 const others = selected.filter((file) => !suite.includes(file));
 if (others.length > 0 && (values.changed || patterns.length > 0)) {
   const shown = others.slice(0, 5).map((file) => `  ${file}\n`);

@@ -5,19 +5,23 @@ on:
     branches: [main]
   workflow_call:
     inputs:
-      part:
-        description: Run this part of `npm run test:full` instead of .ci/run.
+      shard:
+        description: Run this shard of `npm run test:full` instead of .ci/run.
+        type: string
+        default: ""
+      artifact:
+        description: The name under which the shard's result is uploaded.
         type: string
         default: ""
 permissions:
   contents: read
 concurrency:
-  group: ci-${{ github.ref }}-${{ inputs.part }}
+  group: ci-${{ github.ref }}-${{ inputs.shard }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.part && 360 || 120 }}
+    timeout-minutes: 120
     # The real cluster needs root on Debian 12, the host's cgroups and its kernel modules. See e2e/README.md.
     container:
       image: node:24-bookworm
@@ -45,12 +49,18 @@ jobs:
           apt-get install -qqy kmod
           modprobe --all br_netfilter nf_conntrack nf_tables overlay vxlan
       - run: .ci/run
-        if: ${{ !inputs.part }}
-      - run: npm run test:full -- "$PART"
-        if: inputs.part
+        if: ${{ !inputs.shard }}
+      - run: npm run test:full -- "$SHARD"
+        if: inputs.shard
         env:
-          PART: ${{ inputs.part }}
+          SHARD: ${{ inputs.shard }}
           BULRUSH_SEED: ${{ github.run_number }}
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        if: ${{ !cancelled() && inputs.shard }}
+        with:
+          name: ${{ inputs.artifact }}
+          path: dist/test-full
+          overwrite: true
       - name: Upgrade from the previous release and roll back
-        if: github.ref_type == 'tag' && !inputs.part
+        if: github.ref_type == 'tag' && !inputs.shard
         run: npm run e2e -- release --quick

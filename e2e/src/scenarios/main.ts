@@ -2,7 +2,16 @@ import { parseArgs } from "node:util";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { NETWORKS } from "../harness/real-cluster/install.ts";
 import { SCENARIOS } from "./registry.ts";
-import { EXIT_SKIPPED, LimitError, type Scenario, type ScenarioFigures, skipReason, SUITES } from "./scenario.ts";
+import {
+  EXIT_INCONCLUSIVE,
+  EXIT_SKIPPED,
+  InconclusiveError,
+  LimitError,
+  type Scenario,
+  type ScenarioFigures,
+  skipReason,
+  SUITES,
+} from "./scenario.ts";
 
 const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--network X] [--suite X] [--only X] [--seed N]
        npm run e2e -- --list
@@ -20,7 +29,8 @@ Runs one scenario with real processes, network namespaces and packets. The last 
   --suite X    Run one conformance suite: ${SUITES.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
 
-Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 skipped because a prerequisite is missing.
+Exit codes: 0 passed, 1 failed, 2 invalid usage, 75 inconclusive because the machine was too busy to check the limits,
+77 skipped because a prerequisite is missing.
 `;
 
 function list(): string {
@@ -122,9 +132,10 @@ async function run(
   } catch (error) {
     process.stderr.write(`${(error as Error).message}\n`);
     const figures = error instanceof LimitError ? error.figures : {};
+    const inconclusive = error instanceof InconclusiveError ? error.message : undefined;
     process.stdout.write(
-      `${JSON.stringify({ scenario: scenario.name, passed: false, seed, ...earlier, ...figures })}\n`,
+      `${JSON.stringify({ scenario: scenario.name, passed: false, inconclusive, seed, ...earlier, ...figures })}\n`,
     );
-    return 1;
+    return inconclusive === undefined ? 1 : EXIT_INCONCLUSIVE;
   }
 }

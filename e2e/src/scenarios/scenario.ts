@@ -4,6 +4,8 @@ import type { Network } from "../harness/real-cluster/install.ts";
 
 /** Exit code of a skipped scenario, as in Automake and Meson. */
 export const EXIT_SKIPPED = 77;
+/** Exit code of a scenario that could not check its limits. It is EX_TEMPFAIL of sysexits.h. */
+export const EXIT_INCONCLUSIVE = 75;
 
 /** Options for one scenario run, from the command line. */
 export interface ScenarioOptions {
@@ -41,6 +43,9 @@ export class LimitError extends Error {
     this.figures = figures;
   }
 }
+
+/** The outcome of a scenario whose other checks passed, but whose measurements cannot be judged. */
+export class InconclusiveError extends LimitError {}
 
 /** An end-to-end test with real processes, network namespaces and packets. `run()` rejects if a check fails. */
 export interface Scenario {

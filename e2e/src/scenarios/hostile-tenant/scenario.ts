@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { cpus } from "node:os";
-import { setTimeout } from "node:timers/promises";
 import { maxOf } from "@bulrush/base";
 import { prepareLabBundle } from "../../harness/bundle.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { corednsBinary } from "../../harness/real-cluster/tools.ts";
-import { LimitError, type Scenario, type ScenarioFigures, type ScenarioOptions } from "../scenario.ts";
+import { checkLimits, countBusyCpus } from "../quiet-machine.ts";
+import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 import { bulkAttacks, fullBudgetAttacks, OWN_TIER, rewritingAttacks, singleAttacks } from "./attacks.ts";
 import { dnsAttacks } from "./dns-attacks.ts";
 import { createLargest } from "./fit.ts";
@@ -17,9 +16,12 @@ import { type RequestMeasurement, requestAttacks } from "./request-attacks.ts";
 const MAX_DELAY_MS = 5000;
 const MAX_GROWTH_MB = 200;
 const MAX_STALL_MS = 500;
-/** The machine counts as quiet if other programs keep fewer CPUs than this busy between the clusters. */
-const MAX_BUSY_CPUS = 0.5;
 const PARTS = ["requests", "objects"];
+const HAND_WRITTEN = "hand-written";
+/** Their number is odd, because the generator alternates between two kinds of templates. */
+const GENERATED = ["generated-1", "generated-2", "generated-3"];
+/** Together, these have the attacks of the part "objects", which takes over an hour. */
+export const OBJECT_SHARDS: readonly string[] = [HAND_WRITTEN, ...GENERATED];
 
 /**
  * The part "requests" attacks both webhooks and the flow queries of a cluster that also has the manager.
@@ -29,8 +31,8 @@ const PARTS = ["requests", "objects"];
  * others get them all at once. Before that, a pod sends forged, malformed and flooding DNS traffic.
  *
  * Fails if a process exits, a denied flow opens, another namespace's allowed flow closes, or its policy change is not
- * enforced. On a quiet machine, also fails if a delay exceeds 5 s, an object grows a process by more than 200 MB, or a
- * request stalls Typha for more than 500 ms.
+ * enforced. The full form also fails if a delay exceeds 5 s, an object grows a process by more than 200 MB, or a
+ * request stalls Typha for more than 500 ms. On a busy machine, it is inconclusive.
  */
 export const hostileTenant: Scenario = {
   name: "hostile-tenant",
@@ -40,13 +42,12 @@ export const hostileTenant: Scenario = {
   prepare: () => Promise.all([corednsBinary(), prepareLabBundle()]),
   async run(options) {
     const { only = PARTS } = options;
-    assert.ok(
-      only.every((part) => PARTS.includes(part)),
-      `--only must be one of ${PARTS.join(", ")}`,
-    );
+    const known = [...PARTS, ...OBJECT_SHARDS];
+    for (const part of only) assert.ok(known.includes(part), `--only must be one of ${known.join(", ")}`);
+    const shards = OBJECT_SHARDS.filter((name) => only.includes(name) || only.includes("objects"));
     return {
       ...(only.includes("requests") && (await attackWithRequests(options))),
-      ...(only.includes("objects") && (await attackWithObjects(options))),
+      ...(shards.length > 0 && (await attackWithObjects(options, shards))),
     };
   },
 };
@@ -58,21 +59,23 @@ async function attackWithRequests({ quick, progress }: ScenarioOptions): Promise
     results.push(result);
     progress(`${result.attack}: Typha stalled for ${result.stallMs} ms, changes took ${result.delayMs} ms`);
   });
-  const requestLimits = describeLimits(quick, quick ? 0 : Math.max(busyBefore, await countBusyCpus()));
   const worst = results.reduce((a, b) => (b.stallMs > a.stallMs ? b : a));
   const requestDelayMs = maxOf(results.map(({ delayMs }) => delayMs));
-  const figures = { worstStallMs: worst.stallMs, worstStallAttack: worst.attack, requestDelayMs, requestLimits };
-  if (requestLimits === "checked" && (worst.stallMs > MAX_STALL_MS || requestDelayMs > MAX_DELAY_MS))
-    throw new LimitError(`A stall exceeds ${MAX_STALL_MS} ms, or a delay exceeds ${MAX_DELAY_MS} ms`, figures);
+  const figures = { worstStallMs: worst.stallMs, worstStallAttack: worst.attack, requestDelayMs };
+  const isExceeded = {
+    [`A stall exceeds ${MAX_STALL_MS} ms`]: worst.stallMs > MAX_STALL_MS,
+    [`A delay exceeds ${MAX_DELAY_MS} ms`]: requestDelayMs > MAX_DELAY_MS,
+  };
+  if (!quick) checkLimits(Math.max(busyBefore, await countBusyCpus()), isExceeded, figures);
   return figures;
 }
 
-async function attackWithObjects({
-  seed,
-  quick,
-  steps = quick ? 12 : 500,
-  progress,
-}: ScenarioOptions): Promise<ScenarioFigures> {
+/** @param shards Some of {@link OBJECT_SHARDS}. */
+async function attackWithObjects(options: ScenarioOptions, shards: readonly string[]): Promise<ScenarioFigures> {
+  const { seed, quick, steps: allSteps = quick ? 12 : 500, progress } = options;
+  const hasHandWritten = shards.includes(HAND_WRITTEN);
+  const share = GENERATED.filter((name) => shards.includes(name)).length / GENERATED.length;
+  const steps = Math.ceil(allSteps * share);
   const generated: KubeObject[] = [];
   /** The fields for which the API server accepts no generated value, such as enumerations. */
   const untestedFields: string[] = [];
@@ -84,7 +87,8 @@ async function attackWithObjects({
     progress(`${attack}: ${delays}, ${process} +${growthMB} MB${refused > 0 ? `, ${refused} refused` : ""}`);
   };
   const runGenerated = async (fixture: Fixture): Promise<void> => {
-    for (const template of generateTemplates(seed)) {
+    const isSelected = (index: number): boolean => shards.includes(GENERATED[index % GENERATED.length] ?? "");
+    for (const template of generateTemplates(seed).filter((_, index) => isSelected(index))) {
       if (generated.length >= steps) return;
       const attack = await createLargest(template, fixture.tenant);
       if (typeof attack === "string") {
@@ -97,8 +101,8 @@ async function attackWithObjects({
     }
   };
 
-  const dns = await dnsAttacks(seed, quick ? 200 : 900);
-  progress(`DNS attacks: ${JSON.stringify(dns)}`);
+  const dns = hasHandWritten ? await dnsAttacks(seed, quick ? 200 : 900) : {};
+  if (hasHandWritten) progress(`DNS attacks: ${JSON.stringify(dns)}`);
 
   const fullBudget = quick ? [] : fullBudgetAttacks();
   const rewriting = quick ? rewritingAttacks(20, 2000).slice(-1) : rewritingAttacks(200, 15_000);
@@ -106,10 +110,13 @@ async function attackWithObjects({
   for (const mode of ["no admission", "admission", "directory"] as const) {
     await Fixture.use(mode, async (fixture) => {
       if (quick) fixture.maxReleaseMs = 500;
-      if (!quick || mode === "admission") await fixture.verifyLargePolicies();
-      if (mode === "admission") assert.equal((await fixture.run(OWN_TIER)).refused, 1);
-      for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200), ...fullBudget, ...rewriting])
-        record(await fixture.run(attack));
+      if (hasHandWritten) {
+        if (!quick || mode === "admission") await fixture.verifyLargePolicies();
+        if (mode === "admission") assert.equal((await fixture.run(OWN_TIER)).refused, 1);
+        for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200), ...fullBudget, ...rewriting])
+          record(await fixture.run(attack));
+      }
+      if (steps === 0) return;
       if (mode === "no admission") await runGenerated(fixture);
       else record(await fixture.run({ name: `all ${steps} generated objects`, objects: generated }));
     });
@@ -119,7 +126,6 @@ async function attackWithObjects({
   const worst = (figure: "delayMs" | "addressDelayMs" | "growthMB"): Measurement =>
     results.reduce((a, b) => (b[figure] > a[figure] ? b : a));
   const [slowest, slowestAddress, largest] = [worst("delayMs"), worst("addressDelayMs"), worst("growthMB")];
-  const limits = describeLimits(quick, busyCpus);
   const figures = {
     ...dns,
     attacks: results.length,
@@ -134,25 +140,12 @@ async function attackWithObjects({
     worstGrowthProcess: largest.process,
     worstGrowthAttack: largest.attack,
     totalGrowthMB: results.reduce((max, { totalGrowthMB }) => Math.max(max, totalGrowthMB), 0),
-    limits,
   };
   const delayMs = Math.max(slowest.delayMs, slowestAddress.addressDelayMs);
-  if (limits === "checked" && (delayMs > MAX_DELAY_MS || largest.growthMB > MAX_GROWTH_MB))
-    throw new LimitError(`A delay exceeds ${MAX_DELAY_MS} ms, or a growth exceeds ${MAX_GROWTH_MB} MB`, figures);
+  const isExceeded = {
+    [`A delay exceeds ${MAX_DELAY_MS} ms`]: delayMs > MAX_DELAY_MS,
+    [`A growth exceeds ${MAX_GROWTH_MB} MB`]: largest.growthMB > MAX_GROWTH_MB,
+  };
+  if (!quick) checkLimits(busyCpus, isExceeded, figures);
   return figures;
-}
-
-/** Returns "checked" if the limits on time and memory apply, or else the reason why they do not. */
-function describeLimits(quick: boolean, busyCpus: number): string {
-  // The quick form shares the machine with the rest of the test suite, whose load can start at any time.
-  if (quick) return "not checked (quick run)";
-  return busyCpus < MAX_BUSY_CPUS ? "checked" : `not checked (${busyCpus.toFixed(1)} CPUs were busy)`;
-}
-
-/** Returns the average number of busy CPUs over half a second. */
-async function countBusyCpus(): Promise<number> {
-  const busyMs = (): number => cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0);
-  const before = busyMs();
-  await setTimeout(500);
-  return (busyMs() - before) / 500;
 }

@@ -5,7 +5,7 @@
  *
  * The scenario fails if an allowed client fails, if a first datagram to an open server is lost, or if a denied client's
  * packet arrives. As controls, those packets must arrive without a policy, and denied clients must reach a port that is
- * open to everyone. Timing targets assume a quiet machine, so a miss is only printed.
+ * open to everyone. The full form also fails if it misses a timing target, and is inconclusive on a busy machine.
  */
 import assert from "node:assert/strict";
 import { progress } from "../../harness/real-cluster/cache.ts";
@@ -18,6 +18,7 @@ import {
   skipWithoutRoot,
 } from "../../harness/real-cluster/install.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
+import { checkLimits, countBusyCpus } from "../quiet-machine.ts";
 import type { Scenario } from "../scenario.ts";
 import { OUTAGES, QUICK_OUTAGES } from "./outages.ts";
 import { isOpen, MODES, type Mode } from "./policies.ts";
@@ -145,14 +146,19 @@ export const noHarm: Scenario = {
     for (const name of only) assert(STAGES.includes(name), `--only is '${name}', expected one of ${STAGES.join(", ")}`);
     const figures: Record<string, number> = {};
     const baselines = new Map<Network, Observation[]>();
+    const isMissed: Record<string, boolean> = {};
+    let busyCpus = quick ? 0 : await countBusyCpus();
     for (const plan of plansOf(only, network, quick)) {
       const title = plan.hasPodCidrs ? plan.network : `${plan.network}.${NO_POD_CIDRS}`;
       progress(`Network: ${title}`);
       const targets = await runPlan(plan, quick ? QUICK : FULL, baselines);
+      if (!quick) busyCpus = Math.max(busyCpus, await countBusyCpus());
+      for (const { name, value, goal, met } of targets) isMissed[`${title}.${name} is ${value} (${goal})`] = !met;
       for (const { name, value } of targets) figures[`${title}.${name}`] = value;
       figures[`${title}.missedTargets`] = targets.filter(({ met }) => !met).length;
       figures[`${title}.outages`] = plan.outages.length;
     }
+    if (!quick && Object.keys(isMissed).length > 0) checkLimits(busyCpus, isMissed, figures);
     return figures;
   },
 };
