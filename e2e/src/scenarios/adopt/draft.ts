@@ -192,7 +192,8 @@ export async function expectUnusedRule(cluster: Cluster): Promise<void> {
   const value = { from: [{ podSelector: { matchLabels: { app: "cart" } } }], ports: [{ port: 6380 }] };
   const patch = JSON.stringify([{ op: "add", path: "/spec/ingress/0", value }]);
   await kubectl(cluster, `patch -n shop ${NETWORK_POLICY}/cache --type=json --patch=${patch}`);
-  const { stdout, stderr } = await bulrushctl(cluster, "rules --unused -n shop");
+  // The restart of every agent and the replaced node are real gaps, which weigh much in a record of a few minutes.
+  const { stdout, stderr } = await bulrushctl(cluster, "rules --unused -n shop --min-coverage 75");
   progress(`${stdout}\n${stderr}`);
   // The chart's policy and the draft overlap at the database, where only the first rule that matches is used.
   const unused = stdout.split("\n").filter((line) => / unused /.test(line) && !/ shop\/db\b/.test(line));
