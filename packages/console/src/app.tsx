@@ -22,13 +22,19 @@ export function App(): JSX.Element {
   const hasTypha = status.value?.hasTypha === true;
   // A tenant may query only flows and isolation counts.
   const isTenant = status.cause === 403;
-  const isHidden = (name: Page): boolean =>
-    isTenant ? !["map", "flows", "policies"].includes(name) : name === "fleet" && status.value?.hasTypha === false;
+  const isHidden = (name: Page): boolean => {
+    if (isTenant) return !["map", "flows", "policies"].includes(name);
+    return name === "fleet" && status.value?.hasTypha === false;
+  };
   const pages = PAGES.filter((name) => !isHidden(name));
   const page = isHidden(requested) ? "map" : requested;
   const fleet = usePolled<FleetView>(hasTypha ? "/api/v1/fleet" : undefined);
   const title = page === "node" ? `Node ${query.get("name") ?? ""}` : titleOf(page);
   const main = useRef<HTMLElement>(null);
+  const skipToMain = (event: Event): void => {
+    event.preventDefault();
+    main.current?.focus();
+  };
   useKeyboardShortcuts(pages);
   useEffect(() => {
     document.title = `${title} · Bulrush`;
@@ -42,7 +48,7 @@ export function App(): JSX.Element {
     );
   return (
     <>
-      <a class="skip" href="#main" onClick={(event) => (event.preventDefault(), main.current?.focus())}>
+      <a class="skip" href="#main" onClick={skipToMain}>
         Skip to main content
       </a>
       <ServerHeader status={status} fleet={fleet}>

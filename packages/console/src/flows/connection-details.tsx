@@ -139,16 +139,18 @@ function RecordedDecision({ decision }: { readonly decision: FlowDecision }): JS
   );
 }
 
+/** Renders the NetworkPolicy rule that would allow a denied flow, or the reason why no such rule helps. */
 function Remedy({ flow }: { readonly flow: RecordedFlow }): JSX.Element | null {
   const { verdict, tier, policy, isolatedBy = [] } = flow.decision;
+  // In the default tier, the denying policy's order decides whether a NetworkPolicy is evaluated before it.
   const needsOrder = verdict === "deny" && tier === "default" && policy !== "";
   const tiers = useGraph("policies", needsOrder ? null : undefined);
   if (verdict === "allow" || (tier === "" && policy === "")) return null;
   if (needsOrder && tiers.value === undefined) return <GraphBar query={tiers} />;
   const denying = tiers.value?.result.flatMap(({ policies }) => policies).find(({ id }) => id === policy);
   if (needsOrder && denying === undefined) return <p class="notice">That policy no longer exists.</p>;
-  const isLate = denying ? (denying.order ?? Infinity) > NETWORK_POLICY_ORDER : tier === BASELINE_TIER;
-  const obstacle = obstacleOf(flow, isLate);
+  const isAfterNetworkPolicies = denying ? (denying.order ?? Infinity) > NETWORK_POLICY_ORDER : tier === BASELINE_TIER;
+  const obstacle = obstacleOf(flow, isAfterNetworkPolicies);
   const rule = obstacle === undefined ? allowingRule(flow) : undefined;
   if (rule === undefined)
     return <p class="notice">{obstacle ?? "No rule can be drafted from what is known of this peer."}</p>;
@@ -179,12 +181,12 @@ function Rule({ line }: { readonly line: string }): JSX.Element {
 /**
  * Returns why a rule in a Kubernetes NetworkPolicy would not allow a denied flow, and what would.
  *
- * @param isLate Whether the denying policy is evaluated after NetworkPolicies.
+ * @param isAfterNetworkPolicies Whether the denying policy is evaluated after NetworkPolicies.
  */
-function obstacleOf(flow: RecordedFlow, isLate: boolean): string | undefined {
+function obstacleOf(flow: RecordedFlow, isAfterNetworkPolicies: boolean): string | undefined {
   const { tier, policy } = flow.decision;
   const isPod = localEnd(flow).kind === "workload";
-  if (isPod && (isLate || tier === "")) return undefined;
+  if (isPod && (isAfterNetworkPolicies || tier === "")) return undefined;
   if (policy !== "")
     return "A NetworkPolicy rule will not help against a Deny rule that is evaluated first. Narrow the Deny rule, or put an Allow rule before it.";
   if (!isPod)

@@ -30,7 +30,7 @@ export function decidingFlow({ latest, sides, flows, answered }: Connection): Re
   return flows.find((flow) => isDenied(flow) && isFixed(flow)) ?? latest;
 }
 
-/** Returns the state of a connection. That of a denial is its state now, whatever the period. */
+/** Returns the status of a connection. A denial has its current status, even if an earlier period is selected. */
 export function statusOf(connection: Connection): Status {
   const flow = decidingFlow(connection);
   if (isDenied(flow)) {
@@ -59,7 +59,7 @@ function isStagedDenial(flow: RecordedFlow): boolean {
   return flow.staged?.verdict === "deny" && !isFixed(flow);
 }
 
-/** Returns the `endName` of a connection, which for the API server is only an address or a node, with that role. */
+/** Returns the name of one end. The API server is labeled, because its name is only an address or a node. */
 export function endText(connection: Connection, side: "source" | "destination"): string {
   const name = endName(connection, side);
   return connection.latest[side].isApiServer ? `${name} (API server)` : name;
@@ -72,11 +72,10 @@ const SCRAPER_NAMESPACE = /monitor|metrics|observability|prometheus/;
 function isScrape({ source, destination, port }: RecordedFlow): boolean {
   if (destination.kind !== "workload") return false;
   if (destination.ports?.some((named) => named.port === port && named.name.includes("metrics"))) return true;
+  if (source.kind === "node") return false;
   const { name, namespace = "" } = source;
-  return (
-    source.kind !== "node" &&
-    (SCRAPER_NAME.test(name) || (namespace !== destination.namespace && SCRAPER_NAMESPACE.test(namespace)))
-  );
+  if (SCRAPER_NAME.test(name)) return true;
+  return namespace !== destination.namespace && SCRAPER_NAMESPACE.test(namespace);
 }
 
 /**
@@ -84,10 +83,14 @@ function isScrape({ source, destination, port }: RecordedFlow): boolean {
  * packets. A denial by a policy is never routine.
  */
 export function isRoutine(connection: Connection): boolean {
-  const isDnsOrProbe = ({ port, service, source, direction, node }: RecordedFlow): boolean =>
-    (service?.port ?? port) === 53 || (direction === "ingress" && source.kind === "node" && source.name === node);
   if (isRoutineDrop(connection.latest)) return true;
   return statusOf(connection) === "allowed" && connection.flows.some((flow) => isDnsOrProbe(flow) || isScrape(flow));
+}
+
+function isDnsOrProbe({ port, service, source, direction, node }: RecordedFlow): boolean {
+  const isDns = (service?.port ?? port) === 53;
+  const isFromOwnNode = direction === "ingress" && source.kind === "node" && source.name === node;
+  return isDns || isFromOwnNode;
 }
 
 /** Returns `TCP 443` or `ICMP`. */

@@ -29,9 +29,9 @@ export interface TrafficMap {
   readonly edges: readonly Edge[];
 }
 
-/** More outside servers of one client share a box, as those of an address scan do. */
+/** If a client reaches more external servers than this, as in an address scan, they share one box. */
 const MAX_SERVERS = 8;
-/** More unused sources of one box share a box, because a port that is open to everyone would join every pair. */
+/** If a box has more unused sources than this, they share one box. Otherwise an open port would connect every pair. */
 const MAX_UNUSED_SOURCES = 3;
 const MAX_LISTED_PORTS = 2;
 
@@ -49,45 +49,67 @@ const OUTSIDE = {
  * @param workloads Names of the namespace's workloads, which have a box even if they have no link.
  */
 export function buildMap(links: readonly MapLink[], workloads: readonly string[], namespace: string): TrafficMap {
+  const edges = edgesOf(links, namespace);
+  const merged = mergeEdges(edges.filter(isDrawn));
+  const drawn = bundleUnused(merged);
+
+  const ownBoxes = workloads.map((name) => boxOf({ kind: "workload", name, namespace }, namespace));
+  const endBoxes = [...edges, ...drawn].flatMap(({ source, target }) => [source, target]);
+  const boxById = new Map([...ownBoxes, ...endBoxes].map((box) => [box.id, box]));
+  const connectedIds = new Set(drawn.flatMap(({ source, target }) => [source.id, target.id]));
+  const allowed = drawn.filter(({ status }) => status === "allowed");
+  const allowedByTarget = Map.groupBy(allowed, ({ target }) => target.id);
+
+  const boxes: Box[] = [];
+  for (const box of boxById.values()) {
+    if (box.kind === "workload") boxes.push({ ...box, note: portsText(allowedByTarget.get(box.id) ?? []) });
+    else if (box.kind === "namespace" || connectedIds.has(box.id)) boxes.push(box);
+  }
+  boxes.sort((a, b) => compareStrings(a.id, b.id));
+  return { boxes, edges: drawn };
+}
+
+/** Returns one edge for each link. */
+function edgesOf(links: readonly MapLink[], namespace: string): Edge[] {
   const fanOut = Map.groupBy(links, ({ status, source, target }) => `${status} ${idOf(source)} ${target.kind}`);
-  const edges = [...fanOut.values()].flatMap((group) => {
-    const isNamed = new Set(group.map(({ target }) => target.name)).size <= MAX_SERVERS;
+  return [...fanOut.values()].flatMap((group) => {
+    const targetNames = new Set(group.map(({ target }) => target.name));
+    const hasBoxPerServer = targetNames.size <= MAX_SERVERS;
     return group.map((link) => ({
       status: link.status,
       source: boxOf(link.source, namespace),
-      target: boxOf(link.target, namespace, isNamed),
+      target: boxOf(link.target, namespace, hasBoxPerServer),
       links: [link],
     }));
   });
-  const drawn = bundleUnused(mergeEdges(edges.filter(isDrawn)));
-  const served = Map.groupBy(drawn, ({ status, target }) => status === "allowed" && target.id);
-  const ends = [...edges, ...drawn].flatMap(({ source, target }) => [source, target]);
-  const own = workloads.map((name) => boxOf({ kind: "workload", name, namespace }, namespace));
-  const used = new Set(drawn.flatMap(({ source, target }) => [source.id, target.id]));
-  const boxes = [...new Map([...own, ...ends].map((box) => [box.id, box])).values()]
-    .filter(({ id, kind }) => used.has(id) || kind === "workload" || kind === "namespace")
-    .map((box) => (box.kind === "workload" ? { ...box, note: portsText(served.get(box.id) ?? []) } : box));
-  return { boxes: boxes.sort((a, b) => compareStrings(a.id, b.id)), edges: drawn };
 }
 
 function idOf({ namespace, name }: End): string {
   return namespace ? `${namespace}/${name}` : name;
 }
 
-function boxOf(end: End, shown: string, isNamed = false): Box {
+function boxOf(end: End, mapNamespace: string, hasBoxPerServer = false): Box {
   const { kind, name, namespace = "" } = end;
-  if (kind === "server" && isNamed) return { id: `server:${name}`, kind: "outside", name, note: "" };
+  if (kind === "server" && hasBoxPerServer) return { id: `server:${name}`, kind: "outside", name, note: "" };
   if (kind !== "workload" && kind !== "namespace") return { id: kind, kind: "outside", name: OUTSIDE[kind], note: "" };
   const scope = { namespace, workload: "" };
-  if (kind === "namespace" || (shown === "" && namespace !== ""))
+  if (kind === "namespace" || (mapNamespace === "" && namespace !== ""))
     return { id: `namespace:${namespace}`, kind: "namespace", name: namespace, note: "namespace", scope };
   const id = idOf(end);
-  return { id, kind: namespace === shown ? kind : "peer", name, note: namespace, scope: { namespace, workload: id } };
+  return {
+    id,
+    kind: namespace === mapNamespace ? kind : "peer",
+    name,
+    note: namespace,
+    scope: { namespace, workload: id },
+  };
 }
 
 /** A loop is drawn for a problem within a namespace, and for replicas that talk to each other. */
 function isDrawn({ source, target, status }: Edge): boolean {
-  return source.id !== target.id || (status === "allowed" ? source.kind === "workload" : status !== "unused");
+  if (source.id !== target.id) return true;
+  if (status === "allowed") return source.kind === "workload";
+  return status !== "unused";
 }
 
 function bundleUnused(edges: readonly Edge[]): Edge[] {
@@ -123,9 +145,14 @@ export function edgeLabel(edge: Edge): string {
 
 /** Returns `80, 443` or, so that a running port scan rarely changes the layout, `100+ ports`. */
 function portsText(edges: readonly Edge[]): string {
-  const ports = [...new Set(edges.flatMap(({ links }) => links.map(({ port }) => port.replace(/^TCP (?=\d)/, ""))))];
+  const links = edges.flatMap((edge) => edge.links);
+  const labels = links.map(({ port }) => port.replace(/^TCP (?=\d)/, ""));
+  const ports = [...new Set(labels)];
   if (ports.includes("all traffic")) return "all traffic";
-  if (ports.length >= 10) return `${formatCount(10 ** Math.floor(Math.log10(ports.length)))}+ ports`;
+  if (ports.length >= 10) {
+    const powerOfTen = 10 ** Math.floor(Math.log10(ports.length));
+    return `${formatCount(powerOfTen)}+ ports`;
+  }
   if (ports.length > MAX_LISTED_PORTS) return `${ports.length} ports`;
   return ports.sort((a, b) => a.localeCompare(b, "en", { numeric: true })).join(", ");
 }

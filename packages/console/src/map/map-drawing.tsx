@@ -122,13 +122,20 @@ function EdgeShape({ edge, shape: { sections = [], labels = [] }, isSelected }: 
 
 /** Rounded corners tell a turn from a crossing. */
 function roundedPath(points: readonly ElkPoint[]): string {
-  const steps = points.map(({ x, y }, i) => {
-    const toward = (other: ElkPoint = { x, y }): string => {
-      const share = Math.min(0.5, CORNER_RADIUS / Math.hypot(other.x - x, other.y - y));
-      return `${x + share * (other.x - x)},${y + share * (other.y - y)}`;
-    };
-    const isEnd = i === 0 || i === points.length - 1;
-    return isEnd ? `${x},${y}` : `${toward(points[i - 1])} Q${x},${y} ${toward(points[i + 1])}`;
+  const steps = points.map((point, i) => {
+    const previous = points[i - 1];
+    const next = points[i + 1];
+    const position = `${point.x},${point.y}`;
+    if (previous === undefined || next === undefined) return position;
+    return `${curveEnd(point, previous)} Q${position} ${curveEnd(point, next)}`;
   });
   return `M${steps.join(" L")}`;
+}
+
+/** Returns the "x,y" at which a corner's curve meets the segment to a neighbor, at most halfway along it. */
+function curveEnd(corner: ElkPoint, neighbor: ElkPoint): string {
+  const dx = neighbor.x - corner.x;
+  const dy = neighbor.y - corner.y;
+  const fraction = Math.min(0.5, CORNER_RADIUS / Math.hypot(dx, dy));
+  return `${corner.x + fraction * dx},${corner.y + fraction * dy}`;
 }

@@ -1,4 +1,4 @@
-import { messageOf } from "@bulrush/base";
+import { maxOf, messageOf } from "@bulrush/base";
 import Elk, { type ELK, type ElkNode } from "elkjs/lib/elk-api.js";
 import { useEffect, useState } from "preact/hooks";
 import { edgeId, edgeLabel, type TrafficMap } from "./build-map.ts";
@@ -28,6 +28,8 @@ const FAST = {
 const MAX_CAREFUL_EDGES = 100;
 /** The width of the map's frame on a laptop, divided by its height. */
 const ASPECT_RATIO = 1.6;
+/** In pixels, for both sides together. */
+const BOX_PADDING = { x: 18, y: 10 };
 const MAX_LINE_LENGTH = 16;
 
 const ruler = new OffscreenCanvas(0, 0).getContext("2d");
@@ -46,11 +48,14 @@ export function useLayout(map: TrafficMap): Layout {
   const [layout, setLayout] = useState<Layout>({});
   useEffect(() => {
     let isCurrent = true;
-    const { elk, failure } = (engine ??= startEngine());
+    engine ??= startEngine();
+    const { elk, failure } = engine;
     // A result is shown even if it is outdated, because a busy map may change faster than it is laid out.
     queue = queue
       .then(async () => {
-        if (isCurrent) setLayout({ drawing: { map, graph: await Promise.race([layOut(elk, map), failure]) } });
+        if (!isCurrent) return;
+        const graph = await Promise.race([layOut(elk, map), failure]);
+        setLayout({ drawing: { map, graph } });
       })
       .catch((error: unknown) => setLayout({ error: `Failed to lay out the map: ${messageOf(error)}` }));
     return () => {
@@ -83,10 +88,12 @@ function toGraph({ boxes, edges }: TrafficMap, direction: "DOWN" | "RIGHT"): Elk
     layoutOptions: { "elk.direction": direction, ...(edges.length > MAX_CAREFUL_EDGES ? FAST : CAREFUL) },
     children: boxes.map(({ id, name, note }) => {
       const lines = linesOf(name);
-      const width =
-        18 + lines.reduce((max, line) => Math.max(max, widthOf(line, FONTS.name)), widthOf(note, FONTS.small));
+      const lineWidths = lines.map((line) => widthOf(line, FONTS.name));
+      const width = BOX_PADDING.x + maxOf([widthOf(note, FONTS.small), ...lineWidths]);
+      const lineCount = lines.length + (note ? 1 : 0);
+      const height = BOX_PADDING.y + LINE_HEIGHT * lineCount;
       // ELK ignores `note` and `lines`, but a change in them must cause a new drawing.
-      return { id, note, width, height: 10 + LINE_HEIGHT * (lines.length + (note ? 1 : 0)), lines };
+      return { id, note, width, height, lines };
     }),
     edges: edges.map((edge) => {
       // The ports of allowed traffic are in the destination's box.
@@ -100,9 +107,9 @@ function toGraph({ boxes, edges }: TrafficMap, direction: "DOWN" | "RIGHT"): Elk
 
 /** Breaks a long name at the separator nearest to its middle. Helm prefixes each name with its release's. */
 export function linesOf(name: string): string[] {
-  const [at] = [...name.matchAll(/[-.](?=.)/g)]
-    .map(({ index }) => index + 1)
-    .sort((a, b) => Math.abs(2 * a - name.length) - Math.abs(2 * b - name.length));
+  const breaks = Array.from(name.matchAll(/[-.](?=.)/g), ({ index }) => index + 1);
+  const middle = name.length / 2;
+  const [at] = breaks.sort((a, b) => Math.abs(a - middle) - Math.abs(b - middle));
   return at === undefined || name.length <= MAX_LINE_LENGTH ? [name] : [name.slice(0, at), name.slice(at)];
 }
 

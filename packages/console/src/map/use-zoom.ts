@@ -28,17 +28,22 @@ export function useZoom(svg: SVGSVGElement | null, width: number, height: number
   };
   const fit = (): void => {
     state.isMoved = false;
-    if (svg) center(width / 2, height / 2, Math.min(MAX_FIT_SCALE, svg.clientWidth / width, svg.clientHeight / height));
+    if (svg === null) return;
+    const scale = Math.min(MAX_FIT_SCALE, svg.clientWidth / width, svg.clientHeight / height);
+    center(width / 2, height / 2, scale);
   };
   useLayoutEffect(() => {
     if (svg === null) return;
     behavior.on("zoom", ({ transform, sourceEvent }: D3ZoomEvent<SVGSVGElement, unknown>) => {
-      state.isMoved ||= Boolean(sourceEvent);
+      // Only a user's gesture has a source event.
+      if (sourceEvent) state.isMoved = true;
       svg.lastElementChild?.setAttribute("transform", transform.toString());
     });
     select(svg).call(behavior);
     // The observer also reports the first size.
-    const observer = new ResizeObserver(() => state.isMoved || fit());
+    const observer = new ResizeObserver(() => {
+      if (!state.isMoved) fit();
+    });
     observer.observe(svg);
     return () => observer.disconnect();
   }, [svg, width, height, state]);
@@ -55,7 +60,8 @@ export function useZoom(svg: SVGSVGElement | null, width: number, height: number
       const transform = zoomTransform(svg);
       const middle: [number, number] = [box.x + box.width / 2, box.y + box.height / 2];
       const [x, y] = transform.apply(middle);
-      if (transform.k >= READABLE_SCALE && x > 0 && y > 0 && x < svg.clientWidth && y < svg.clientHeight) return;
+      const isInView = x > 0 && y > 0 && x < svg.clientWidth && y < svg.clientHeight;
+      if (isInView && transform.k >= READABLE_SCALE) return;
       state.isMoved = true;
       center(...middle, Math.max(1, transform.k));
     },

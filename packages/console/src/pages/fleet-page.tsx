@@ -97,12 +97,20 @@ function Charts({ fleet }: Props): JSX.Element {
   );
 }
 
+type TyphaProcess = Pick<NonNullable<FleetView["stopped"]>[number], "name" | "history" | "events">;
+
 /** Returns the history of each running or stopped Typha process. A restarted Typha has two under one name. */
-function processesOf({ typhas, stopped = [] }: FleetView) {
+function processesOf({ typhas, stopped = [] }: FleetView): TyphaProcess[] {
   return [...typhas.flatMap(({ name, report }) => (report === null ? [] : { name, ...report })), ...stopped];
 }
 
-function chartsOf(fleet: FleetView) {
+interface FleetCharts {
+  readonly connections: readonly Series[];
+  readonly latency: readonly Series[];
+  readonly xRange: readonly [min: number, max: number];
+}
+
+function chartsOf(fleet: FleetView): FleetCharts {
   const processes = processesOf(fleet).sort((a, b) => a.name.localeCompare(b.name));
   const names = [...new Set(processes.map(({ name }) => name))];
   const perTypha = (style: Series["style"], field: "streams" | "limit" | "p99Ms"): Series[] =>

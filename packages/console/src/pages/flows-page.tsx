@@ -62,7 +62,7 @@ function Row({ connection, onOpen }: { readonly connection: Connection; readonly
   const { latest } = connection;
   const { denial } = decidingFlow(connection);
   const status = statusOf(connection);
-  // The two ends take turns at having the latest flow.
+  // The latest flow alternates between the two ends, so an unblocked row shows the first side to keep its node stable.
   const { node } = isBlocked(status) ? latest : (connection.sides[0] ?? latest);
   return (
     <tr>

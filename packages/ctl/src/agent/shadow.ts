@@ -31,7 +31,18 @@ export const shadow: Command = withOutputFormat({
   },
 });
 
-function rowOf({ by, direction, endpoint, from, fromName, port, protocol, to, toName, via }: DeniedConnection) {
+function rowOf({
+  by,
+  direction,
+  endpoint,
+  from,
+  fromName,
+  port,
+  protocol,
+  to,
+  toName,
+  via,
+}: DeniedConnection): string[] {
   return [
     fromName ?? from,
     toName ?? to,

@@ -49,8 +49,10 @@ export function timeoutMsOf(args: Arguments, defaultSeconds: number): number {
 
 /** Parses an option's value to milliseconds. Throws CTL_USAGE unless it is a duration or a number of seconds, up to a day. */
 export function parseDurationOption(name: string, text: string): number {
-  const ms = (parseDurationNs(/^[\d.]+$/.test(text) ? `${text}s` : text) ?? -1) / 1e6;
-  if (ms < 0 || ms > MAX_TIMEOUT_MS)
+  const isBareNumber = /^[\d.]+$/.test(text);
+  const ns = parseDurationNs(isBareNumber ? `${text}s` : text);
+  const ms = ns === undefined ? undefined : ns / 1e6;
+  if (ms === undefined || ms < 0 || ms > MAX_TIMEOUT_MS)
     throw usageError(`--${name} ${text} is not a number of seconds or a duration, such as 5m, between 0 and 24h`);
   return ms;
 }

@@ -98,7 +98,11 @@ async function rollBack(writer: DatastoreWriter, policy: Resource, signal: Abort
 }
 
 /** Returns the policies that the arguments name, if any. Only those from -f have a spec. */
-async function readSelection(args: Arguments, io: CommandIo, verb: "confirm" | "roll back") {
+async function readSelection(
+  args: Arguments,
+  io: CommandIo,
+  verb: "confirm" | "roll back",
+): Promise<Resource[] | undefined> {
   if (!args.has("file") && args.positionals.length === 0) return undefined;
   const ids = args.positionals.length > 0 && (await readNamedResources(args, io, verb)).flat();
   const named: Resource[] = ids

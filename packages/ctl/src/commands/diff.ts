@@ -12,7 +12,7 @@ import { comparisonMarkdown, replayMarkdown } from "../diff/markdown.ts";
 import { type DeploymentResult, mergeResults } from "../diff/merge.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
-import { readInputs } from "../diff/read-change.ts";
+import { type Change, readInputs } from "../diff/read-change.ts";
 import { type Replay, replayExitCode, replayRecord, replayText } from "../diff/replay.ts";
 import { applyChange, deletedNamespaces } from "../diff/state-change.ts";
 import { RECORD_OPTIONS } from "../flows/read-record.ts";
@@ -122,8 +122,13 @@ async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[
   return comparison.incomplete.length + unknown.length > 0 ? 2 : 0;
 }
 
+interface Evaluation extends Pick<Change, "notRendered" | "unevaluated"> {
+  readonly comparison: Comparison;
+  readonly replay: Replay | undefined;
+}
+
 /** Compares each deployment that the change affects, and replays the recorded connections in the first. */
-async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: string) => void) {
+async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: string) => void): Promise<Evaluation> {
   const maxFlows = wholeNumber(args, "max-flows", 1, DEFAULT_MAX_FLOWS);
   const change = await readInputs(args, io, onProgress);
   const incomplete = [...change.incomplete];

@@ -90,7 +90,9 @@ export const connectivity: Command = withOutputFormat({
 
 function parseOptions(args: Arguments): ConnectivityOptions {
   if (args.has("namespace") && args.has("all-namespaces")) throw usageError("-n and -A are mutually exclusive");
-  const [from, to, unit = "workload"] = [args.get("from"), args.get("to"), args.get("group-by")];
+  const from = args.get("from");
+  const to = args.get("to");
+  const unit = args.get("group-by") ?? "workload";
   if (args.all("from").length > 1 || args.all("to").length > 1) throw usageError("--from and --to cannot be repeated");
   const groupBy = parseChoice("group-by", unit, GROUPINGS);
   if (groupBy === "other-namespaces" && !args.has("namespace"))

@@ -75,13 +75,19 @@ async function handle(
   const hasKey = timingSafeEqual(digest(request.headers.authorization), digest(`Bearer ${key}`));
   if (!hasKey && !isStaticFile(pathname))
     return sendError(response, 401, "Open the address that bulrushctl console printed");
-  const body = isFlowQuery ? tryParseJson((await readAtMost(request, MAX_QUERY_BYTES))?.toString() ?? "") : undefined;
+  const body = isFlowQuery ? await readQuery(request) : undefined;
   if (isFlowQuery && body === undefined)
     return sendError(response, 400, "The flow query must be JSON of at most 64 KiB");
   const upstream = await manager.open(pathname + search, body);
   const headers = Object.entries(upstream.headers).filter(([name]) => !HOP_BY_HOP.has(name));
   response.writeHead(upstream.statusCode ?? 502, Object.fromEntries(headers));
   await pipeline(upstream, response);
+}
+
+/** Returns a request's JSON body, or undefined if it is invalid or too large. */
+async function readQuery(request: IncomingMessage): Promise<unknown> {
+  const bytes = await readAtMost(request, MAX_QUERY_BYTES);
+  return tryParseJson(bytes?.toString() ?? "");
 }
 
 /**

@@ -24,30 +24,65 @@ import type { ClusterState } from "../input/cluster-state.ts";
 
 /** `every-field.test.ts` shows that each field of a policy reaches a verdict. */
 const POLICY_TYPES = ["Policy", "Tier", "Profile", "ProfileRules", "ProfileLabels"];
-/** These say who has an address, which conversion has applied, or report a status. */
+/** Types that report a status, or record address ownership that conversion has already applied. */
 const RECORD_TYPES = ["Block", "BlockAffinity", "IPAMHandle", "IPReservation", "ServiceAddress", "CalicoNodeStatus"];
-const PORTS = "ports.name ports.protocol ports.port";
+const PORTS = ["ports.name", "ports.protocol", "ports.port"];
 
 /** The fields whose change needs no warning, by type of key or kind. A path covers the fields below it. */
-const COVERED: Readonly<Record<string, string>> = {
-  ...Object.fromEntries([...POLICY_TYPES, ...RECORD_TYPES].map((type) => [type, "*"])),
+const COVERED: Readonly<Record<string, readonly string[]>> = {
+  ...Object.fromEntries([...POLICY_TYPES, ...RECORD_TYPES].map((type) => [type, ["*"]])),
   // The last five only identify the pod.
-  WorkloadEndpoint: `labels profile_ids ipv4_nets ipv6_nets ${PORTS} name generate_name uid_hash annotations state`,
-  HostEndpoint: `labels profile_ids expected_ipv4_addrs expected_ipv6_addrs ${PORTS}`,
-  NetworkSet: "labels profile_ids nets allowedEgressDomains",
-  IPPool: "cidr ipip ipip_mode vxlan_mode",
-  Node: "addresses bgp.ipv4Address bgp.ipv6Address ipv4VXLANTunnelAddr status.podCIDRs status.podNetworkAddresses status.hasStartupTaint",
-  KubernetesService: `type selector ${PORTS} ports.targetPort ports.nodePort externalName internalTrafficPolicy externalTrafficPolicy clusterIP clusterIPs externalIPs loadBalancerIP status.loadBalancer`,
-  KubernetesEndpointSlice: `addressType endpoints.addresses endpoints.hostname ${PORTS}`,
+  WorkloadEndpoint: [
+    "labels",
+    "profile_ids",
+    "ipv4_nets",
+    "ipv6_nets",
+    ...PORTS,
+    "name",
+    "generate_name",
+    "uid_hash",
+    "annotations",
+    "state",
+  ],
+  HostEndpoint: ["labels", "profile_ids", "expected_ipv4_addrs", "expected_ipv6_addrs", ...PORTS],
+  NetworkSet: ["labels", "profile_ids", "nets", "allowedEgressDomains"],
+  IPPool: ["cidr", "ipip", "ipip_mode", "vxlan_mode"],
+  Node: [
+    "addresses",
+    "bgp.ipv4Address",
+    "bgp.ipv6Address",
+    "ipv4VXLANTunnelAddr",
+    "status.podCIDRs",
+    "status.podNetworkAddresses",
+    "status.hasStartupTaint",
+  ],
+  KubernetesService: [
+    "type",
+    "selector",
+    ...PORTS,
+    "ports.targetPort",
+    "ports.nodePort",
+    "externalName",
+    "internalTrafficPolicy",
+    "externalTrafficPolicy",
+    "clusterIP",
+    "clusterIPs",
+    "externalIPs",
+    "loadBalancerIP",
+    "status.loadBalancer",
+  ],
+  KubernetesEndpointSlice: ["addressType", "endpoints.addresses", "endpoints.hostname", ...PORTS],
 };
 /** The further fields that are covered if their object is added or deleted, because its connections are listed. */
 const COVERED_WITH_OBJECT: typeof COVERED = {
-  WorkloadEndpoint: "qosControls",
-  HostEndpoint: "name",
-  IPPool: "*",
-  Node: "*",
+  WorkloadEndpoint: ["qosControls"],
+  HostEndpoint: ["name"],
+  IPPool: ["*"],
+  Node: ["*"],
 };
 
+/** The fields that decide where a Service sends its traffic. */
+const SERVICE_BACKEND_FIELD = /^selector\.|\.targetPort$/;
 /** The annotations with which the CNI plugin changes a pod's addresses. No converter reads most of them. */
 const CNI_ANNOTATION = /^cni\.projectcalico\.org\/(?!podIPs?$|containerID$)/;
 /** The annotations that change whether an object is deployed. */
@@ -75,14 +110,21 @@ export function isOutsideState({ apiVersion, kind }: Pick<Resource, "apiVersion"
 export function differsInEffect(before: readonly RepositoryResource[], after: readonly RepositoryResource[]): boolean {
   const old = Map.groupBy(before, keyOf);
   const next = Map.groupBy(after, keyOf);
-  const differs = (a: RepositoryResource, b: RepositoryResource | undefined): boolean =>
-    b === undefined ||
-    (!sameValue([a.resource, a.workload], [b.resource, b.workload]) && !sameValue(effectOf(a), effectOf(b)));
-  return (
-    before.length !== after.length || [...old].some(([id, all]) => all.some((it, i) => differs(it, next.get(id)?.[i])))
-  );
+  if (before.length !== after.length) return true;
+  for (const [id, definitions] of old) {
+    const nextDefinitions = next.get(id) ?? [];
+    if (!definitions.every((definition, i) => hasSameEffect(definition, nextDefinitions[i]))) return true;
+  }
+  return false;
 }
 
+function hasSameEffect(before: RepositoryResource, after: RepositoryResource | undefined): boolean {
+  if (after === undefined) return false;
+  const isIdentical = sameValue([before.resource, before.workload], [after.resource, after.workload]);
+  return isIdentical || sameValue(effectOf(before), effectOf(after));
+}
+
+/** Returns everything about a resource that can affect a connection, as an opaque value for `sameValue`. */
 function effectOf({ resource, workload }: RepositoryResource): unknown {
   const { nodeName, hostNetwork } = isObject(resource.spec) ? resource.spec : {};
   // The converter skips a pod that has no node or is on the host network.
@@ -104,27 +146,61 @@ export function fieldChanges(
   after: ClusterState,
   { hasManifests, followsServices }: { readonly hasManifests: boolean; readonly followsServices: boolean },
 ): string[] {
+  const converted = convertedFieldChanges(before, after, followsServices);
+  const unconverted = hasManifests ? unconvertedFieldChanges(before, after) : [];
+  return [...converted, ...unconverted].map((change) => `a change to ${change} was not evaluated`);
+}
+
+/** Names the changed fields of the converters' output that the comparison does not cover. */
+function convertedFieldChanges(before: ClusterState, after: ClusterState, followsServices: boolean): string[] {
   const old = objectsOf(before);
   const next = objectsOf(after);
   const assumedNodes = after.resources.filter(({ isAssumed, resource }) => isAssumed && resource.kind === "Node");
-  const hasNodes = [...next.values()].filter(({ type }) => type === "Node").length > assumedNodes.length;
-  const changes = [...new Map([...old, ...next])].flatMap(([id, { type, name }]) => {
-    const a = old.get(id)?.value;
-    const b = next.get(id)?.value;
-    if (sameValue(a, b) || (b === undefined && type === "WorkloadEndpoint")) return [];
-    const covered = `${COVERED[type]} ${a && b ? "" : COVERED_WITH_OBJECT[type]}`.split(" ");
-    const isCovered = (field: string): boolean => {
-      if (type === "FelixConfiguration") return !UNEVALUATED_SETTINGS.has(field.toLowerCase().replace(/\..*/, ""));
-      // The endpoints of the Nodes are compared. Without Nodes, nothing shows the change.
-      if (type === "KubeControllersConfiguration" && isAutoHostEndpointField(field)) return hasNodes;
-      if (!followsServices && a && b && /^selector\.|\.targetPort$/.test(field)) return false;
-      return covered.some((path) => path === "*" || `${field}.`.startsWith(`${path}.`));
-    };
+  const nodes = [...next.values()].filter(({ type }) => type === "Node");
+  const hasNodes = nodes.length > assumedNodes.length;
+  const allObjects = new Map([...old, ...next]);
+  return [...allObjects].flatMap(([id, { type, name }]) => {
+    const oldValue = old.get(id)?.value;
+    const newValue = next.get(id)?.value;
+    if (sameValue(oldValue, newValue)) return [];
+    if (newValue === undefined && type === "WorkloadEndpoint") return [];
+    const context = { type, isEdit: Boolean(oldValue && newValue), hasNodes, followsServices };
     const subject = `${type.replace(/^Kubernetes/, "")} ${name}`.trim();
-    return changedFields(a, b).flatMap((field) => (isCovered(field) ? [] : `${field} of ${subject}`));
+    const uncovered = changedFields(oldValue, newValue).filter((field) => !isCovered(field, context));
+    return uncovered.map((field) => `${field} of ${subject}`);
   });
+}
+
+interface FieldContext {
+  /** The key type or kind of the field's object. */
+  readonly type: string;
+  /** False if the whole object is added or deleted. */
+  readonly isEdit: boolean;
+  /** Whether the new state has Nodes other than assumed ones. */
+  readonly hasNodes: boolean;
+  readonly followsServices: boolean;
+}
+
+/** Returns whether a change to a field, given as a dotted path, needs no warning. */
+function isCovered(field: string, { type, isEdit, hasNodes, followsServices }: FieldContext): boolean {
+  if (type === "FelixConfiguration") {
+    const setting = field.toLowerCase().replace(/\..*/, "");
+    return !UNEVALUATED_SETTINGS.has(setting);
+  }
+  // The endpoints of the Nodes are compared. Without Nodes, nothing shows the change.
+  if (type === "KubeControllersConfiguration" && isAutoHostEndpointField(field)) return hasNodes;
+  if (!followsServices && isEdit && SERVICE_BACKEND_FIELD.test(field)) return false;
+  return isUnderAny(field, COVERED[type]) || (!isEdit && isUnderAny(field, COVERED_WITH_OBJECT[type]));
+}
+
+function isUnderAny(field: string, paths: readonly string[] = []): boolean {
+  return paths.some((path) => path === "*" || `${field}.`.startsWith(`${path}.`));
+}
+
+/** Names the changed annotations and fields that matter although no converter reads them. */
+function unconvertedFieldChanges(before: ClusterState, after: ClusterState): string[] {
   const versions = new Map(before.resources.map(({ resource }) => [identityOf(resource), resource]));
-  const annotations = (hasManifests ? after.resources : []).flatMap(({ resource, workload, source }) => {
+  return after.resources.flatMap(({ resource, workload, source }) => {
     const previous = versions.get(identityOf(resource));
     // A new hook, such as a test Pod, is compared as if it stayed. That hides something only if it is a policy.
     const withEdits = previous !== undefined || policyKeyOf(resource) !== undefined;
@@ -132,7 +208,6 @@ export function fieldChanges(
       (field) => `${field} of ${workload?.kind ?? resource.kind} ${resource.metadata.name} in ${source.file}`,
     );
   });
-  return [...changes, ...annotations].map((change) => `a change to ${change} was not evaluated`);
 }
 
 function isAutoHostEndpointField(field: string): boolean {
@@ -190,14 +265,19 @@ function objectOf({ key, value }: Update): StateObject {
 
 /** Returns the paths of the leaves in which two values differ. The items of a list share its path. */
 function changedFields(before: unknown, after: unknown): string[] {
-  const leaves = new Map<string, unknown[][]>();
-  const visit = (value: unknown, path: readonly string[], side: 0 | 1): void => {
-    if (Array.isArray(value)) for (const item of value) visit(item, path, side);
-    else if (isObject(value) && !(value instanceof Map))
+  const leaves = new Map<string, { before: unknown[]; after: unknown[] }>();
+  function visit(value: unknown, path: readonly string[], side: "before" | "after"): void {
+    if (Array.isArray(value)) {
+      for (const item of value) visit(item, path, side);
+    } else if (isObject(value) && !(value instanceof Map)) {
       for (const [name, child] of Object.entries(value)) visit(child, [...path, name], side);
-    else if (value !== undefined) getOrInsert(leaves, path.join(".") || "the value", () => [[], []])[side]?.push(value);
-  };
-  visit(before, [], 0);
-  visit(after, [], 1);
-  return [...leaves].flatMap(([path, [a, b]]) => (sameValue(a, b) ? [] : path));
+    } else if (value !== undefined) {
+      const field = path.join(".") || "the value";
+      const values = getOrInsert(leaves, field, () => ({ before: [], after: [] }));
+      values[side].push(value);
+    }
+  }
+  visit(before, [], "before");
+  visit(after, [], "after");
+  return [...leaves].flatMap(([field, values]) => (sameValue(values.before, values.after) ? [] : field));
 }

@@ -63,6 +63,7 @@ export function comparisonMarkdown(
   let room = MAX_BYTES - NOTE_BYTES - Buffer.byteLength(head);
   let omitted = rows.length;
   for (const row of rows) {
+    // A subject's first row also pays for the heading and the table header of its section.
     const frame = kept.has(row.subject) ? "" : section(row.subject, [], bySubject.get(row.subject) ?? []);
     room -= Buffer.byteLength(`${frame}${row.text}\n`);
     if (room < 0) break;
@@ -139,8 +140,15 @@ function incompleteNote(reasons: readonly string[]): string[] {
 /** Joins the first ASCII lines that fit, and counts the others. */
 function joinWithin(lines: readonly string[], maxBytes: number): string {
   let room = maxBytes;
-  const shown = lines.filter(({ length }) => (room -= length + 1) >= 0);
-  return shown.join("\n") + (shown.length < lines.length ? `\n\nNot shown: ${lines.length - shown.length} more.` : "");
+  const shown: string[] = [];
+  for (const line of lines) {
+    room -= line.length + 1;
+    if (room < 0) break;
+    shown.push(line);
+  }
+  const omitted = lines.length - shown.length;
+  const note = omitted > 0 ? `\n\nNot shown: ${omitted} more.` : "";
+  return shown.join("\n") + note;
 }
 
 function totals(rows: readonly Row[]): string {
@@ -150,49 +158,59 @@ function totals(rows: readonly Row[]): string {
 
 /** Returns the rows with opened connections first. Each change is listed once, under the end that caused it. */
 function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[] {
-  const unmatched = new Set([...added, ...removed]);
-  const isAddress = (name: string): boolean => members[name]?.[0]?.cidr !== undefined;
-  const isPossible = (name: string): number => Number(members[name]?.[0]?.isPossible === true);
-  const isInbound = ({ from, to, sides }: FlowChange): boolean =>
-    unmatched.has(to) ||
-    isAddress(from) ||
-    (!unmatched.has(from) &&
-      !isAddress(to) &&
-      sides.some(({ side, before, after }) => side.startsWith("ingress") && before.verdict !== after.verdict));
+  const addedOrRemoved = new Set([...added, ...removed]);
+  const isPossible = (name: string): boolean => members[name]?.[0]?.isPossible === true;
   const entries = changes.map((change) => {
-    const isOpened = change.after === "allow";
-    const [subject, peer, direction] = isInbound(change)
-      ? [change.to, change.from, "from"]
-      : [change.from, change.to, "to"];
-    const deciding = change.sides.filter(
-      ({ before, after }) => after.verdict === change.after && before.verdict !== after.verdict,
-    );
-    const cause =
-      change.after === "absent"
-        ? "removed"
-        : deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
-    const traffic =
-      escapeText(changedTrafficText(change)) +
-      (change.deployments ? `<br>in ${formatNames(change.deployments, Infinity)}` : "");
-    return { peer, cells: { subject, isOpened, direction, traffic, cause } };
+    const isInbound = belongsToDestination(change, members, addedOrRemoved);
+    const cells = {
+      subject: isInbound ? change.to : change.from,
+      isOpened: change.after === "allow",
+      direction: isInbound ? "from" : "to",
+      traffic: trafficCell(change),
+      cause: causeCell(change),
+    };
+    return { peer: isInbound ? change.from : change.to, cells };
   });
-  return [...Map.groupBy(entries, ({ peer, cells }) => JSON.stringify([isPossible(peer), cells])).values()]
-    .flatMap((group) => {
-      if (group[0] === undefined) return [];
-      const { subject, isOpened, direction, traffic, cause } = group[0].cells;
-      const peers = formatNames(memberNames(group.flatMap(({ peer }) => members[peer] ?? [])));
-      return {
-        subject,
-        isOpened,
-        text: `| ${isOpened ? "**opened**" : "closed"} | ${direction} ${peers} | ${traffic} | ${cause} |`,
-      };
-    })
-    .sort(
-      (a, b) =>
-        Number(b.isOpened) - Number(a.isOpened) ||
-        isPossible(a.subject) - isPossible(b.subject) ||
-        compareStrings(a.subject, b.subject),
-    );
+  // Changes that differ only in their peer share a row.
+  const groups = Map.groupBy(entries, ({ peer, cells }) => JSON.stringify([isPossible(peer), cells]));
+  const rows = [...groups.values()].flatMap((group) => {
+    if (group[0] === undefined) return [];
+    const { subject, isOpened, direction, traffic, cause } = group[0].cells;
+    const peers = memberNames(group.flatMap(({ peer }) => members[peer] ?? []));
+    const effect = isOpened ? "**opened**" : "closed";
+    return { subject, isOpened, text: `| ${effect} | ${direction} ${formatNames(peers)} | ${traffic} | ${cause} |` };
+  });
+  return rows.sort(
+    (a, b) =>
+      Number(b.isOpened) - Number(a.isOpened) ||
+      Number(isPossible(a.subject)) - Number(isPossible(b.subject)) ||
+      compareStrings(a.subject, b.subject),
+  );
+}
+
+/** Returns whether a change is listed under its destination rather than its source. */
+function belongsToDestination(
+  { from, to, sides }: FlowChange,
+  members: Comparison["members"],
+  addedOrRemoved: ReadonlySet<string>,
+): boolean {
+  const isAddress = (name: string): boolean => members[name]?.[0]?.cidr !== undefined;
+  if (addedOrRemoved.has(to) || isAddress(from)) return true;
+  if (addedOrRemoved.has(from) || isAddress(to)) return false;
+  return sides.some(({ side, before, after }) => side.startsWith("ingress") && before.verdict !== after.verdict);
+}
+
+function trafficCell(change: FlowChange): string {
+  const traffic = escapeText(changedTrafficText(change));
+  return change.deployments ? `${traffic}<br>in ${formatNames(change.deployments, Infinity)}` : traffic;
+}
+
+function causeCell(change: FlowChange): string {
+  if (change.after === "absent") return "removed";
+  const deciding = change.sides.filter(
+    ({ before, after }) => after.verdict === change.after && before.verdict !== after.verdict,
+  );
+  return deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
 }
 
 /** Returns distinct names. An address range that fills an exception of another is merged into it. */

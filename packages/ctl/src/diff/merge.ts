@@ -1,4 +1,4 @@
-import type { Comparison } from "@bulrush/analysis/diff";
+import type { Comparison, FlowChange } from "@bulrush/analysis/diff";
 import type { Deployment } from "@bulrush/analysis/repository";
 import { maxOf } from "@bulrush/base";
 
@@ -14,24 +14,32 @@ export interface DeploymentResult extends Pick<Deployment, "names" | "isEnvironm
  */
 export function mergeResults(results: readonly DeploymentResult[], incomplete: readonly string[]): Comparison {
   const comparisons = [...new Set(results.map(({ comparison }) => comparison))];
-  const all = (field: "incomplete" | "added" | "removed" | "losesDns"): string[] => [
+  const unionOf = (field: "incomplete" | "added" | "removed" | "losesDns"): string[] => [
     ...new Set(comparisons.flatMap((it) => it[field])),
   ];
-  const needsNames = results.some((it) => it.isEnvironment || it.names.join() !== results[0]?.names.join());
-  const found = results.flatMap(({ comparison, names }) => comparison.changes.map((flow) => ({ flow, names })));
-  const byFlow = Map.groupBy(found, ({ flow }) => JSON.stringify(flow));
   return {
-    changes: [...byFlow.values()].flatMap((same) => {
-      const deployments = [...new Set(same.flatMap(({ names }) => names))];
-      return same.slice(0, 1).map(({ flow }) => (needsNames ? { ...flow, deployments } : flow));
-    }),
+    changes: mergeChanges(results),
     evaluatedFlows: comparisons.reduce((sum, it) => sum + it.evaluatedFlows, 0),
-    incomplete: [...new Set([...incomplete, ...all("incomplete")])],
+    incomplete: [...new Set([...incomplete, ...unionOf("incomplete")])],
     endpointClasses: maxOf([0, ...comparisons.map((it) => it.endpointClasses)]),
     trafficClasses: maxOf([0, ...comparisons.map((it) => it.trafficClasses)]),
     members: Object.fromEntries(comparisons.flatMap(({ members }) => Object.entries(members))),
-    added: all("added"),
-    removed: all("removed"),
-    losesDns: all("losesDns"),
+    added: unionOf("added"),
+    removed: unionOf("removed"),
+    losesDns: unionOf("losesDns"),
   };
+}
+
+/** Returns each distinct change. It names its deployments if there are several, or if one is an environment. */
+function mergeChanges(results: readonly DeploymentResult[]): FlowChange[] {
+  const firstNames = results[0]?.names.join();
+  const needsNames = results.some(({ isEnvironment, names }) => isEnvironment || names.join() !== firstNames);
+  const occurrences = results.flatMap(({ comparison, names }) => comparison.changes.map((flow) => ({ flow, names })));
+  const byFlow = Map.groupBy(occurrences, ({ flow }) => JSON.stringify(flow));
+  return [...byFlow.values()].flatMap((group) => {
+    const flow = group[0]?.flow;
+    if (flow === undefined) return [];
+    const deployments = [...new Set(group.flatMap(({ names }) => names))];
+    return needsNames ? { ...flow, deployments } : flow;
+  });
 }

@@ -46,15 +46,17 @@ export interface ChangeInputs {
   readonly prune: boolean;
 }
 
+interface ConversionProblems {
+  readonly baseline: readonly Problem[];
+  readonly applied: readonly Problem[];
+}
+
 /**
  * Returns one message for each reason why a change may affect connections that the comparison does not show.
  *
  * @param invalid The problems that converting the resources of `baseline` and of `applied` found.
  */
-export function omissions(
-  change: ChangeInputs,
-  invalid: { readonly baseline: readonly Problem[]; readonly applied: readonly Problem[] },
-): string[] {
+export function omissions(change: ChangeInputs, invalid: ConversionProblems): string[] {
   const unread = invalidChanges(change, invalid);
   return bounded([...unread, ...mergedDeployments(change, unread.length > 0)]);
 }
@@ -79,20 +81,33 @@ function changed<T>(
 
 /** Describes the skipped inputs that a change touches. It is incomplete if a policy depends on what changed in them. */
 export function skippedChanges(change: ChangeInputs): { incomplete: string[]; notRendered: string[] } {
-  // An input without a digest could not be read at all.
-  const withPolicy = ({ skipped }: Repository) => skipped.filter((it) => it.policyDigest ?? !it.digest);
-  const touched = changed(change, withPolicy, ({ policyDigest }) => policyDigest);
+  const touched = changed(change, skippedPolicyInputs, ({ policyDigest }) => policyDigest);
   const proposed = new Set(change.applied.skipped);
   // A move is only a note, unless it takes a policy from one deployment to another.
-  const moved = [...Map.groupBy(touched, ({ move }) => move?.digest).values()]
-    .filter((same) => same.some(({ move }) => move?.mayHaveMoved))
-    .filter((same) => 2 * same.filter((it) => proposed.has(it)).length === same.length)
-    .flat();
-  const blocking = touched.filter((it) => !moved.includes(it));
-  const ids = new Set(blocking.map(skippedIdOf));
-  const all = ({ skipped }: Repository) => skipped;
-  const others = [...moved, ...changed(change, all, ({ digest }) => digest)].filter((it) => !ids.has(skippedIdOf(it)));
+  const byContent = Map.groupBy(touched, ({ move }) => move?.digest);
+  const moved = [...byContent.values()].filter((copies) => isMove(copies, proposed)).flat();
+  const blocking = touched.filter((input) => !moved.includes(input));
+  const blockingIds = new Set(blocking.map(skippedIdOf));
+  const edited = changed(
+    change,
+    ({ skipped }) => skipped,
+    ({ digest }) => digest,
+  );
+  const others = [...moved, ...edited].filter((input) => !blockingIds.has(skippedIdOf(input)));
   return { incomplete: messagesOf(blocking), notRendered: messagesOf(others) };
+}
+
+/** Returns the skipped inputs on which a policy may depend. That includes the unreadable ones, which have no digest. */
+function skippedPolicyInputs({ skipped }: Repository): SkippedInput[] {
+  return skipped.filter(({ policyDigest, digest }) => policyDigest ?? !digest);
+}
+
+/** Returns whether inputs with the same content only changed location: as many were added as were deleted. */
+function isMove(copies: readonly SkippedInput[], proposed: ReadonlySet<SkippedInput>): boolean {
+  if (!copies.some(({ move }) => move?.mayHaveMoved)) return false;
+  const added = copies.filter((copy) => proposed.has(copy)).length;
+  const deleted = copies.length - added;
+  return added === deleted;
 }
 
 function skippedIdOf({ id, reason }: SkippedInput): string {
@@ -126,7 +141,7 @@ function changedValues(versions: readonly SkippedInput[]): string[] {
 }
 
 /** Finds the invalid resources that the change adds, edits, repairs or deletes. */
-function invalidChanges(change: ChangeInputs, invalid: Parameters<typeof omissions>[1]): string[] {
+function invalidChanges(change: ChangeInputs, invalid: ConversionProblems): string[] {
   const edited = new Set(changed(change, ({ resources }) => resources, contentOf).map(subjectOf));
   const errorsOf = (problems: readonly Problem[]): readonly Problem[] =>
     problems.filter(({ severity, enforceable }) => severity === "error" && !enforceable);
@@ -134,8 +149,10 @@ function invalidChanges(change: ChangeInputs, invalid: Parameters<typeof omissio
   const after = errorsOf(invalid.applied);
   const idOf = ({ kind, namespace, name }: Problem): string => `${kind} ${namespace} ${name}`;
   // A change can also push another resource over a budget.
-  const found = [...without(after, before, idOf), ...[...after, ...before].filter((it) => edited.has(idOf(it)))];
-  return Array.from(Map.groupBy(found, idOf).values()).flatMap(([problem]) =>
+  const newErrors = without(after, before, idOf);
+  const errorsOfEdited = [...after, ...before].filter((problem) => edited.has(idOf(problem)));
+  const byResource = Map.groupBy([...newErrors, ...errorsOfEdited], idOf);
+  return [...byResource.values()].flatMap(([problem]) =>
     problem ? `a resource failed validation, so its fail-closed fallback was compared: ${formatProblem(problem)}` : [],
   );
 }

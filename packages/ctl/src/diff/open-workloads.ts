@@ -16,23 +16,29 @@ interface Folded {
 
 /** Takes out the connections of added and removed workloads that neither their own policy nor the destination's allows. */
 export function foldOpenWorkloads({ changes, added, removed }: Comparison): Folded {
-  const unmatched = new Set([...added, ...removed]);
+  const addedOrRemoved = new Set([...added, ...removed]);
   const kept: FlowChange[] = [];
   const open = new Map<string, Set<Direction>>();
   for (const change of changes) {
-    const { from, to, before, after, sides } = change;
-    const isUnmatched = [before, after].includes("absent") && (unmatched.has(from) || unmatched.has(to));
-    // A change to the egress policy of an existing client has its own row.
-    const relevant = sides.filter(({ side }) => side !== "egress" || unmatched.has(from));
-    const ownSide = unmatched.has(from) ? "egress" : "ingress";
-    if (!isUnmatched || !relevant.every(isDefault) || !relevant.some(({ side }) => side === ownSide)) {
+    const { from, to, before } = change;
+    if (!isOpenByDefault(change, addedOrRemoved)) {
       kept.push(change);
     } else if (before === "absent") {
-      if (unmatched.has(from)) getOrInsert(open, from, () => new Set()).add("egress");
-      if (unmatched.has(to)) getOrInsert(open, to, () => new Set()).add("ingress");
+      if (addedOrRemoved.has(from)) getOrInsert(open, from, () => new Set()).add("egress");
+      if (addedOrRemoved.has(to)) getOrInsert(open, to, () => new Set()).add("ingress");
     }
   }
   return { changes: kept, open };
+}
+
+/** Returns whether a connection appears or disappears with its workload, and no relevant policy decides it. */
+function isOpenByDefault({ from, to, before, after, sides }: FlowChange, addedOrRemoved: ReadonlySet<string>): boolean {
+  if (before !== "absent" && after !== "absent") return false;
+  if (!addedOrRemoved.has(from) && !addedOrRemoved.has(to)) return false;
+  // A change to the egress policy of an existing client has its own row.
+  const relevantSides = sides.filter(({ side }) => side !== "egress" || addedOrRemoved.has(from));
+  const ownSide = addedOrRemoved.has(from) ? "egress" : "ingress";
+  return relevantSides.every(isDefault) && relevantSides.some(({ side }) => side === ownSide);
 }
 
 /** Returns whether no policy decides a side. See `decidedBy` for the wording. */

@@ -40,51 +40,75 @@ export interface Change {
  */
 export async function readInputs(args: Arguments, io: CommandIo, onProgress: (text: string) => void): Promise<Change> {
   checkUsage(args);
+  const comparesRepositories = args.has("prune") && !args.has("live");
+  return comparesRepositories ? readRepositoryChange(args, io, onProgress) : readSingleDeployment(args, io);
+}
+
+/** Two copies of a repository are read with the same rules, so that ignoring a file does not appear to delete it. */
+function ignoreRules(args: Arguments): ReturnType<typeof ignoreRulesOfChange> {
+  return args.has("against") ? ignoreRulesOfChange(args.all("against"), args.all("file")) : [];
+}
+
+/** Returns a function that prints each note and problem only once, because deployments share manifests. */
+function createReporter(io: CommandIo): (input: Pick<Repository, "notes" | "problems">) => Promise<void> {
+  const printed = new Set<string>();
+  function isFirstOccurrence(text: string): boolean {
+    const isFirst = !printed.has(text);
+    printed.add(text);
+    return isFirst;
+  }
+  return async ({ notes, problems }) => {
+    await reportNotes(notes.filter(isFirstOccurrence), io);
+    const newProblems = problems.filter(
+      (problem) => affectsEnforcement(problem) && isFirstOccurrence(formatProblem(problem)),
+    );
+    await reportProblems(newProblems, io);
+  };
+}
+
+/** Reads -f and --delete as a change to one deployment: the live cluster, or the manifests of --against. */
+async function readSingleDeployment(args: Arguments, io: CommandIo): Promise<Change> {
   const prune = args.has("prune");
   const options = repositoryOptions(args, io);
-  // Two copies of a repository are read with the same rules, so that ignoring a file does not appear to delete it.
-  const ignore = args.has("against") ? ignoreRulesOfChange(args.all("against"), args.all("file")) : [];
-  const printed = new Set<string>();
-  const isNew = (text: string): boolean => !printed.has(text) && Boolean(printed.add(text));
-  const report = async ({ notes, problems }: Pick<Repository, "notes" | "problems">): Promise<void> => {
-    await reportNotes(notes.filter(isNew), io);
-    await reportProblems(
-      problems.filter((it) => affectsEnforcement(it) && isNew(formatProblem(it))),
-      io,
-    );
-  };
-
-  if (!prune || args.has("live")) {
-    const baseline = await readRepository(args.all("against"), options);
-    const applied = await readRepository(args.all("file"), {
-      ...options,
-      ignore,
-      policyInputs: args.has("live") ? undefined : baseline.policyInputs,
-    });
-    const removed = await readRepository(args.all("delete"), options);
-    const live = args.has("live") ? await readLiveBaseline([applied, removed], args, io) : undefined;
-    const states = await readStates([baseline, applied, removed], live, args, io);
-    await report(states);
-    const skipped = skippedChanges({ baseline, applied, removed, prune });
-    for (const [option, input] of Object.entries({ against: baseline, file: applied, delete: removed })) {
-      // An incomplete result must reach the report, and a repository of HelmReleases is not a mistaken path.
-      const isExplained =
-        skipped.incomplete.length + states.incomplete.length > 0 ||
-        (input.resources.length === 0 && input.skipped.some(({ reason }) => reason === "object"));
-      if (args.has(option) && !isExplained) requireContent(input, option === "file" ? "-f" : `--${option}`);
-    }
-    const unevaluated = [...baseline.skipped, ...applied.skipped].flatMap((it) =>
-      it.reason === "policy" ? it.id : [],
-    );
-    return {
-      ...skipped,
-      unevaluated,
-      deployments: [
-        { names: [], digest: "", isEnvironment: false, isOptional: false, read: () => Promise.resolve(states) },
-      ],
-    };
+  const ignore = ignoreRules(args);
+  const report = createReporter(io);
+  const baseline = await readRepository(args.all("against"), options);
+  const applied = await readRepository(args.all("file"), {
+    ...options,
+    ignore,
+    policyInputs: args.has("live") ? undefined : baseline.policyInputs,
+  });
+  const removed = await readRepository(args.all("delete"), options);
+  const live = args.has("live") ? await readLiveBaseline([applied, removed], args, io) : undefined;
+  const states = await readStates({ baseline, applied, removed }, live, args, io);
+  await report(states);
+  const skipped = skippedChanges({ baseline, applied, removed, prune });
+  for (const [option, input] of Object.entries({ against: baseline, file: applied, delete: removed })) {
+    // An incomplete result must reach the report, and a repository of HelmReleases is not a mistaken path.
+    const isExplained =
+      skipped.incomplete.length + states.incomplete.length > 0 ||
+      (input.resources.length === 0 && input.skipped.some(({ reason }) => reason === "object"));
+    if (args.has(option) && !isExplained) requireContent(input, option === "file" ? "-f" : `--${option}`);
   }
+  const unevaluated = [...baseline.skipped, ...applied.skipped].flatMap((it) => (it.reason === "policy" ? it.id : []));
+  return {
+    ...skipped,
+    unevaluated,
+    deployments: [
+      { names: [], digest: "", isEnvironment: false, isOptional: false, read: () => Promise.resolve(states) },
+    ],
+  };
+}
 
+/** Reads --against and -f as two versions of a whole repository, which may have several deployments. */
+async function readRepositoryChange(
+  args: Arguments,
+  io: CommandIo,
+  onProgress: (text: string) => void,
+): Promise<Change> {
+  const options = repositoryOptions(args, io);
+  const ignore = ignoreRules(args);
+  const report = createReporter(io);
   const command = args.get("render");
   const declared = readDeclarations(args);
   const change = await readChange([args.all("against"), args.all("file")], {
@@ -105,7 +129,7 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
     await reportNotes([`Inferred these roots. To correct them or add Helm values, commit them as ${file}`], io);
     await io.err.write(formatDeclaration(roots));
   }
-  const { incomplete, notRendered } = skippedChanges({ baseline, applied, removed: NO_REPOSITORY, prune });
+  const { incomplete, notRendered } = skippedChanges({ baseline, applied, removed: NO_REPOSITORY, prune: true });
   // A directory is empty before its first commit and after its last, but empty standard input is a failed build.
   if (args.all("against").join() === "-") requireContent(baseline, "--against");
   if (args.all("file").join() === "-" || change.isEmpty) requireContent(applied, "-f");
@@ -115,13 +139,15 @@ export async function readInputs(args: Arguments, io: CommandIo, onProgress: (te
     unevaluated: change.foreignPolicies,
     deployments: Iterator.from(change.deployments).map((deployment) => ({
       ...deployment,
-      async read() {
+      async read(): Promise<States> {
         const [before, after] = deployment.read();
+        const statesFrom = (start: Repository): Promise<States> =>
+          readStates({ baseline: start, applied: after, removed: NO_REPOSITORY }, undefined, args, io);
         const renamed = withRenamedWorkloads(before, after);
-        const states = await readStates([renamed, after, NO_REPOSITORY], undefined, args, io);
+        const states = await statesFrom(renamed);
         await report(states);
         if (renamed === before) return states;
-        const original = await readStates([before, after, NO_REPOSITORY], undefined, args, io);
+        const original = await statesFrom(before);
         return { ...states, recorded: original.before };
       },
     })),

@@ -13,7 +13,7 @@ import { unreadText } from "../cluster/access.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { convertRepository, rollbackNotes } from "../input/repository.ts";
 import { fieldChanges } from "./fields.ts";
-import { omissions } from "./omissions.ts";
+import { type ChangeInputs, omissions } from "./omissions.ts";
 import { withRunningPods } from "./running-pods.ts";
 import { applyChange, missingFrom, withStoredVersions } from "./state-change.ts";
 
@@ -29,33 +29,36 @@ export interface States extends Pick<Repository, "notes" | "problems"> {
 
 /** Converts the manifests of the baseline, of -f and of --delete to the states before and after the change. */
 export async function readStates(
-  inputs: readonly [Repository, Repository, Repository],
+  inputs: Omit<ChangeInputs, "prune">,
   live: ClusterState | undefined,
   args: Arguments,
   io: CommandIo,
 ): Promise<States> {
   const prune = args.has("prune");
+  const changedResources = [...inputs.applied.resources, ...inputs.removed.resources];
+  const allResources = [...inputs.baseline.resources, ...changedResources];
   const addresses = planAddresses([
-    ...inputs.flatMap(({ resources }) => resources.map(({ resource }) => resource)),
+    ...allResources.map(({ resource }) => resource),
     ...(live?.updates ?? []).map(({ key, value }) => ({ kind: key.type, spec: value })),
   ]);
-  const against = convertRepository(assumeCluster(inputs[0], { addresses }), io);
-  const before = live ? await withStoredVersions(live, [...inputs[1].resources, ...inputs[2].resources], io) : against;
-  const change = (input: Repository): Repository => withRunningPods(assumeCluster(input, { addresses }), before);
-  const applied = convertRepository(change(inputs[1]), io);
-  const removed = change(inputs[2]);
+  const against = convertRepository(assumeCluster(inputs.baseline, { addresses }), io);
+  const before = live ? await withStoredVersions(live, changedResources, io) : against;
+  const placeInCluster = (input: Repository): Repository =>
+    withRunningPods(assumeCluster(input, { addresses }), before);
+  const applied = convertRepository(placeInCluster(inputs.applied), io);
+  const removed = placeInCluster(inputs.removed);
 
   const missing = missingFrom(before.updates, removed.resources).map(
     (entry) => `Cannot delete ${writtenName(entry)}: the baseline does not have it`,
   );
-  const notes = [...against.notes, ...applied.notes, ...inputs[2].notes, ...missing];
+  const notes = [...against.notes, ...applied.notes, ...inputs.removed.notes, ...missing];
   const problems = [...against.problems, ...applied.problems, ...removed.problems];
   // The reader's own errors are covered by the files that it lists as skipped.
-  const converted = ({ problems }: Repository, input: Repository): readonly Problem[] =>
+  const conversionProblems = ({ problems }: Repository, input: Repository): readonly Problem[] =>
     problems.slice(input.problems.length);
   const incomplete = omissions(
-    { baseline: inputs[0], applied: inputs[1], removed: inputs[2], prune },
-    { baseline: converted(against, inputs[0]), applied: converted(applied, inputs[1]) },
+    { ...inputs, prune },
+    { baseline: conversionProblems(against, inputs.baseline), applied: conversionProblems(applied, inputs.applied) },
   );
   const after: ClusterState = prune
     ? { ...applied, updates: withUpdatedBackends(before.updates, applied.updates) }
@@ -77,8 +80,11 @@ function unseenRollbacks(before: ClusterState, after: ClusterState): string[] {
   const unseen = after.updates.filter((update) => {
     const rollback = rollbackOf(update);
     const old = baseline.get(update.path);
-    if (rollback === undefined || sameValue(rollback.previous, old && { ...old, rollback: undefined })) return false;
-    return !old?.rollback || !sameValue(rollback.previous, old.rollback.previous);
+    if (rollback === undefined) return false;
+    const oldWithoutRollback = old && { ...old, rollback: undefined };
+    if (sameValue(rollback.previous, oldWithoutRollback)) return false;
+    const isAlreadyPending = old?.rollback && sameValue(rollback.previous, old.rollback.previous);
+    return !isAlreadyPending;
   });
   return rollbackNotes(unseen, Date.now()).map((note) => `${note}, and the baseline does not have that state`);
 }

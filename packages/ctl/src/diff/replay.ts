@@ -17,7 +17,7 @@ import {
 } from "../flows/read-record.ts";
 import { analysisInput, type ClusterState } from "../input/cluster-state.ts";
 
-/** The most that a query may name. */
+/** The maximum number of namespaces that a query may name. */
 const MAX_NAMESPACES = 1000;
 
 /** The field `replay` of the JSON output. */
@@ -37,8 +37,8 @@ export async function replayRecord(
   args: Arguments,
   io: CommandIo,
 ): Promise<Replay | undefined> {
-  const isNamed = ["flows", "admin", "socket"].some((option) => args.has(option));
-  if (!isNamed && !args.has("live")) {
+  const hasExplicitSource = ["flows", "admin", "socket"].some((option) => args.has(option));
+  if (!hasExplicitSource && !args.has("live")) {
     const stray = ["since", "until", "min-coverage", "recorded-only"].find((option) => args.has(option));
     if (stray !== undefined) throw usageError(`--${stray} needs --flows or --live`);
     return undefined;
@@ -62,31 +62,35 @@ export async function replayRecord(
   const hasHosts = [before, after].some(({ updates }) => updates.some(({ key }) => key.type === "HostEndpoint"));
   const coverage = period.coverage.filter(({ namespace }) => namespace !== "" || hasHosts);
   const unsaved = affected?.filter((namespace) => period.namespaces?.includes(namespace) === false) ?? [];
-  const incomplete = [
-    ...whyIncomplete({ ...period, coverage }, affected, minCoverage(args)),
-    ...(affected === undefined && before.unread?.outside
-      ? ["the change can affect namespaces that you may not read"]
-      : []),
-    ...(unsaved.length > 0 ? [`the record was not saved for namespace ${formatList(unsaved)}`] : []),
-  ];
-  // Every connection of the default period has been reported once, so only an explicit one can lack a repeat that matters.
+  const incomplete = [...whyIncomplete({ ...period, coverage }, affected, minCoverage(args))];
+  if (affected === undefined && before.unread?.outside)
+    incomplete.push("the change can affect namespaces that you may not read");
+  if (unsaved.length > 0) incomplete.push(`the record was not saved for namespace ${formatList(unsaved)}`);
+  // Agents delay the reports of repeated connections. That matters only with --since, because the default period
+  // includes the first report of every connection.
   const warnings = args.has("since") ? freshnessNotes(period) : defaultPeriodWarnings(period, args);
   return { ...period, incomplete, warnings, ...replayChange(analysisInput(before), analysisInput(after), flows) };
 }
 
 /** Returns namespaces that have an end of every flow whose verdict can change, or undefined if any flow's can. */
 function affectedNamespaces(before: ClusterState, after: ClusterState): string[] | undefined {
-  const namespaces = new Set([...differing(before, after), ...differing(after, before)].map(({ key }) => scopeOf(key)));
+  const changed = [...differing(before, after), ...differing(after, before)];
+  const namespaces = new Set(changed.map(({ key }) => scopeOf(key)));
   return namespaces.has("") ? undefined : [...namespaces];
 }
 
-/** Returns "" for the objects that rules of other namespaces can use as peers, such as NetworkSets and Services. */
+/**
+ * Returns the namespace whose flows a key can affect. Returns "" for global objects, and for those that rules of other
+ * namespaces can use as peers, such as NetworkSets and Services.
+ */
 function scopeOf(key: Key): string {
   if (key.type === "Policy") return key.namespace;
   if (key.type === "WorkloadEndpoint") return /^([^/]+)\//.exec(key.workload)?.[1] ?? "";
   const isProfile =
     key.type === "ProfileRules" || key.type === "ProfileLabels" || (key.type === "Resource" && key.kind === "Profile");
-  return isProfile && key.name.startsWith(SERVICE_ACCOUNT_PROFILE_PREFIX) ? (key.name.split(".")[1] ?? "") : "";
+  if (!isProfile || !key.name.startsWith(SERVICE_ACCOUNT_PROFILE_PREFIX)) return "";
+  const [, namespace = ""] = key.name.split(".");
+  return namespace;
 }
 
 function differing(state: ClusterState, other: ClusterState): Update[] {
@@ -98,7 +102,7 @@ function differing(state: ClusterState, other: ClusterState): Update[] {
 export function replayExitCode(replay: Replay): number {
   if ("unavailable" in replay) return 2;
   if (replay.broken.length > 0) return 1;
-  // A namespace may have no connections, as before its first deployment, but a cluster has.
+  // A namespace may have no connections, as before its first deployment, but a whole cluster always has some.
   const isEmpty = replay.replayed === 0 && (replay.namespaces === undefined || replay.nodes === 0);
   return isEmpty || replay.unknown.length > 0 ? 2 : 0;
 }
@@ -113,28 +117,31 @@ export interface ReplayReport {
 export function replayReport(replay: Replay): ReplayReport {
   if ("unavailable" in replay)
     return { title: "Recorded connections were not checked", rows: [], notes: replay.unavailable.split("\n") };
-  const { broken, unknown, replayed, alreadyDenied, neverConnected, gaps } = replay;
+  const { broken, unknown, replayed, gaps } = replay;
   const rows = [
     ...broken.map((each) => ({ ...each, effect: "breaks" as const })),
     ...unknown.map((each) => ({ ...each, effect: "unknown" as const })),
   ].map((row) => ({ ...row, seen: pluralize(row.count, "time") + (row.answered > 0 ? "" : ", never answered") }));
-  const doubt = unknown.length > 0 ? `, and may break ${unknown.length}` : "";
-  const title = `This change breaks ${broken.length} of ${pluralize(replayed, "recorded connection")}${doubt}`;
+  const mayBreak = unknown.length > 0 ? `, and may break ${unknown.length}` : "";
+  const title = `This change breaks ${broken.length} of ${pluralize(replayed, "recorded connection")}${mayBreak}`;
   return {
     title: replayed > 0 ? title : "The record has no allowed connections to check",
+    // Connections that got a reply come first.
     rows: rows.sort((a, b) => Math.sign(b.answered) - Math.sign(a.answered)),
-    notes: [
-      ...(alreadyDenied > 0 ? [`The baseline already denies ${pluralize(alreadyDenied, "recorded connection")}`] : []),
-      ...(neverConnected > 0
-        ? [
-            `Not counted as broken: ${pluralize(neverConnected, "TCP connection")} or stray datagram${neverConnected === 1 ? "" : "s"} that never got a reply`,
-          ]
-        : []),
-      `Observed ${periodText(replay)}`,
-      ...replay.warnings,
-      ...gapTexts(gaps),
-    ],
+    notes: [...exclusionNotes(replay), `Observed ${periodText(replay)}`, ...replay.warnings, ...gapTexts(gaps)],
   };
+}
+
+/** Describes the recorded connections that do not count as broken. */
+function exclusionNotes({ alreadyDenied, neverConnected }: ReplayResult): string[] {
+  const notes: string[] = [];
+  if (alreadyDenied > 0) notes.push(`The baseline already denies ${pluralize(alreadyDenied, "recorded connection")}`);
+  if (neverConnected > 0) {
+    const connections = pluralize(neverConnected, "TCP connection");
+    const datagrams = neverConnected === 1 ? "datagram" : "datagrams";
+    notes.push(`Not counted as broken: ${connections} or stray ${datagrams} that never got a reply`);
+  }
+  return notes;
 }
 
 /** Formats a replay for a terminal. */

@@ -24,6 +24,9 @@ import { isOutsideState } from "./fields.ts";
 const KEPT_NAMESPACE =
   /"name":"(?:default|kube-[a-z-]+)"|\/prune":"disabled"|(?:Prune|Delete)=false|resource-policy":"keep"/;
 
+/** Matches the GlobalConfig keys that come from ClusterInformation instead of FelixConfiguration. */
+const CLUSTER_INFORMATION_KEY = /^(?:ClusterGUID|ClusterType|CalicoVersion|Variant)$/;
+
 /** Resources to apply to and delete from a cluster state. */
 export interface StateChange {
   readonly apply: readonly RepositoryResource[];
@@ -94,17 +97,18 @@ function mergeKeys(
   for (const { path } of convertWritten(change.remove)) after.delete(path);
   for (const update of convertWritten(change.apply)) after.set(update.path, update);
   // An assumed Namespace or ServiceAccount serves new pods only. It must not change the verdicts of existing ones.
-  const profilesInUse = new Set(
-    before.flatMap(({ key, value }) =>
-      key.type === "WorkloadEndpoint" && !isPendingEndpoint({ key, value })
-        ? (value as WorkloadEndpoint).profile_ids
-        : [],
-    ),
-  );
-  for (const update of convertResources(change.apply.filter(({ isAssumed }) => isAssumed)).updates)
-    if (isProfile(update.key) && !after.has(update.path) && !profilesInUse.has(update.key.name))
-      after.set(update.path, update);
+  const profilesInUse = new Set(before.flatMap(profilesUsedBy));
+  const assumed = convertResources(change.apply.filter(({ isAssumed }) => isAssumed));
+  for (const update of assumed.updates) {
+    const { key, path } = update;
+    if (isProfile(key) && !after.has(path) && !profilesInUse.has(key.name)) after.set(path, update);
+  }
   return [...after.values()];
+}
+
+function profilesUsedBy({ key, value }: Update): readonly string[] {
+  if (key.type !== "WorkloadEndpoint" || isPendingEndpoint({ key, value })) return [];
+  return (value as WorkloadEndpoint).profile_ids;
 }
 
 /** Adds to a live state the stored resources that have no keys, if a change has any of their kind. */
@@ -140,19 +144,25 @@ function idOf({ kind, metadata }: Resource): string {
 
 /** Returns the resource that a key comes from if a new version of that resource may lack the key, and otherwise "". */
 function ownerOf(key: Key): string {
-  if (key.type === "GlobalConfig")
-    return /^(?:ClusterGUID|ClusterType|CalicoVersion|Variant)$/.test(key.name) ? "" : "FelixConfiguration/default";
+  if (key.type === "GlobalConfig") return CLUSTER_INFORMATION_KEY.test(key.name) ? "" : "FelixConfiguration/default";
   if (key.type === "HostConfig") return `FelixConfiguration/node.${key.hostname}`;
   return key.type === "HostEndpoint" ? `HostEndpoint/${key.endpoint}` : "";
 }
 
 /** Returns the namespace whose deletion also deletes a key, or "". */
 function namespaceOf(key: Key): string {
-  const name = key.type === "WorkloadEndpoint" ? key.workload : key.type === "NetworkSet" ? key.name : "";
-  return "namespace" in key ? key.namespace : name.replace(/\/?[^/]*$/, "");
+  if ("namespace" in key) return key.namespace;
+  if (key.type === "WorkloadEndpoint") return namespacePrefix(key.workload);
+  if (key.type === "NetworkSet") return namespacePrefix(key.name);
+  return "";
 }
 
-function isProfile(key: Update["key"]) {
+/** Returns "shop" for "shop/web", and "" for a name without a namespace. */
+function namespacePrefix(name: string): string {
+  return name.replace(/\/?[^/]*$/, "");
+}
+
+function isProfile(key: Key): key is Key & { readonly type: "ProfileRules" | "ProfileLabels" } {
   return key.type === "ProfileRules" || key.type === "ProfileLabels";
 }
 

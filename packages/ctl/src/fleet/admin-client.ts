@@ -68,14 +68,28 @@ export async function findTyphas(args: Arguments, io: CommandIo): Promise<Replic
 async function findManagers(args: Arguments, io: CommandIo): Promise<Replicas> {
   if (args.has("socket")) return localManager(args, io);
   if (!args.has("admin")) return findReplicas(MANAGER, args, io);
-  const urls = (await replicasAt(args.all("admin"), args, io)).admins.map(async (admin) => {
-    const url = new URL(admin.url);
-    const probe = async () => (await admin.open(ROUTES.managerStatus.url)).resume().statusCode;
-    if (url.port !== portOf(TYPHA, io) && (await probe().catch(() => undefined)) !== 404) return admin.url;
-    url.port = portOf(MANAGER, io);
-    return url.origin;
-  });
-  return replicasAt([...new Set(await Promise.all(urls))], args, io);
+  const { admins } = await replicasAt(args.all("admin"), args, io);
+  const urls = await Promise.all(admins.map((admin) => managerUrlOf(admin, io)));
+  return replicasAt([...new Set(urls)], args, io);
+}
+
+async function managerUrlOf(admin: AdminClient, io: CommandIo): Promise<string> {
+  const url = new URL(admin.url);
+  const isTypha = url.port === portOf(TYPHA, io) || (await lacksManagerApi(admin));
+  if (!isTypha) return admin.url;
+  url.port = portOf(MANAGER, io);
+  return url.origin;
+}
+
+/** Returns true if a server answers the manager's status route with 404, and false if the request fails. */
+async function lacksManagerApi(admin: AdminClient): Promise<boolean> {
+  try {
+    const response = await admin.open(ROUTES.managerStatus.url);
+    response.resume();
+    return response.statusCode === 404;
+  } catch {
+    return false;
+  }
 }
 
 function localManager(args: Arguments, io: CommandIo): Replicas {
@@ -134,11 +148,13 @@ function anyReplica(program: Program, find: () => Promise<Replicas>, known?: Rep
       try {
         return await send(current);
       } catch {
-        current = replicas = undefined;
+        current = undefined;
+        replicas = undefined;
       }
     }
     try {
-      const found = await (replicas ??= find());
+      replicas ??= find();
+      const found = await replicas;
       const errors: unknown[] = [];
       for (const admin of found.admins) {
         try {
@@ -200,8 +216,6 @@ async function replicasIn(
   args: Arguments,
   io: CommandIo,
 ): Promise<Replicas> {
-  const rank = (pod: V1Pod): number =>
-    !isRunning(pod) ? 3 : !isReady(pod) ? 2 : pod.metadata?.deletionTimestamp === undefined ? 0 : 1;
   // Labels alone prove nothing, and the pod will receive a token.
   const pods = (await listPods(installation, program.labels))
     .filter(({ spec }) => spec?.serviceAccountName === program.account)
@@ -217,4 +231,11 @@ async function replicasIn(
     });
   });
   return { admins, installation, pods };
+}
+
+/** Orders pods by preference: ready, ready but terminating, unready, and not running. */
+function rank(pod: V1Pod): number {
+  if (!isRunning(pod)) return 3;
+  if (!isReady(pod)) return 2;
+  return pod.metadata?.deletionTimestamp === undefined ? 0 : 1;
 }

@@ -63,7 +63,8 @@ export async function waitAsTenant(
   };
   const describe = (): string => `Waiting: ${results.filter(isWaiting).map(resultText)[0] ?? "no status yet"}`;
   for (const [namespace, own] of Map.groupBy(manifests, ({ key }) => key.namespace)) {
-    await withProgress(io.err, clock, describe, poll(await tenantClient(namespace, args, io), own));
+    const manager = await tenantClient(namespace, args, io);
+    await withProgress(io.err, clock, describe, poll(manager, own));
     const waiting = results.filter(isWaiting);
     if (waiting.length > 0) {
       await io.err.write(`${io.err.style("red", "error:")} The manifests were not seen in effect on every node\n`);

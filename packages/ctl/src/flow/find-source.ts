@@ -51,6 +51,7 @@ export function policyReader({ resources }: ClusterState, args: Arguments, io: C
 
 /** Ignores datastore errors, because the policy is needed only to show where a rule is defined. */
 async function readStored(policy: string, io: CommandIo): Promise<SourcedResource | undefined> {
+  // A policy ID is KIND/NAME or KIND/NAMESPACE/NAME.
   const [kind = "", ...rest] = policy.split("/");
   if (!isPolicyKind(kind)) return undefined;
   const [name = "", namespace = ""] = rest.toReversed();
@@ -65,22 +66,28 @@ async function readStored(policy: string, io: CommandIo): Promise<SourcedResourc
 
 /** Adds the location of each deciding rule and isolating policy to a verdict. */
 export async function withSources(verdict: FlowVerdict, read: PolicyReader): Promise<SourcedVerdict> {
-  const locate = async <S extends SideVerdict | HostVerdict>(side: S, direction: Direction): Promise<Sourced<S>> => {
-    const isolatedAt = [];
-    for (const policy of side.isolatedBy?.slice(0, MAX_LOCATED) ?? []) {
-      const position = (await read(policy))?.source;
-      if (position !== undefined) isolatedAt.push({ policy, ...positionOf(position), field: "spec.podSelector" });
-    }
-    const manifest = side.rule === null ? undefined : await read(side.policy);
-    const rules = manifest === undefined ? [] : sourcedRules(manifest);
-    const source = rules.find((candidate) => candidate.direction === direction && candidate.rule === side.rule)?.source;
-    return { ...side, ...(source && { source }), ...(isolatedAt.length > 0 && { isolatedAt }) };
-  };
   const { egress, ingress, hosts } = verdict;
   return {
     ...verdict,
-    ...(egress && { egress: await locate(egress, "egress") }),
-    ...(ingress && { ingress: await locate(ingress, "ingress") }),
-    ...(hosts && { hosts: await Promise.all(hosts.map((host) => locate(host, host.direction))) }),
+    ...(egress && { egress: await locateSide(egress, "egress", read) }),
+    ...(ingress && { ingress: await locateSide(ingress, "ingress", read) }),
+    ...(hosts && { hosts: await Promise.all(hosts.map((host) => locateSide(host, host.direction, read))) }),
   };
+}
+
+async function locateSide<S extends SideVerdict | HostVerdict>(
+  side: S,
+  direction: Direction,
+  read: PolicyReader,
+): Promise<Sourced<S>> {
+  const isolatedAt = [];
+  for (const policy of side.isolatedBy?.slice(0, MAX_LOCATED) ?? []) {
+    const isolating = await read(policy);
+    if (isolating?.source === undefined) continue;
+    isolatedAt.push({ policy, ...positionOf(isolating.source), field: "spec.podSelector" });
+  }
+  const manifest = side.rule === null ? undefined : await read(side.policy);
+  const rules = manifest === undefined ? [] : sourcedRules(manifest);
+  const source = rules.find((candidate) => candidate.direction === direction && candidate.rule === side.rule)?.source;
+  return { ...side, ...(source && { source }), ...(isolatedAt.length > 0 && { isolatedAt }) };
 }

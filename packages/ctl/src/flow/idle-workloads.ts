@@ -31,9 +31,11 @@ export async function withIdleWorkloads(
   if (config.type !== "kubernetes") return undefined;
   const isNamespace = (name: string): boolean => core.state.namespaces.has(name);
   const from = String(qualifiedEnd(flow.from, namespace ?? "default", isNamespace));
-  const to = String(qualifiedEnd(flow.to, namespace ?? /^(.*)\//.exec(from)?.[1] ?? "default", isNamespace));
+  const sourceNamespace = /^(.*)\//.exec(from)?.[1] ?? "default";
+  const to = String(qualifiedEnd(flow.to, namespace ?? sourceNamespace, isNamespace));
   const podless = [...new Set([from, to])].filter((end) => core.podOf(end) === undefined);
-  const templates = (await Promise.all(podless.map((end) => readTemplate(config, end)))).flat();
+  const templatesByEnd = await Promise.all(podless.map((end) => readTemplate(config, end)));
+  const templates = templatesByEnd.flat();
   if (templates.length === 0) return undefined;
 
   const addresses = planAddresses(state.updates.map(({ key, value }) => ({ kind: key.type, spec: value })));

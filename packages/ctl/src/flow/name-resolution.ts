@@ -9,11 +9,14 @@ import { decidedBy, type Flow, type FlowText, type FlowVerdict, parseFlow } from
 import type { Explainer } from "./explain-input.ts";
 
 const DNS_SERVICE = `${CLUSTER_DNS.namespace}/${CLUSTER_DNS.service}`;
+/** Matches `node:NAME`, and kubectl's forms such as `nodes/NAME` and `no/NAME`. */
+const NODE_REFERENCE = /^(?:no|nodes?)[:/]/;
+const DOTTED_NAME = /^[^/:]+\.[^/:]+$/;
 const QUERY = { protocol: "udp", port: 53 } as const;
 
 /**
  * Returns why the source of a flow cannot resolve its destination. Returns undefined if it can, if the destination is
- * no name, or if the state does not tell.
+ * not a DNS name, or if the state does not tell.
  *
  * @param to The destination as the user wrote it.
  * @param service The Service that `to` stands for, if any.
@@ -25,8 +28,8 @@ export function whyUnresolvable(
   explainer: Explainer,
 ): string | undefined {
   const name = String(to);
-  if (parseAddress(name) !== undefined || /^(?:no|nodes?)[:/]/.test(name)) return undefined;
-  const isName = service !== undefined || /^[^/:]+\.[^/:]+$/.test(name);
+  if (parseAddress(name) !== undefined || NODE_REFERENCE.test(name)) return undefined;
+  const isName = service !== undefined || DOTTED_NAME.test(name);
   if (!isName || !("workload" in flow.source)) return undefined;
   const pod = flow.source.workload;
   const isDnsHidden = explainer.unread?.outside?.includes(CLUSTER_DNS.namespace) === false;
@@ -47,7 +50,10 @@ function denialOnPath(pod: string, explainer: Explainer): string | undefined {
   return `${direction} denied by ${decidedBy(side) || "default"}`;
 }
 
-/** A tenant may not read the servers, so its own policies are evaluated for any pod with the conventional label. */
+/**
+ * Returns the cause if a pod's egress policy denies its query. A tenant may not read the DNS pods, so the destination
+ * is an example pod with their conventional label.
+ */
 function denialAtClient(pod: string, { updates }: Explainer): string | undefined {
   const update = updates.find(({ key }) => key.type === "WorkloadEndpoint" && key.workload === pod);
   if (update === undefined) return undefined;

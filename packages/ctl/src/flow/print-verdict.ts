@@ -60,26 +60,14 @@ export function flowText({ from, to, protocol, port }: FlowText): string {
 
 /** Formats a verdict as text, with the deciding rule on each side. `withSteps` adds every evaluation step. */
 export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Output, withSteps: boolean): string {
-  const policy = styleVerdict(verdict.verdict, out);
-  const flow = flowText(title);
-  const blocked = printable(blockedPods(verdict).join(" and "));
-  const lines = [
-    isUnprotected(verdict)
-      ? `${out.style("red", "unprotected")}  ${flow}  (policy would ${policy})`
-      : blocked !== "" && verdict.verdict === "allow"
-        ? `${out.style("red", "blocked")}  ${flow}  (policy would ${policy}, but the agent blocks traffic of ${blocked})`
-        : policyHeadline(verdict, flow, out),
-    ...nodeEndsText(verdict),
-  ];
+  const lines = [headline(verdict, flowText(title), out), ...nodeEndsText(verdict)];
   if (verdict.unresolvable !== undefined)
     lines.push("", `${out.style("yellow", "warning:")} ${printable(verdict.unresolvable)}`);
   for (const problem of verdict.problems ?? [])
     lines.push("", `${out.style("yellow", "warning:")} ${problemText(problem)}`);
-  const sides = [
-    ["egress", String(title.from), verdict.egress],
-    ["ingress", String(title.to), verdict.ingress],
-  ] as const;
-  for (const [direction, end, side] of sides) {
+  for (const direction of ["egress", "ingress"] as const) {
+    const side = verdict[direction];
+    const end = String(direction === "egress" ? title.from : title.to);
     const hosts = verdict.hosts?.filter((host) => host.direction === direction) ?? [];
     if (side !== undefined) {
       pushAll(lines, ["", ...sideLines(direction, side, out, withSteps)]);
@@ -98,10 +86,16 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
   return `${lines.join("\n")}\n`;
 }
 
-function policyHeadline({ verdict, unread, isUnknown }: SourcedVerdict, flow: string, out: Output): string {
-  const policy = styleVerdict(verdict, out);
-  if (isUnknown) return `${out.style("yellow", "unknown")}  ${flow}  (${policy} if the peer is outside the cluster)`;
-  return `${policy}  ${flow}${unread === undefined ? "" : "  (by the policies that you may read)"}`;
+function headline(verdict: SourcedVerdict, flow: string, out: Output): string {
+  const policy = styleVerdict(verdict.verdict, out);
+  if (isUnprotected(verdict)) return `${out.style("red", "unprotected")}  ${flow}  (policy would ${policy})`;
+  const blocked = printable(blockedPods(verdict).join(" and "));
+  if (blocked !== "" && verdict.verdict === "allow")
+    return `${out.style("red", "blocked")}  ${flow}  (policy would ${policy}, but the agent blocks traffic of ${blocked})`;
+  if (verdict.isUnknown)
+    return `${out.style("yellow", "unknown")}  ${flow}  (${policy} if the peer is outside the cluster)`;
+  if (verdict.unread !== undefined) return `${policy}  ${flow}  (by the policies that you may read)`;
+  return `${policy}  ${flow}`;
 }
 
 const STAGES = {
@@ -145,7 +139,9 @@ export function sideLines(
 
 /** Formats a rule's location, such as "policies/web.yaml:12, spec.ingress[1].from[0]". The file is optional. */
 export function sourceText({ file, line, field }: RuleSource): string {
-  return file === undefined ? field : `${file}${line === undefined ? "" : `:${line}`}, ${field}`;
+  if (file === undefined) return field;
+  const position = line === undefined ? file : `${file}:${line}`;
+  return `${position}, ${field}`;
 }
 
 function unselectedLines({ unselected = [] }: SideVerdict, out: Output): string[] {
@@ -166,8 +162,9 @@ function outcomeText(outcome: Outcome, out: Pick<Output, "style">): string {
 
 function stepText(step: ExplainStep, out: Pick<Output, "style">): string {
   const stage = step.tier === "" ? "end" : `end of tier ${step.tier}`;
-  const location =
-    step.by ?? `${step.policy === "" ? stage : step.policy}${step.rule === null ? "" : `, rule ${step.rule}`}`;
+  const subject = step.policy === "" ? stage : step.policy;
+  const rule = step.rule === null ? "" : `, rule ${step.rule}`;
+  const location = step.by ?? `${subject}${rule}`;
   const outcome = step.action === "none" ? step.outcome : `${step.outcome}, ${step.action}`;
   return `${location}: ${outcome}: ${out.style("dim", step.why)}`;
 }

@@ -1,3 +1,7 @@
+/**
+ * Answers flow queries without a manager, from saved records and exported JSON lines. Exported lines state no period or
+ * coverage, so this module derives both from their flows and gaps.
+ */
 import { messageOf, pluralize, printable, pushAll } from "@bulrush/base";
 import { isObject } from "@bulrush/model";
 import { flowQuery, flowRecord, recordedFlow } from "@bulrush/proto/admin";
@@ -39,7 +43,8 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
   const coverage: FlowCoverage[] = [];
   /** The gaps of the parts that do not state their coverage. */
   const unmeasured: FlowGap[] = [];
-  const seen = new Set(query.namespaces);
+  const seenNamespaces = new Set(query.namespaces);
+  /** The gaps that arise while reading, by message. */
   const losses = new Map<string, FlowGap["kind"]>();
   const nodeNames = new Set<string>();
   let namespaces: readonly string[] | undefined = [];
@@ -52,7 +57,7 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
       fromMs = Math.min(fromMs, part.fromMs);
       toMs = Math.max(toMs, part.toMs);
       nodes = Math.max(nodes, part.nodes);
-      namespaces &&= part.namespaces && [...new Set([...namespaces, ...part.namespaces])];
+      namespaces = mergeScopes(namespaces, part.namespaces);
       const { recordStartMs = Infinity, lostFromMs } = part;
       if (recordStartMs < (origin.recordStartMs ?? Infinity))
         origin = { recordStartMs, ...(lostFromMs !== undefined && { lostFromMs }) };
@@ -61,7 +66,7 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
       if (part.coverage.length === 0) pushAll(unmeasured, part.gaps);
       for (const flow of part.flows) {
         nodeNames.add(flow.node);
-        seen.add(localEnd(flow).namespace ?? "");
+        seenNamespaces.add(localEnd(flow).namespace ?? "");
         if (!matchesQuery(flow, query)) continue;
         const key = flowKey(flow);
         if (flows.size < limit || flows.has(key)) flows.set(key, addFlows(flows.get(key), withinPeriod(flow, query)));
@@ -71,6 +76,7 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
   if (fromMs === Infinity) throw inputError([`No flows found in ${paths.join(", ")}`, ...losses.keys()].join(": "));
   toMs = Math.min(toMs, untilMs);
   fromMs = Math.min(Math.max(fromMs, sinceMs), toMs);
+  const estimated = [...seenNamespaces].flatMap((namespace) => estimateCoverage(namespace, unmeasured, fromMs, toMs));
   return {
     fromMs,
     toMs,
@@ -82,11 +88,14 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
       ...Array.from(losses, ([message, kind]) => ({ kind, node: "", fromMs, toMs, message })),
       ...gaps.filter((gap) => gap.toMs >= sinceMs && gap.fromMs <= untilMs),
     ],
-    coverage: [
-      ...coverage,
-      ...[...seen].flatMap((namespace) => estimateCoverage(namespace, unmeasured, fromMs, toMs)),
-    ].filter(({ namespace }) => query.namespaces?.includes(namespace) ?? true),
+    coverage: [...coverage, ...estimated].filter(({ namespace }) => query.namespaces?.includes(namespace) ?? true),
   };
+}
+
+/** Returns the union of two lists of namespaces. Undefined stands for all namespaces. */
+function mergeScopes(a: readonly string[] | undefined, b: readonly string[] | undefined): string[] | undefined {
+  if (a === undefined || b === undefined) return undefined;
+  return [...new Set([...a, ...b])];
 }
 
 /** A file has no buckets, so a total that reaches beyond the period proves at most its first or last connection. */
@@ -110,10 +119,13 @@ function estimateCoverage(namespace: string, gaps: readonly FlowGap[], fromMs: n
     (gap) => (gap.namespace ?? namespace) === namespace && !["partial", "truncated"].includes(gap.kind),
   );
   let lostMs = 0;
-  let countedMs = fromMs;
+  let countedUntilMs = fromMs;
   for (const gap of losses.sort((a, b) => a.fromMs - b.fromMs)) {
-    lostMs += Math.max(0, Math.min(gap.toMs, toMs) - Math.max(gap.fromMs, countedMs));
-    countedMs = Math.max(countedMs, gap.toMs);
+    // Gaps can overlap, so only the time after the previous ones counts.
+    const startMs = Math.max(gap.fromMs, countedUntilMs);
+    const endMs = Math.min(gap.toMs, toMs);
+    lostMs += Math.max(0, endMs - startMs);
+    countedUntilMs = Math.max(countedUntilMs, gap.toMs);
   }
   return lostMs > 0 ? [{ namespace, fromMs, runningMs: toMs - fromMs, observedMs: toMs - fromMs - lostMs }] : [];
 }

@@ -21,7 +21,7 @@ export function flowTable(hasDenials: boolean, formatLastSeen: (ms: number) => s
       return [
         endText(connection, "source"),
         endText(connection, "destination"),
-        `${latest.port === undefined ? "" : `${latest.port}/`}${latest.protocol.toUpperCase()}`,
+        portText(latest),
         formatList([...new Set(flows.flatMap(viaText))], 2) || "-",
         verdictText(connection),
         countText(connection),
@@ -37,6 +37,11 @@ export function flowTable(hasDenials: boolean, formatLastSeen: (ms: number) => s
 export function denialOf({ latest, sides }: Connection): FlowDenial | undefined {
   if (latest.decision.verdict === "deny") return latest.denial;
   return sides.find(({ staged }) => staged?.verdict === "deny")?.denial;
+}
+
+function portText({ port, protocol }: RecordedFlow): string {
+  const name = protocol.toUpperCase();
+  return port === undefined ? name : `${port}/${name}`;
 }
 
 function denialCells(denial: FlowDenial | undefined): string[] {
@@ -81,7 +86,8 @@ function endText(connection: Connection, side: "source" | "destination"): string
 }
 
 function viaText({ service, domain, destination }: RecordedFlow): string | [] {
-  if (domain !== undefined || service === undefined) return domain ?? [];
+  if (domain !== undefined) return domain;
+  if (service === undefined) return [];
   const name = service.name?.replace(`${destination.namespace}/`, "");
   const host = name === undefined ? service.address : `svc/${name}`;
   return service.port === undefined ? host : joinHostPort(host, service.port);
@@ -92,11 +98,18 @@ function causes(connection: Connection): string[] {
   const cause = ({ by }: FlowDecision): string => by || "unknown";
   // An end that no policy selects says little if the other end has a rule.
   const byRule = sides.filter(({ decision }) => decision.verdict === latest.decision.verdict && decision.tier !== "");
-  const texts = [
-    ...(byRule.length > 0 ? byRule : [latest]).flatMap(({ decision, domainReason }) => [cause(decision), domainReason]),
-    ...sides.map(({ decision, staged }) => staged && staged.verdict !== decision.verdict && `staged: ${cause(staged)}`),
-    ...flows.map(({ loggedBy }) => loggedBy && `logged by ${policyName(loggedBy)}`),
-    ...(denialOf(connection)?.changes ?? []).map(({ message }) => `just before: ${message}`),
-  ];
-  return [...new Set(texts.flatMap((text) => text || []))];
+  const deciding = byRule.length > 0 ? byRule : [latest];
+  const texts = new Set<string>();
+  for (const { decision, domainReason } of deciding) {
+    texts.add(cause(decision));
+    if (domainReason) texts.add(domainReason);
+  }
+  for (const { decision, staged } of sides) {
+    if (staged && staged.verdict !== decision.verdict) texts.add(`staged: ${cause(staged)}`);
+  }
+  for (const { loggedBy } of flows) {
+    if (loggedBy) texts.add(`logged by ${policyName(loggedBy)}`);
+  }
+  for (const { message } of denialOf(connection)?.changes ?? []) texts.add(`just before: ${message}`);
+  return [...texts];
 }

@@ -23,6 +23,11 @@ import { readFlowFiles, type SavedRecord } from "./flow-file.ts";
 
 /** The largest limit that a query may have. */
 const MAX_FLOWS = 100_000;
+const AGE_UNITS = [
+  { suffix: "d", ms: 86_400_000 },
+  { suffix: "h", ms: 3_600_000 },
+  { suffix: "m", ms: 60_000 },
+];
 const MAX_GAP_LINES = 10;
 
 /** The options that select the source and the period of the record. */
@@ -57,6 +62,7 @@ export interface RecordSource {
 /** Returns the source that {@link RECORD_OPTIONS} select. Throws CTL_USAGE if they are invalid. */
 export async function openRecord(args: Arguments, io: CommandIo): Promise<RecordSource> {
   if (args.has("flows") && args.has("admin")) throw usageError("--flows cannot be used with --admin");
+  // Reject an invalid value before the record is read.
   minCoverage(args);
   const sinceMs = timeOption(args, "since");
   const untilMs = timeOption(args, "until");
@@ -72,7 +78,8 @@ export async function openRecord(args: Arguments, io: CommandIo): Promise<Record
     read: (query) => withProgress(io.err, clock, () => "Reading the flow record", read({ ...defaults, ...query })),
   });
   if (args.has("flows")) return source("file", (query) => readFlowFiles(args.all("flows"), query, io));
-  return source((await addressesLocalHost(args, io)) ? "host" : "cluster", flowReader(args, io));
+  const isLocal = await addressesLocalHost(args, io);
+  return source(isLocal ? "host" : "cluster", flowReader(args, io));
 }
 
 /** Reads the flows that a check or a draft must consider. See {@link openRecord}. */
@@ -91,7 +98,7 @@ export async function readRecord(args: Arguments, io: CommandIo, query: FlowQuer
   return { ...record, fromMs, toMs, gaps, flows: flows.map(assumeInPeriod) };
 }
 
-/** A connection that may have been in the period must not be broken. */
+/** Counts undated connections as part of the period, so that a check or a draft does not break them. */
 function assumeInPeriod(flow: RecordedFlow): RecordedFlow {
   if (flow.undated === undefined) return flow;
   const { undated, ...dated } = flow;
@@ -123,7 +130,8 @@ export function minCoverage(args: Arguments): number {
 function timeOption(args: Arguments, name: string): number | undefined {
   const text = args.get(name);
   if (text === undefined) return undefined;
-  const agoNs = parseDurationNs(text.replace(/^(\d+)d/, (_, days: string) => `${Number(days) * 24}h`));
+  const withDaysAsHours = text.replace(/^(\d+)d/, (_, days: string) => `${Number(days) * 24}h`);
+  const agoNs = parseDurationNs(withDaysAsHours);
   if (agoNs !== undefined && agoNs >= 0) return Math.max(0, Math.floor(Date.now() - agoNs / 1e6));
   const ms = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
   if (ms >= 0) return ms;
@@ -132,9 +140,9 @@ function timeOption(args: Arguments, name: string): number | undefined {
 
 /** Formats a duration in one unit, such as 90s, 5m, 36h or 7d. */
 export function ageText(ms: number): string {
-  const units = [["d", 86_400_000] as const, ["h", 3_600_000] as const, ["m", 60_000] as const];
-  const [unit, size] = units.find(([, length]) => ms >= 2 * length) ?? ["s", 1000];
-  return `${Math.max(0, Math.floor(ms / size))}${unit}`;
+  const unit = AGE_UNITS.find((each) => ms >= 2 * each.ms) ?? { suffix: "s", ms: 1000 };
+  const count = Math.max(0, Math.floor(ms / unit.ms));
+  return `${count}${unit.suffix}`;
 }
 
 /** Returns "FROM to TO (7d) on 3 nodes, coverage 99.9%". */
@@ -143,7 +151,8 @@ export function periodText(record: Omit<SavedRecord, "flows">): string {
   const scope = namespaces ? printable(`, only from and to namespace ${formatList(namespaces)}`) : "";
   const askedFromMs = coverage[0]?.fromMs ?? fromMs;
   const basis = askedFromMs < recordStartMs ? ` of the requested ${ageText(toMs - askedFromMs)}` : "";
-  return `${formatTimestamp(fromMs)} to ${formatTimestamp(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}${scope}, ${printable(coverageText(coverage))}${basis}`;
+  const period = `${formatTimestamp(fromMs)} to ${formatTimestamp(toMs)} (${ageText(toMs - fromMs)})`;
+  return `${period} on ${pluralize(nodes, "node")}${scope}, ${printable(coverageText(coverage))}${basis}`;
 }
 
 /** Describes gaps in a few lines, one for each cause, that are safe to print to a terminal. */
@@ -170,13 +179,13 @@ export async function reportCoverage(record: SavedRecord, args: Arguments, io: C
   await io.out.flush();
   await io.err.write(`Observed ${periodText(record)}.\n`);
   for (const note of freshnessNotes(record)) await io.err.write(`${note}.\n`);
-  const low = whyIncomplete({ ...record, gaps: [] }, undefined, minCoverage(args));
+  const reasons = whyIncomplete({ ...record, gaps: [] }, undefined, minCoverage(args));
   // Without running pods there is no gap to explain an empty answer.
   if (record.nodes === 0 && !args.has("flows"))
-    low.push("the agents are not connected to the manager, or do not record");
+    reasons.push("the agents are not connected to the manager, or do not record");
   await reportWarnings(
     [
-      ...low.map((reason) => printable(`Incomplete: ${reason}`)),
+      ...reasons.map((reason) => printable(`Incomplete: ${reason}`)),
       ...gapTexts(record.gaps),
       ...defaultPeriodWarnings(record, args),
     ],

@@ -1,9 +1,12 @@
-/** Finds the rules that no recorded flow matches. It replays the flows, because edits shift the recorded rule numbers. */
+/**
+ * Finds the rules that no recorded flow matches. The record has rule numbers, but editing a policy shifts them, so the
+ * flows are replayed instead. A user may delete an unused rule, so a rule that the record cannot judge is "unknown".
+ */
 import { Replayer, withKnownDomains } from "@bulrush/analysis/replay";
 import type { SourcedResource } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { labelVariants, localEnd, type RecordedFlow, whyIncomplete } from "@bulrush/proto/flows";
+import { type FlowGap, labelVariants, localEnd, type RecordedFlow, whyIncomplete } from "@bulrush/proto/flows";
 import { type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
 import type { SavedRecord } from "./flow-file.ts";
 
@@ -24,48 +27,87 @@ export function ruleUsage(
   minCoverage: number,
 ): RuleUsage[] {
   const replayer = new Replayer({ updates });
+  const matches = replayAll(replayer, record);
+  const partialGap = record.gaps.find(({ kind }) => kind === "partial");
+  const whyRecordIsInsufficient = recordCheck(record, minCoverage);
+  return policies.flatMap(([policy, manifest]) => {
+    const recordReason = whyRecordIsInsufficient(manifest.resource.metadata.namespace);
+    const context = { policy, manifest, replayer, matches, partialGap };
+    // One written rule can convert to several, whose fields start alike, such as "spec.ingress[1]".
+    const byWrittenRule = Map.groupBy(sourcedRules(manifest), ({ source }) => source?.field.replace(/\].*/, "]"));
+    return [...byWrittenRule].flatMap(([field, rules]): RuleUsage | [] => {
+      // The rules of an invalid policy's fallback have no source.
+      if (field === undefined) return [];
+      const row = { policy, ...rules[0]?.source, field, action: rules[0]?.action ?? "" };
+      if (rules.some((rule) => matches.certain.has(ruleKey(policy, rule)))) return { ...row, status: "used" };
+      const reasons = rules.map((rule) => whyUnknown(rule, context) ?? recordReason);
+      const reason = reasons.find((text) => text !== undefined);
+      return reason === undefined ? { ...row, status: "unused" } : { ...row, status: "unknown", reason };
+    });
+  });
+}
+
+interface RuleMatches {
+  /** The `ruleKey` of each rule that a flow matches. */
+  readonly certain: ReadonlySet<string>;
+  /** The `ruleKey` of each rule whose match depends on something that the record lacks. */
+  readonly possible: ReadonlySet<string>;
+  /** The flows for which the replay found neither a verdict nor a rule. */
+  readonly unevaluated: readonly RecordedFlow[];
+}
+
+function replayAll(replayer: Replayer, record: SavedRecord): RuleMatches {
   const certain = new Set<string>();
   const possible = new Set<string>();
   const unevaluated: RecordedFlow[] = [];
   for (const flow of withKnownDomains(record.flows).flatMap(labelVariants)) {
     const { matches, verdict } = replayer.replay(flow);
     if (verdict === "unknown" && matches.length === 0) unevaluated.push(flow);
-    for (const match of matches) (match.isCertain ? certain : possible).add(ruleKey(match.policy, match));
+    for (const match of matches) {
+      const keys = match.isCertain ? certain : possible;
+      keys.add(ruleKey(match.policy, match));
+    }
   }
-  const partial = record.gaps.find(({ kind }) => kind === "partial");
-  const recordDoubt = doubtsOf(record, minCoverage);
-  return policies.flatMap(([policy, manifest]) => {
-    const { namespace } = manifest.resource.metadata;
-    const enforced = replayer.state.policies.get(policy)?.policy;
-    const namespaceDoubt = recordDoubt(namespace);
-    const doubt = (each: SourcedRule): string | undefined => {
-      const rule = enforced?.[each.direction === "ingress" ? "inbound_rules" : "outbound_rules"][each.rule];
-      if (rule === undefined) return "the policy is not enforced";
-      if (enforced?.untracked) return "untracked traffic is not recorded";
-      if ((manifest.resource.spec as { applyOnForward?: boolean } | undefined)?.applyOnForward)
-        return "the record does not show at which host endpoints a flow was forwarded";
-      if (each.direction === "egress" && hasPort(rule, 53) === true)
-        return "pods may resolve names only when they start";
-      const mayMatch = (flow: RecordedFlow): boolean =>
-        flow.direction === each.direction &&
-        (namespace === undefined || (localEnd(flow).namespace ?? namespace) === namespace) &&
-        hasPort(rule, flow.port) !== false;
-      if (possible.has(ruleKey(policy, each)) || unevaluated.some(mayMatch))
-        return "a flow may match, but the record lacks its peer, source port or domain name";
-      // The node may be blind to denied packets, which are all that such a rule may have matched.
-      if (rule.action !== "allow" && partial !== undefined) return `the record is incomplete: ${partial.message}`;
-      return namespaceDoubt;
-    };
-    // The rules of an invalid policy's fallback have no source.
-    const written = Map.groupBy(sourcedRules(manifest), ({ source }) => source?.field.replace(/\].*/, "]"));
-    return [...written].flatMap(([field, rules]): RuleUsage | [] => {
-      if (field === undefined) return [];
-      const row = { policy, ...rules[0]?.source, field, action: rules[0]?.action ?? "" };
-      if (rules.some((rule) => certain.has(ruleKey(policy, rule)))) return { ...row, status: "used" };
-      const reason = rules.map(doubt).find((text) => text !== undefined);
-      return reason === undefined ? { ...row, status: "unused" } : { ...row, status: "unknown", reason };
-    });
-  });
+  return { certain, possible, unevaluated };
+}
+
+interface PolicyContext {
+  readonly policy: string;
+  readonly manifest: SourcedResource;
+  readonly replayer: Replayer;
+  readonly matches: RuleMatches;
+  /** Set if some node records only a part of its traffic. */
+  readonly partialGap: FlowGap | undefined;
+}
+
+/** Returns why a rule may be in use although no flow is known to match it, or undefined. */
+function whyUnknown(sourced: SourcedRule, context: PolicyContext): string | undefined {
+  const { policy, manifest, replayer, matches, partialGap } = context;
+  const enforced = replayer.state.policies.get(policy)?.policy;
+  const rules = sourced.direction === "ingress" ? enforced?.inbound_rules : enforced?.outbound_rules;
+  const rule = rules?.[sourced.rule];
+  if (rule === undefined) return "the policy is not enforced";
+  if (enforced?.untracked) return "untracked traffic is not recorded";
+  const spec = manifest.resource.spec as { applyOnForward?: boolean } | undefined;
+  if (spec?.applyOnForward) return "the record does not show at which host endpoints a flow was forwarded";
+  if (sourced.direction === "egress" && hasPort(rule, 53) === true)
+    return "pods may resolve names only when they start";
+
+  const { namespace } = manifest.resource.metadata;
+  const mayMatch = (flow: RecordedFlow): boolean =>
+    flow.direction === sourced.direction && mayBeInNamespace(flow, namespace) && hasPort(rule, flow.port) !== false;
+  if (matches.possible.has(ruleKey(policy, sourced)) || matches.unevaluated.some(mayMatch))
+    return "a flow may match, but the record lacks its peer, source port or domain name";
+  // The node may not record denied packets, which are all that such a rule may have matched.
+  if (rule.action !== "allow" && partialGap !== undefined) return `the record is incomplete: ${partialGap.message}`;
+  return undefined;
+}
+
+/** `namespace` is undefined for a global policy, which can apply to any flow. */
+function mayBeInNamespace(flow: RecordedFlow, namespace: string | undefined): boolean {
+  if (namespace === undefined) return true;
+  const flowNamespace = localEnd(flow).namespace;
+  return flowNamespace === undefined || flowNamespace === namespace;
 }
 
 function ruleKey(policy: string, { direction, rule }: Pick<SourcedRule, "direction" | "rule">): string {
@@ -73,10 +115,12 @@ function ruleKey(policy: string, { direction, rule }: Pick<SourcedRule, "directi
 }
 
 /** Returns a function that says why the record cannot prove the rules of a namespace, or global ones, unused. */
-function doubtsOf(record: SavedRecord, minCoverage: number): (namespace: string | undefined) => string | undefined {
+function recordCheck(record: SavedRecord, minCoverage: number): (namespace: string | undefined) => string | undefined {
   const { flows, namespaces, fromMs, toMs, completeMs = toMs, recordStartMs = fromMs } = record;
-  // Only the repeats of a connection are held, and a period that starts with the record has its first occurrence.
-  const isTooRecent = fromMs > recordStartMs && completeMs < (fromMs + toMs) / 2;
+  // Agents delay the reports of repeated connections. That is harmless if the period starts with the record, because it
+  // then includes each connection's first report.
+  const midpointMs = (fromMs + toMs) / 2;
+  const isTooRecent = fromMs > recordStartMs && completeMs < midpointMs;
   const observed = new Set(flows.map((flow) => localEnd(flow).namespace));
   const isPartial = flows.some(({ source, destination }) => source.kind === "hidden" || destination.kind === "hidden");
   return (namespace) => {
@@ -90,7 +134,7 @@ function doubtsOf(record: SavedRecord, minCoverage: number): (namespace: string 
   };
 }
 
-/** Returns undefined if the rule is not limited to port numbers. */
+/** Returns whether a rule lists a destination port, or undefined if the rule is not limited to port numbers. */
 function hasPort({ dst_ports, dst_named_port_ip_set_ids }: DataplaneRule, port = 0): boolean | undefined {
   if (!dst_ports?.length || dst_named_port_ip_set_ids?.length) return undefined;
   return dst_ports.some(({ first, last }) => first <= port && port <= last);

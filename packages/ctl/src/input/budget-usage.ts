@@ -33,7 +33,8 @@ export function budgetUsage(
   const usages = new Map<string, NamespaceUsage>();
   for (const entry of resources) {
     const { apiVersion, kind, metadata } = entry.resource;
-    const [info, namespace = ""] = [lookupKind(apiVersion, kind), metadata.namespace];
+    const info = lookupKind(apiVersion, kind);
+    const { namespace = "" } = metadata;
     if (info && isCharged(info.listedAs) && !usages.has(namespace))
       usages.set(namespace, { entry, namespace, used: ledger.usageOf(namespace), limit: ledger.budget });
   }

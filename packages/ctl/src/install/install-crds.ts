@@ -20,6 +20,11 @@ import { connect, FIELD_MANAGER, requestIfFound, waitFor } from "./kubernetes.ts
 const CRDS = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" } as const;
 const DISCOVERY_TIMEOUT_MS = 120_000;
 
+interface AppliedKind {
+  readonly apiVersion: string;
+  readonly plural: string;
+}
+
 /**
  * Creates the missing CRDs, upgrades those that only Bulrush has written, and waits until the API server serves them.
  * Calico's kinds go into the API group that the cluster already uses, or `projectcalico.org/v3` on a new cluster.
@@ -33,7 +38,8 @@ export async function installCrds(io: CommandIo): Promise<void> {
   const unused = otherGroup(await groupToInstall(settings, api));
 
   const { minor } = await request("get the Kubernetes version", kube.makeApiClient(VersionApi).getCode());
-  const applied: { readonly apiVersion: string; readonly plural: string }[] = [];
+  const lacksAddressRules = Number.parseInt(minor, 10) < 31;
+  const applied: AppliedKind[] = [];
   for (const definition of customResourceDefinitions().filter(({ apiVersion }) => apiVersion !== unused)) {
     const { group } = parseApiVersion(definition.apiVersion);
     const name = `${definition.plural}.${group}`;
@@ -41,14 +47,15 @@ export async function installCrds(io: CommandIo): Promise<void> {
     if (existing !== undefined && !isManagedByBulrush(existing)) {
       await io.out.write(`CRD ${name} kept (not managed by Bulrush)\n`);
       const versions = definition.manifest.spec.versions.map((version) => version.name);
-      if (!existing.spec.versions.some((version) => version.served && versions.includes(version.name)))
+      const isServed = existing.spec.versions.some((version) => version.served && versions.includes(version.name));
+      if (!isServed)
         await reportWarnings(
           [`CRD ${name} does not serve ${versions.join(" or ")}, so Bulrush ignores its objects`],
           io,
         );
       continue;
     }
-    const body = Number.parseInt(minor, 10) < 31 ? withoutAddressRules(definition.manifest) : definition.manifest;
+    const body = lacksAddressRules ? withoutAddressRules(definition.manifest) : definition.manifest;
     const patch = { ...CRDS, name, body, fieldManager: FIELD_MANAGER };
     const serverSideApply = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
     await request(`apply CRD ${name}`, api.patchClusterCustomObject(patch, serverSideApply));
@@ -56,6 +63,11 @@ export async function installCrds(io: CommandIo): Promise<void> {
     applied.push(definition);
   }
 
+  await waitUntilServed(api, applied, io);
+}
+
+/** Polls API discovery until it lists every kind. Throws CTL_INPUT on timeout. */
+async function waitUntilServed(api: CustomObjectsApi, applied: readonly AppliedKind[], io: CommandIo): Promise<void> {
   const missing = await waitFor(io, DISCOVERY_TIMEOUT_MS, async () => {
     const pending: string[] = [];
     for (const [apiVersion, kinds] of Map.groupBy(applied, (kind) => kind.apiVersion)) {

@@ -4,7 +4,7 @@
  * API server records no owner when the scale of an unowned count changes, so Typha does not become one.
  */
 import { KubeError } from "@bulrush/kube";
-import type { V1Deployment } from "@kubernetes/client-node";
+import type { V1Deployment, V1ManagedFieldsEntry } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, openKube, request } from "../cluster/connection.ts";
 
@@ -22,16 +22,8 @@ export async function releaseReplicas(io: CommandIo, namespace: string): Promise
       const { labels, annotations = {}, managedFields = [], resourceVersion } = metadata;
       // Calico's Deployment has the same name.
       if (labels?.["app.kubernetes.io/name"] !== "bulrush") return;
-      for (const entry of managedFields) {
-        const fields = (entry.fieldsV1 ?? {}) as Record<string, Record<string, unknown>>;
-        delete fields["f:spec"]?.["f:replicas"];
-        if (Object.keys(fields["f:spec"] ?? {}).length === 0) delete fields["f:spec"];
-      }
-      if (annotations[LAST_APPLIED]) {
-        const applied = JSON.parse(annotations[LAST_APPLIED]) as V1Deployment;
-        delete applied.spec?.replicas;
-        annotations[LAST_APPLIED] = `${JSON.stringify(applied)}\n`;
-      }
+      for (const entry of managedFields) disownReplicas(entry);
+      if (annotations[LAST_APPLIED]) annotations[LAST_APPLIED] = withoutReplicas(annotations[LAST_APPLIED]);
       const body = JSON.stringify({ metadata: { resourceVersion, managedFields, annotations } });
       const headers = { "content-type": "application/merge-patch+json" };
       await transport.fetch({ op: "Patch", method: "PATCH", path, headers, body });
@@ -44,4 +36,19 @@ export async function releaseReplicas(io: CommandIo, namespace: string): Promise
     }
   }
   await request(`release the replica count of ${name}`, release(10));
+}
+
+/** Removes `spec.replicas`, in place, from the fields that a manager owns. */
+function disownReplicas(entry: V1ManagedFieldsEntry): void {
+  const fields = (entry.fieldsV1 ?? {}) as Record<string, Record<string, unknown>>;
+  const specFields = fields["f:spec"] ?? {};
+  delete specFields["f:replicas"];
+  if (Object.keys(specFields).length === 0) delete fields["f:spec"];
+}
+
+/** Returns kubectl's last applied configuration without `spec.replicas`. */
+function withoutReplicas(json: string): string {
+  const applied = JSON.parse(json) as V1Deployment;
+  delete applied.spec?.replicas;
+  return `${JSON.stringify(applied)}\n`;
 }

@@ -12,7 +12,7 @@ import {
   parseLimits,
   tuneLimit,
 } from "@bulrush/fleet";
-import { type FleetView, type LimitSettings, ROUTES } from "@bulrush/proto/admin";
+import { type FleetView, type LimitForecast, type LimitSettings, ROUTES } from "@bulrush/proto/admin";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { parseDurationOption, timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
@@ -108,15 +108,24 @@ function givenSettings(args: Arguments): ReadonlyMap<LimitName, string> {
   return given;
 }
 
+interface PatchableConfigMap {
+  readonly data: LimitsData;
+  /** Sets each key, or deletes it if its text is undefined. */
+  readonly patch: (
+    changes: readonly (readonly [key: string, text: string | undefined])[],
+    isDryRun: boolean,
+  ) => Promise<unknown>;
+}
+
 /** Reads the ConfigMap that Typha knows by `uid`. Its `patch` fails if someone else has changed it since. */
-async function readConfigMap({ transport, namespace }: Installation, uid: string) {
+async function readConfigMap({ transport, namespace }: Installation, uid: string): Promise<PatchableConfigMap> {
   const name = `ConfigMap ${namespace}/${LIMITS_CONFIG_MAP}`;
   const path = `/api/v1/namespaces/${namespace}/configmaps/${LIMITS_CONFIG_MAP}`;
   const { metadata, data = {} } = (await request(`get ${name}`, transport.fetch({ op: "Get", path }))) as ConfigMap;
   // --admin and the kubeconfig can name different clusters.
   if (metadata.uid !== uid)
     throw inputError(`${name} is not the one that these Typhas read. Select their cluster with --context`);
-  const patch = (changes: readonly (readonly [string, string | undefined])[], isDryRun: boolean): Promise<unknown> => {
+  const patch: PatchableConfigMap["patch"] = (changes, isDryRun) => {
     const body = JSON.stringify({
       metadata: { resourceVersion: metadata.resourceVersion },
       data: Object.fromEntries(changes.map(([key, text]) => [key, text ?? null])),
@@ -146,7 +155,15 @@ function checkFit(live: FleetLimits, upper: number): void {
   throw inputError(`${rejected} of ${connections} connections would be rejected${condition}. ${remedy}`);
 }
 
-function planChange(live: FleetLimits, previous: LimitSettings, settings: LimitSettings) {
+interface LimitPlan extends Pick<LimitForecast, "limit" | "reason" | "warnings"> {
+  readonly previous: LimitSettings;
+  readonly settings: LimitSettings;
+  readonly previousLimit: number;
+  /** The number of connections that are expected to move to another replica. */
+  readonly moves: number;
+}
+
+function planChange(live: FleetLimits, previous: LimitSettings, settings: LimitSettings): LimitPlan {
   const { inputs, status, streams } = live;
   const { lower, upper, connectionsPerNode } = settings;
   const { countedTypes = 1, rebalanceBelowLimit = false } = status.balance?.settings ?? {};
@@ -158,7 +175,7 @@ function planChange(live: FleetLimits, previous: LimitSettings, settings: LimitS
 }
 
 async function printPlan(
-  { previous, settings, previousLimit, limit, reason, moves, warnings }: ReturnType<typeof planChange>,
+  { previous, settings, previousLimit, limit, reason, moves, warnings }: LimitPlan,
   { status, streams }: FleetLimits,
   isDryRun: boolean,
   { out }: CommandIo,

@@ -40,14 +40,17 @@ export interface TestResult {
 
 /** Evaluates every flow of a test, expanding Services to backends. A flow that cannot be evaluated fails the test. */
 export async function runTest(test: PolicyTest, explainer: Explainer, read: PolicyReader): Promise<TestResult> {
-  let explained = 0;
+  let failures = 0;
   async function evaluate(flow: FlowText): Promise<FlowResult> {
     const parsed = parseFlow(flow, explainer.ends);
     if ("problem" in parsed) return { flow, error: parsed.problem, differences: [] };
     const verdict = explainer.explain(parsed.flow, test.staged !== undefined);
     const differences = differencesOf(test, verdict);
-    if (differences.length === 0 || ++explained > MAX_SHOWN) return { flow, verdict, differences };
-    return { flow, verdict: await withSources(explainer.explain(parsed.flow, true), read), differences };
+    if (differences.length === 0) return { flow, verdict, differences };
+    failures++;
+    if (failures > MAX_SHOWN) return { flow, verdict, differences };
+    const detailed = explainer.explain(parsed.flow, true);
+    return { flow, verdict: await withSources(detailed, read), differences };
   }
   const flows: FlowResult[] = [];
   for (const flow of test.flows) {
@@ -81,10 +84,12 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
     if (test[direction] === undefined) continue;
     const { expect, by } = test[direction];
     const side = verdict[direction];
-    if (side === undefined)
+    if (side === undefined) {
       compare(direction, [expect, by].filter(Boolean).join(" by "), "not evaluated: not a known endpoint");
-    else compare(direction, expect, side.verdict);
-    if (side !== undefined && by !== undefined && !isDecidedBy(by, expect, side))
+      continue;
+    }
+    compare(direction, expect, side.verdict);
+    if (by !== undefined && !isDecidedBy(by, expect, side))
       out.push({ field: `${direction} by`, expected: by, actual: deciderText(side) });
   }
   compare("with staged policies enforced", test.staged, verdict.staged ?? verdict.verdict);
@@ -103,6 +108,7 @@ function isDecidedBy(text: string, expect: string | undefined, side: SideVerdict
   if (expect === "deny" && side.isolatedBy?.some((policy) => isNamed(policy, text))) return true;
   if (side.policy === "")
     return side.tier !== "" && [`tier ${side.tier}`, `the end of tier ${side.tier}`].includes(text);
+  // The full form is "NAME, rule 2 (tier TIER)".
   const [, name = "", rule, tier] = /^(.*?)(?:, rule (\d+))?(?: \(tier (.*)\))?$/.exec(text) ?? [];
   if (tier !== undefined && tier !== side.tier) return false;
   if (rule !== undefined && Number(rule) !== side.rule) return false;

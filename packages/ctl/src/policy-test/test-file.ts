@@ -11,6 +11,7 @@ const MAX_TESTS = 10_000;
 const NO_TESTS = 'no tests: expected a list under "tests"';
 
 /** Returns an object schema that rejects unknown fields, so that a typo cannot make a test pass. */
+// oxlint-disable-next-line bulrush/declared-return-type -- The test file's type is inferred from this schema.
 function fields<E extends v.ObjectEntries>(entries: E) {
   const known = Object.keys(entries);
   return v.strictObject(entries, ({ expected, received, input }) => {
@@ -21,6 +22,7 @@ function fields<E extends v.ObjectEntries>(entries: E) {
 }
 
 /** Returns a schema for a list, which may be written as its only item. */
+// oxlint-disable-next-line bulrush/declared-return-type -- The test file's type is inferred from this schema.
 function listOf<S extends v.GenericSchema>(item: S) {
   return v.pipe(
     v.unknown(),

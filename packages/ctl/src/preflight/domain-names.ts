@@ -82,7 +82,7 @@ function ownNameservers({ resources }: PolicyInput): Map<string, string> {
   return servers;
 }
 
-function checkService({ name, addresses, endpoints }: ReturnType<typeof readService>, isComplete: boolean) {
+function checkService({ name, addresses, endpoints }: ResolverService, isComplete: boolean): readonly Finding[] {
   if (addresses.length > 0 && endpoints.length > 0) return [];
   const problem = `Service ${name} ${addresses.length === 0 ? "is missing or has no cluster IP" : "has no endpoints"}`;
   if (!isComplete) return notChecked(`${problem} in the manifests`, "Run the command without -f");
@@ -96,7 +96,7 @@ function hasDomainNames({ value }: Update): boolean {
   return "outbound_rules" in value && (value.outbound_rules ?? []).some((rule) => isNonEmpty(rule.dst_domains));
 }
 
-function readService(updates: readonly Update[], name: string) {
+function readService(updates: readonly Update[], name: string): ResolverService {
   const stored = new StoredServices(updates);
   const service = stored.services.get(name);
   const slices = stored.slices.get(name) ?? stored.selectedBy(name);
@@ -107,6 +107,13 @@ function readService(updates: readonly Update[], name: string) {
     return backends.map((address) => ({ address, port }));
   });
   return { name, addresses, endpoints };
+}
+
+interface ResolverService {
+  readonly name: string;
+  /** The cluster IPs. */
+  readonly addresses: readonly string[];
+  readonly endpoints: readonly Resolver[];
 }
 
 interface Resolver {
@@ -124,7 +131,11 @@ function deniedPods(resolvers: readonly Resolver[], pods: readonly string[], exp
   );
 }
 
-function* checkQueries(endpoints: readonly Resolver[], pods: readonly string[], explainer: Explainer) {
+function* checkQueries(
+  endpoints: readonly Resolver[],
+  pods: readonly string[],
+  explainer: Explainer,
+): Generator<Finding> {
   const denied = endpoints.length === 0 ? [] : deniedPods(endpoints, pods, explainer);
   if (denied.length > 0)
     yield fail(
@@ -134,7 +145,12 @@ function* checkQueries(endpoints: readonly Resolver[], pods: readonly string[], 
 }
 
 /** NodeLocal DNSCache answers on the pod's own node, so a rule that selects the resolver's pods does not allow it. */
-function* checkCache(address: string, pods: readonly string[], explainer: Explainer, settings: FelixConfig) {
+function* checkCache(
+  address: string,
+  pods: readonly string[],
+  explainer: Explainer,
+  settings: FelixConfig,
+): Generator<Finding> {
   if (settings.DefaultEndpointToHostAction === "DROP")
     yield fail(
       "DefaultEndpointToHostAction drops the queries of all pods to NodeLocal DNSCache",

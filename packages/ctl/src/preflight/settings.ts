@@ -35,8 +35,13 @@ export function defaultLayers(input: ManifestInput): ConfigLayer[] {
   return configurations(input).filter(({ name }) => name === "FelixConfiguration default");
 }
 
+interface LoadedSource extends LoadedConfig<FelixConfig> {
+  readonly source: string;
+  readonly prefix: string;
+}
+
 /** Loads each FelixConfiguration and each calico-node environment alone. `prefix` completes the loader's messages. */
-function loadEach(input: ManifestInput, envs: readonly ContainerEnv[]) {
+function loadEach(input: ManifestInput, envs: readonly ContainerEnv[]): LoadedSource[] {
   return [
     ...configurations(input).map((layer) => ({
       source: layer.name,
