@@ -199,7 +199,9 @@ export class Agent {
       validate: (updates) => {
         const valid = validate(updates);
         if (this.rejected.update("validation", [...this.#invalidPolicies.values()])) this.reportNode();
-        return this.#trackPendingPods(this.#trackCluster(valid), hostname);
+        this.#trackCluster(valid);
+        this.#trackPendingPods(valid, hostname);
+        return valid;
       },
       store: options.state,
       begin: (contents) => this.#begin(contents),
@@ -349,7 +351,8 @@ export class Agent {
   }
 
   #setStaticNamespaces(namespaces: readonly string[]): void {
-    const [previous = new Set<string>(), current] = [this.#staticNamespaces, new Set(namespaces)];
+    const previous = this.#staticNamespaces ?? new Set<string>();
+    const current = new Set(namespaces);
     // The source's limit must not let a new namespace displace one that is in use.
     this.#staticNamespaces = new Set([...previous, ...current].filter((name) => current.has(name)));
     if (!isDeepStrictEqual(previous, current)) this.#source.setStaticNamespaces?.([...this.#staticNamespaces]);
@@ -375,8 +378,10 @@ export class Agent {
     const isUrgent = isCold && updates.some(({ key }) => key.type === "HostEndpoint" && key.hostname === FelixHostname);
     // An unconfirmed change may be the reason why the source is unreachable, so the wait must end before its deadline.
     // The previous run has already reverted the changes that expired well before it last saved.
-    const untilRevertMs = firstDeadlineMs(updates, saved.atMs - REVERT_MARGIN_MS) - REVERT_MARGIN_MS - clock.nowMs();
-    const graceMs = isUrgent ? 0 : Math.max(0, Math.min(untilRevertMs, SAVED_STATE_GRACE_MS[isCold ? "cold" : "warm"]));
+    const deadlineMs = firstDeadlineMs(updates, saved.atMs - REVERT_MARGIN_MS);
+    const untilRevertMs = Math.max(0, deadlineMs - REVERT_MARGIN_MS - clock.nowMs());
+    const maxGraceMs = isCold ? SAVED_STATE_GRACE_MS.cold : SAVED_STATE_GRACE_MS.warm;
+    const graceMs = isUrgent ? 0 : Math.min(untilRevertMs, maxGraceMs);
     const cancelGrace = clock.after(graceMs, () => void this.#useSavedState().catch(this.#onStartFailed));
     this.#restored = { savedAt, cancelGrace };
     return { updates, position: saved.position };
@@ -396,7 +401,7 @@ export class Agent {
   };
 
   /** Tracks the ClusterGUID, and moves the saved state aside if it belongs to another cluster. */
-  #trackCluster(updates: readonly Update[]): readonly Update[] {
+  #trackCluster(updates: readonly Update[]): void {
     for (const { key, value } of updates) {
       if (key.type !== "GlobalConfig" || key.name !== "ClusterGUID" || value === undefined) continue;
       if (this.#restored !== undefined && (this.#clusterGuid ?? value) !== value) {
@@ -405,7 +410,6 @@ export class Agent {
       }
       this.#clusterGuid = value;
     }
-    return updates;
   }
 
   /** Prepares the settings and the dataplane for a new calculation graph. Returns undefined if the agent must wait. */
@@ -536,13 +540,12 @@ export class Agent {
     return undefined;
   }
 
-  #trackPendingPods(updates: readonly Update[], hostname: string): readonly Update[] {
+  #trackPendingPods(updates: readonly Update[], hostname: string): void {
     for (const update of updates) {
       if (update.key.type !== "WorkloadEndpoint" || update.key.hostname !== hostname) continue;
       if (isPendingEndpoint(update)) this.#pendingPods.set(update.path, update);
       else this.#pendingPods.delete(update.path);
     }
-    return updates;
   }
 
   #readiness(): { ready: boolean; detail: string } {

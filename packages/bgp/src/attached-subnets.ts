@@ -63,9 +63,9 @@ export function hostNetworkOf(
 
   const attached = networksOf([...subnets.keys()]);
   const gatewayRoutes = networksOf(unicast.filter(hasGateway).map(({ destination }) => destination));
-  const routed = gatewayRoutes.filter((cidr) =>
-    attached.some((subnet) => subnet.prefixLength < cidr.prefixLength && containsAddress(subnet, cidr)),
-  );
+  const isInsideAttached = (cidr: Cidr): boolean =>
+    attached.some((subnet) => subnet.prefixLength < cidr.prefixLength && containsAddress(subnet, cidr));
+  const routed = gatewayRoutes.filter(isInsideAttached);
   const prefixes = networksOf(assigned.map(({ address }) => address));
   return { subnets, routed: new Set(routed.map(formatCidr)), prefixes: new Set(prefixes.map(formatCidr)) };
 }

@@ -5,12 +5,12 @@ import type { LoadedConfig } from "@bulrush/config";
 import { createSyncers, type DatastoreConfig } from "@bulrush/datastore";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { ROUTES } from "@bulrush/proto/admin";
-import { type AuthDependencies, createAuth } from "@bulrush/control-plane";
+import { type Auth, type AuthDependencies, createAuth } from "@bulrush/control-plane";
 import type { DaemonRuntime, HttpServerHandle } from "@bulrush/runtime";
-import { addFleetRoutes, serveAdminApi } from "./admin/admin-api.ts";
-import { createFleet } from "./admin/create-fleet.ts";
+import { addFleetRoutes, type AdminViews, serveAdminApi } from "./admin/admin-api.ts";
+import { createFleet, type FleetParts } from "./admin/create-fleet.ts";
 import { TyphaHealth } from "./admin/health.ts";
-import { adminViews } from "./admin/views.ts";
+import { adminViews, type Components } from "./admin/views.ts";
 import { BgpFeed } from "./bgp/bgp-feed.ts";
 import { LiveLimits } from "./config/live-limits.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
@@ -21,7 +21,7 @@ import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
 import { Pipeline } from "./pipeline/pipeline.ts";
 import { drainToReplicas } from "./rebalance/drain-to-replicas.ts";
-import { type ServiceTransport, typhaService } from "./rebalance/typha-service.ts";
+import { type ServiceTransport, type TyphaService, typhaService } from "./rebalance/typha-service.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { balancerSettings, createTyphaBalancer } from "./rebalance/typha-balancer.ts";
 import { deploymentTarget } from "./scale/scale-target.ts";
@@ -144,6 +144,18 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   };
 }
 
+/** The connected components of one replica. */
+interface TyphaParts extends Omit<Components, "health"> {
+  readonly felix: Pipeline;
+  readonly listener: SyncListener;
+  readonly service: TyphaService;
+  readonly history: History;
+  readonly fleet: FleetParts;
+  readonly health: TyphaHealth;
+  readonly views: AdminViews;
+  readonly auth: Auth;
+}
+
 /**
  * Creates and connects the components.
  *
@@ -163,7 +175,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
  * TyphaHealth and the admin views only read component state. Pipelines adapt batching and compression to the server's
  * load.
  */
-function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSignal) {
+function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSignal): TyphaParts {
   const { clock, random, newEpoch, logger, metrics } = deps;
   const limits = new LiveLimits(config, logger, (changed) => {
     server.maxConnections = changed.upper;

@@ -100,7 +100,8 @@ export class FlowRecorder implements AgentListener {
         (this.#settings?.DNSTrustedServers ?? [])
           .filter((server) => server.startsWith(SERVICE_PREFIX))
           .map((server) => server.slice(SERVICE_PREFIX.length)),
-      // After a crash, a saved copy of these flows would count again. A stop has made the last save.
+      // Remove the saved copy, or a crash would make these flows count twice. After a stop, that copy must stay,
+      // so the uploader waits forever.
       beforeTake: () => (this.#isStopped ? new Promise(() => {}) : this.#file.remove()),
     });
     metrics.gaugeFrom(
@@ -191,7 +192,8 @@ export class FlowRecorder implements AgentListener {
   #tick(): void {
     const { clock, onNotices } = this.#options;
     this.#cancelTick = clock.after(TICK_MS, () => this.#tick());
-    const [fromMs = 0, nowMs] = [this.#tickMs, this.#nowMs()];
+    const fromMs = this.#tickMs ?? 0;
+    const nowMs = this.#nowMs();
     this.#tickMs = nowMs;
     if (!this.#isEnabled) this.#spool.gaps.add({ kind: "not-recording", fromMs, toMs: nowMs, message: DISABLED });
     this.#release(nowMs);
@@ -206,20 +208,24 @@ export class FlowRecorder implements AgentListener {
   #release(nowMs: number): void {
     const mayWait =
       this.#settings?.ShadowMode === true && this.#held.length < HOLD.maxFlows && this.#ends.isPodStarting;
-    const index = mayWait ? this.#held.findIndex(({ lastMs }) => nowMs - lastMs < HOLD.maxMs) : -1;
-    for (const flow of this.#held.splice(0, index < 0 ? Infinity : index)) this.#add(flow);
+    const firstWaiting = mayWait ? this.#held.findIndex(({ lastMs }) => nowMs - lastMs < HOLD.maxMs) : -1;
+    const dueCount = firstWaiting < 0 ? this.#held.length : firstWaiting;
+    for (const flow of this.#held.splice(0, dueCount)) this.#add(flow);
   }
 
   #add(observed: ObservedFlow): void {
     const { workload, peerWorkload, staged, primary: _, hostEnds: __, ...flow } = observed;
-    const [from, to] = flow.direction === "egress" ? [workload, peerWorkload] : [peerWorkload, workload];
-    // If the address has a new pod, the flow may be either one's. It loses its pods and their verdict.
-    const hasRival = (pod: string | undefined, address: string): boolean =>
-      this.#settings?.ShadowMode === true && pod !== undefined && this.#ends.hasRival(pod, address);
-    const isCertain = !hasRival(from, flow.source) && !hasRival(to, flow.destination);
+    const isEgress = flow.direction === "egress";
+    const from = isEgress ? workload : peerWorkload;
+    const to = isEgress ? peerWorkload : workload;
+    // A flow at a reassigned address may be the old or the new pod's, so it gets no pod names and no staged verdict.
+    const belongsToOtherPod = (pod: string | undefined, address: string): boolean =>
+      this.#settings?.ShadowMode === true && pod !== undefined && this.#ends.belongsToOtherPod(pod, address);
+    const isCertain = !belongsToOtherPod(from, flow.source) && !belongsToOtherPod(to, flow.destination);
     const source = this.#ends.name(observed, "source", isCertain ? from : undefined);
     const destination = this.#ends.name(observed, "destination", isCertain ? to : undefined);
-    const key = hash("sha1", JSON.stringify({ ...observed, count: 0, answered: 0, firstMs: 0, lastMs: 0 }), "base64");
+    const identity = JSON.stringify({ ...observed, count: 0, answered: 0, firstMs: 0, lastMs: 0 });
+    const key = hash("sha1", identity, "base64");
     this.#spool.add(key, { ...flow, source, destination, ...(isCertain && staged && { staged }) });
   }
 

@@ -34,11 +34,13 @@ const REMEDIES = {
   manager: "Check the manager's log and storage",
 };
 
+type Discovery = ReturnType<ReturnType<typeof typhaDiscovery>>;
+
 /** The result of one attempt. An upload that was stored or refused must not be sent again. */
 export type UploadResult =
   /** A manager of release 0.1 gives no receipt. */
   | { readonly status: "stored"; readonly receipt?: UploadReceipt }
-  /** Nothing was stored, because the manager takes these repeats, or else all, only as whole flows. */
+  /** Nothing was stored. These repeats, or all if the list is empty, must be sent again as whole flows. */
   | { readonly status: "stale"; readonly staleRepeats: readonly number[] }
   | { readonly status: "refused" | "retry"; readonly problem: NodeProblem };
 
@@ -56,7 +58,7 @@ export class ManagerClient {
   readonly #httpAgent = new HttpAgent({ keepAlive: true });
   /** The connections that were made with the present certificates, and a hash of those. */
   #https: { readonly agent: HttpsAgent; readonly credentials: string } | undefined;
-  #discovery: ReturnType<ReturnType<typeof typhaDiscovery>> | undefined;
+  #discovery: Discovery | undefined;
   /** Selects the replica. It starts at random, and advances with each failure. */
   #turn: number;
 
@@ -78,7 +80,8 @@ export class ManagerClient {
       return { kind: "UploadFailing", subject, message, remedy };
     };
     try {
-      servers = await (this.#discovery ??= this.#discover()).servers.list();
+      this.#discovery ??= this.#discover();
+      servers = await this.#discovery.servers.list();
       const server = servers[this.#turn % servers.length];
       if (server === undefined) throw new Error("it has no endpoints");
       const path = hasRepeats ? "/v2/flows" : "/v1/flows";
@@ -101,8 +104,10 @@ export class ManagerClient {
       this.#turn++;
       const { code, syscall } = error as NodeJS.ErrnoException;
       const isNetwork = syscall === "connect" || code === undefined;
-      const remedy = servers.length === 0 ? REMEDIES.settings : isNetwork ? REMEDIES.network : REMEDIES.tls;
-      return { status: "retry", problem: problem(syscall === "connect" ? `${code}` : messageOf(error), remedy) };
+      const connectionRemedy = isNetwork ? REMEDIES.network : REMEDIES.tls;
+      const remedy = servers.length === 0 ? REMEDIES.settings : connectionRemedy;
+      const cause = syscall === "connect" ? `${code}` : messageOf(error);
+      return { status: "retry", problem: problem(cause, remedy) };
     }
   }
 
@@ -113,14 +118,19 @@ export class ManagerClient {
   }
 
   /** Unlike Typha's addresses, these are not part of the control path, so they never change a route. */
-  #discover() {
+  #discover(): Discovery {
     const { config, env } = this.#options;
     const { ManagerAddr, ManagerK8sServiceName: service, TyphaAddr } = config;
     const host = TyphaAddr === "" ? "localhost" : parseServerAddress(TyphaAddr).host;
     const address = ManagerAddr || (service === "" ? formatServerAddress({ host, port: UPLOAD_PORT }) : "");
 
     const settings = { ...config, TyphaAddr: address, TyphaK8sServiceName: service };
-    return typhaDiscovery({ ...this.#options, config: settings }, () => kubernetesOf(config, env), PORT_NAME)();
+    const startDiscovery = typhaDiscovery(
+      { ...this.#options, config: settings },
+      () => kubernetesOf(config, env),
+      PORT_NAME,
+    );
+    return startDiscovery();
   }
 
   /** Accepts the manager's identity, and also Typha's, which a manager of release 0.1 presents. */
@@ -149,7 +159,12 @@ export class ManagerClient {
     return this.#https.agent;
   }
 
-  async #post({ host, port }: ServerAddress, path: string, body: () => string, signal: AbortSignal) {
+  async #post(
+    { host, port }: ServerAddress,
+    path: string,
+    body: () => string,
+    signal: AbortSignal,
+  ): Promise<{ status: number; text: string }> {
     const { config } = this.#options;
     const tls = await typhaTls({ ...config, TyphaTokenFile: config.ManagerTokenFile })?.();
     const secure = tls && (await this.#tlsOptions(tls));
@@ -164,7 +179,8 @@ export class ManagerClient {
       });
       request.on("response", resolve).on("error", reject).end(body());
     });
-    return { status: response.statusCode ?? 0, text: String((await readAtMost(response, MAX_RESPONSE_BYTES)) ?? "") };
+    const bytes = await readAtMost(response, MAX_RESPONSE_BYTES);
+    return { status: response.statusCode ?? 0, text: String(bytes ?? "") };
   }
 }
 

@@ -19,6 +19,7 @@ export class OwnEnds {
   readonly #node: string;
   /** By workload ID, such as `namespace/pod`. */
   readonly #pods = new Map<string, WorkloadEndpoint>();
+  /** The previous version of each pod that changed or was deleted, and when that happened. */
   readonly #former = new Map<string, { readonly endpoint: WorkloadEndpoint; readonly untilMs: number }>();
   /** The `labelsToApply` of each namespace's profile. */
   readonly #namespaces = new Map<string, StringMap>();
@@ -47,13 +48,14 @@ export class OwnEnds {
     const endpoint = value as WorkloadEndpoint | undefined;
     setOrDelete(this.#pods, key.workload, endpoint);
     if (old === undefined) return [];
+    // Cache the old version's peer now, while its namespace's labels are still known.
     this.#podPeer(key.workload, old);
     putRecent(this.#former, key.workload, { endpoint: old, untilMs: nowMs }, MAX_FORMER);
     return addressesOf(old);
   }
 
-  /** Returns true if another local pod than `workload` has an address now. */
-  hasRival(workload: string, address: string): boolean {
+  /** Returns true if the address now belongs to a local pod other than `workload`. */
+  belongsToOtherPod(workload: string, address: string): boolean {
     if (addressesOf(this.#pods.get(workload)).includes(address)) return false;
     return this.#pods.values().some((endpoint) => addressesOf(endpoint).includes(address));
   }

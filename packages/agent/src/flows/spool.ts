@@ -51,8 +51,9 @@ export interface SpoolContents {
  *            └───────> take <─────────┘
  * ```
  *
- * Each flow is charged to an account, and both bounds cost only the largest one. The namespace that opened the connections
- * pays if it is on this node, and otherwise the one that received them. Unanswered flows have accounts of their own.
+ * Each flow is charged to an account, and only the largest account is compressed or dropped at a limit, so one tenant
+ * cannot evict another's flows. The account is the client's namespace if the client is on this node, and otherwise the
+ * server's. Unanswered flows have accounts of their own.
  */
 export class Spool {
   readonly gaps: GapList = new GapList();
@@ -114,7 +115,7 @@ export class Spool {
     this.#store(account, batch);
   }
 
-  /** Keeps every total from spanning this time at an address, so that the manager can name it. */
+  /** Records that an address changed its owner. Totals end there, so that the manager can attribute each to one pod. */
   onOwnerChanged(address: string, nowMs: number): void {
     this.#changes.set(this.#changes.size < MAX_CHANGES ? address : ANY_ADDRESS, nowMs);
   }
@@ -146,8 +147,10 @@ export class Spool {
   /** Removes the most urgent flows, which may be none. The accounts without a backlog go first, then the smallest. */
   take(): Batch {
     const batch = this.#pack(({ account, isNew }) => isNew && !this.#batches.has(account), BATCH_BYTES.taken);
-    const [account] = [...this.#batchBytes].sort(([, a], [, b]) => a - b)[0] ?? [];
-    return batch.size > 0 || account === undefined ? batch : this.#remove(account, 0);
+    const smallestFirst = [...this.#batchBytes].sort(([, a], [, b]) => a - b);
+    const [account] = smallestFirst[0] ?? [];
+    if (batch.size > 0 || account === undefined) return batch;
+    return this.#remove(account, 0);
   }
 
   /** Records the loss of a batch that is no longer in the spool. */
@@ -164,7 +167,7 @@ export class Spool {
 
   /** Adds the contents of a previous process's spool. */
   restore({ totals, batches }: SpoolContents): void {
-    for (const total of totals) this.#insert(String(this.#closedCount++), { ...total, isNew: true, key: undefined });
+    for (const total of totals) this.#insert(this.#nextClosedId(), { ...total, isNew: true, key: undefined });
     for (const [account, list] of batches) for (const batch of list) this.#store(account, batch);
   }
 
@@ -175,6 +178,11 @@ export class Spool {
   #bucketOf({ lastMs }: UploadedFlow): number {
     const isHalfFull = this.#batches.size > 0 && this.bytes > this.#maxBytes / 2;
     return isHalfFull ? 0 : floorTo(lastMs + this.clockOffsetMs, BUCKET_MS);
+  }
+
+  /** Returns an ID that no flow maps to, for a total that must not grow any more. */
+  #nextClosedId(): string {
+    return String(this.#closedCount++);
   }
 
   #insert(id: string, total: Total): Total {
@@ -191,8 +199,8 @@ export class Spool {
     const isReleased = [source, destination].some(({ address, primary }) => hasChanged(primary ?? address));
     if (!isReleased && !hasChanged(ANY_ADDRESS)) return;
     this.#totals.delete(id);
-    // No connection will follow those of a pod that is gone, and its node may be next.
-    this.#totals.set(String(this.#closedCount++), { ...total, isNew: total.isNew || isReleased, key: undefined });
+    // Upload a deleted pod's total at once: it cannot grow any more, and the node may be about to shut down.
+    this.#totals.set(this.#nextClosedId(), { ...total, isNew: total.isNew || isReleased, key: undefined });
     if (isReleased) this.#known.delete(total.key);
   }
 
@@ -211,12 +219,17 @@ export class Spool {
       this.#totals.delete(id);
       addCount(this.#totalCounts, account, -1);
       keys.push(key);
-      if (key !== undefined)
-        putRecent(this.#known, key, flow.answered > 0 || this.#known.get(key) === true, MAX_TOTALS);
+      if (key !== undefined) {
+        const wasAnswered = flow.answered > 0 || this.#known.get(key) === true;
+        putRecent(this.#known, key, wasAnswered, MAX_TOTALS);
+      }
       const text = JSON.stringify(flow);
       texts.push(text);
-      namespaces.add((flow.direction === "egress" ? flow.source : flow.destination).peer?.namespace ?? "");
-      [bytes, fromMs, toMs] = [bytes + text.length, Math.min(fromMs, flow.firstMs), Math.max(toMs, flow.lastMs)];
+      const localEnd = flow.direction === "egress" ? flow.source : flow.destination;
+      namespaces.add(localEnd.peer?.namespace ?? "");
+      bytes += text.length;
+      fromMs = Math.min(fromMs, flow.firstMs);
+      toMs = Math.max(toMs, flow.lastMs);
     }
     // The copy releases the rest of zlib's output buffer.
     const data = new Uint8Array(gzipSync(`[${texts.join()}]`));
@@ -226,9 +239,11 @@ export class Spool {
   #store(account: string, batch: Batch): void {
     this.#batches.set(account, [...(this.#batches.get(account) ?? []), batch]);
     addCount(this.#batchBytes, account, batch.data.length);
-    // The newest batch goes, so that an account's losses are few long gaps.
-    while (this.bytes > this.#maxBytes)
-      this.drop(this.#remove(largest(this.#batchBytes), -1), "The agent's spool overflowed before the manager took it");
+    // Drop the newest batch, so that an account's losses form a few long gaps instead of many short ones.
+    while (this.bytes > this.#maxBytes) {
+      const newest = this.#remove(largest(this.#batchBytes), -1);
+      this.drop(newest, "The agent's spool overflowed before the manager took it");
+    }
   }
 
   #remove(account: string, index: 0 | -1): Batch {
@@ -242,9 +257,11 @@ export class Spool {
 
 function accountOf({ source, destination, answered }: UploadedFlow): string {
   const origin = source.peer?.namespace;
-  return `${origin === undefined ? `to ${destination.peer?.namespace}` : `from ${origin}`} ${answered > 0}`;
+  const payer = origin === undefined ? `to ${destination.peer?.namespace}` : `from ${origin}`;
+  return `${payer} ${answered > 0}`;
 }
 
+/** Returns the account with the largest amount. The map must not be empty. */
 function largest(amounts: ReadonlyMap<string, number>): string {
   return amounts.entries().reduce((a, b) => (b[1] > a[1] ? b : a))[0];
 }

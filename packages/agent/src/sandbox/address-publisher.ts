@@ -161,7 +161,9 @@ export class AddressPublisher {
       return mayExist ? { uid: last?.uid ?? sandbox?.uid ?? "", addresses: [] } : undefined;
     }
     // Like the status, the annotation has one address per family.
-    const addresses = [false, true].flatMap((v6) => sandbox.addresses.find((ip) => ip.includes(":") === v6) ?? []);
+    const ipv4 = sandbox.addresses.find((address) => !address.includes(":"));
+    const ipv6 = sandbox.addresses.find((address) => address.includes(":"));
+    const addresses = [ipv4, ipv6].filter((address) => address !== undefined);
     const isWritten = last?.uid === sandbox.uid && last.addresses.join() === addresses.join();
     return isWritten ? undefined : { uid: sandbox.uid, addresses };
   }

@@ -144,7 +144,8 @@ export class ResultCache {
   #liveResults(): LiveResult[] {
     const stored = [...this.#files.values()].flatMap((result) => result ?? []);
     if (stored.length === 0) return [];
-    const host = viewHost(this.#options.kernel(), stored.filter((result) => !this.#live.has(result)).length);
+    const unresolved = stored.filter((result) => !this.#live.has(result));
+    const host = viewHost(this.#options.kernel(), unresolved.length);
     const live = new Map<StoredResult, LiveResult>();
     const taken = new Set<string>();
     for (const result of stored.sort((a, b) => b.writtenAtMs - a.writtenAtMs)) {
@@ -201,13 +202,13 @@ function findVeths(result: StoredResult, host: HostView): LiveResult | undefined
 
 /** Returns the device of each address that has a route of its own without a gateway. */
 function hostRoutes(routes: readonly Route[]): Map<string, number | undefined> {
-  return new Map(
-    routes.flatMap(({ destination, device, protocol, via }) => {
-      const [address = "", length] = destination.split("/");
-      const isSingle = length === (address.includes(":") ? "128" : "32");
-      return isSingle && via === undefined && protocol !== KERNEL_PROTOCOL ? [[address, device]] : [];
-    }),
-  );
+  const devices = new Map<string, number | undefined>();
+  for (const { destination, device, protocol, via } of routes) {
+    const [address = "", length] = destination.split("/");
+    const isSingle = length === (address.includes(":") ? "128" : "32");
+    if (isSingle && via === undefined && protocol !== KERNEL_PROTOCOL) devices.set(address, device);
+  }
+  return devices;
 }
 
 /** The kernel answers a request for any other name with an error, which would fail the whole read. */

@@ -109,27 +109,23 @@ export class ControlPath {
   async onServers(role: string, list: readonly ServerAddress[]): Promise<void> {
     const atMs = this.#options.clock.monotonicMs();
     let last = this.#registered.get(role);
-    if (last === undefined || atMs - last.atMs >= RESOLVE_INTERVAL_MS || !isDeepStrictEqual(list, last.list))
-      this.#registered.set(role, (last = { list, atMs, done: this.#register(role, list).catch(this.#warn) }));
+    if (last === undefined || atMs - last.atMs >= RESOLVE_INTERVAL_MS || !isDeepStrictEqual(list, last.list)) {
+      const done = this.#register(role, list).catch(this.#warn);
+      last = { list, atMs, done };
+      this.#registered.set(role, last);
+    }
     if (this.#dataplanes.length === 0) await last.done;
   }
 
   #registerResolvers(): Promise<void> {
-    return this.onServers(
-      RESOLVER,
-      getServers()
-        .filter((host) => isIP(host) !== 0)
-        .map((host) => ({ host, port: 53 })),
-    );
+    const hosts = getServers().filter((host) => isIP(host) !== 0);
+    const resolvers = hosts.map((host) => ({ host, port: 53 }));
+    return this.onServers(RESOLVER, resolvers);
   }
 
   async #register(role: string, list: readonly ServerAddress[]): Promise<void> {
     if (role !== RESOLVER && list.some(({ host }) => isIP(host) === 0)) await this.#registerResolvers();
-    const resolved = await Promise.all(
-      list.map(async ({ host, nodeName: node, port }) =>
-        (await remoteAddresses(host)).map((address) => ({ role, address, port, node })),
-      ),
-    );
+    const resolved = await Promise.all(list.map((server) => resolveServer(role, server)));
     const listed = resolved.flat();
     const isKept = (server: Server): boolean =>
       server.role !== role || listed.some(({ address }) => address === server.service);
@@ -144,8 +140,8 @@ export class ControlPath {
   /** Replaces the servers that are not kept. Returns true if one of the added addresses is new. */
   #replace(isKept: (server: Server) => boolean, added: readonly Omit<Server, "isOutside">[]): boolean {
     const known = new Map(this.#servers.map(({ address, isOutside }) => [address, isOutside]));
-    // A server that moves stays outside, even if an object has claimed its new address in advance. Before the first
-    // dataplane, the settings may have changed, and the release finds out.
+    // A server that moves stays outside the pod network, even if an object has claimed its new address in advance.
+    // Before the first dataplane, the settings may name a different server, so `#release` tests it instead.
     const replaced = this.#dataplanes.length === 0 ? [] : this.#servers.filter((server) => !isKept(server));
     const wasOutside = replaced.length > 0 && replaced.every(({ isOutside }) => isOutside);
     const servers = added.map((server) => ({ ...server, isOutside: known.get(server.address) ?? wasOutside }));
@@ -179,7 +175,8 @@ export class ControlPath {
         logger.warn("Removed a route of the previous run that captured the path to a server", { address, role });
       } else if (isStarting()) changeHostPath(path.restore);
     };
-    await Promise.all([...new Set([...gateways, ...servers.keys()])].map((each) => release(each).catch(this.#warn)));
+    const addresses = [...new Set([...gateways, ...servers.keys()])];
+    await Promise.all(addresses.map((address) => release(address).catch(this.#warn)));
     this.#publish();
   }
 
@@ -256,6 +253,15 @@ export class ControlPath {
 
   readonly #warn = (error: unknown): void =>
     this.#options.logger.warn("Failed to access the host's path to a server", { error });
+}
+
+/** Returns one entry for each remote address of a server. */
+async function resolveServer(
+  role: string,
+  { host, nodeName, port }: ServerAddress,
+): Promise<Omit<Server, "isOutside">[]> {
+  const addresses = await remoteAddresses(host);
+  return addresses.map((address) => ({ role, address, port, node: nodeName }));
 }
 
 /** Returns the canonical addresses of a host, except loopback ones. The client reports a name that does not resolve. */

@@ -21,6 +21,9 @@ export function datastoreOf(config: FelixConfig, env: Readonly<Record<string, st
 }
 
 /** Returns the settings of the Kubernetes API, for discovering a Service. Throws DATASTORE_BAD_CONFIG. */
-export function kubernetesOf(config: FelixConfig, env: Readonly<Record<string, string | undefined>>) {
+export function kubernetesOf(
+  config: FelixConfig,
+  env: Readonly<Record<string, string | undefined>>,
+): KubernetesDatastoreConfig {
   return datastoreOf({ ...config, DatastoreType: "kubernetes" }, env) as KubernetesDatastoreConfig;
 }

@@ -53,8 +53,10 @@ export function planSessions(cluster: Cluster, lookup: PasswordLookup, versions:
   const { self } = cluster;
   const sessions = new Map<string, Session>();
   for (const { source, type, spec, resource, remotes } of peeringsOf(cluster, lookup, versions)) {
-    const report = (message: string) =>
-      versions.problems.add(`${type === "NodeMesh" ? "BGPConfiguration default" : source}: ${message}`);
+    const subject = type === "NodeMesh" ? "BGPConfiguration default" : source;
+    const report = (message: string): void => {
+      versions.problems.add(`${subject}: ${message}`);
+    };
     // Only the mesh can still have a fault, which its BGPConfiguration has reported.
     const { value: password, fault } = readPassword(spec.password, lookup, versions);
     if (fault !== undefined) continue;
@@ -68,10 +70,13 @@ export function planSessions(cluster: Cluster, lookup: PasswordLookup, versions:
     for (const remote of remotes.filter(({ address }) => !hasAddress(self, address))) {
       const name = `peer_${formatAddress(remote.address).replaceAll(/[.:]/g, "_")}`;
       const existing = sessions.get(name);
-      // An explicit BGPPeer is the usual way to override a reverse peering.
-      if (existing && (type === "NodeMesh" || spec === resource?.spec) && !isAsStrict(existing.spec, spec))
-        report(`its password or filters are not used where ${existing.source} has the same peer`);
-      if (existing) continue;
+      if (existing) {
+        // An explicit BGPPeer is the usual way to override a reverse peering, so that needs no report.
+        const isReversed = type !== "NodeMesh" && spec !== resource?.spec;
+        if (!isReversed && !isAsStrict(existing.spec, spec))
+          report(`its password or filters are not used where ${existing.source} has the same peer`);
+        continue;
+      }
       // BIRD leaves a single-hop session idle, with no error, if the peer is on none of the node's subnets.
       const isAdjacent = isOnSubnet(cluster, remote.address) && (spec.ttlSecurity ?? 0) <= 1;
       if (hasBfd && spec.sourceAddress === "None" && !isOnSubnet(cluster, remote.address))
@@ -115,7 +120,7 @@ function peeringsOf(cluster: Cluster, lookup: PasswordLookup, versions: Versions
       .filter(({ address }) => inFamily(self.addresses, address.family).length > 0);
   const forward: Peering[] = [];
   const implied: Peering[] = [];
-  for (const [source, resource] of usablePeers(cluster, lookup, versions)) {
+  for (const { source, resource } of usablePeers(cluster, lookup, versions)) {
     const spec = resource.spec ?? {};
     const { target, as, isLocal, isRemote } = endsOf(spec);
     if (isLocal(self)) {
@@ -149,20 +154,31 @@ function peeringsOf(cluster: Cluster, lookup: PasswordLookup, versions: Versions
       remotes: remotesOf((node) => !node.clusterId),
     });
   }
-  const rank = ({ spec, type }: Peering) => (spec.peerIP ? 0 : 2) + (type === "GlobalPeer" ? 0 : 1);
   return [...forward.sort((a, b) => rank(a) - rank(b)), ...implied];
 }
 
-/** Returns the BGPPeers that apply to this node, each in its last working version and after its subject. */
-function usablePeers(cluster: Cluster, lookup: PasswordLookup, versions: Versions): [string, BGPPeerResource][] {
+/** Ranks peerings by address before those by selector, and within each, global ones first. */
+function rank({ spec, type }: Peering): number {
+  return (spec.peerIP ? 0 : 2) + (type === "GlobalPeer" ? 0 : 1);
+}
+
+interface UsablePeer {
+  /** The kind and name, for messages. */
+  readonly source: string;
+  readonly resource: BGPPeerResource;
+}
+
+/** Returns the BGPPeers that apply to this node, each in its last working version. */
+function usablePeers(cluster: Cluster, lookup: PasswordLookup, versions: Versions): UsablePeer[] {
   const applies = ({ spec }: BGPPeerResource): boolean => {
     const { isLocal, isRemote } = endsOf(spec ?? {});
     return isLocal(cluster.self) || (isRemote(cluster.self) && spec?.reversePeering !== "Manual");
   };
-  return [...cluster.resources.peers].flatMap(([name, current]): [string, BGPPeerResource][] => {
+  return [...cluster.resources.peers].flatMap(([name, current]): UsablePeer[] => {
     const subject = `BGPPeer ${name}`;
-    // A node that an unusable edit leaves out keeps the old version too, because its peers do.
-    if (!(subject in versions.previous || firstError("BGPPeer", current.spec) || applies(current))) return [];
+    // If an unusable edit deselects this node, the node still keeps the old version, because its peers do.
+    const mayApply = subject in versions.previous || firstError("BGPPeer", current.spec) || applies(current);
+    if (!mayApply) return [];
     const { value, fault } = versions.choose(subject, current, (peer) => {
       const spec = peer.spec ?? {};
       return (
@@ -174,14 +190,22 @@ function usablePeers(cluster: Cluster, lookup: PasswordLookup, versions: Version
       );
     });
     if (fault !== undefined) versions.problems.add(`${fault}; the BGPPeer is ignored`);
-    else if (applies(value)) return [[subject, value]];
+    else if (applies(value)) return [{ source: subject, resource: value }];
     delete versions.working[subject];
     return [];
   });
 }
 
+interface PeeringEnds {
+  /** The parsed `peerIP` and `asNumber`. */
+  readonly target: ReturnType<typeof parsePeerAddress>;
+  readonly as: number | undefined;
+  readonly isLocal: (node: Node) => boolean;
+  readonly isRemote: (node: Node) => boolean;
+}
+
 /** Reads which nodes are at each end of a valid BGPPeer. */
-function endsOf(spec: PeerSpec) {
+function endsOf(spec: PeerSpec): PeeringEnds {
   const target = parsePeerAddress(spec.peerIP ?? "");
   const as = parseAsNumber(spec.asNumber ?? "");
   const isLocal = spec.node ? (node: Node) => node.name === spec.node : matcher(spec.nodeSelector);

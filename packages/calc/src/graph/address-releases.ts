@@ -36,6 +36,11 @@ export function holderOf({ path, value }: Pick<Update, "path" | "value">): Addre
  * On a scoped stream, another host's workload can leave the stream and keep its address. Only local workloads count
  * there, and Typha reports the changes of the others.
  *
+ * This class runs in each agent's calculation graph, and tells that node's dataplane which flows to clean up.
+ * `AddressLog` runs in Typha, where it produces those reports and keeps them for nodes that reconnect. Both only observe
+ * changes over time. `AddressOwnership` in `@bulrush/convert` runs before them, and decides who gets an address that
+ * several objects claim at once.
+ *
  * Invariant: `#held` has each address once for every workload endpoint that has it.
  */
 export class AddressReleases {

@@ -114,8 +114,8 @@ export class LocalSandboxes {
       const { confirm, nets, path } = this.#derive(sandbox);
       const known = this.#endpoints.get(path);
       const own = known !== undefined && isPodOf(sandbox, known.value) ? known : undefined;
-      if (bound.has(path) || (own === undefined ? !sandbox.isMirrorPodDue : hasDisputedAddresses(own.value)))
-        return { ...sandbox, endpoint: "none", isPublished: false };
+      const mayHaveEndpoint = own === undefined ? sandbox.isMirrorPodDue : !hasDisputedAddresses(own.value);
+      if (bound.has(path) || !mayHaveEndpoint) return { ...sandbox, endpoint: "none", isPublished: false };
       bound.add(path);
       const value = own?.value ?? lastEndpoints.get(sandbox.uid);
       if (value !== undefined) this.#lastEndpoints.set(sandbox.uid, value);
@@ -128,15 +128,16 @@ export class LocalSandboxes {
         return { ...sandbox, endpoint: "synthetic", isPublished: !nets.some((net) => holders.has(net)) };
       // The kubelet reports only the first address of each family.
       const isStreamed = own.nets.length > 0 && own.nets.every((net) => nets.includes(net));
-      const hasLocalRival = nets.some((net) => (holders.get(net) ?? 0) > (own.nets.includes(net) ? 1 : 0));
-      const hasRival = hasLocalRival || hasContestedAddresses(own.value);
-      const isPublished = !hasRival && (isStreamed || !canPublish(sandbox, own));
+      const isContestedLocally = nets.some((net) => (holders.get(net) ?? 0) > (own.nets.includes(net) ? 1 : 0));
+      const isContested = isContestedLocally || hasContestedAddresses(own.value);
+      const isPublished = !isContested && (isStreamed || !canPublish(sandbox, own));
       return { ...sandbox, endpoint: "datastore", isPublished };
     });
 
     this.#send(desired);
     if (sameValue(matched, this.#matched)) return undefined;
-    return (this.#matched = matched);
+    this.#matched = matched;
+    return matched;
   }
 
   /**

@@ -62,7 +62,8 @@ export function compareTiers(a: string, b: string, tiers: ReadonlyMap<string, Ti
 export function compareOrders(a: number | undefined, b: number | undefined): number {
   const x = a ?? Number.POSITIVE_INFINITY;
   const y = b ?? Number.POSITIVE_INFINITY;
-  return x === y ? 0 : x < y ? -1 : 1;
+  if (x === y) return 0;
+  return x < y ? -1 : 1;
 }
 
 export function comparePolicies(a: PolicyState, b: PolicyState): number {
@@ -100,17 +101,18 @@ function select(
   const out: TierInfo[] = [];
   // Shed policies must not cost one kernel rule per endpoint. After one that denies everything, the other policies are
   // unreachable. Of those without rules, one per tier is enough to isolate the endpoint.
-  const isOpen = { ingress: true, egress: withEgress };
+  const isReachable = { ingress: true, egress: withEgress };
   const listOf = ({ policies }: OrderedTier, direction: "ingress" | "egress"): PolicyID[] => {
     const ids: PolicyID[] = [];
     let hasShed = false;
     for (const policy of policies) {
-      if (!isOpen[direction] || !predicate(policy) || !policy.appliesTo(direction)) continue;
+      if (!isReachable[direction] || !predicate(policy) || !policy.appliesTo(direction)) continue;
       if (policy.overload !== undefined) {
-        const denies = policy.value?.[direction === "ingress" ? "inbound_rules" : "outbound_rules"]?.some(mayDeny);
+        const rules = direction === "ingress" ? policy.value?.inbound_rules : policy.value?.outbound_rules;
+        const denies = rules?.some(mayDeny);
         if (isStaged(policy.id) || (hasShed && !denies)) continue;
         hasShed = true;
-        isOpen[direction] = !denies;
+        isReachable[direction] = !denies;
       }
       ids.push(policy.id);
     }

@@ -19,21 +19,34 @@ const CLEANUP_MS = 10_000;
 /** Number of groups of addresses whose holders are hashed separately. */
 const BUCKETS = 32;
 
+/** A workload's loss of an address. */
+interface Release {
+  readonly revision: number;
+  /** Unix time at which `take` returned it, or -Infinity if it is assumed from the initial sync. */
+  readonly atMs: number;
+  /** The workload's node, or "" if it is unknown or there were several. */
+  readonly node: string;
+}
+
 interface Logged {
   /** A pod revision that is not older than the last change. */
   readonly revision: number;
-  readonly release: { readonly revision: number; readonly atMs: number; readonly node: string } | undefined;
+  readonly release: Release | undefined;
 }
 
 /**
  * Records which addresses workloads lose and gain. Every node needs these changes to clean up its flows, even those of
  * workloads outside its scope. Changes are ordered by the datastore revisions of pods, which all replicas share.
+ *
+ * This class runs in Typha, covers the whole cluster, and keeps a history for nodes that reconnect. `AddressReleases`
+ * runs in each agent, and combines these changes with those of the node's own workloads for the dataplane. Neither
+ * decides who gets an address that several objects claim: `AddressOwnership` in `@bulrush/convert` has already done so.
  */
 export class AddressLog {
   /** The number of workloads that have each /32 or /128 CIDR. */
   readonly #holders = new Map<string, number>();
   /** The CIDRs that changed since the last `take`, each with the workloads that lost it. */
-  readonly #pending = new Map<string, { readonly losers: readonly KV[]; readonly revision: number }>();
+  readonly #pending = new Map<string, { readonly formerHolders: readonly KV[]; readonly revision: number }>();
   readonly #log = new Map<string, Logged>();
   readonly #initial: { readonly nets: readonly string[]; readonly revision: number }[] = [];
   /** For each bucket, the sum of a hash of each address with its holder. */
@@ -45,6 +58,7 @@ export class AddressLog {
   #revision = 0;
   /** The position of a node that has received every change that was taken. */
   position: KindPosition | undefined;
+  /** The CIDRs for the next `takeReused`. */
   readonly #reused = new Set<string>();
   /** Whether an address has a new owner before its release was taken. All nodes must hear of it at once. */
   hasHandover = false;
@@ -61,17 +75,22 @@ export class AddressLog {
     for (const net of before) this.#count(net, old ?? next, -1);
     // A workload that gains or loses a disputed address keeps its old revision.
     const revision = Math.max(maxOf(parseRevision(next.revision)), this.#revision + 1);
-    if (nowMs === undefined) return void this.#initial.push({ nets: before.concat(after), revision });
+    if (nowMs === undefined) {
+      this.#initial.push({ nets: before.concat(after), revision });
+      return;
+    }
     for (const net of new Set([...before, ...after])) {
       const had = old !== undefined && before.includes(net);
       const has = after.includes(net);
       if (had && has && isSameWorkload(old, next)) continue;
-      const losers = [...(this.#pending.get(net)?.losers ?? []), ...(had ? [old] : [])].filter(
-        (kv) => !(has && isSameWorkload(kv, next)),
-      );
-      this.#pending.set(net, { losers, revision });
-      const isCleaningUp = nowMs - (this.#log.get(net)?.release?.atMs ?? -Infinity) < CLEANUP_MS;
-      this.hasHandover ||= losers.length > 0 && this.#holders.has(net);
+      const candidates = [...(this.#pending.get(net)?.formerHolders ?? [])];
+      if (had) candidates.push(old);
+      // A workload that has the address again has not released it.
+      const formerHolders = has ? candidates.filter((kv) => !isSameWorkload(kv, next)) : candidates;
+      this.#pending.set(net, { formerHolders, revision });
+      const releasedAtMs = this.#log.get(net)?.release?.atMs ?? -Infinity;
+      const isCleaningUp = nowMs - releasedAtMs < CLEANUP_MS;
+      this.hasHandover ||= formerHolders.length > 0 && this.#holders.has(net);
       if (isCleaningUp && this.#holders.has(net)) this.#reused.add(net);
     }
   }
@@ -93,7 +112,7 @@ export class AddressLog {
     if (revision < this.#revision) {
       this.#log.clear();
       this.#forgotten = revision;
-      for (const [net, { losers }] of this.#pending) this.#pending.set(net, { losers, revision });
+      for (const [net, { formerHolders }] of this.#pending) this.#pending.set(net, { formerHolders, revision });
     }
     this.#revision = revision;
     if (!this.hasPending) this.#updatePosition();
@@ -101,8 +120,8 @@ export class AddressLog {
 
   /** Returns the changes since the last call, and logs them. */
   take(nowMs: number): AddressChange[] {
-    const changes = Array.from(this.#pending, ([net, { losers, revision }]) => {
-      const [first, second] = new Set(losers.map(({ path }) => nodeOf(path)));
+    const changes = Array.from(this.#pending, ([net, { formerHolders, revision }]) => {
+      const [first, second] = new Set(formerHolders.map(({ path }) => nodeOf(path)));
       const node = second === undefined ? first : "";
       const release =
         node === undefined ? this.#log.get(net)?.release : { revision, atMs: nowMs, node: copyString(node) };
@@ -132,32 +151,39 @@ export class AddressLog {
    */
   since({ revision: [known], holders }: Pick<KindPosition, "revision" | "holders">): AddressChange[] {
     const listed = this.#listed;
-    // Where the node knew the holders of the initial sync, the pods that were written since kept their addresses.
-    const afterIn = (bucket: number): number =>
-      Math.max(known ?? -1, holders?.[bucket] === listed.digests[bucket] ? listed.revision : -1);
-    const oldest = minOf(listed.digests.map((_, bucket) => afterIn(bucket)));
+    // If the node's digest of a bucket equals that of the initial sync, the node is current there up to that sync.
+    const knownRevisionOf = (bucket: number): number => {
+      const matchesInitialSync = holders?.[bucket] === listed.digests[bucket];
+      return Math.max(known ?? -1, matchesInitialSync ? listed.revision : -1);
+    };
+    const oldest = minOf(listed.digests.map((_, bucket) => knownRevisionOf(bucket)));
     const changes: AddressChange[] = [];
     // Every reconnect visits the whole log, and `forEach` allocates nothing per entry.
     this.#log.forEach(({ revision, release }, net) => {
       if (oldest < 0 || revision <= oldest) return;
-      const after = afterIn(bucketOf(net));
-      if (revision > after)
-        changes.push(this.#changeOf(net, release && release.revision > after ? release.node : undefined));
+      const knownRevision = knownRevisionOf(bucketOf(net));
+      if (revision <= knownRevision) return;
+      const missedRelease = release !== undefined && release.revision > knownRevision;
+      changes.push(this.#changeOf(net, missedRelease ? release.node : undefined));
     });
     return oldest < this.#forgotten ? [...changes, { address: ANY_ADDRESS, isOwned: true }] : changes;
   }
 
   #count(net: string, workload: KV, change: 1 | -1): void {
     addCount(this.#holders, net, change);
-    const hash = hashSuffix(hashSuffix(endpointOf(workload)?.uid_hash ?? 0, workload.path, Infinity), net, Infinity);
+    const workloadHash = hashSuffix(endpointOf(workload)?.uid_hash ?? 0, workload.path, Infinity);
+    const hash = hashSuffix(workloadHash, net, Infinity);
     // The hash is linear. Without this step, the sum would stay the same if two workloads exchanged their addresses.
     const mixed = Math.imul(hash ^ (hash >>> 15), hash | 1);
-    this.#digests[bucketOf(net)] = (this.#digests[bucketOf(net)] ?? 0) + change * mixed;
+    const bucket = bucketOf(net);
+    this.#digests[bucket] = (this.#digests[bucket] ?? 0) + change * mixed;
   }
 
   #put(net: string, logged: Logged): void {
-    if (this.#log.size >= MAX_LOGGED_ADDRESSES && !this.#log.has(net))
-      this.#forgotten = Math.max(this.#forgotten, this.#log.values().next().value?.revision ?? 0);
+    if (this.#log.size >= MAX_LOGGED_ADDRESSES && !this.#log.has(net)) {
+      const evicted = this.#log.values().next().value;
+      this.#forgotten = Math.max(this.#forgotten, evicted?.revision ?? 0);
+    }
     putRecent(this.#log, copyString(net), logged, MAX_LOGGED_ADDRESSES);
   }
 

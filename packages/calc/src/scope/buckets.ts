@@ -35,7 +35,8 @@ export class Buckets {
   constructor(paths: readonly string[], bucketSize: number) {
     this.capacity = Math.max(bucketSize, paths.length);
     this.#buckets = CLASSES.map(({ scale }, index) => {
-      const length = Math.ceil(paths.filter((path) => classOf(path) === index).length / (scale * bucketSize)) || 1;
+      const keyCount = paths.filter((path) => classOf(path) === index).length;
+      const length = Math.ceil(keyCount / (scale * bucketSize)) || 1;
       return Array.from({ length }, () => ({ paths: new Set<string>(), kvs: undefined }));
     });
     for (const path of paths) this.invalidate(path).add(path);
@@ -44,7 +45,8 @@ export class Buckets {
   /** Drops the cached list of a key's bucket. Returns the bucket's paths, for the caller to add or delete the key. */
   invalidate(path: string): Set<string> {
     const buckets = must(this.#buckets[classOf(path)], "a class");
-    const bucket = must(buckets[buckets.length === 1 ? 0 : uidHash(path) % buckets.length], "a bucket");
+    const index = buckets.length === 1 ? 0 : uidHash(path) % buckets.length;
+    const bucket = must(buckets[index], "a bucket");
     bucket.kvs = undefined;
     return bucket.paths;
   }

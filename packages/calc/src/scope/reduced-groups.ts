@@ -73,15 +73,17 @@ export class ReducedGroups {
     return true;
   }
 
-  /** Returns true for the first use and for the end of the last one. */
+  /** Adds or removes a use of `key`. Returns true if that added its first use or removed its last. */
   #count(key: string, change: 1 | -1): boolean {
-    return addCount(this.#uses, key, change) === Math.max(change, 0);
+    const uses = addCount(this.#uses, key, change);
+    return change > 0 ? uses === 1 : uses === 0;
   }
 
   #reduce(group: PeerGroup): PeerGroup | undefined {
     const { hosts, nets, spoofs } = group;
     const namespace = namespaceOf(group);
-    const labels = new Map(group.labels.entries().filter((label) => this.#uses.has(`${namespace} ${termText(label)}`)));
+    const selectedLabels = group.labels.entries().filter((label) => this.#uses.has(`${namespace} ${termText(label)}`));
+    const labels = new Map(selectedLabels);
     if (labels.size > 0) labels.set(NAMESPACE_LABEL, namespace);
     else if (!nets.some((net) => this.#addresses.isUncovered(addressOf(net)))) return undefined;
     return { labels, profile_ids: [], nets, hosts, reduced: true, ...(spoofs && { spoofs }) };

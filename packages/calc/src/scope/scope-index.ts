@@ -110,8 +110,10 @@ export class ScopeIndex {
       // Typha may have no endpoint for a static pod, so any policy of its namespace or of the cluster may select it.
       const policies = namespaces.length === 0 ? [] : ["", ...namespaces].map(TAGS.policies);
       const profile_ids = namespaces.map((name) => NAMESPACE_PROFILE_PREFIX + name);
+      const peers = allPeers ? [TAGS.peerGroups] : [];
+      const tags = [TAGS.everyNode, ...peers, ...policies];
       this.#topics.include(root, SCOPE_PATH, [
-        ...[TAGS.everyNode, ...(allPeers ? [TAGS.peerGroups] : []), ...policies].map(this.#topicOf),
+        ...tags.map(this.#topicOf),
         ...this.#dependencies.ofLocalEndpoint({ profile_ids }),
         this.#nodeTopic(node),
       ]);
@@ -146,7 +148,8 @@ export class ScopeIndex {
     // This precedes the change, so that a node gets a new peer together with the profile's old labels.
     if (key.type === "Resource" && key.kind === "Profile")
       this.#relabel(key.name, value as ProfileResource | undefined);
-    const [before = {}, after = {}] = this.#reduced ? [claimsOf(key, old?.value), claimsOf(key, value)] : [];
+    const before = (this.#reduced && claimsOf(key, old?.value)) ?? {};
+    const after = (this.#reduced && claimsOf(key, value)) ?? {};
     // Surplus reduced groups and labels have no effect, so they grow before the change and shrink after it.
     this.#refreshReduced(this.#reduced?.grow(before, after), revision);
     this.#topics.change([path], revision, () => {
@@ -189,7 +192,8 @@ export class ScopeIndex {
   }
 
   #startReducing(): void {
-    const reduced = (this.#reduced = new ReducedGroups());
+    const reduced = new ReducedGroups();
+    this.#reduced = reduced;
     const pathsOf = (tag: string): string[] => [...(this.#pathsByTag.get(tag) ?? [])];
     for (const path of [TAGS.everyNode, TAGS.services].flatMap(pathsOf)) {
       const claims = claimsOf(must(parseKey(path), path), this.#kvs.get(path)?.value) ?? {};
@@ -227,7 +231,10 @@ export class ScopeIndex {
     this.#peers.set(path, value, isGroup, value === undefined ? [] : this.#dependencies.ofPeer(value));
   }
 
-  /** The workload's own node ignores it in the groups, so this is a change of its own, which only other nodes notice. */
+  /**
+   * Updates a workload's peer groups. This can be sent separately from the endpoint's update, because the workload's own
+   * node ignores it in the groups, and other nodes see it only there.
+   */
   #regroup(old: KV | undefined, next: KV): void {
     this.#options.onWorkload?.(old, next);
     const paths = this.#groups.update(old, next);
@@ -236,7 +243,8 @@ export class ScopeIndex {
       for (const path of reducedPaths) this.#retagReduced(path);
       for (const path of paths) {
         const identity = this.#groups.identityAt(path);
-        if (this.#peers.has(path) === (identity !== undefined)) continue;
+        const exists = identity !== undefined;
+        if (this.#peers.has(path) === exists) continue;
         this.#setPeer(path, identity, true);
         this.#retag(path, [TAGS.peerGroups], identity === undefined ? [] : [TAGS.peerGroups]);
       }
@@ -263,8 +271,10 @@ export class ScopeIndex {
 
   #include(topic: Topic, path: string): void {
     const value = this.#kvs.get(path)?.value ?? this.#groups.identityAt(path) ?? this.#reduced?.kvAt(path)?.value;
-    if (value !== undefined)
-      this.#topics.include(topic, path, this.#dependencies.of(must(parseKey(path), path), value, topic.name));
+    if (value === undefined) return;
+    const key = must(parseKey(path), path);
+    const dependencies = this.#dependencies.of(key, value, topic.name);
+    this.#topics.include(topic, path, dependencies);
   }
 
   readonly #topicOf = (tag: string): TopicSpec => ({ name: tag, open: this.#fill });

@@ -78,7 +78,7 @@ export class Topics {
    */
   readonly #unneeded = new Map<Subscriber, Map<Topic, number | undefined>>();
   #pruneAtMs = Infinity;
-  /** The keys that last joined or left one topic, to be sent as one list before anything else changes hands. */
+  /** The keys that last joined or left one topic, to be sent as one list before any other KV. */
   #run: { readonly topic: Topic; readonly isJoining: boolean; readonly kvs: KV[] } | undefined;
   /** The keys of the current change, which are sent only at its end. */
   #changing: readonly string[] = [];
@@ -126,23 +126,28 @@ export class Topics {
   /** Sends the new values of keys. `update` must store them and adjust the topics. Several keys take effect together. */
   change(paths: readonly string[], revision: string, update: () => void): void {
     this.endRun();
-    const audiences = paths.map((path) => this.#touch(path));
+    const previousAudiences = paths.map((path) => this.#touch(path));
     this.#changing = paths;
     update();
     this.endRun();
     this.#changing = [];
     const lists = new Map<Subscriber, KV[]>();
-    const send = (subscriber: Subscriber, kv: KV): void =>
-      paths.length === 1 ? subscriber(kv) : void getOrInsert(lists, subscriber, () => []).push(kv);
+    const send = (subscriber: Subscriber, kv: KV): void => {
+      if (paths.length === 1) subscriber(kv);
+      else getOrInsert(lists, subscriber, () => []).push(kv);
+    };
     for (const [i, path] of paths.entries()) {
       const audience = this.#touch(path);
       const kv = audience.size === 0 ? undefined : this.#kvAt(path);
       if (kv !== undefined) for (const subscriber of audience) send(subscriber, kv);
-      for (const subscriber of audiences[i] ?? [])
+      for (const subscriber of previousAudiences[i] ?? [])
         if (kv === undefined || !audience.has(subscriber)) send(subscriber, this.#deletionOf(path, revision));
     }
-    for (const [subscriber, kvs] of lists)
-      for (const kv of kvs.length > 1 ? [REGROUPING, ...kvs, REGROUPED] : kvs) subscriber(kv);
+    for (const [subscriber, kvs] of lists) {
+      // The markers make the subscriber apply the KVs between them together.
+      const marked = kvs.length > 1 ? [REGROUPING, ...kvs, REGROUPED] : kvs;
+      for (const kv of marked) subscriber(kv);
+    }
     this.settle();
   }
 
@@ -152,10 +157,10 @@ export class Topics {
     const { topic, isJoining, kvs } = this.#run;
     this.#run = undefined;
     if (!isJoining) return this.#sendDeletions(topic, kvs);
-    // Comparing would give each of many subscribers a different change to encode.
-    const isRepeated = kvs.length <= this.#smallSize && topic.subscribers.size > this.#smallSize;
+    // With many subscribers, send all of them the same KVs. Omitting those that each has would need an encoding each.
+    const sendsUnfiltered = kvs.length <= this.#smallSize && topic.subscribers.size > this.#smallSize;
     for (const subscriber of topic.subscribers.keys())
-      if (isRepeated) for (const kv of kvs) subscriber(kv);
+      if (sendsUnfiltered) for (const kv of kvs) subscriber(kv);
       else this.#send(subscriber, topic, kvs);
   }
 
@@ -197,7 +202,8 @@ export class Topics {
   link(parent: Topic, spec: TopicSpec): void {
     let child = this.#byName.get(spec.name);
     if (child === undefined) {
-      this.#byName.set(spec.name, (child = new Topic(spec.name)));
+      child = new Topic(spec.name);
+      this.#byName.set(spec.name, child);
       child.onClose = spec.open(child);
     }
     if (addCount(parent.children, child, 1) > 1) return;
@@ -209,7 +215,9 @@ export class Topics {
     this.#removals.push(() => {
       const child = this.#byName.get(spec.name);
       // A parent that has closed in the meantime has no children.
-      if (child === undefined || !parent.children.has(child) || addCount(parent.children, child, -1) > 0) return;
+      if (child === undefined || !parent.children.has(child)) return;
+      const remainingLinks = addCount(parent.children, child, -1);
+      if (remainingLinks > 0) return;
       for (const subscriber of parent.subscribers.keys()) this.#leave(subscriber, child);
       child.parents--;
       this.#closeIfUnused(child);
@@ -221,9 +229,11 @@ export class Topics {
     let keys = 0;
     this.#pruneAtMs = Infinity;
     for (const [subscriber, topics] of this.#unneeded) {
-      let retained = 0;
+      let largeTopics = 0;
       for (const [topic, sinceMs = nowMs] of [...topics].reverse()) {
-        const isRetained = topic.paths.size > this.#largeSize && ++retained <= MAX_RETAINED_TOPICS;
+        const isLarge = topic.paths.size > this.#largeSize;
+        if (isLarge) largeTopics++;
+        const isRetained = isLarge && largeTopics <= MAX_RETAINED_TOPICS;
         const dueMs = isRetained ? sinceMs + RETENTION_MS : nowMs;
         if (dueMs > nowMs || keys >= maxKeys) {
           topics.set(topic, sinceMs);
@@ -273,7 +283,11 @@ export class Topics {
     const lists = new Map<string, readonly KV[]>();
     for (const subscriber of topic.subscribers.keys()) {
       const kept = keptBy.get(subscriber);
-      const list = kept ? getOrInsert(lists, [...kept].join(), () => kvs.filter((_, i) => !kept.has(i))) : kvs;
+      let list = kvs;
+      if (kept !== undefined) {
+        const keptIndexes = [...kept].join();
+        list = getOrInsert(lists, keptIndexes, () => kvs.filter((_, i) => !kept.has(i)));
+      }
       if (list.length > this.#smallSize) subscriber(list);
       else for (const kv of list) subscriber(kv);
     }
@@ -282,7 +296,8 @@ export class Topics {
   /** Call it before `#byPath` changes, so that the previous run is compared with the keys that subscribers had then. */
   #extendRun(topic: Topic, isJoining: boolean, kv: KV): void {
     if (this.#run?.topic !== topic || this.#run.isJoining !== isJoining) this.endRun();
-    (this.#run ??= { topic, isJoining, kvs: [] }).kvs.push(kv);
+    this.#run ??= { topic, isJoining, kvs: [] };
+    this.#run.kvs.push(kv);
   }
 
   #sendable(path: string): KV | undefined {
@@ -336,7 +351,10 @@ export class Topics {
     addCount(topic.subscribers, subscriber, 1);
   }
 
-  /** Deleting many keys from every node at once would delay other updates, and unneeded keys have no effect. */
+  /**
+   * Drops a subscriber's reference to a topic. Unless the topic is small, the last reference is left to `prune`, because
+   * deleting many keys from every node at once would delay other updates, and unneeded keys have no effect.
+   */
   #leave(subscriber: Subscriber, topic: Topic): void {
     if (topic.subscribers.get(subscriber) !== 1 || topic.paths.size <= this.#smallSize)
       return this.#unsubscribe(subscriber, topic, false);

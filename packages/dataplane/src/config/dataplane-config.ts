@@ -42,6 +42,7 @@ export type DataplaneConfig = Readonly<ReturnType<typeof dataplaneConfig>>;
  * Returns the settings plus the values derived from them. Derived `*Ms` intervals are in milliseconds, and 0 disables
  * the timer. The result supports structured cloning.
  */
+// oxlint-disable-next-line bulrush/declared-return-type -- DataplaneConfig is derived from the result.
 export function dataplaneConfig(settings: FelixConfig) {
   const bits = Array.from({ length: 32 }, (_, shift) => 2 ** shift).filter((bit) => settings.NftablesMarkMask & bit);
   const [accept = 0, pass = 0, drop = 0, scratch0 = 0, scratch1 = 0, spareBit = 0] = bits;
@@ -113,7 +114,7 @@ function toMs(seconds: number): number {
 }
 
 /** Returns WireGuard's IPv4 and IPv6 routing tables: the first two configured, unreserved tables, or else 1 and 2. */
-function wireguardTables({ RouteTableRange, RouteTableRanges }: FelixConfig) {
+function wireguardTables({ RouteTableRange, RouteTableRanges }: FelixConfig): Readonly<Record<4 | 6, number>> {
   const tables = new Set<number>();
   for (const { first, last } of RouteTableRanges.concat(RouteTableRange ?? []))
     for (let table = first; table <= last && tables.size < 2; table++) if (!KERNEL_TABLES.has(table)) tables.add(table);

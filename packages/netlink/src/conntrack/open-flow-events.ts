@@ -21,7 +21,7 @@ const ICMPV6 = 58;
 const SCTP = 132;
 
 /** Returns the offsets of the values in a tuple attribute. An ICMP ID is in the place of the source port. */
-function tupleLayout(addressBytes: number) {
+function tupleLayout(addressBytes: number): Record<"protocol" | "sourcePort" | "destinationPort", number> {
   const protocol = 24 + 2 * addressBytes;
   return { protocol, sourcePort: protocol + 8, destinationPort: protocol + 16 };
 }

@@ -44,7 +44,8 @@ export function readTableOnce(
   for (const set of sets) {
     if ((set.flags & SET_FLAG.timeout) !== 0) continue;
     const isNamedSet = (set.flags & (SET_FLAG.anonymous | SET_FLAG.map)) === 0;
-    const texts = (isNamedSet ? known?.(set.name) : undefined) ?? listAddresses(socket, family, set);
+    const knownTexts = isNamedSet ? known?.(set.name) : undefined;
+    const texts = knownTexts ?? listAddresses(socket, family, set);
     if (texts === undefined) elements.set(set.name, listElements(socket, family, set));
     else addresses.set(set.name, texts);
   }
@@ -191,7 +192,9 @@ function listElements(socket: NetlinkSocket, family: number, set: DecodedSet): K
   const first = chunks.flat();
   if ((set.flags & SET_FLAG.interval) !== 0) return first;
   const found = new Map(first.map((element) => [element.key.join(), element]));
-  let mayBeIncomplete = found.size < first.length || (chunks.length > 1 && (set.flags & SET_FLAG.timeout) !== 0);
+  const hasRepeats = found.size < first.length;
+  const mayHaveExpired = chunks.length > 1 && (set.flags & SET_FLAG.timeout) !== 0;
+  let mayBeIncomplete = hasRepeats || mayHaveExpired;
   for (let dumps = 1; mayBeIncomplete && dumps < MAX_ELEMENT_DUMPS; dumps++) {
     const before = found.size;
     const next = dumpElements(socket, family, set).flat();

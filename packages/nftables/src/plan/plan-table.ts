@@ -39,26 +39,37 @@ export function planTable(
   const recreated = new Set([...sets, ...maps].filter((plan) => plan.recreate).map((plan) => plan.shape.name));
   const chains = planChains(desired, current, recreated);
 
+  // 1. Create the jump targets.
   for (const chain of chains) if (chain.action === "create") transaction.addChain(table, chain.name, chain.base);
-  for (const chain of chains)
+
+  // 2. Release the references of changed rules and map elements.
+  for (const chain of chains) {
     if (chain.flush) transaction.flushChain(table, chain.name);
     else for (const handle of chain.removed) transaction.deleteRule(table, chain.name, handle);
+  }
   for (const map of maps) if (!map.recreate) transaction.deleteMapElements(table, map.shape, map.removed);
-  // Delete maps first, because their elements hold references to chains.
+
+  // 3. Delete objects. Maps go first, because their elements hold references to chains.
   for (const map of maps) if (map.recreate) transaction.deleteMap(table, map.shape.name);
   for (const name of current?.maps.keys() ?? []) if (!desired.maps.has(name)) transaction.deleteMap(table, name);
   for (const set of sets) if (set.recreate) transaction.deleteSet(table, set.shape.name);
   for (const name of current?.sets.keys() ?? []) if (!desired.sets.has(name)) transaction.deleteSet(table, name);
   for (const chain of chains)
     if (chain.action === "delete" || chain.action === "recreate") transaction.deleteChain(table, chain.name);
+
+  // 4. Create objects, now that their names are free.
   for (const { action, base, name } of chains)
     if (action === "recreate" || action === "update-policy") transaction.addChain(table, name, base);
   for (const set of sets) if (set.create || set.recreate) transaction.addSet(table, set.shape);
   for (const map of maps) if (map.create || map.recreate) transaction.addMap(table, map.shape);
+
+  // 5. Update set elements.
   for (const set of sets) {
     if (!set.recreate) transaction.deleteElements(table, set.shape, set.removed);
     transaction.addElements(table, set.shape, set.added);
   }
+
+  // 6. Add map elements and rules, now that everything they refer to exists.
   for (const map of maps) transaction.addMapElements(table, map.shape, map.added);
   for (const chain of chains) for (const rule of chain.added) transaction.addRule(table, chain.name, rule);
   return transaction;

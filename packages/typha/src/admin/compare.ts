@@ -25,10 +25,12 @@ export async function compareWith(
   let bytes = 0;
   for (const kv of kvs) {
     const stored = snapshot.get(kv.path);
-    if (heldPaths.has(kv.path) || !formsOf(kv.path, stored?.value, nowMs).some((value) => matches(kv, value)))
-      differing.push(kv.path);
+    const isCurrent =
+      !heldPaths.has(kv.path) && formsOf(kv.path, stored?.value, nowMs).some((value) => matches(kv, value));
+    if (!isCurrent) differing.push(kv.path);
     // The time depends on the stored value, and a small request can name a large one thousands of times.
-    if ((bytes += stored?.bytes ?? 0) < BYTES_PER_STEP) continue;
+    bytes += stored?.bytes ?? 0;
+    if (bytes < BYTES_PER_STEP) continue;
     bytes = 0;
     await yieldToEventLoop();
   }

@@ -7,7 +7,7 @@ import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { certificateViews } from "../fleet/certificates.ts";
 import { Fleet } from "../fleet/fleet.ts";
-import type { History } from "../fleet/history.ts";
+import type { History, Sample } from "../fleet/history.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { TyphaService } from "../rebalance/typha-service.ts";
 import { staticReplicas, type TyphaReplica } from "../rebalance/typha-endpoints.ts";
@@ -25,8 +25,16 @@ interface FleetComponents extends Components {
   readonly tlsFiles: () => TlsFiles | undefined;
 }
 
+export interface FleetParts {
+  /** This replica's own views, which other replicas and the manager request. */
+  readonly local: { readonly state: () => PeerState; readonly rollout: (request: RolloutRequest) => Rollout };
+  readonly fleet: Fleet;
+  /** Returns the current load, and the latency since the previous call. */
+  readonly measure: () => Omit<Sample, "at">;
+}
+
 /** Connects the fleet views to this replica's components. */
-export function createFleet(components: FleetComponents) {
+export function createFleet(components: FleetComponents): FleetParts {
   const { clock, config, instance, server, settings, pipelines, nodes, history, views } = components;
   const felix = must(
     pipelines.find(({ type }) => type === "felix"),
@@ -79,7 +87,6 @@ export function createFleet(components: FleetComponents) {
       nodes: () => nodes.agentNodes(),
       taintedNodes: () => nodes.taintedNodes(),
     }),
-    /** Returns the current load, and the latency since the previous call. */
     measure() {
       const { p99Ms } = propagation.view(sampled);
       sampled = propagation.added;

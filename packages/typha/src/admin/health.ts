@@ -82,7 +82,9 @@ export class TyphaHealth {
     const readiness = pipeline.readiness();
     const ageMs = pipeline.upstreamAgeMs();
     const hung = pipeline.staleKinds();
-    if (!readiness.ready || staleAfterMs <= 0 || (ageMs <= staleAfterMs && hung.length === 0)) return readiness;
+    if (!readiness.ready || staleAfterMs <= 0) return readiness;
+    const isFresh = ageMs <= staleAfterMs && hung.length === 0;
+    if (isFresh) return readiness;
     const silent = pipeline
       .kinds()
       .flatMap(({ kind, upstreamAgeMs = ageMs }) => (upstreamAgeMs > staleAfterMs ? kind : []));

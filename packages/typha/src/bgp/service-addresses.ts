@@ -84,7 +84,9 @@ export class ServiceAddresses {
       for (const claim of [...before, ...after]) {
         const cidr = formatCidr(claim.address);
         const claims = this.#claimsTo.get(cidr) ?? new Set();
-        if (!claims.delete(claim)) claims.add(claim);
+        // Claims are compared by identity, so this removes the old ones and adds the new ones.
+        if (claims.has(claim)) claims.delete(claim);
+        else claims.add(claim);
         setOrDelete(this.#claimsTo, cidr, claims.size > 0 ? claims : undefined);
         stale.add(cidr);
       }
@@ -96,7 +98,7 @@ export class ServiceAddresses {
       if (sameValue(before, value)) return [];
       setOrDelete(this.#advertised, cidr, value);
       const key = { type: "ServiceAddress", cidr } as const;
-      const type = value === undefined ? "deleted" : before === undefined ? "new" : "updated";
+      const type = updateTypeOf(before, value);
       return { key, path: formatKey(key), value, revision: "", type };
     });
   }
@@ -135,9 +137,9 @@ export class ServiceAddresses {
     setOrDelete(this.#nodeNets, name, node && after);
     this.#nodeIndex = undefined;
     const nets = [...before, ...after];
-    for (const [id, claims] of this.#claimsOf)
-      if (claims.some(({ address, use }) => use !== "clusterIps" && nets.some((net) => containsCidr(net, address))))
-        this.#staleServices.add(id);
+    const isAffected = ({ address, use }: Claim): boolean =>
+      use !== "clusterIps" && nets.some((net) => containsCidr(net, address));
+    for (const [id, claims] of this.#claimsOf) if (claims.some(isAffected)) this.#staleServices.add(id);
   }
 
   #configure(configuration: BGPConfigurationResource | undefined): void {
@@ -174,7 +176,8 @@ export class ServiceAddresses {
     const claims = [...(this.#claimsTo.get(cidr) ?? [])].sort((a, b) => compareStrings(a.id, b.id));
     const address = claims[0]?.address;
     this.#nodeIndex ??= indexNodes(this.#nodeNets);
-    const objectionTo = contestServices(claims, address && this.#nodeIndex.lookup(address)?.[1]);
+    const owningNode = address && this.#nodeIndex.lookup(address)?.[1];
+    const objectionTo = contestServices(claims, owningNode);
     const advertised = claims.filter(({ ranges }) => ranges.length > 0);
     const owners = advertised.filter((claim) => objectionTo(claim) === undefined);
     const problems = advertised.flatMap((claim) => {
@@ -207,6 +210,11 @@ export class ServiceAddresses {
       .filter(({ addressType }) => addressType === `IPv${address.family}`)
       .flatMap(({ readyNodes }) => readyNodes);
   }
+}
+
+function updateTypeOf(before: unknown, after: unknown): Update["type"] {
+  if (after === undefined) return "deleted";
+  return before === undefined ? "new" : "updated";
 }
 
 function parseAll(texts: readonly (string | undefined)[] = []): Cidr[] {

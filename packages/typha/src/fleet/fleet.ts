@@ -9,6 +9,12 @@ import { PastReplicas } from "./past-replicas.ts";
 /** A replica's response, or the reason why there is none. */
 type ReplicaResult = FleetState["replicas"][number];
 
+/** The outcome of one round of requests to all replicas. */
+interface Responses {
+  readonly replicas: ReplicaResult[];
+  readonly discoveryError: string | undefined;
+}
+
 export interface FleetOptions {
   readonly clock: Clock;
   /** The ID and name of this replica. */
@@ -86,7 +92,7 @@ export class Fleet {
     }
   }
 
-  async #readStates() {
+  async #readStates(): Promise<Responses & { readonly view: FleetView }> {
     const { clock, nodes, taintedNodes } = this.#options;
     const { replicas, discoveryError, stopped } = await this.#readReplicas(ROUTES.peerState.url);
     const facts = { replicas, discoveryError, nodes: nodes(), taintedNodes: taintedNodes?.(), nowMs: clock.nowMs() };
@@ -94,7 +100,7 @@ export class Fleet {
     return { replicas, discoveryError, view };
   }
 
-  async #readReplicas(path: string) {
+  async #readReplicas(path: string): Promise<Responses & { readonly stopped: NonNullable<FleetView["stopped"]> }> {
     const { clock } = this.#options;
     const { results, discoveryError } = await this.#queryAll(path);
     const named = results.map((result) => ({ ...result, name: result.value?.report.status.name ?? result.name }));
@@ -126,9 +132,12 @@ export class Fleet {
       .map((replica) => ({ ...replica, name: replica.name ?? this.#past.nameAt(replica.addresses[0] ?? "") }));
     const results = await Promise.all(others.map((replica) => this.#query(replica, path)));
     const seen = new Set([instance]);
-    const distinct = results.filter(
-      ({ value }) => value === undefined || (!seen.has(value.instance) && seen.add(value.instance)),
-    );
+    const distinct = results.filter(({ value }) => {
+      if (value === undefined) return true;
+      const isNew = !seen.has(value.instance);
+      seen.add(value.instance);
+      return isNew;
+    });
     return {
       results: [{ name, address: this.#self?.address ?? null, value: local.state() }, ...distinct],
       discoveryError,
@@ -163,6 +172,12 @@ export class Fleet {
   /** Shares a call of `load` between all callers until `ttlMs` after it has settled. */
   #cached<T>(ttlMs: number, load: () => Promise<T>): () => Promise<T> {
     let result: Promise<T> | undefined;
-    return () => (result ??= load().finally(() => void this.#options.clock.after(ttlMs, () => (result = undefined))));
+    const expire = (): void => {
+      result = undefined;
+    };
+    return () => {
+      result ??= load().finally(() => void this.#options.clock.after(ttlMs, expire));
+      return result;
+    };
   }
 }

@@ -1,7 +1,7 @@
 import { type CancelTimer, type Clock, printable } from "@bulrush/base";
 import type { BalanceEvent, ReplicaReport } from "@bulrush/proto/admin";
 
-type Sample = ReplicaReport["history"][number];
+export type Sample = ReplicaReport["history"][number];
 
 const SAMPLE_INTERVAL_MS = 5000;
 /** Half an hour of samples. */
@@ -22,7 +22,8 @@ export class History {
 
   /** Calls `measure` now and every five seconds until `stop`. */
   start(measure: () => Omit<Sample, "at">): void {
-    if (this.#samples.push({ at: this.#now(), ...measure() }) > MAX_SAMPLES) this.#samples.shift();
+    this.#samples.push({ at: this.#now(), ...measure() });
+    if (this.#samples.length > MAX_SAMPLES) this.#samples.shift();
     this.#cancel = this.#clock.after(SAMPLE_INTERVAL_MS, () => this.start(measure));
   }
 

@@ -3,6 +3,7 @@ import type { Counter, Metrics } from "@bulrush/runtime";
 export type BalancerMetrics = ReturnType<typeof createBalancerMetrics>;
 
 /** Registers the rebalancing metrics. Call once per registry. `dropped` is Calico's `typha_connections_dropped`. */
+// oxlint-disable-next-line bulrush/declared-return-type -- BalancerMetrics is derived from the result.
 export function createBalancerMetrics(metrics: Metrics, dropped: Counter) {
   const limit = metrics.gauge({
     name: "bulrush_typha_connection_limit",

@@ -21,9 +21,9 @@ export class NodeCounter {
 
   /** Returns the sorted names of the nodes that should run an agent, or undefined until all nodes are known. */
   agentNodes(): string[] | undefined {
-    return this.#isComplete
-      ? [...this.#names].flatMap(([name, runsAgent]) => (runsAgent ? [name] : [])).sort()
-      : undefined;
+    if (!this.#isComplete) return undefined;
+    const names = [...this.#names].flatMap(([name, runsAgent]) => (runsAgent ? [name] : []));
+    return names.sort();
   }
 
   /** Returns the sorted names of the nodes that have the startup taint, or undefined if none has. */

@@ -46,13 +46,14 @@ export function typhaReplicas(
       const [address] = addresses;
       if (address === undefined) continue;
       const id = identityOf(endpoint, address);
-      const state =
-        conditions.terminating === true ? "terminating" : conditions.ready === false ? "not-ready" : "ready";
+      const readiness = conditions.ready === false ? "not-ready" : "ready";
+      const state = conditions.terminating === true ? "terminating" : readiness;
       const known = byId.get(id);
       // The slices of a dual-stack pod can disagree. Its ready addresses win.
       if (known?.state === "ready" && state !== "ready") continue;
       const hostPorts = addresses.map((host) => joinHostPort(host, port));
-      const all = new Set([...(known?.state === state ? known.addresses : []), ...hostPorts]);
+      const knownAddresses = known?.state === state ? known.addresses : [];
+      const all = new Set([...knownAddresses, ...hostPorts]);
       byId.set(id, { id, name: targetRef?.name, state, addresses: [...all].toSorted(byFamily) });
     }
   }

@@ -69,20 +69,22 @@ export class ClientPosition {
    */
   admit(): string[] {
     const { source, epoch, clock, onOlder } = this.#options;
-    const ahead = (source.hasSharedRevisions() ? source.kinds() : []).flatMap((synced) => {
+    const comparableKinds = source.hasSharedRevisions() ? source.kinds() : [];
+    const ahead = comparableKinds.flatMap((synced) => {
       const claimed = this.#claimed.get(synced.kind);
       const isAhead = claimed !== undefined && claimed.epoch !== epoch && !synced.progress.hasReached(claimed.revision);
       return isAhead ? { ...synced, claimed } : [];
     });
     const differing = ahead.filter(({ progress, claimed }) => !progress.hasSameItems(claimed));
     if (differing.length > 0) source.hurry();
-    const mayAsk = clock.monotonicMs() - this.#sinceMs >= WATCH_WAIT_MS;
-    const behind = differing.filter(
-      ({ verifyRevision, claimed }) => !(mayAsk && verifyRevision(claimed.revision, this.#sinceMs)),
-    );
+    const mayAskDatastore = clock.monotonicMs() - this.#sinceMs >= WATCH_WAIT_MS;
+    const behind = mayAskDatastore
+      ? differing.filter(({ verifyRevision, claimed }) => !verifyRevision(claimed.revision, this.#sinceMs))
+      : differing;
     if (behind.length > 0) return behind.map(({ kind }) => kind);
     this.#isRestored = differing.length > 0;
-    for (const { kind, progress, claimed } of this.#isRestored ? [] : ahead) {
+    if (this.#isRestored) return [];
+    for (const { kind, progress, claimed } of ahead) {
       this.#floors.set(kind, claimed.revision);
       this.#cancelGuards.push(progress.guard(claimed.revision, () => onOlder(kind)));
     }
@@ -118,7 +120,8 @@ export class ClientPosition {
     this.#floors.delete(position.kind);
     const { epoch } = this.#options;
     const byEpoch = getOrInsert(frames, position, (): Record<string, Buffer> => ({}));
-    return (byEpoch[epoch] ??= frameMessage({ type: "position", position: { ...position, epoch } }));
+    byEpoch[epoch] ??= frameMessage({ type: "position", position: { ...position, epoch } });
+    return byEpoch[epoch];
   }
 
   close(): void {

@@ -68,6 +68,18 @@ const SWEEPS_PER_SAMPLE = 8;
  */
 const CHURN_BURST = 10;
 
+interface StreamProgress {
+  /** The last sequence written to the socket. 0 until the snapshot is complete. */
+  readonly sentSequence: number;
+  /** The last sequence number that the client has acknowledged, or that has nothing new in its scope. */
+  readonly appliedSequence: number | undefined;
+  /** Unix time of the oldest change after `appliedSequence`, if there is one. */
+  readonly unappliedSinceMs: number | undefined;
+  /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
+  readonly lagMs: number;
+  readonly inSnapshot: boolean;
+}
+
 /**
  * Sends one client its frames, and detects when it is too slow or unresponsive. Times are monotonic unless noted.
  *
@@ -229,17 +241,13 @@ export class ClientStream {
   }
 
   /** Returns the progress of the stream, for the admin API. */
-  progress() {
+  progress(): StreamProgress {
     const state = this.#state;
     return {
-      /** The last sequence written to the socket. 0 until the snapshot is complete. */
       sentSequence: state.type === "deltas" ? state.cursor.sequence : 0,
-      /** The last sequence number that the client has acknowledged, or that has nothing new in its scope. */
       appliedSequence:
         this.#lastAck && (this.#cursor?.appliedSequence(this.#lastAck.sequence) ?? this.#lastAck.sequence),
-      /** Unix time of the oldest change after `appliedSequence`, if there is one. */
       unappliedSinceMs: this.#lastAck && this.#cursor?.unappliedSinceMs(this.#lastAck.sequence),
-      /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
       lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
       inSnapshot: state.type === "opening" || state.type === "snapshot",
     };

@@ -8,6 +8,7 @@ export type StreamMetrics = { readonly [Name in keyof Families]: ReturnType<Fami
 type Families = ReturnType<typeof createStreamFamilies>;
 
 /** Registers the sync server's metrics. Call once per registry. `typha_*` names match Calico's. */
+// oxlint-disable-next-line bulrush/declared-return-type -- ServerMetrics is derived from the result.
 export function createServerMetrics(metrics: Metrics) {
   const families = Object.entries(createStreamFamilies(metrics));
   const metricsOf = (syncer: SyncerType) =>
@@ -44,6 +45,7 @@ export function createServerMetrics(metrics: Metrics) {
   };
 }
 
+// oxlint-disable-next-line bulrush/declared-return-type -- StreamMetrics is derived from the result.
 function createStreamFamilies(metrics: Metrics) {
   const labels = ["syncer"] as const;
   const summary = (name: string, help: string): Family<Observer, "syncer"> =>

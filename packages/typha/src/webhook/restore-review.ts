@@ -31,13 +31,14 @@ export function reviewRestore<T extends Submitted>(
   const restored = rollback?.previous && (withPreviousVersion(oldObject as T & Resource) as T & Resource);
   const allowed = restored ? [oldObject, restored, withRollback(restored, undefined) as T & Resource] : [oldObject];
   // The API server adds defaults to a restored spec.
-  const contentOf = (each: T) => [
+  const contentOf = (each: T): unknown[] => [
     resourceOf(each)?.spec ?? each.spec,
     each.metadata.labels ?? {},
     { ...(each.metadata.annotations as object), [STATUS_ANNOTATION]: "" },
   ];
   const written = object && contentOf(object);
-  const isAllowed = written ? allowed.some((each) => sameValue(contentOf(each), written)) : rollback && !restored;
+  const mayDelete = rollback && !restored;
+  const isAllowed = written ? allowed.some((each) => sameValue(contentOf(each), written)) : mayDelete;
   const message =
     "The manager may only restore the previous spec of a policy whose deadline has passed, or delete one that has none";
   return isAllowed ? [] : [errorAt([], message)];

@@ -40,7 +40,8 @@ export function serveRefusals(options: RefusalOptions): HttpServerHandle {
     try {
       const validated = await review.run<Findings>({ nowMs: clock.nowMs(), budget } satisfies ReviewInput);
       const findings = await checkGroup(validated, review);
-      const decision = decisionOf(findings, (review.isAuthenticated && pipeline.ledger) || new BudgetLedger(budget));
+      const ledger = review.isAuthenticated ? pipeline.ledger : undefined;
+      const decision = decisionOf(findings, ledger ?? new BudgetLedger(budget));
       count(decision.allowed ? "allowed" : "denied");
       return decision;
     } catch (error) {
@@ -66,8 +67,11 @@ export function serveRefusals(options: RefusalOptions): HttpServerHandle {
 export function decisionOf({ uid, demand, ...found }: Findings, ledger: Pick<BudgetLedger, "review">): Decision {
   const errors = [...found.errors];
   const warnings = [...found.warnings];
-  for (const { severity, message } of demand ? ledger.review(demand) : [])
-    (severity === "error" ? errors : warnings).push(message);
+  const budgetIssues = demand ? ledger.review(demand) : [];
+  for (const { severity, message } of budgetIssues) {
+    if (severity === "error") errors.push(message);
+    else warnings.push(message);
+  }
   const status = { code: 403, message: errors.join("\n") };
   return { uid, allowed: errors.length === 0, ...(errors.length > 0 && { status }), warnings };
 }
@@ -78,8 +82,9 @@ export function decisionOf({ uid, demand, ...found }: Findings, ledger: Pick<Bud
  */
 function refuseUnchecked(review: Review, error: unknown): Decision {
   const isLate = review.signal.aborted;
-  if (!review.isAuthenticated || (isLate && (review.namespace === "" || !review.isRunning())))
-    throw httpError(503, messageOf(error));
+  if (!review.isAuthenticated) throw httpError(503, messageOf(error));
+  const mayBeDelayedByOthers = isLate && (review.namespace === "" || !review.isRunning());
+  if (mayBeDelayedByOthers) throw httpError(503, messageOf(error));
   const message = `Typha could not check this object: ${messageOf(error)}. Make it smaller, or write fewer objects at once`;
   // Kubernetes clients retry this status by themselves.
   const retry = (isLate || statusOf(error) === 429) && { code: 429, details: { retryAfterSeconds: 1 } };

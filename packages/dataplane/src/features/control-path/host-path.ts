@@ -48,25 +48,47 @@ export function readHostPaths(config: DataplaneConfig): (address: string) => Hos
   return (address) => {
     const [best] = routesTo(address);
     const underlay = routesTo(address).filter((route) => !isPodRoute(route));
+    const [bestUnderlay] = underlay;
     const [encrypted] = encryptedTo(address);
     const release: RouteOperation[] = [];
     const restore: RouteOperation[] = [];
     const override = (covering: Route, fields: Partial<Route>): void => {
-      const destination = `${address}/${address.includes(":") ? 128 : 32}`;
-      // Replace the covering route only if it is for this address alone.
-      const isSame = covering.destination === destination;
-      const route = { ...fields, destination, protocol: OWN_PROTOCOL, metric: isSame ? (covering.metric ?? 0) : 0 };
-      release.push({ kind: "replace-route", route });
-      restore.push(isSame ? { kind: "replace-route", route: covering } : { kind: "delete-route", route });
+      const { apply, revert } = planHostRoute(address, covering, fields);
+      release.push(apply);
+      restore.push(revert);
     };
     for (const each of addresses.filter(isOnTunnel))
       if (singleAddress(each.address) === address) release.push({ kind: "delete-address", address: each });
-    const isCovered = best !== undefined && best !== underlay[0];
-    if (isCovered && underlay[0] !== undefined && isOwnRoute(best, interfaces, config)) override(best, underlay[0]);
+    const prefersPodRoute = best !== undefined && best !== bestUnderlay;
+    if (prefersPodRoute && bestUnderlay !== undefined && isOwnRoute(best, interfaces, config))
+      override(best, bestUnderlay);
     if (encrypted?.table !== undefined) override(encrypted, { table: encrypted.table, type: "throw" });
-    const gateways = underlay.flatMap((route) => (route.hops ?? [route]).flatMap(({ via }) => via ?? []));
-    return { isPodRoute: isCovered || encrypted !== undefined, gateways, release, restore };
+    const gateways = underlay.flatMap(gatewaysOf);
+    return { isPodRoute: prefersPodRoute || encrypted !== undefined, gateways, release, restore };
   };
+}
+
+interface ReversibleOperation {
+  readonly apply: RouteOperation;
+  readonly revert: RouteOperation;
+}
+
+/** Plans a route to one address that has `fields` and takes precedence over the `covering` route. */
+function planHostRoute(address: string, covering: Route, fields: Partial<Route>): ReversibleOperation {
+  const destination = `${address}/${address.includes(":") ? 128 : 32}`;
+  // Replace the covering route only if it is for this address alone.
+  const replacesCovering = covering.destination === destination;
+  const metric = replacesCovering ? (covering.metric ?? 0) : 0;
+  const route = { ...fields, destination, protocol: OWN_PROTOCOL, metric };
+  return {
+    apply: { kind: "replace-route", route },
+    revert: replacesCovering ? { kind: "replace-route", route: covering } : { kind: "delete-route", route },
+  };
+}
+
+function gatewaysOf(route: Route): string[] {
+  const hops = route.hops ?? [route];
+  return hops.flatMap(({ via }) => via ?? []);
 }
 
 /** Applies the `release` or `restore` of a path. Throws the first error. */

@@ -23,6 +23,13 @@ export interface Answer {
 }
 
 export const HEADER_BYTES = 12;
+/** The offsets of the header's flags, and of the record counts of its sections. */
+const OFFSET = { flags: 2, questions: 4, answers: 6, authorities: 8 } as const;
+/** The size of the type and class that follow a question's name. */
+const QUESTION_FIELDS_BYTES = 4;
+/** The size of the type, class, TTL and data length that follow a record's name. */
+const RECORD_FIELDS_BYTES = 10;
+const MAX_LABEL_BYTES = 63;
 /** Bits of the header's flags (RFC 1035, section 4.1.1). */
 const FLAGS = { reply: 0x8000, opcode: 0x7800, truncated: 0x200, error: 0xf } as const;
 export const CLASS_IN = 1;
@@ -40,13 +47,14 @@ const nameBytes = Buffer.alloc(MAX_NAME_BYTES);
 
 /** Returns the question of a standard query or reply that asks for addresses, or `undefined` for any other input. */
 export function parseQuestion(message: Buffer, kind: "query" | "reply"): Question | undefined {
-  if (message.length < HEADER_BYTES || message.readUInt16BE(4) !== 1) return undefined;
-  if ((message.readUInt16BE(2) & (FLAGS.reply | FLAGS.opcode)) !== (kind === "reply" ? FLAGS.reply : 0))
-    return undefined;
+  if (message.length < HEADER_BYTES || message.readUInt16BE(OFFSET.questions) !== 1) return undefined;
+  const flags = message.readUInt16BE(OFFSET.flags) & (FLAGS.reply | FLAGS.opcode);
+  const expectedFlags = kind === "reply" ? FLAGS.reply : 0;
+  if (flags !== expectedFlags) return undefined;
   const name = readName(message, HEADER_BYTES, 0);
   if (name === undefined) return undefined;
   const at = endOfName(message, HEADER_BYTES);
-  if (at + 4 > message.length || message.readUInt16BE(at + 2) !== CLASS_IN) return undefined;
+  if (at + QUESTION_FIELDS_BYTES > message.length || message.readUInt16BE(at + 2) !== CLASS_IN) return undefined;
   const type = TYPES[message.readUInt16BE(at)];
   return type === undefined ? undefined : { name, type };
 }
@@ -62,10 +70,10 @@ export function hostNameOf({ name, type }: Question): string {
  */
 export function cnameTargets(reply: Buffer, limit: number): string[] | undefined {
   const targets: string[] = [];
-  let at = endOfName(reply, HEADER_BYTES) + 4;
-  for (let left = Math.min(reply.readUInt16BE(6), MAX_ANSWERS); left > 0; left--) {
+  let at = endOfName(reply, HEADER_BYTES) + QUESTION_FIELDS_BYTES;
+  for (let left = Math.min(reply.readUInt16BE(OFFSET.answers), MAX_ANSWERS); left > 0; left--) {
     const typeAt = endOfName(reply, at);
-    const dataAt = typeAt + 10;
+    const dataAt = typeAt + RECORD_FIELDS_BYTES;
     if (dataAt > reply.length) break;
     if (reply.readUInt16BE(typeAt) === TYPE_CNAME) {
       const target = readName(reply, dataAt, MAX_POINTERS);
@@ -89,7 +97,7 @@ function readName(message: Buffer, start: number, maxPointers: number): string |
       at = message.readUInt16BE(at) & 0x3fff;
       continue;
     }
-    if (length > 63 || size + length >= MAX_NAME_BYTES) return undefined;
+    if (length > MAX_LABEL_BYTES || size + length >= MAX_NAME_BYTES) return undefined;
     if (size > 0) nameBytes[size++] = ASCII.dot;
     for (let i = 1; i <= length; i++) {
       const byte = message[at + i] ?? 0;
@@ -115,9 +123,10 @@ export function parseAnswer(reply: Buffer, { name, type }: Question): Answer | u
   const names = [hostNameOf({ name, type })];
   let owned = byOwner.get(name) ?? [];
   let chainTtl = Infinity;
-  for (let alias; (alias = owned.find((record) => record.type === "CNAME")); ) {
+  for (let alias = owned.find(isCname); alias !== undefined; alias = owned.find(isCname)) {
     const target = canonicalDomain(String(alias.data));
-    if (names.push(target) > MAX_CNAMES + 1 || !/^[!-~]+$/.test(target)) return { names: [name], addresses: [] };
+    names.push(target);
+    if (names.length > MAX_CNAMES + 1 || !/^[!-~]+$/.test(target)) return { names: [name], addresses: [] };
     owned = byOwner.get(target) ?? [];
     chainTtl = Math.min(chainTtl, ttlOf(alias));
   }
@@ -135,19 +144,23 @@ interface DnsRecord {
   readonly data?: unknown;
 }
 
+function isCname({ type }: DnsRecord): boolean {
+  return type === "CNAME";
+}
+
 /** A TTL with the highest bit set means zero (RFC 2181, section 8). */
 function ttlOf({ ttl = 0 }: DnsRecord): number {
   return Math.max(0, ttl | 0);
 }
 
 function decodeAnswers(reply: Buffer): DnsRecord[] | undefined {
-  const flags = reply.readUInt16BE(2);
-  const count = reply.readUInt16BE(6);
+  const flags = reply.readUInt16BE(OFFSET.flags);
+  const count = reply.readUInt16BE(OFFSET.answers);
   if ((flags & FLAGS.error) !== 0) return [];
   if (count > MAX_ANSWERS) return undefined;
   // Zeroing NSCOUNT and ARCOUNT skips the unused sections. A crafted NSEC record there costs as much as 17 queries.
-  const message = Buffer.from(reply).fill(0, 8, HEADER_BYTES);
-  if ((flags & FLAGS.truncated) !== 0) message.writeUInt16BE(completeRecords(message, count), 6);
+  const message = Buffer.from(reply).fill(0, OFFSET.authorities, HEADER_BYTES);
+  if ((flags & FLAGS.truncated) !== 0) message.writeUInt16BE(completeRecords(message, count), OFFSET.answers);
   try {
     const { answers = [] } = decode(message);
     return decode.bytes > message.length ? undefined : answers;
@@ -158,31 +171,47 @@ function decodeAnswers(reply: Buffer): DnsRecord[] | undefined {
 
 /** Counts the answer records that end within the message. Some servers cut a reply in the middle of a record. */
 function completeRecords(message: Buffer, count: number): number {
-  let at = endOfName(message, HEADER_BYTES) + 4;
+  let at = endOfName(message, HEADER_BYTES) + QUESTION_FIELDS_BYTES;
   for (let complete = 0; complete < count; complete++) {
-    at = endOfName(message, at) + 10;
-    if (at > message.length || (at += message.readUInt16BE(at - 2)) > message.length) return complete;
+    const dataAt = endOfName(message, at) + RECORD_FIELDS_BYTES;
+    if (dataAt > message.length) return complete;
+    const dataBytes = message.readUInt16BE(dataAt - 2);
+    at = dataAt + dataBytes;
+    if (at > message.length) return complete;
   }
   return count;
 }
 
+/** Returns the offset after a name, which ends with a zero byte or a two-byte compression pointer. */
 function endOfName(bytes: Buffer, start: number): number {
   let at = start;
-  for (let length = bytes[at]; length; length = bytes[(at += length + 1)]) if (length > 63) return at + 2;
+  for (let length = bytes[at]; length; length = bytes[at]) {
+    if (length > MAX_LABEL_BYTES) return at + 2;
+    at += length + 1;
+  }
   return at + 1;
 }
 
 /** Returns the address of an A or AAAA record, or the hints of an SVCB or HTTPS record, which the library leaves raw. */
 function addressesIn(data: unknown): string[] {
-  if (!Buffer.isBuffer(data)) return [canonicalAddress(String(data)) ?? []].flat();
+  if (!Buffer.isBuffer(data)) {
+    const address = canonicalAddress(String(data));
+    return address === undefined ? [] : [address];
+  }
   const addresses: string[] = [];
   // Priority 0 is an alias, whose parameters must be ignored.
   if (data.length < 2 || data.readUInt16BE(0) === 0) return addresses;
-  for (let at = endOfName(data, 2), end; at + 4 <= data.length; at = end) {
-    end = Math.min(data.length, at + 4 + data.readUInt16BE(at + 2));
-    const size = HINT_BYTES[data.readUInt16BE(at)] ?? Infinity;
-    for (at += 4; at + size <= end; at += size)
-      addresses.push(formatAddress(addressFromBytes(data.subarray(at, at + size))));
+  // Each parameter has a 16-bit key, a 16-bit length and a value.
+  let keyAt = endOfName(data, 2);
+  while (keyAt + 4 <= data.length) {
+    const valueAt = keyAt + 4;
+    const end = Math.min(data.length, valueAt + data.readUInt16BE(keyAt + 2));
+    const size = HINT_BYTES[data.readUInt16BE(keyAt)] ?? Infinity;
+    for (let at = valueAt; at + size <= end; at += size) {
+      const address = addressFromBytes(data.subarray(at, at + size));
+      addresses.push(formatAddress(address));
+    }
+    keyAt = end;
   }
   return addresses;
 }

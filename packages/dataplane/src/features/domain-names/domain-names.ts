@@ -261,7 +261,9 @@ export class DomainNames implements Reconciler {
     void thread.exited.then((error) => {
       if (this.#thread !== thread) return;
       log("warn", "Failed to inspect DNS packets; trying again", { error });
-      [this.#thread, this.#threadFailure, this.#retryAtMs] = [undefined, error, clock.monotonicMs() + RETRY_MS];
+      this.#thread = undefined;
+      this.#threadFailure = error;
+      this.#retryAtMs = clock.monotonicMs() + RETRY_MS;
       requestApply();
     });
     await thread.update({ pods: this.#pods, lists: this.#lists, targets: this.#scope.targets });

@@ -20,7 +20,7 @@ const PACKET_OVERHEAD_BYTES = 1024;
  * How long to inspect held packets before reading new ones, which may belong to a pod without a backlog. Within these
  * bounds, a turn lasts as long as the read before it, so that other lookups cannot starve those of allowed names.
  */
-const TURN_MS = { least: 1, most: 200 } as const;
+const TURN_MS = { min: 1, max: 200 } as const;
 /**
  * A UDP query that was held for longer is dropped if the backlog is long. Its reply would wait as long again, and
  * clients give up after 5 s, so every lookup would fail. A short backlog means that the thread was only paused.
@@ -219,10 +219,10 @@ export class Inspector {
     clearImmediate(this.#nextTurn);
     this.#nextTurn = undefined;
     this.#readingSinceMs = undefined;
-    const turnMs = Math.min(Math.max(readMs, TURN_MS.least), TURN_MS.most);
+    const turnMs = Math.min(Math.max(readMs, TURN_MS.min), TURN_MS.max);
     this.#serve(this.#backlog, startMs + turnMs, (held, nowMs) => this.#inspectHeld(held, nowMs));
     // Copies get only the time that reading and the held packets have left.
-    this.#serve(this.#copies, startMs - readMs + TURN_MS.least, (copy, nowMs) => this.#inspectCopy(copy, nowMs));
+    this.#serve(this.#copies, startMs - readMs + TURN_MS.min, (copy, nowMs) => this.#inspectCopy(copy, nowMs));
     const late = this.#copies.discardWhile(({ readAtMs }) => startMs - readAtMs > MAX_COPY_WAIT_MS);
     this.#count("late", late);
     this.#scheduleTurn();
@@ -283,7 +283,8 @@ export class Inspector {
     let outcome: ReplyResult = "no-address";
     for (const { address, ttlSeconds } of addresses) {
       if (sourcesFor(state.pod, address).length === 0) continue;
-      const expiresAtMs = nowMs + 1000 * Math.min(Math.max(ttlSeconds, this.#config.DNSMinimumTTL), MAX_TTL_SECONDS);
+      const lifetimeSeconds = Math.min(Math.max(ttlSeconds, this.#config.DNSMinimumTTL), MAX_TTL_SECONDS);
+      const expiresAtMs = nowMs + 1000 * lifetimeSeconds;
       const refusal = isTrusted ? undefined : "untrusted-resolver";
       const result = this.#observe(state, lists, { names, address, expiresAtMs, refusal }, nowMs);
       if (outcome !== "opened") outcome = result;
@@ -291,36 +292,55 @@ export class Inspector {
     return outcome;
   }
 
+  /** Opens one address of a reply if the pod's rules and limits allow it, and adds the outcome to the report. */
   #observe(state: PodState, lists: readonly string[], observation: Observation, nowMs: number): ReplyResult {
     const { address, expiresAtMs, names, refusal } = observation;
     const key = `${refusal} ${address} ${names.join()}`;
     const seen = state.recent.get(key) ?? { atMs: -Infinity, expiresAtMs: -Infinity };
     const isFresh = seen.atMs > Math.max(this.#updatedAtMs, nowMs - REPEAT_MS);
     if (isFresh && expiresAtMs - seen.expiresAtMs <= REPEAT_MS) return "opened";
-    const isEarly = seen.expiresAtMs - nowMs > (expiresAtMs - nowMs) / 2;
-    // The report must stay bounded while the dataplane's thread is too busy to take it.
-    const mayUse = (kind: keyof typeof LIMITS): boolean =>
-      state.unreported < LIMITS.open.burst && state.throttles[kind].reserve(nowMs, 0) === 0;
-    const report = (kind: keyof typeof LIMITS, reported: Observation, written: readonly Element[]): void => {
-      state.throttles[kind].reserve(nowMs, written.length || 1);
-      state.unreported += written.length || 1;
-      this.#report.observations.push({ ...reported, pod: state.pod.key, written });
-    };
-    const destinations = (lists.length > 0 && refusal) || this.#scope.destinationsIn(lists, address);
-    const kind = isEarly ? "renewed" : "open";
-    if (typeof destinations !== "string" && mayUse(kind)) {
-      const elements = elementsOf(state.pod, lists, address, destinations);
-      report(kind, observation, elements);
-      const failed = elements.filter((element) => this.#set.write(element, expiresAtMs - nowMs + OUTAGE_MARGIN_MS));
-      if (failed.length > 0) return "write-failed";
-      putRecent(state.recent, key, { atMs: nowMs, expiresAtMs }, MAX_REPEATS);
-      return "opened";
+
+    // A string is the reason why the address stays closed.
+    const destinations = lists.length > 0 && refusal ? refusal : this.#scope.destinationsIn(lists, address);
+    if (typeof destinations === "string") {
+      this.#recordClosed(state, observation, nowMs);
+      return destinations as ReplyResult;
     }
-    if (typeof destinations !== "string" && isEarly) return "opened";
-    const closed = typeof destinations === "string" ? observation : { ...observation, refusal: "over-limit" as const };
-    if (mayUse("closed")) report("closed", closed, []);
-    return typeof destinations === "string" ? (destinations as ReplyResult) : "over-limit";
+
+    const lifetimeMs = expiresAtMs - nowMs;
+    const isEarlyRenewal = seen.expiresAtMs - nowMs > lifetimeMs / 2;
+    const limit = isEarlyRenewal ? "renewed" : "open";
+    if (!isWithinLimit(state, limit, nowMs)) {
+      if (isEarlyRenewal) return "opened";
+      this.#recordClosed(state, { ...observation, refusal: "over-limit" }, nowMs);
+      return "over-limit";
+    }
+
+    const elements = elementsOf(state.pod, lists, address, destinations);
+    charge(state, limit, elements.length || 1, nowMs);
+    this.#report.observations.push({ ...observation, pod: state.pod.key, written: elements });
+    const failed = elements.filter((element) => this.#set.write(element, lifetimeMs + OUTAGE_MARGIN_MS));
+    if (failed.length > 0) return "write-failed";
+    putRecent(state.recent, key, { atMs: nowMs, expiresAtMs }, MAX_REPEATS);
+    return "opened";
   }
+
+  #recordClosed(state: PodState, observation: Observation, nowMs: number): void {
+    if (!isWithinLimit(state, "closed", nowMs)) return;
+    charge(state, "closed", 1, nowMs);
+    this.#report.observations.push({ ...observation, pod: state.pod.key, written: [] });
+  }
+}
+
+function isWithinLimit(state: PodState, limit: keyof typeof LIMITS, nowMs: number): boolean {
+  // The report must stay bounded while the dataplane's thread is too busy to take it.
+  return state.unreported < LIMITS.open.burst && state.throttles[limit].reserve(nowMs, 0) === 0;
+}
+
+/** Counts entries of the next report against one of a pod's limits. */
+function charge(state: PodState, limit: keyof typeof LIMITS, entries: number, nowMs: number): void {
+  state.throttles[limit].reserve(nowMs, entries);
+  state.unreported += entries;
 }
 
 function sizeOf({ bytes }: QueuedPacket): number {

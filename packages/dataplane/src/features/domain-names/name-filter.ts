@@ -5,7 +5,7 @@
  *     *.example.com    3 w w w 7 e x a m p l e 3 c o m 0
  *                                      └─────────────┘
  *
- * The filter only selects a queue. A false match makes a packet wait for the agent, and no match opens anything.
+ * The filter only selects a queue. A false match makes a packet wait for the agent, but never allows a connection.
  */
 import type { Operand, Statement } from "@bulrush/nftables";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
@@ -16,7 +16,7 @@ import { endingOf } from "./scope.ts";
 const SET = "signatures";
 const SIGNATURE_BYTES = 8;
 /** The offsets of a signature's two 32-bit words. */
-const WORDS = [0, 4] as const;
+const WORD_OFFSETS = [0, 4] as const;
 /** Clears the bit in which uppercase and lowercase letters differ. */
 const IGNORE_CASE = 0xdfdfdfdf;
 /** The question follows the UDP and DNS headers. Older kernels cannot load a word from an offset above 255. */
@@ -31,7 +31,9 @@ export function matchNames(table: DesiredTable, patterns: readonly string[]): St
   table.markSetDirty(SET);
   const alternatives: Statement[][] = [];
   for (let offset: number = OFFSETS.first; offset <= OFFSETS.last; offset++) {
-    const parts = WORDS.map((word): Operand => ({ kind: "raw", offset: offset + word, bytes: 4, mask: IGNORE_CASE }));
+    const parts = WORD_OFFSETS.map(
+      (word): Operand => ({ kind: "raw", offset: offset + word, bytes: 4, mask: IGNORE_CASE }),
+    );
     alternatives.push([match({ kind: "concat", parts }, "==", { kind: "set", name: SET })]);
   }
   return alternatives;
@@ -52,6 +54,6 @@ function signaturesOf(pattern: string): Buffer[] {
 
 /** The words are of type `mark`, which is in host byte order. */
 function formatElement(signature: Buffer): string {
-  const words = WORDS.map((offset) => (signature.readUInt32LE(offset) & IGNORE_CASE) >>> 0);
+  const words = WORD_OFFSETS.map((offset) => (signature.readUInt32LE(offset) & IGNORE_CASE) >>> 0);
   return words.map((word) => `0x${word.toString(16).padStart(8, "0")}`).join(" . ");
 }

@@ -110,10 +110,13 @@ export class QueueTable {
     ];
     const dispatch = (name: string, side: "src" | "dst", podRules: readonly RuleState[]): RuleState[] =>
       FAMILIES.map((family) => {
-        const chainOf = (text: string): string => `${name}-${text.replaceAll(":", "_")}`;
-        const addresses = ofFamily(pods, family);
-        for (const text of addresses) chains.push({ name: chainOf(text), rules: podRules });
-        const elements = new Map(addresses.map((text) => [text, { kind: "goto", chain: chainOf(text) } as const]));
+        // Each address has a chain of its own, and so its own rate limits.
+        const elements = new Map<string, { kind: "goto"; chain: string }>();
+        for (const podAddress of ofFamily(pods, family)) {
+          const chain = `${name}-${podAddress.replaceAll(":", "_")}`;
+          chains.push({ name: chain, rules: podRules });
+          elements.set(podAddress, { kind: "goto", chain });
+        }
         const map = `${name}-v${family}`;
         this.#table.registerMap({ name: map, key: addressKey(family), elements });
         return rule({ kind: "vmap", key: address(side, family), map });

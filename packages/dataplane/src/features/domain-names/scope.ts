@@ -74,7 +74,8 @@ export class Scope {
       if (key.includes("/")) this.#podNetworks.set(key, target !== undefined);
     }
     if (lists === undefined) return;
-    [this.#listsByPattern, this.#infixes] = [new Map(), new Map()];
+    this.#listsByPattern = new Map();
+    this.#infixes = new Map();
     this.#listsByEnding = new Map();
     for (const { id, patterns } of lists) {
       for (const pattern of patterns) {

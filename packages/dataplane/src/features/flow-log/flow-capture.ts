@@ -168,9 +168,10 @@ export class FlowCapture {
   }
 
   #schedule(delayMs: number): void {
-    this.#cancel = this.#options.clock.after(delayMs, () =>
-      this.#schedule(this.#guard(() => this.#poll()) ?? POLL_MS.busy),
-    );
+    this.#cancel = this.#options.clock.after(delayMs, () => {
+      const nextDelayMs = this.#guard(() => this.#poll());
+      this.#schedule(nextDelayMs ?? POLL_MS.busy);
+    });
   }
 
   /** Does one slice of work, and returns the delay until the next. */
@@ -182,8 +183,13 @@ export class FlowCapture {
       return 0;
     }
     if (nowMs - this.#lastMs.open >= RETRY_MS) this.#openSources();
-    const delayMs = POLL_MS[this.#read(SLICE_MS)];
-    if (nowMs - this.#lastMs.close < WINDOW_MS) return delayMs > 0 && this.#continueDump(nowMs) ? 0 : delayMs;
+    const load = this.#read(SLICE_MS);
+    const delayMs = POLL_MS[load];
+    if (nowMs - this.#lastMs.close < WINDOW_MS) {
+      // A dump gets only the time that events leave.
+      const hasDumped = load !== "behind" && this.#continueDump(nowMs);
+      return hasDumped ? 0 : delayMs;
+    }
     this.#closeWindow();
     this.#send();
     return this.#outbox.length > 0 ? 0 : delayMs;
@@ -259,7 +265,10 @@ export class FlowCapture {
   #adopt(tally: Tally): void {
     const pod = this.pods.at(addressAt(tally.flow, tally.direction));
     const hasTime = pod !== undefined && this.#options.clock.monotonicMs() - this.#lastMs.close < DRAIN_MS.handover;
-    if (!hasTime) return void this.#waiting.push(tally);
+    if (!hasTime) {
+      this.#waiting.push(tally);
+      return;
+    }
     const adopted = { ...tally, pod, isWaiting: false };
     this.#options.onTally?.(adopted);
     this.#outbox.push({ ...adopted, verdicts: this.judge.decide(adopted) });
@@ -286,7 +295,8 @@ export class FlowCapture {
     if (this.#dump === undefined) {
       const bucketMs = floorTo(this.#options.clock.nowMs() - DUMP_DELAY_MS, BUCKET_MS);
       const isUrgent = this.#hasLostEvents || bucketMs !== this.#dumpedBucketMs;
-      if (nowMs - this.#lastMs.dump < (isUrgent ? MIN_DUMP_INTERVAL_MS : this.#dumpIntervalMs)) return false;
+      const intervalMs = isUrgent ? MIN_DUMP_INTERVAL_MS : this.#dumpIntervalMs;
+      if (nowMs - this.#lastMs.dump < intervalMs) return false;
       this.#dumpedBucketMs = bucketMs;
       this.#dump = { flows: this.#options.kernel.dumpFlows(), includesClosed: this.#hasLostEvents };
       this.#lastMs.dump = nowMs;
@@ -369,8 +379,10 @@ export class FlowCapture {
       }
     }
     const hasUntracked = this.#hostEndpoints.values().some(Boolean);
-    for (const message of [blindSpot(), hasUntracked && "Traffic that doNotTrack policy allows is not recorded"])
-      if (message) this.#addGap("partial", message, undefined, sinceMs);
+    const unseen = blindSpot();
+    if (unseen) this.#addGap("partial", unseen, undefined, sinceMs);
+    if (hasUntracked)
+      this.#addGap("partial", "Traffic that doNotTrack policy allows is not recorded", undefined, sinceMs);
   }
 
   #guard<T>(work: () => T): T | undefined {

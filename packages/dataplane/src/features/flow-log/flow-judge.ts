@@ -27,6 +27,11 @@ export interface JudgeOptions extends Pick<Host, "clock" | "config"> {
   readonly replacedByStaged?: () => ReadonlySet<string>;
 }
 
+interface LoadedPolicy {
+  readonly evaluator: FlowEvaluator;
+  readonly policyIds: FlowInputs["policyIds"];
+}
+
 /** Finds the deciding rule and the staged verdict of a flow, once per flow and policy revision. */
 export class FlowJudge {
   readonly #options: JudgeOptions;
@@ -35,7 +40,7 @@ export class FlowJudge {
   readonly #results = new Map<string, Verdicts>();
   /** The addresses that have entered or left an IP set since the cache was last checked. */
   readonly #moved = new Set<string>();
-  #current: { readonly evaluator: FlowEvaluator; readonly policyIds: FlowInputs["policyIds"] } | undefined;
+  #current: LoadedPolicy | undefined;
   #replaced: ReadonlySet<string> | undefined;
   #hasSeenStaged = false;
   #isStale = false;
@@ -144,14 +149,15 @@ export class FlowJudge {
     return applies ? { decision, staged: describe(staged) } : { decision };
   }
 
-  #load() {
+  #load(): LoadedPolicy {
     if (this.#current !== undefined) return this.#current;
     const inputs = this.#options.inputs();
     const isResolved: FlowInputs["isResolved"] = (flow, patterns) => {
       this.#nameLookups++;
       return inputs.isResolved(flow, patterns);
     };
-    return (this.#current = { evaluator: new FlowEvaluator({ ...inputs, isResolved }), policyIds: inputs.policyIds });
+    this.#current = { evaluator: new FlowEvaluator({ ...inputs, isResolved }), policyIds: inputs.policyIds };
+    return this.#current;
   }
 }
 

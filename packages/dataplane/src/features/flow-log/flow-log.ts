@@ -132,8 +132,10 @@ export class FlowLog implements Reconciler {
   onDrop(name: DropName, packet: DroppedPacket): void {
     const { endpoints, interfaces } = this.#host;
     // The source address may be forged, so only the interface tells the sender.
-    const pod = endpoints.ownerOf(interfaces.byIndex(packet.inputDevice ?? 0)?.name ?? "");
-    if (AUTOCONFIGURATION.test(packet.source) && !(pod && name === "router-message")) return;
+    const interfaceName = interfaces.byIndex(packet.inputDevice ?? 0)?.name ?? "";
+    const pod = endpoints.ownerOf(interfaceName);
+    const isPodRouterMessage = pod !== undefined && name === "router-message";
+    if (AUTOCONFIGURATION.test(packet.source) && !isPodRouterMessage) return;
     this.#drops.onSample(name, packet, pod?.id.workload);
     const [sender] = pod ? addressesOf(pod.endpoint) : [];
     const isFromHost = packet.inputDevice === undefined && this.#capture.pods.at(packet.destination) === undefined;
@@ -206,6 +208,7 @@ export class FlowLog implements Reconciler {
   #isTrusted(resolver: string, isService: boolean): boolean {
     const { DNSTrustedServers: servers } = this.#host.config;
     this.#resolvers ??= new Set([...servers.map(canonicalAddress), ...this.#domainNames.trustedResolvers().addresses]);
+    // An entry that names a Service has no canonical address.
     const namesService = this.#resolvers.has(undefined);
     return this.#resolvers.has(resolver) || (isService && namesService && !this.#knowsResolvers);
   }

@@ -54,7 +54,8 @@ export class LocalPods {
     this.#byKey.delete(key);
     if (workload === undefined) return;
     const sandbox = this.#sandboxes.find(({ otherVeths }) => addresses.includes(otherVeths?.addresses[0] ?? ""));
-    const pod = { workload, addresses, sandbox, namespace: /^([^/]+)\//.exec(workload.id.workload)?.[1] };
+    const namespace = /^([^/]+)\//.exec(workload.id.workload)?.[1];
+    const pod = { workload, addresses, sandbox, namespace };
     this.#byKey.set(key, pod);
     for (const address of addresses) this.#byAddress.set(address, pod);
   }

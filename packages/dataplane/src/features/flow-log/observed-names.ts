@@ -24,9 +24,16 @@ interface Lookup {
   atMs: number;
 }
 
+interface PodLookups {
+  /** By resolved address. */
+  readonly lookups: Map<string, Lookup[]>;
+  /** The addresses of the pod's resolvers that are Services. */
+  readonly services: Map<string, true>;
+}
+
 /** Remembers for which names each pod has resolved an address. The names label flows, and open nothing. */
 export class ObservedNames {
-  readonly #pods = new WeakMap<Pod, { lookups: Map<string, Lookup[]>; services: Map<string, true> }>();
+  readonly #pods = new WeakMap<Pod, PodLookups>();
   readonly #isTrusted: (resolver: string, isService: boolean) => boolean;
 
   constructor(isTrusted: (resolver: string, isService: boolean) => boolean) {
@@ -82,7 +89,7 @@ export class ObservedNames {
     return lookups.filter(({ resolver }) => this.#isTrusted(resolver, known.services.has(resolver)));
   }
 
-  #of(pod: Pod) {
+  #of(pod: Pod): PodLookups {
     return getOrInsert(this.#pods, pod, () => ({ lookups: new Map(), services: new Map() }));
   }
 }

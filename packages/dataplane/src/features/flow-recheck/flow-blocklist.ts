@@ -113,9 +113,11 @@ export class FlowBlocklist {
       const table = nft.readTable(tableOf(family).family, TABLE_NAME);
       if (table === undefined) continue;
       this.#isRecheckDue ||= table.chains.has(RECHECK_MARKER_CHAIN);
-      const expiresAtMs = Number(EXPIRY_COMMENT.exec(table.chains.get(HOOKS[0])?.rules[0]?.comment ?? "")?.[1] ?? 0);
+      const comment = table.chains.get(HOOKS[0])?.rules[0]?.comment ?? "";
+      const expiresAtMs = Number(EXPIRY_COMMENT.exec(comment)?.[1] ?? 0);
+      const remainingMs = Math.max(expiresAtMs - now.unixMs, 0);
       // Cap how much longer the flows stay blocked, because the wall clock may have been set back.
-      const untilMs = now.monotonicMs + Math.min(Math.max(expiresAtMs - now.unixMs, 0), BLOCK_MS);
+      const untilMs = now.monotonicMs + Math.min(remainingMs, BLOCK_MS);
       const elements = table.sets.get(shapeOf(family).name)?.elements ?? new Set<string>();
       for (const element of elements) this.#expiries[family].set(element, untilMs);
       if (table.sets.has(shapeOf(family).name)) this.#written.add(family);
@@ -208,10 +210,11 @@ export class FlowBlocklist {
       const expiresAtMs = Math.ceil(now.unixMs + lastMs - now.monotonicMs);
       const all = [...elements.keys()];
       const isDue = this.#isRecheckDue && family === 4;
-      const isInPlace = this.#written.delete(family);
-      nft.run(
-        replaceTable(family, this.#missingFeatures, all.slice(0, BATCH_ELEMENTS), { expiresAtMs, isDue, isInPlace }),
-      );
+      const isInPlace = this.#written.has(family);
+      // If the write throws, the next one recreates the table.
+      this.#written.delete(family);
+      const firstBatch = all.slice(0, BATCH_ELEMENTS);
+      nft.run(replaceTable(family, this.#missingFeatures, firstBatch, { expiresAtMs, isDue, isInPlace }));
       if (all.length > 0 || isInPlace) this.#written.add(family);
       for (let i = BATCH_ELEMENTS; i < all.length; i += BATCH_ELEMENTS)
         nft.run(new Transaction().addElements(tableOf(family), shapeOf(family), all.slice(i, i + BATCH_ELEMENTS)));

@@ -215,7 +215,8 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
     const addresses = this.#queued;
     this.#queued = new Map();
     const parts = this.#host.kernel.conntrack.flowsOf(addresses.keys());
-    return (this.#sweep = { addresses, parts, undecided: [], reads: 0, busyMs: 0, isListed: false });
+    this.#sweep = { addresses, parts, undecided: [], reads: 0, busyMs: 0, isListed: false };
+    return this.#sweep;
   }
 
   /** Runs one turn, and the steps that need the rules to be consistent, which they are only during an apply. */
@@ -272,12 +273,10 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
         const part = sweep.parts.next();
         // With few flows, the first read walks the kernel's whole hash table and little else remains. Ending the turn
         // here would cost a second apply.
-        if (sweep.reads++ === 0) endMs = clock.monotonicMs() + durationMs;
+        if (sweep.reads === 0) endMs = clock.monotonicMs() + durationMs;
+        sweep.reads++;
         if (part.done) sweep.isListed = true;
-        else
-          for (const entry of part.value)
-            if (isSpared(entry.flow, sweep.addresses)) sweep.undecided.push(entry);
-            else sweep.error = tryDelete(entry) ?? sweep.error;
+        else sweepEntries(sweep, part.value);
       }
     } catch (error) {
       sweep.error = error;
@@ -290,13 +289,22 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   #mustRetry(step: "purge" | "sweep", error: unknown, context: ApplyContext): boolean {
     if (error !== undefined) {
       context.fail("delete the conntrack entries of released addresses", error);
-      if (++this.#attempts[step] < MAX_ATTEMPTS) return true;
+      this.#attempts[step]++;
+      if (this.#attempts[step] < MAX_ATTEMPTS) return true;
       context.log("warn", "Gave up deleting conntrack entries; the next workload may inherit them", {
         error: messageOf(error),
       });
     }
     this.#attempts[step] = 0;
     return false;
+  }
+}
+
+/** Deletes the entries, except those that may be a new owner's, which wait for a policy verdict. */
+function sweepEntries(sweep: Sweep, entries: readonly FlowEntry[]): void {
+  for (const entry of entries) {
+    if (isSpared(entry.flow, sweep.addresses)) sweep.undecided.push(entry);
+    else sweep.error = tryDelete(entry) ?? sweep.error;
   }
 }
 

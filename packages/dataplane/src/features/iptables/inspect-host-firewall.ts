@@ -54,9 +54,9 @@ function findProbes(kernel: Pick<RouteConnection, "links" | "routes">, prefixes:
     const routes = kernel.routes({ family });
     const local = routes.flatMap(({ destination, device = 0 }) => {
       const cidr = parseCidr(destination);
-      return cidr !== undefined && isHostCidr(cidr) && isWorkloadInterface(links.get(device)?.name ?? "", prefixes)
-        ? [cidr]
-        : [];
+      if (cidr === undefined || !isHostCidr(cidr)) return [];
+      const interfaceName = links.get(device)?.name ?? "";
+      return isWorkloadInterface(interfaceName, prefixes) ? [cidr] : [];
     });
     return podProbes({
       family,

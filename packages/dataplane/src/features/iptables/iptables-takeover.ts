@@ -9,7 +9,7 @@ import { repeat } from "../../core/repeat.ts";
 import { enabledFamilies } from "../../kernel/kernel-support.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import { EMPTY_TOPOLOGY, type Topology } from "../policy/render/topology.ts";
-import { acceptRules, NO_ACCEPT_RULES, planAcceptRules } from "./accept-rules.ts";
+import { type AcceptRules, acceptRules, NO_ACCEPT_RULES, planAcceptRules } from "./accept-rules.ts";
 import { isFelixChain, isFelixRule, OWN_CHAIN_PREFIX, planRemoval } from "./felix-rules.ts";
 import { failedRemoval, hostEndpointDependency, legacyLeftovers } from "./leftover-problems.ts";
 import { commitToSharedTables, readSharedTable } from "./shared-table.ts";
@@ -159,7 +159,7 @@ export class IptablesTakeover implements Reconciler {
     return needsFilter ? [readSharedTable(nft, { family, name: "filter" }, "reachable")] : [];
   }
 
-  #desired(family: Family) {
+  #desired(family: Family): AcceptRules {
     const { config } = this.#host;
     // Without Bulrush's table for an IP family, accept rules would let its traffic bypass the host firewall unchecked.
     return this.#wantsAcceptRules && enabledFamilies(config).includes(family)

@@ -29,15 +29,17 @@ export function clusterRanges({ hostname, nodes, pools, podAddresses }: ClusterA
   const nodeAddresses = nodes
     .flatMap((node) => [node.ipv4_addr, node.ipv6_addr])
     .flatMap((cidr) => (cidr === "" ? [] : cidr.split("/", 1)));
-  const known = [...pools, ...nodeAddresses, ...nodes.flatMap(({ pod_cidrs = [] }) => pod_cidrs)];
+  const podCidrs = nodes.flatMap(({ pod_cidrs = [] }) => pod_cidrs);
+  const known = [...pools, ...nodeAddresses, ...podCidrs];
   const ownCidrs = nodes.find((node) => node.hostname === hostname)?.pod_cidrs ?? [];
   const hasRanges = pools.length > 0 || nodes.every(({ pod_cidrs = [] }) => pod_cidrs.length > 0);
-  if (hasRanges && areWithin(podAddresses, [...ownCidrs, ...pools])) return withoutOverlaps(known);
+  const podsUseRanges = hasRanges && areWithin(podAddresses, [...ownCidrs, ...pools]);
+  if (podsUseRanges) return withoutOverlaps(known);
 
-  const isPublic = (family: Family): boolean => {
+  const hasPublicAddress = (family: Family): boolean => {
     const inUse = [...podAddresses, ...nodeAddresses].filter((address) => address.includes(":") === (family === 6));
     return !areWithin(inUse, PRIVATE);
   };
-  const wholeFamilies = ([4, 6] as const).filter(isPublic).map((family) => EVERY_ADDRESS[family]);
+  const wholeFamilies = ([4, 6] as const).filter(hasPublicAddress).map((family) => EVERY_ADDRESS[family]);
   return withoutOverlaps([...known, ...PRIVATE, ...wholeFamilies]);
 }

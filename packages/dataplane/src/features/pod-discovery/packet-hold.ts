@@ -34,7 +34,7 @@ export const MAX_HELD_PACKETS = 256;
 const COPY_BYTES = 48;
 const RETRY_MS = 10_000;
 
-/** A pod whose rules are in. Times are monotonic. */
+/** A pod whose rules are programmed. Times are monotonic. */
 interface Admission extends AttachedPod {
   readonly sinceMs: number;
   /** Until this time, all packets of the pod wait. */
@@ -131,8 +131,10 @@ export class PacketHold implements Reconciler {
   async stop(): Promise<void> {
     this.#timer.cancel();
     // Closing the queue drops its packets. Treat them like those that arrive while no agent runs.
-    const release = (held: Held): void =>
-      held.packet.release(this.#isApplying || this.#planRelease(held).drop ? "drop" : "accept");
+    const release = (held: Held): void => {
+      const mustDrop = this.#isApplying || this.#planRelease(held).drop !== undefined;
+      held.packet.release(mustDrop ? "drop" : "accept");
+    };
     for (const held of [...this.#held.values()].flat()) release(held);
     this.#held.clear();
     const queue = this.#queue;
@@ -269,12 +271,16 @@ export class PacketHold implements Reconciler {
     const nowMs = this.#host.clock.monotonicMs();
     let nextMs = Infinity;
     for (const [index, held] of this.#held) {
-      const waiting = held.filter((entry) => {
+      const waiting: Held[] = [];
+      for (const entry of held) {
         const { atMs, drop } = this.#planRelease(entry);
-        if (atMs <= nowMs) this.#release(entry.packet, drop);
-        else nextMs = Math.min(nextMs, atMs);
-        return atMs > nowMs;
-      });
+        if (atMs <= nowMs) {
+          this.#release(entry.packet, drop);
+          continue;
+        }
+        waiting.push(entry);
+        nextMs = Math.min(nextMs, atMs);
+      }
       if (waiting.length === 0) this.#held.delete(index);
       else this.#held.set(index, waiting);
     }
@@ -308,7 +314,8 @@ export class PacketHold implements Reconciler {
       // The packet passed its bridge port before the port's addresses were known, and policy goes by its source.
       const isSpoofed = pod.isBridged && !pod.addresses.includes(source);
       if (isSpoofed) return { atMs: -Infinity, drop: "spoofed-source" };
-      // Until the apply that ends an unpublished pod's hold, the second queue takes the outside for another node.
+      // The cluster's ranges are programmed by the apply that ends an unpublished pod's hold. Before it, a released
+      // packet to an external address would be queued again, as if it were for another node.
       const awaitsApply = !pod.isPublished && pod.holdUntilMs > this.#renderedAtMs;
       return { atMs: awaitsApply ? Infinity : pod.holdUntilMs };
     }

@@ -143,13 +143,7 @@ export class PodAttachments implements Reconciler {
       this.#dirty = true;
       this.#host.endpoints.onUpdate(message);
     } else if (message.msg === "SandboxesUpdate") {
-      const matched = message.sandboxes.filter(({ endpoint }) => endpoint !== "none");
-      const keyOf = ({ workload }: MatchedSandbox): string =>
-        workloadKey({ orchestrator: "k8s", workload, endpoint: "eth0" });
-      const vethsOf = (sandbox: MatchedSandbox): string[] => [sandbox.interface, ...(sandbox.otherVeths?.names ?? [])];
-      this.#sandboxes = new Map(message.sandboxes.flatMap((each) => vethsOf(each).map((name) => [name, each])));
-      this.#sandboxOf = new Map(matched.map((sandbox) => [keyOf(sandbox), sandbox]));
-      this.#dirty = true;
+      this.#setSandboxes(message.sandboxes);
     } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#host.config.FelixHostname) {
       const nodeAddresses = [message.ipv4_addr, message.ipv6_addr].map((cidr) => cidr.split("/")[0] ?? "");
       this.#node = { podCidrs: message.pod_cidrs ?? [], nodeAddresses };
@@ -176,9 +170,11 @@ export class PodAttachments implements Reconciler {
       if (via === undefined) return singleAddress(route.destination) !== undefined;
       // Routes to other nodes change frequently, so ignore a change unless it could affect whether its interface counts
       // as an uplink.
-      return (kind === "route" ? this.#routes?.transit : this.#routes?.defaults)?.has(device) !== true;
+      const knownUplinks = kind === "route" ? this.#routes?.transit : this.#routes?.defaults;
+      return knownUplinks?.has(device) !== true;
     });
-    if (!isOnBridge && (!isRelevant || this.#routes === undefined)) return false;
+    const affectsSummary = isRelevant && this.#routes !== undefined;
+    if (!isOnBridge && !affectsSummary) return false;
     this.queueResync();
     return true;
   }
@@ -238,6 +234,21 @@ export class PodAttachments implements Reconciler {
     const isPort = (name: string): boolean => this.#discovery?.links.byName.get(name)?.master !== undefined;
     Object.assign(context.protection, assessPods(this.#pods.values(), { ...this.#host, bridgeError, isPort }));
     this.#notices.report(context);
+  }
+
+  #setSandboxes(sandboxes: readonly MatchedSandbox[]): void {
+    const byVeth = new Map<string, MatchedSandbox>();
+    const byWorkload = new Map<string, MatchedSandbox>();
+    for (const sandbox of sandboxes) {
+      byVeth.set(sandbox.interface, sandbox);
+      for (const name of sandbox.otherVeths?.names ?? []) byVeth.set(name, sandbox);
+      if (sandbox.endpoint === "none") continue;
+      const key = workloadKey({ orchestrator: "k8s", workload: sandbox.workload, endpoint: "eth0" });
+      byWorkload.set(key, sandbox);
+    }
+    this.#sandboxes = byVeth;
+    this.#sandboxOf = byWorkload;
+    this.#dirty = true;
   }
 
   #update({ endpoint, id }: LocalWorkload): void {
@@ -317,9 +328,9 @@ export class PodAttachments implements Reconciler {
     const veths = this.#vethsByAddress(links, context);
     const requests = unbound.flatMap((pod) => {
       const { workload } = pod.workload.id;
-      const found = [...new Set(pod.addresses.flatMap((address) => veths.get(address) ?? []))].filter(
-        ({ index }) => (this.#recordedPods.get(index) ?? workload) === workload,
-      );
+      const withAddress = new Set(pod.addresses.flatMap((address) => veths.get(address) ?? []));
+      // A veth that the runtime has named for another pod is never a candidate.
+      const found = [...withAddress].filter(({ index }) => (this.#recordedPods.get(index) ?? workload) === workload);
       // An AWS veth's name contains the same hash of the pod's name as the endpoint's interface name.
       const hash = pod.workload.endpoint.name.slice(-11);
       const certain = found.filter(({ name }) => name === `eni${hash}`);
@@ -329,7 +340,9 @@ export class PodAttachments implements Reconciler {
       pod.seenOnVeth ||= found.length > 0;
       // Prefer veths that never had an endpoint, so that a leftover veth cannot block a pod that reuses its address.
       const unused = found.filter(({ index }) => !this.#used.has(index));
-      const candidates = [certain, unused].find(({ length }) => length > 0) ?? found;
+      let candidates = found;
+      if (certain.length > 0) candidates = certain;
+      else if (unused.length > 0) candidates = unused;
       const mayBeStale = pod.mayBeStale && certain.length === 0;
       const previous = this.#ageBinding(pod, nowMs);
       return { pod, addresses: pod.addresses, candidates, mayBeStale, previous };
@@ -470,7 +483,9 @@ export class PodAttachments implements Reconciler {
     for (const { link } of sandboxes) {
       const bridge = links.bridgeOf(link);
       this.#used.add(link.index);
-      if (bridge !== undefined) for (const indexes of [this.#used, this.#cniBridges]) indexes.add(bridge.index);
+      if (bridge === undefined) continue;
+      this.#used.add(bridge.index);
+      this.#cniBridges.add(bridge.index);
     }
     const network = classifyLinks({
       ...this.#node,
@@ -528,9 +543,12 @@ export class PodAttachments implements Reconciler {
       return index === undefined ? [] : { index, addresses, isBridged, isPublished };
     });
     // No other node needs to learn the addresses of a pod's other veths.
-    for (const { otherVeths } of this.#host.endpoints.all())
-      for (const { index } of otherVeths?.names.flatMap((name) => links.byName.get(name) ?? []) ?? [])
-        pods.push({ index, addresses: otherVeths?.addresses ?? [], isBridged: false, isPublished: true });
+    for (const { otherVeths } of this.#host.endpoints.all()) {
+      if (otherVeths === undefined) continue;
+      const veths = otherVeths.names.flatMap((name) => links.byName.get(name) ?? []);
+      for (const { index } of veths)
+        pods.push({ index, addresses: otherVeths.addresses, isBridged: false, isPublished: true });
+    }
     for (const { index } of pods) this.#owned.add(index);
     return { links, network, pods };
   }
@@ -552,7 +570,8 @@ export class PodAttachments implements Reconciler {
       explained.add(binding.veth.name);
     }
     const guests = links.all.filter((link) => link.kind === "tun" || links.isBridgedVeth(link));
-    for (const { index, name } of new Set(guests.flatMap((link) => links.bridgeOf(link) ?? [])))
+    const bridgesWithGuests = new Set(guests.flatMap((link) => links.bridgeOf(link) ?? []));
+    for (const { index, name } of bridgesWithGuests)
       if (network.bridges.includes(name) && !this.#used.has(index))
         notices.push(notice.overlappingBridge(name, isBlocked));
     const podLinks = new Set([...network.interfaces, ...network.podPorts]);

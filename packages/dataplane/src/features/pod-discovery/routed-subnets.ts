@@ -22,21 +22,24 @@ export function subnetsBehind(
   podCidrs: readonly string[],
 ): string[] {
   const own = routes.filter(({ via = "" }) => addresses.includes(via));
-  const length = ({ destination }: Route): number => Number(destination.split("/")[1]);
-  return withoutOverlaps(
-    own.flatMap((route) => {
-      const preferred = routes.filter(
-        (other) =>
-          !own.includes(other) && (length(other) - length(route) || (route.metric ?? 0) - (other.metric ?? 0)) >= 0,
-      );
-      const holes = [...UNROUTABLE, ...podCidrs, ...preferred.map(({ destination }) => destination)];
-      const cidr = parseCidr(route.destination);
-      return cidr
-        ? subtractCidrs(
-            cidr,
-            holes.flatMap((hole) => parseCidr(hole) ?? []),
-          ).map(formatCidr)
-        : [];
-    }),
-  );
+  const subnets = own.flatMap((route) => {
+    const cidr = parseCidr(route.destination);
+    if (cidr === undefined) return [];
+    const preferred = routes.filter((other) => !own.includes(other) && mayOverride(other, route));
+    const excluded = [...UNROUTABLE, ...podCidrs, ...preferred.map(({ destination }) => destination)];
+    const holes = excluded.flatMap((text) => parseCidr(text) ?? []);
+    return subtractCidrs(cidr, holes).map(formatCidr);
+  });
+  return withoutOverlaps(subnets);
+}
+
+/** Returns whether `route` has a longer prefix than `other`, or an equally long one and no higher metric. */
+function mayOverride(route: Route, other: Route): boolean {
+  const extraBits = prefixLengthOf(route) - prefixLengthOf(other);
+  if (extraBits) return extraBits > 0;
+  return (route.metric ?? 0) <= (other.metric ?? 0);
+}
+
+function prefixLengthOf({ destination }: Route): number {
+  return Number(destination.split("/")[1]);
 }

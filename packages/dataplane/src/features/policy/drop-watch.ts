@@ -32,7 +32,7 @@ interface Series {
 interface WatchedChain {
   readonly table: TableRef;
   readonly chain: DropChain;
-  /** The last value of the chain's counter. */
+  /** The last value of the chain's counter, or NaN if the next value is only a baseline. */
   packets: number;
 }
 
@@ -96,10 +96,11 @@ export class DropWatch implements Reconciler {
     try {
       for (const watched of this.#chains.values().filter(isWanted)) {
         const { chain, packets: before, table } = watched;
-        watched.packets = Number(kernel.nft.rules(table.family, table.name, chain.name).at(-1)?.counter?.packets ?? 0);
+        const lastRule = kernel.nft.rules(table.family, table.name, chain.name).at(-1);
+        watched.packets = Number(lastRule?.counter?.packets ?? 0);
         // A lower value means that the chain was recreated.
         const added = watched.packets - (watched.packets < before ? 0 : before);
-        if (!(added > 0)) continue;
+        if (Number.isNaN(added) || added <= 0) continue;
         counters.drops[chain.drop] = (counters.drops[chain.drop] ?? 0) + added;
         // Only IP packets are sampled, and a bridged pod whose ARP is dropped soon sends no others.
         if (!config.packetLog || table.family === "bridge") this.#note(chain.drop, "", "");
@@ -116,7 +117,8 @@ export class DropWatch implements Reconciler {
     pod: string | undefined,
   ): void {
     const to = port === undefined ? destination : joinHostPort(destination, port);
-    this.#note(name, pod ?? source, `, such as from ${source}${pod === undefined ? "" : ` (pod ${pod})`} to ${to}`);
+    const from = pod === undefined ? source : `${source} (pod ${pod})`;
+    this.#note(name, pod ?? source, `, such as from ${from} to ${to}`);
   }
 
   #watch(table: TableRef, chain: DropChain, packets: number): void {
@@ -131,20 +133,25 @@ export class DropWatch implements Reconciler {
     const message = `The built-in rule ${name} keeps dropping ${drops}${example}`;
     const notice = { kind: "PacketsDropped", subject: name, message, remedy } as const;
     const missing = sender === "" ? PERSISTENCE.polls : PERSISTENCE.samples;
-    const series = this.#series.get(`${name} ${sender}`) ?? { notice, firstMs: nowMs, lastMs: nowMs, missing };
-    putRecent(this.#series, `${name} ${sender}`, { ...series, lastMs: nowMs, missing: series.missing - 1 }, MAX_SERIES);
+    const key = `${name} ${sender}`;
+    const series = this.#series.get(key) ?? { notice, firstMs: nowMs, lastMs: nowMs, missing };
+    putRecent(this.#series, key, { ...series, lastMs: nowMs, missing: series.missing - 1 }, MAX_SERIES);
   }
 
   #assess(): void {
     const { clock, requestApply } = this.#host;
     const { pauseMs, spanMs } = PERSISTENCE;
     const byName = new Map<string, PodNotice>();
-    for (const [key, { firstMs, lastMs, missing, notice }] of this.#series)
-      if (clock.monotonicMs() - lastMs >= pauseMs) this.#series.delete(key);
-      else if (lastMs - firstMs >= spanMs && missing <= 0)
-        if (!byName.has(notice.subject) || this.#notices.includes(notice))
-          // Keeping the reported sender while it lasts keeps the node's report from changing with every packet.
-          byName.set(notice.subject, notice);
+    for (const [key, { firstMs, lastMs, missing, notice }] of this.#series) {
+      if (clock.monotonicMs() - lastMs >= pauseMs) {
+        this.#series.delete(key);
+        continue;
+      }
+      const isPersistent = lastMs - firstMs >= spanMs && missing <= 0;
+      if (!isPersistent) continue;
+      // Prefer the sender that is already reported, so that the node's report does not change with every packet.
+      if (!byName.has(notice.subject) || this.#notices.includes(notice)) byName.set(notice.subject, notice);
+    }
     const previous = this.#notices;
     this.#notices = [...byName.values()];
     if (new Set(previous).symmetricDifference(new Set(this.#notices)).size > 0) requestApply();

@@ -37,7 +37,8 @@ export class KernelCheck implements Reconciler {
     const { config, endpoints } = this.#host;
     const { fixed, pods } = this.#managers;
     const { connectionLimits, discoveredPods, dscp, ipip, podBridges, vxlan } = fixed.topology;
-    const nets = [...pods.cidrs, ...[...endpoints.all()].flatMap(({ endpoint }) => addressesOf(endpoint))];
+    const podAddresses = [...endpoints.all()].flatMap(({ endpoint }) => addressesOf(endpoint));
+    const nets = [...pods.cidrs, ...podAddresses];
     const families = new Set(nets.map(familyOf));
     const hasOwnTunnel = ipip || vxlan[4] || vxlan[6] || config.wireguard[4] || config.wireguard[6];
     return {

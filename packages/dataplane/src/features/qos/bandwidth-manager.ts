@@ -54,9 +54,12 @@ export class BandwidthManager implements Reconciler {
       for (let round = 0; round < ROUNDS; round++) {
         const steps = this.#plan(access, isResync, names).filter(({ owner }) => !failedInterfaces.has(owner));
         if (steps.length === 0) break;
-        if (this.#listedOnce && round === 0)
-          context.repaired(driftOf(steps.filter(({ owner }) => !changed.has(owner))));
-        for (const { error, index } of access.apply(steps.map(({ operation }) => operation))) {
+        if (this.#listedOnce && round === 0) {
+          const repairs = steps.filter(({ owner }) => !changed.has(owner));
+          context.repaired(driftOf(repairs));
+        }
+        const failures = access.apply(steps.map(({ operation }) => operation));
+        for (const { error, index } of failures) {
           if (hasErrno(error, "ENODEV", "ENOENT")) continue;
           const owner = steps[index]?.owner ?? "";
           context.fail(`limit the bandwidth of ${owner}`, error);

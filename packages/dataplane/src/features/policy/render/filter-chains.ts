@@ -87,12 +87,13 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
   // With the RETURN allow action, established flows come back from the endpoint chain. Return them here, so that
   // DefaultEndpointToHostAction does not drop a workload's replies to its host.
   if (config.NftablesFilterAllowAction === "RETURN") rules.push(rule(established(), COUNTER, verdict(RETURN)));
-  const action =
-    config.DefaultEndpointToHostAction === "DROP"
-      ? dropAs("workload-to-host", "refuse")
-      : [COUNTER, verdict(config.DefaultEndpointToHostAction === "ACCEPT" ? ACCEPT : RETURN)];
-  rules.push(commented("Configured DefaultEndpointToHostAction", ...action));
+  rules.push(commented("Configured DefaultEndpointToHostAction", ...endpointToHostAction(config)));
   return chain(LAYER, CHAIN.workloadToHost, rules);
+}
+
+function endpointToHostAction({ DefaultEndpointToHostAction: action }: DataplaneConfig): Statement[] {
+  if (action === "DROP") return dropAs("workload-to-host", "refuse");
+  return [COUNTER, verdict(action === "ACCEPT" ? ACCEPT : RETURN)];
 }
 
 /** Renders `cali-FORWARD`, which applies workload and apply-on-forward policy to forwarded packets. */

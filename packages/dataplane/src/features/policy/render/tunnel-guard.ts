@@ -168,14 +168,21 @@ export function tunnelGuard(
   const passReplies = endpoints
     .filter(({ devices, traffic }) => devices.length === 0 && traffic.port !== undefined)
     .map(({ matches }) => rule(...matches, inDirection("reply"), verdict(RETURN)));
+  const markPeers = (endpoint: Endpoint): RuleState[] => {
+    const fromLoopback = [equals(meta("iifname"), "lo")];
+    const peers = [fromLoopback, ...external.map((net) => [net]), ...senders(endpoint, inputs, family)];
+    return peers.map((from) => rule(...endpoint.matches, ...from, setMark(config.marks.scratch1), verdict(RETURN)));
+  };
+  const dropInTransit = (endpoint: Endpoint): RuleState[] => {
+    const destinationSets = endpoint.peers.length > 0 ? [SETS.nodes, endpoint.peerSet] : [SETS.nodes];
+    return destinationSets.map((set) =>
+      drop(endpoint, "on their way to a node", inSet(destination, set), ...dropAs("tunnel-transit")),
+    );
+  };
   const chains = [
     chain(LAYER, CHAIN.tunnelPeers, [
       ...local.map(({ matches }) => rule(...matches, clearMark(config.marks.scratch1))),
-      ...local.flatMap((endpoint) =>
-        [[equals(meta("iifname"), "lo")], ...external.map((net) => [net]), ...senders(endpoint, inputs, family)].map(
-          (sender) => rule(...endpoint.matches, ...sender, setMark(config.marks.scratch1), verdict(RETURN)),
-        ),
-      ),
+      ...local.flatMap(markPeers),
     ]),
     chain(LAYER, CHAIN.tunnelInput, [
       ...fromWorkload.map((from) => rule(...from, goto(layered(LAYER, FROM_WORKLOAD)))),
@@ -201,15 +208,7 @@ export function tunnelGuard(
       ...[inSet(source, SETS.hosts), ...external].map((from) => rule(from, verdict(RETURN))),
       rule(notFromPeer),
     ]),
-    chain(
-      LAYER,
-      NOT_FROM_PEER,
-      endpoints.flatMap((endpoint) =>
-        [SETS.nodes, ...(endpoint.peers.length > 0 ? [endpoint.peerSet] : [])].map((set) =>
-          drop(endpoint, "on their way to a node", inSet(destination, set), ...dropAs("tunnel-transit")),
-        ),
-      ),
-    ),
+    chain(LAYER, NOT_FROM_PEER, endpoints.flatMap(dropInTransit)),
   ];
   const sets = [
     { name: SETS.nodes, interval: false, elements: nodes },
@@ -334,15 +333,21 @@ function senders(endpoint: Endpoint, inputs: TunnelInputs, family: Family): Stat
   const isBound = receivers.length > 0 && receivers.every(({ local }) => local !== undefined);
   const fromDevicePeer = (from: Statement): Statement[][] => {
     if (!isListed && !isBound) return [[from]];
-    return [[from, ...toOneOf(outer)], ...(isBound ? [] : [[from, notInSet(source, SETS.nodes)]])];
+    const toKnownAddress = [from, ...toOneOf(outer)];
+    if (isBound) return [toKnownAddress];
+    return [toKnownAddress, [from, notInSet(source, SETS.nodes)]];
   };
+  const alternatives: Statement[][] = [];
+  if (peers.length > 0) pushAll(alternatives, fromDevicePeer(inSet(source, peerSet)));
   const trustsNodes = isStandard || devices.some((device) => device.peers.length === 0);
-  return [
-    ...(peers.length > 0 ? fromDevicePeer(inSet(source, peerSet)) : []),
-    ...(trustsNodes ? [[inSet(source, SETS.nodes), ...(isListed ? toOneOf(own) : [])]] : []),
-    ...(peers.some((peer) => MULTICAST.test(peer)) ? fromDevicePeer(notInSet(source, SETS.pods)) : []),
-    ...(acceptsOutsiders(endpoint) ? [[notInSet(source, SETS.pods), notInSet(source, SETS.nodes)]] : []),
-  ];
+  if (trustsNodes) {
+    const toOwnAddress = isListed ? toOneOf(own) : [];
+    alternatives.push([inSet(source, SETS.nodes), ...toOwnAddress]);
+  }
+  const hasMulticastGroup = peers.some((peer) => MULTICAST.test(peer));
+  if (hasMulticastGroup) pushAll(alternatives, fromDevicePeer(notInSet(source, SETS.pods)));
+  if (acceptsOutsiders(endpoint)) alternatives.push([notInSet(source, SETS.pods), notInSet(source, SETS.nodes)]);
+  return alternatives;
 }
 
 /** Returns true for another program's device whose peers nothing lists, such as the target of a traffic mirror. */
