@@ -18,13 +18,18 @@ export function getOrInsert<K, V>(
   create: () => NoInfer<V>,
 ): V {
   let value = map.get(key);
-  if (value === undefined) map.set(key, (value = create()));
+  if (value === undefined) {
+    value = create();
+    map.set(key, value);
+  }
   return value;
 }
 
 /** Adds `member` to the set stored under `key`, and returns the set's new size. */
 export function addMember<K, V>(sets: Map<K, Set<V>>, key: K, member: V): number {
-  return getOrInsert(sets, key, () => new Set()).add(member).size;
+  const set = getOrInsert(sets, key, () => new Set());
+  set.add(member);
+  return set.size;
 }
 
 /** Removes `member` from the set stored under `key`, and deletes the set if it is empty. Returns the set's new size. */

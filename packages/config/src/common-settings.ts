@@ -45,6 +45,7 @@ const METRICS_ACCESS = settings(
 );
 
 /** Returns the settings that Typha and the agent share, with the calling program's defaults. */
+// oxlint-disable-next-line bulrush/declared-return-type -- The configuration's type is derived from this table.
 export function commonSettings(defaults: { logFile: string; healthPort: number; metricsPort: number }) {
   const LogFilePath = {
     type: text("path"),

@@ -52,11 +52,17 @@ export interface Assignment extends ConfigOrigin {
   readonly fromDatastore?: true;
 }
 
+interface ParsedSources {
+  readonly assignments: Assignment[];
+  readonly warnings: ConfigProblem[];
+  readonly errors: ConfigProblem[];
+}
+
 /**
  * Returns the `name = value` pairs of all configuration sources, highest priority first, and any problems in the
  * configuration file.
  */
-export function readAssignments(prefix: string, sources: ConfigSources) {
+export function readAssignments(prefix: string, sources: ConfigSources): ParsedSources {
   const file = readFile(sources);
   const layers = (sources.layers ?? []).flatMap(({ name: source, values }) =>
     [...values].map(
@@ -97,7 +103,7 @@ function isServiceLink(name: string, value: string): boolean {
 }
 
 /** Parses the configuration file. A malformed line is an error because it may be a mistyped critical setting. */
-function readFile({ fileText = "", fileName: source = "configuration file", fileError }: ConfigSources) {
+function readFile({ fileText = "", fileName: source = "configuration file", fileError }: ConfigSources): ParsedSources {
   const { entries, problems } = parseIni(fileText);
   const messages = problems.map(({ line, message }) => `Line ${line} of ${source}: ${message}`).concat(fileError ?? []);
   const errors = messages.map((message): ConfigProblem => ({ name: "", source, message }));
@@ -109,5 +115,5 @@ function readFile({ fileText = "", fileName: source = "configuration file", file
     if (earlier !== undefined) warnings.push({ name, source, message: `${location} overrides ${earlier.location}` });
     byName.set(name.toLowerCase(), { name, text: value, source, location });
   }
-  return { assignments: byName.values(), warnings, errors };
+  return { assignments: [...byName.values()], warnings, errors };
 }

@@ -56,7 +56,10 @@ export function serveAdmin(
 }
 
 /** Returns a route hook that shares a number of simultaneous requests fairly between the users of `serveAdmin`. */
-export function limitRequests(capacity: number, what: string) {
+export function limitRequests(
+  capacity: number,
+  what: string,
+): (request: FastifyRequest, reply: FastifyReply, proceed: () => void) => void {
   const pool = new FairPool<ServerResponse>(capacity);
   return (request: FastifyRequest, { raw }: FastifyReply, proceed: () => void): void => {
     const evicted = pool.offer(request.getDecorator<UserInfo | undefined>("user")?.username ?? request.ip, raw);

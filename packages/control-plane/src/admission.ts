@@ -136,11 +136,10 @@ export function formatFindings(
   findings: readonly Pick<Problem, "path" | "message">[],
   maxLength = MAX_WARNING_LENGTH,
 ): string[] {
-  const lines = findings
-    .slice(0, MAX_MESSAGES)
-    .map(({ path = [], message }) =>
-      truncate(printable(formatIssue({ severity: "warning", path, message })), maxLength - 3),
-    );
+  const lines = findings.slice(0, MAX_MESSAGES).map(({ path = [], message }) => {
+    const line = formatIssue({ severity: "warning", path, message });
+    return truncate(printable(line), maxLength - 3);
+  });
   const omitted = findings.length - lines.length;
   return omitted > 0 ? [...lines, `${omitted} more; run bulrushctl validate to list them`] : lines;
 }

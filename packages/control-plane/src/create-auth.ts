@@ -2,7 +2,7 @@ import type { Clock } from "@bulrush/base";
 import type { KubeFetch, KubeTransport } from "@bulrush/kube";
 import { AccessReviewer } from "./access-reviewer.ts";
 import { AdminAuthorizer } from "./admin-authorizer.ts";
-import { identifyNode } from "./node-identity.ts";
+import { identifyNode, type NodeIdentity } from "./node-identity.ts";
 import { TokenVerifier } from "./token-verifier.ts";
 
 interface AuthSettings {
@@ -12,7 +12,18 @@ interface AuthSettings {
   readonly K8sNamespace: string;
 }
 
-export type Auth = ReturnType<typeof createAuth>;
+export interface Auth {
+  /** Returns the transport that `close` closes. Rejects if the Kubernetes API is not configured. */
+  readonly connect: () => Promise<KubeTransport>;
+  /** Sends a request to the API server, over the transport that `close` closes. */
+  readonly fetch: KubeFetch;
+  /** Authenticates an agent by its Authorization header. */
+  readonly identifyNode: ((header: string | undefined) => Promise<NodeIdentity>) | undefined;
+  readonly reviewer: AccessReviewer;
+  readonly authorizer: AdminAuthorizer | undefined;
+  readonly start: (stopping: AbortSignal) => void;
+  readonly close: () => void;
+}
 
 export interface AuthDependencies {
   readonly clock: Clock;
@@ -30,7 +41,7 @@ export function createAuth(
   config: AuthSettings,
   tokens: { readonly audience: string; readonly setting: string },
   { clock, openKubernetes, isInCluster }: AuthDependencies,
-) {
+): Auth {
   const { AdminAuthentication: mode, AgentServiceAccount: account, K8sNamespace: namespace } = config;
   let transport: KubeTransport | undefined;
   const connect = async (): Promise<KubeTransport> => {
@@ -49,10 +60,8 @@ export function createAuth(
   const agents = { user: userOf(account), manager, ...tokens };
   const protectsAdmin = mode === "kubernetes" || (mode === "auto" && isInCluster === true);
   return {
-    /** Returns the transport that `close` closes. Rejects if the Kubernetes API is not configured. */
     connect,
-    /** Sends a request to the API server, over the transport that `close` closes. */
-    fetch: fetch as KubeFetch,
+    fetch,
     identifyNode: account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, agents, header),
     reviewer,
     authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, reviewer, clock, namespace }) : undefined,

@@ -59,9 +59,13 @@ export function statusOf(error: unknown): number | undefined {
  * requests blocks it for longer than one of them does. Call before adding routes.
  */
 export function takeTurns(app: HttpApp): void {
-  let last = Promise.resolve();
-  const nextTurn = (): Promise<void> => (last = last.then(() => yieldToEventLoop()));
-  app.addHook("preHandler", nextTurn).addHook("preSerialization", nextTurn);
+  let lastTurn = Promise.resolve();
+  const nextTurn = (): Promise<void> => {
+    lastTurn = lastTurn.then(() => yieldToEventLoop());
+    return lastTurn;
+  };
+  app.addHook("preHandler", nextTurn);
+  app.addHook("preSerialization", nextTurn);
 }
 
 /** Lets `app` handle the requests of a server whose port and TLS the caller manages. Add all routes first. */

@@ -85,9 +85,9 @@ export function serveWebhook(options: WebhookOptions): HttpServerHandle {
     const cancel = clock.after(timeoutMs, () => done.abort(new Error(`timed out after ${timeoutMs} ms`)));
     signal.addEventListener("abort", () => cancel());
     const head = await readHead(request, signal);
-    const [uid, namespace = ""] = [/"uid": ?"([^"]*)"/, /"namespace": ?"([^"]*)"/].map(
-      (field) => field.exec(head.toString("latin1", 0, HEAD_BYTES))?.[1],
-    );
+    const headText = head.toString("latin1", 0, HEAD_BYTES);
+    const uid = /"uid": ?"([^"]*)"/.exec(headText)?.[1];
+    const namespace = /"namespace": ?"([^"]*)"/.exec(headText)?.[1] ?? "";
     const decision = await options.decide({
       namespace,
       isAuthenticated: token !== undefined,

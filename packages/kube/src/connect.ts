@@ -27,7 +27,9 @@ export async function openTransport(settings: KubeSettings, clock: Clock): Promi
 
 function addressOf(url: string): { host: string; port: number } {
   const { hostname, port, protocol } = new URL(url);
-  return { host: hostname.replace(/^\[(.*)\]$/, "$1"), port: Number(port || (protocol === "http:" ? 80 : 443)) };
+  const withoutBrackets = hostname.replace(/^\[(.*)\]$/, "$1");
+  const defaultPort = protocol === "http:" ? 80 : 443;
+  return { host: withoutBrackets, port: Number(port || defaultPort) };
 }
 
 /** Returns whether `settings` name a kubeconfig or an API server, or `$HOME/.kube/config` exists. */
@@ -39,7 +41,8 @@ export function hasKubeconfig(settings: KubeSettings): boolean {
 export async function contextNamespace(settings: KubeSettings): Promise<string | undefined> {
   const resolved = withKubeconfig(settings);
   if (resolved === undefined) return undefined;
-  return (await import("./kubeconfig/load.ts")).loadContext(resolved).namespace || undefined;
+  const { loadContext } = await import("./kubeconfig/load.ts");
+  return loadContext(resolved).namespace || undefined;
 }
 
 function withKubeconfig(settings: KubeSettings): KubeSettings | undefined {

@@ -118,7 +118,18 @@ function exitCodeOf(op: string, data: Buffer): number {
   throw new KubeError("KUBE_FAILED", op, message ?? "invalid exit status");
 }
 
-async function openChannels(transport: KubeTransport, op: string, pod: PodReference, subresource: string) {
+interface Channels {
+  readonly webSocket: WebSocket;
+  readonly socket: IncomingMessage["socket"];
+  readonly messages: ReturnType<typeof splitChannels>;
+}
+
+async function openChannels(
+  transport: KubeTransport,
+  op: string,
+  pod: PodReference,
+  subresource: string,
+): Promise<Channels> {
   try {
     const { server, ...options } = await transport.credentials();
     const path = `/api/v1/namespaces/${pod.namespace}/pods/${pod.name}/${subresource}`;

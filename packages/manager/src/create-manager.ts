@@ -1,4 +1,5 @@
 import { createAuth, stateDirectory } from "@bulrush/control-plane";
+import type { HttpServerHandle } from "@bulrush/runtime";
 import { serveAdvice } from "./advice/serve-advice.ts";
 import { StoredIndex } from "./advice/stored-index.ts";
 import { flowRoutes } from "./api/flow-routes.ts";
@@ -18,6 +19,16 @@ import { trackStatus } from "./status.ts";
 import { linkToTypha } from "./typha/typha-link.ts";
 import { serveUploads } from "./upload/serve-uploads.ts";
 
+interface Manager {
+  readonly state: ClusterStore;
+  readonly record: ReturnType<typeof createRecord>;
+  /** Resolves with the address of the API, or is undefined if that is disabled. */
+  readonly apiListening: HttpServerHandle["listening"] | undefined;
+  readonly uploadsListening: HttpServerHandle["listening"];
+  /** Stops all components. Call once. */
+  stop(): Promise<void>;
+}
+
 /**
  * Creates, connects and starts the components. The caller handles signals and loads the settings.
  *
@@ -29,7 +40,7 @@ import { serveUploads } from "./upload/serve-uploads.ts";
  *            +-- policy status, and the other leader tasks --> API server
  * ```
  */
-export function createManager(settings: ManagerConfig, deps: ManagerDependencies) {
+export function createManager(settings: ManagerConfig, deps: ManagerDependencies): Manager {
   const config = { ...settings, StateDir: stateDirectory(deps.env, settings.StateDir, "bulrush-manager") };
   const stopping = new AbortController();
   const state = new ClusterStore();
@@ -71,10 +82,8 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
   return {
     state,
     record,
-    /** Resolves with the address of the API, or is undefined if that is disabled. */
     apiListening: api?.listening,
     uploadsListening: uploads.listening,
-    /** Stops all components. Call once. */
     async stop(): Promise<void> {
       stopping.abort(new Error("The manager is stopping"));
       await Promise.all([record.stop(), leadership, api?.close(), uploads.close(), advice?.close()]);

@@ -83,7 +83,8 @@ export function compact(update: Update, interner: ValueInterner): Update {
 /** Starts reading the datastore. */
 export function followDatastore({ datastore, clock, logger, signal }: Context, store: ClusterStore): StateSource {
   let lastError: string | undefined;
-  async function open() {
+  /** Resolves with a function that stops the syncer, or with undefined if the manager stops first. */
+  async function open(): Promise<(() => Promise<void>) | undefined> {
     while (!signal.aborted) {
       try {
         const driver = await openDatastore(datastore, { clock, logger });

@@ -63,8 +63,10 @@ export class FairPool<Item> {
     if (items === undefined || this.#isExpendable === undefined || this.#isExpendable(item)) return item;
     const replaced = items.values().find(this.#isExpendable);
     if (replaced === undefined) return item;
-    items.add(item).delete(replaced);
-    this.#peerOf.set(item, peer).delete(replaced);
+    items.add(item);
+    items.delete(replaced);
+    this.#peerOf.set(item, peer);
+    this.#peerOf.delete(replaced);
     return replaced;
   }
 

@@ -30,10 +30,12 @@ const MAX_QUERY_BYTES = 100_000;
 export const TENANT_PREFIX = "/v1/tenant";
 
 /** Describes a route of the admin port that has no parameters and always succeeds. */
+// oxlint-disable-next-line bulrush/declared-return-type -- The route's types are derived from its schema.
 function adminView<Schema extends v.GenericSchema>(url: string, summary: string, view: Schema) {
   return { method: "GET", url, schema: { tags: ["admin"], summary, response: { 200: view } } } as const;
 }
 
+// oxlint-disable-next-line bulrush/declared-return-type -- The route's types are derived from its schema.
 function probe(url: string, summary: string) {
   const response = { 200: doc(v.string(), "The check passes."), 503: doc(v.string(), "The check fails.") };
   return { method: "GET", url, schema: { tags: ["health"], summary, produces: ["text/plain"], response } } as const;

@@ -23,19 +23,23 @@ export function whyIncomplete(
   namespaces?: readonly string[],
   minPercent = MIN_COVERAGE_PERCENT,
 ): string[] {
-  const matters = (namespace: string | undefined): boolean =>
-    namespaces === undefined || (namespace === undefined ? namespaces.length > 0 : namespaces.includes(namespace));
+  const matters = (namespace: string | undefined): boolean => {
+    if (namespaces === undefined) return true;
+    // A gap without a namespace affects all of them.
+    return namespace === undefined ? namespaces.length > 0 : namespaces.includes(namespace);
+  };
   const low = lowestFirst(answer.coverage).filter((each) => {
     const lostMs = (1 - shareOf(each)) * (answer.toMs - each.fromMs);
     return matters(each.namespace) && 100 * shareOf(each) < minPercent && lostMs > NEGLIGIBLE_MS;
   });
-  const cut = answer.gaps.find(({ kind, namespace }) => kind === "truncated" && matters(namespace));
-  return [
-    ...(low.length > 0
-      ? [`the record's coverage is below ${minPercent}%: ${formatList(low.map(namespaceText), 5)}`]
-      : []),
-    ...(cut ? [`the record is truncated: ${cut.message}`] : []),
-  ];
+  const reasons: string[] = [];
+  if (low.length > 0) {
+    const list = formatList(low.map(namespaceText), 5);
+    reasons.push(`the record's coverage is below ${minPercent}%: ${list}`);
+  }
+  const truncation = answer.gaps.find(({ kind, namespace }) => kind === "truncated" && matters(namespace));
+  if (truncation) reasons.push(`the record is truncated: ${truncation.message}`);
+  return reasons;
 }
 
 /**
@@ -61,7 +65,8 @@ export function coverageText(coverage: readonly FlowCoverage[]): string {
   if (lowest === undefined) return "coverage unknown";
   const sum = (field: "observedMs" | "runningMs"): number => coverage.reduce((total, each) => total + each[field], 0);
   const total = percentText({ observedMs: sum("observedMs"), runningMs: sum("runningMs") });
-  return `coverage ${total}${percentText(lowest) === total ? "" : ` (lowest: ${namespaceText(lowest)})`}`;
+  if (percentText(lowest) === total) return `coverage ${total}`;
+  return `coverage ${total} (lowest: ${namespaceText(lowest)})`;
 }
 
 function lowestFirst(coverage: readonly FlowCoverage[]): FlowCoverage[] {

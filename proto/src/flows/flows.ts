@@ -77,10 +77,33 @@ export function isRoutineDrop({ decision }: Pick<RecordedFlow, "decision">): boo
 /** Returns true if a flow meets every condition of a query. */
 export function matchesQuery(flow: RecordedFlow, query: FlowQuery): boolean {
   const { sinceMs = 0, untilMs = Infinity, namespaces, workload, node, verdict, policy } = query;
+  if (flow.lastMs < sinceMs || flow.firstMs > untilMs) return false;
+  if (node && flow.node !== node) return false;
+  if (namespaces && !involvesNamespace(flow, namespaces)) return false;
+  if (workload && !involvesWorkload(flow, workload)) return false;
+  if (verdict && !matchesVerdict(flow, query)) return false;
+  return !policy || involvesPolicy(flow, policy);
+}
+
+function involvesNamespace(flow: RecordedFlow, namespaces: readonly string[]): boolean {
+  return endsOf(flow).some(({ namespace }) => namespace !== undefined && namespaces.includes(namespace));
+}
+
+function involvesWorkload(flow: RecordedFlow, name: string): boolean {
+  return flow.domain === name || endsOf(flow).some((end) => end.name === name || peerName(end) === name);
+}
+
+function matchesVerdict(flow: RecordedFlow, { verdict, policy }: FlowQuery): boolean {
   const { decision, staged, loggedBy } = flow;
-  const ends = [flow.source, flow.destination];
-  const change = staged && staged.verdict !== decision.verdict && `staged-${staged.verdict}`;
-  const decided = policy || !isRoutineDrop(flow) ? decision.verdict : undefined;
+  if (verdict === "log") return Boolean(loggedBy);
+  // A routine drop counts only if the query also names a policy or a built-in rule.
+  if (verdict === decision.verdict) return Boolean(policy) || !isRoutineDrop(flow);
+  if (!staged || staged.verdict === decision.verdict) return false;
+  return verdict === `staged-${staged.verdict}`;
+}
+
+/** @param policy A policy's ID, or the part of it that follows a slash. */
+function involvesPolicy({ decision, staged, loggedBy }: RecordedFlow, policy: string): boolean {
   const policies = [
     loggedBy,
     decision.builtIn ?? decision.policy,
@@ -88,15 +111,7 @@ export function matchesQuery(flow: RecordedFlow, query: FlowQuery): boolean {
     staged?.policy,
     staged?.isolatedBy,
   ];
-  return (
-    flow.lastMs >= sinceMs &&
-    flow.firstMs <= untilMs &&
-    (!node || flow.node === node) &&
-    (!namespaces || ends.some(({ namespace }) => namespace !== undefined && namespaces.includes(namespace))) &&
-    (!workload || flow.domain === workload || ends.some((end) => [end.name, peerName(end)].includes(workload))) &&
-    (!verdict || [decided, change, loggedBy && "log"].includes(verdict)) &&
-    (!policy || policies.flat().some((id) => id !== undefined && `/${id}`.endsWith(`/${policy}`)))
-  );
+  return policies.flat().some((id) => id !== undefined && `/${id}`.endsWith(`/${policy}`));
 }
 
 /** The traffic from one named peer to a port of another, from the flows of both ends. */
@@ -124,19 +139,28 @@ export function connectionsOf(all: readonly RecordedFlow[]): Connection[] {
     ({ source, destination, protocol, port, decision }) =>
       [peerName(source), peerName(destination), protocol, port, decision.builtIn].join(" "),
   );
-  return [...groups.values()].flatMap((flows) => {
-    const sides = ["egress", "ingress"].flatMap((side) => flows.find(({ direction }) => direction === side) ?? []);
-    const [one = [], other = []] = Map.groupBy(flows, ({ direction }) => direction).values();
-    const isUnfixed = (flow: RecordedFlow | undefined): boolean =>
-      flow?.decision.verdict === "deny" && flow.denial?.state !== "fixed";
-    const latest = flows.find(isStillDenied) ?? [one[0], other[0]].find(isUnfixed) ?? one[0];
-    if (latest === undefined) return [];
-    const answered = Math.max(sum(one, "allow", "answered"), sum(other, "allow", "answered"));
-    const denied = sum(flows, "deny", "count");
-    // The source's node allows the attempts that the destination's node denies.
-    const allowed = denied > 0 ? answered : Math.max(sum(one, "allow", "count"), sum(other, "allow", "count"));
-    return { latest, flows, sides, allowed, answered, denied };
-  });
+  return [...groups.values()].flatMap((flows) => toConnection(flows) ?? []);
+}
+
+/** Summarizes the flows of one connection, which must be sorted latest first. Returns undefined if there are none. */
+function toConnection(flows: readonly RecordedFlow[]): Connection | undefined {
+  const byDirection = Map.groupBy(flows, ({ direction }) => direction);
+  const [latestSide = [], otherSide = []] = byDirection.values();
+  const latestOfEachSide = [latestSide[0], otherSide[0]];
+  const latest = flows.find(isStillDenied) ?? latestOfEachSide.find(isUnfixedDenial) ?? flows[0];
+  if (latest === undefined) return undefined;
+  const egress = byDirection.get("egress") ?? [];
+  const ingress = byDirection.get("ingress") ?? [];
+  const sides = [egress[0], ingress[0]].filter((flow) => flow !== undefined);
+  const answered = Math.max(sum(egress, "allow", "answered"), sum(ingress, "allow", "answered"));
+  const denied = sum(flows, "deny", "count");
+  // The source's node allows the attempts that the destination's node denies.
+  const allowed = denied > 0 ? answered : Math.max(sum(egress, "allow", "count"), sum(ingress, "allow", "count"));
+  return { latest, flows, sides, allowed, answered, denied };
+}
+
+function isUnfixedDenial(flow: RecordedFlow | undefined): boolean {
+  return flow?.decision.verdict === "deny" && flow.denial?.state !== "fixed";
 }
 
 /** Returns the {@link peerName} of an end, `(own node)` for whichever node each pod ran on, or both. */

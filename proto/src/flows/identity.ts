@@ -37,12 +37,14 @@ export function isIdentityLabel(name: string): boolean {
  */
 export function identifyingLabels(labels: readonly Label[]): Label[][] {
   const stable = labels.filter(([name]) => isStableLabel(name));
-  return [stable.filter(([name]) => isIdentityLabel(name)), stable].filter(({ length }) => length > 0);
+  const conventional = stable.filter(([name]) => isIdentityLabel(name));
+  return [conventional, stable].filter((subset) => subset.length > 0);
 }
 
 /** Returns the labels that all replicas and versions of a pod in the same role have, sorted. */
 export function stableLabels({ labels = {} }: FlowPeer): Label[] {
-  return (identifyingLabels(Object.entries(labels)).at(-1) ?? []).sort(byName);
+  const stable = Object.entries(labels).filter(([name]) => isStableLabel(name));
+  return stable.sort(byName);
 }
 
 /** Returns a string that is equal for all pods of a workload: its replicas, versions, roles and runs. */
@@ -50,10 +52,16 @@ export function workloadIdentity({ kind, namespace, name, labels = {}, serviceAc
   if (kind !== "workload") return JSON.stringify([kind, namespace, name]);
   const [identifying = []] = identifyingLabels(Object.entries(labels));
   const isJob = "job-name" in labels || "batch.kubernetes.io/job-name" in labels;
-  // Jobs and an operator's pods have generated names. A short number in a pod's name may be a person's choice.
-  const isSeries = identifying.length > 0 && !Object.keys(labels).some((label) => REVISION.test(label));
-  const series = isSeries ? name.replace(SERIAL, (part) => (isJob || part.length > 4 ? "" : part)) : name;
-  return JSON.stringify([kind, namespace, series, isJob, serviceAccount, identifying.sort(byName)]);
+  // Jobs and an operator's pods have generated names.
+  const mayBeGenerated = identifying.length > 0 && !Object.keys(labels).some((label) => REVISION.test(label));
+  const baseName = mayBeGenerated ? withoutGeneratedParts(name, isJob) : name;
+  identifying.sort(byName);
+  return JSON.stringify([kind, namespace, baseName, isJob, serviceAccount, identifying]);
+}
+
+/** Removes the {@link SERIAL} parts of a name. A short one such as "-2" may be a person's choice, except in a Job. */
+function withoutGeneratedParts(name: string, isJob: boolean): string {
+  return name.replace(SERIAL, (part) => (isJob || part.length > 4 ? "" : part));
 }
 
 /**

@@ -60,14 +60,19 @@ export function frameMessage(message: ServerMessage, options: EncodeOptions = {}
   return encodeFrame(message, options, true);
 }
 
+/** Snapshots and deltas are the hot path, so they skip the schema unless a `releasedBy` needs truncation. */
+function canSkipSchema(message: SyncMessage): boolean {
+  if (!("kvs" in message)) return false;
+  if (message.type !== "delta" || !message.addresses) return true;
+  return message.addresses.every(({ releasedBy = "" }) => releasedBy.length <= MAX_NODE_NAME);
+}
+
 function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: boolean): Buffer {
   const { id, names, schema } = must(LAYOUTS_BY_TYPE.get(message.type), "the layout of a message");
-  // Snapshots and deltas are the hot path, so they skip the schema unless a `releasedBy` needs truncation.
-  const addresses = (message.type === "delta" && message.addresses) || [];
-  const fits = "kvs" in message && addresses.every(({ releasedBy = "" }) => releasedBy.length <= MAX_NODE_NAME);
-  const fields = (fits ? message : v.safeParse(schema, message).output) as Record<string, unknown>;
+  const fields = (canSkipSchema(message) ? message : v.safeParse(schema, message).output) as Record<string, unknown>;
   const kvs = "kvs" in message && encodeKVs(message.kvs, `${message.type}.kvs`);
-  const packed = packBody([id, ...names.map((name) => (name === "kvs" ? kvs : (fields[name] ?? null)))]);
+  const values = names.map((name) => (name === "kvs" ? kvs : (fields[name] ?? null)));
+  const packed = packBody([id, ...values]);
   if (1 + packed.length > SERVER_MESSAGE_LIMITS.maxFrameBytes)
     throw new ProtoError("PROTO_TOO_BIG", `The ${message.type} message is too large: ${packed.length} bytes`, {
       data: { bytes: packed.length, limit: SERVER_MESSAGE_LIMITS.maxFrameBytes },
@@ -116,8 +121,8 @@ export function decodeMessage(frame: Uint8Array, limits: DecodeLimits): SyncMess
 }
 
 function fieldError(type: string, { path, input, message, requirement }: v.GenericIssue): ProtoError {
-  const field =
-    type + (path ?? []).map(({ key }) => (typeof key === "number" ? `[${key}]` : `.${String(key)}`)).join("");
+  const segments = (path ?? []).map(({ key }) => (typeof key === "number" ? `[${key}]` : `.${String(key)}`));
+  const field = type + segments.join("");
   if (Array.isArray(input) && typeof requirement === "number") return tooManyItems(field, input.length, requirement);
   return badField(field, message, input);
 }

@@ -60,7 +60,7 @@ function encodeKV(kv: KV): readonly unknown[] {
   const { path, revision } = kv;
   if (path === "" || path.length > MAX_PATH) throw badField("path", `a string of length 1 to ${MAX_PATH}`, path);
   if (revision.length > MAX_REVISION) throw badField("revision", `a string of length 0 to ${MAX_REVISION}`, revision);
-  const value = kv.value === undefined ? null : isResourcePath(kv.path) ? resourceToWire(kv.value) : kv.value;
+  const value = valueToWire(path, kv.value);
   const type = UPDATE_TYPES.indexOf(kv.updateType);
   return kv.lifetime ? [path, value, revision, type, kv.lifetime] : [path, value, revision, type];
 }
@@ -74,14 +74,20 @@ function decodeKV(raw: unknown, field: string, index: number): KV {
     throw badField(`${field}[${index}].revision`, `a string of length 0 to ${MAX_REVISION}`, revision);
   const updateType = typeof type === "number" ? UPDATE_TYPES[type] : undefined;
   if (updateType === undefined) throw badField(`${field}[${index}].updateType`, "an integer 0 to 3", type);
-  const kv = {
-    path,
-    value: value === null || value === undefined ? undefined : isResourcePath(path) ? resourceFromWire(value) : value,
-    revision,
-    updateType,
-  };
+  const kv = { path, value: valueFromWire(path, value), revision, updateType };
   if (lifetime === undefined) return kv;
   const parsed = v.safeParse(lifetimeSchema, lifetime);
   if (!parsed.success) throw badField(`${field}[${index}].lifetime`, "an object's lifetime", lifetime);
   return { ...kv, lifetime: parsed.output };
+}
+
+/** A deletion is null on the wire. */
+function valueToWire(path: string, value: unknown): unknown {
+  if (value === undefined) return null;
+  return isResourcePath(path) ? resourceToWire(value) : value;
+}
+
+function valueFromWire(path: string, value: unknown): unknown {
+  if (value === null || value === undefined) return undefined;
+  return isResourcePath(path) ? resourceFromWire(value) : value;
 }

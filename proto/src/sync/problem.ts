@@ -45,7 +45,8 @@ export function protectionReport({ workloads, problems }: Omit<ProtectionReport,
 
 /** Returns the longest prefix of `value` that has at most `maxBytes` in UTF-8, with lone surrogates replaced. */
 export function truncateText(value: string, maxBytes: number): string {
-  return value.slice(0, new TextEncoder().encodeInto(value, new Uint8Array(maxBytes)).read).toWellFormed();
+  const { read: fittingLength } = new TextEncoder().encodeInto(value, new Uint8Array(maxBytes));
+  return value.slice(0, fittingLength).toWellFormed();
 }
 
 /** Truncates each field of a problem to the limits of a report. */

@@ -94,7 +94,15 @@ export function felixResourceProblems(resource: FelixResource): FieldProblem[] {
   return problems;
 }
 
-function* assignments({ spec, metadata }: FelixResource) {
+/** A setting that a field or an annotation of a FelixConfiguration sets. */
+interface FieldAssignment {
+  readonly name: string;
+  readonly path: string[];
+  readonly value: unknown;
+  readonly text: string | InvalidValue;
+}
+
+function* assignments({ spec, metadata }: FelixResource): Generator<FieldAssignment> {
   for (const [field, value] of propertiesOf(spec)) {
     if (field === "nodeSelector") continue;
     // Forward FelixConfiguration fields that Typha does not know, because a newer agent may support them.

@@ -30,21 +30,30 @@ export async function refreshListing(
     stats.set(path, stat);
   };
   await pMap(new Set([...hinted, ...pending]), readStat, { concurrency: STAT_CONCURRENCY });
-  const added: ManifestFile[] = [];
-  for (const [absolute, stat] of stats) {
-    const isManifest = isManifestName(basename(absolute)) && listing.directories.has(dirname(absolute));
-    if (listing.directories.has(absolute) || stat?.isDirectory() === true) isComplete = false;
-    else if (stat === undefined) isComplete &&= filesByPath.delete(absolute) || !hinted.has(absolute);
-    else if (stat.isFile() && isManifest) {
-      const path = relative(root, absolute);
-      const file = { path, absolute, stamp: stampOf(stat), bytes: Number(stat.size) };
-      if (!filesByPath.has(absolute)) added.push(file);
-      filesByPath.set(absolute, file);
-    } else if (filesByPath.has(absolute)) isComplete = false;
-  }
   if (!isComplete) return undefined;
+
+  let hasNewFiles = false;
+  for (const [absolute, stat] of stats) {
+    if (listing.directories.has(absolute) || stat?.isDirectory() === true) return undefined;
+    const wasListed = filesByPath.has(absolute);
+    if (stat === undefined) {
+      if (!wasListed && hinted.has(absolute)) return undefined;
+      filesByPath.delete(absolute);
+      continue;
+    }
+    const isManifest =
+      stat.isFile() && isManifestName(basename(absolute)) && listing.directories.has(dirname(absolute));
+    if (!isManifest) {
+      if (wasListed) return undefined;
+      continue;
+    }
+    const path = relative(root, absolute);
+    const file: ManifestFile = { path, absolute, stamp: stampOf(stat), bytes: Number(stat.size) };
+    filesByPath.set(absolute, file);
+    hasNewFiles ||= !wasListed;
+  }
   const files = [...filesByPath.values()];
   // The file list is already sorted by path unless files were added.
-  if (added.length > 0) files.sort((a, b) => compareCodePoints(a.path, b.path));
+  if (hasNewFiles) files.sort((a, b) => compareCodePoints(a.path, b.path));
   return { ...listing, files };
 }

@@ -22,16 +22,19 @@ import { admittedFields, type FieldTree } from "@bulrush/model/crd";
 import { readStored } from "./crd-codec.ts";
 import { type ManifestObject, type ParsedManifest, readObject } from "./parse.ts";
 
-type FieldType = readonly [expects: string, test: (value: unknown) => boolean];
+interface FieldType {
+  /** Completes the message "Expected ...". */
+  readonly expects: string;
+  readonly test: (value: unknown) => boolean;
+}
 
-const TEXT: FieldType = ["a string", (value) => typeof value === "string"];
-const INTEGER: FieldType = ["a whole number", Number.isInteger];
-const LIST: FieldType = ["a list", Array.isArray];
-const TIME: FieldType = [
-  "an RFC 3339 time",
-  (value) => /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[-+]\d\d:\d\d)$/.test(String(value)),
-];
-const MAP: FieldType = ["an object", isObject];
+const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[-+]\d\d:\d\d)$/;
+
+const TEXT: FieldType = { expects: "a string", test: (value) => typeof value === "string" };
+const INTEGER: FieldType = { expects: "a whole number", test: Number.isInteger };
+const LIST: FieldType = { expects: "a list", test: Array.isArray };
+const TIME: FieldType = { expects: "an RFC 3339 time", test: (value) => RFC_3339.test(String(value)) };
+const MAP: FieldType = { expects: "an object", test: isObject };
 
 /** The fields of ObjectMeta in k8s.io/apimachinery. */
 const METADATA_FIELDS: ReadonlyMap<string, FieldType> = new Map(
@@ -63,13 +66,7 @@ const fieldsOf = memoize(KINDS.length, admittedFields);
 /** Like `readObject`, with the errors of an API server and its admission policies. They do not prevent analysis. */
 export function readSubmitted(object: ManifestObject, namespace: string | undefined): ParsedManifest {
   const written = isObject(object.value) ? object.value : {};
-  const info = lookupKind(String(written["apiVersion"]), String(written["kind"]));
-  const issues = info?.kind.endsWith("NetworkPolicy")
-    ? [...metadataIssues(isObject(written["metadata"]) ? written["metadata"] : {})]
-    : [...unknownFields(written, info?.crd ? fieldsOf(info) : {}, [])].filter(
-        // An agent that is newer than this program may know the setting, so lint only warns about it.
-        ({ path }) => !(info?.kind === "FelixConfiguration" && path.length === 2),
-      );
+  const issues = fieldIssues(written);
   const isKubernetes = written["apiVersion"] === "networking.k8s.io/v1";
   const value = isKubernetes ? decode(written, [], issues) : written;
   const { resources, problems } = readObject({ ...object, value }, namespace, readStored);
@@ -80,6 +77,20 @@ export function readSubmitted(object: ManifestObject, namespace: string | undefi
     .filter(({ path }) => !reported.has(formatPath(path)))
     .map((issue) => problemOf(resourceIdOf(resource), issue, { ...object.position, line: object.lineOf(issue.path) }));
   return { resources, problems: [...problems, ...added] };
+}
+
+/** Checks the metadata of a network policy, and the field names of any other kind that has a CRD. */
+function fieldIssues(written: JsonObject): Issue[] {
+  const info = lookupKind(String(written["apiVersion"]), String(written["kind"]));
+  if (info?.kind.endsWith("NetworkPolicy")) {
+    const metadata = isObject(written["metadata"]) ? written["metadata"] : {};
+    return [...metadataIssues(metadata)];
+  }
+  const knownFields = info?.crd ? fieldsOf(info) : {};
+  const issues = [...unknownFields(written, knownFields, [])];
+  if (info?.kind !== "FelixConfiguration") return issues;
+  // A newer agent may know a setting (`spec.NAME`) that this program does not, so lint only warns about it.
+  return issues.filter(({ path }) => path.length !== 2);
 }
 
 function rejected(path: FieldPath, message: string): Issue {
@@ -103,9 +114,9 @@ function* unknownFields(value: unknown, { properties, items }: FieldTree, path: 
 
 function* metadataIssues(metadata: JsonObject): Iterable<Issue> {
   for (const [name, value] of Object.entries(metadata)) {
-    const [expects, test] = METADATA_FIELDS.get(name) ?? [];
-    if (test === undefined) yield unknownField(["metadata"], name, METADATA_FIELDS.keys());
-    else if (value !== null && !test(value)) yield rejected(["metadata", name], `Expected ${expects}`);
+    const type = METADATA_FIELDS.get(name);
+    if (type === undefined) yield unknownField(["metadata"], name, METADATA_FIELDS.keys());
+    else if (value !== null && !type.test(value)) yield rejected(["metadata", name], `Expected ${type.expects}`);
   }
 }
 
@@ -116,11 +127,11 @@ function decode(value: unknown, path: FieldPath, issues: Issue[]): unknown {
   const reason = rejectionOf(field, value);
   if (reason !== undefined) issues.push(rejected(path, reason));
   if (value === null && (NULL_STRING.test(field) || NULL_OBJECT.test(field))) {
-    const [zero, meaning] = NULL_OBJECT.test(field) ? [{}, "{}, which matches everything"] : ["", '""'];
-    issues.push(
-      warningAt(path, `The value is missing. An API server reads it as ${meaning}; a file datastore rejects it`),
-    );
-    return zero;
+    const expectsObject = NULL_OBJECT.test(field);
+    const meaning = expectsObject ? "{}, which matches everything" : '""';
+    const message = `The value is missing. An API server reads it as ${meaning}; a file datastore rejects it`;
+    issues.push(warningAt(path, message));
+    return expectsObject ? {} : "";
   }
   if (Array.isArray(value)) return value.map((item, i) => decode(item, [...path, i], issues));
   if (!isObject(value)) return value;

@@ -9,12 +9,13 @@ export function isBgpProcess(client: ClientView): boolean {
 
 /** Returns the report of each node's `bulrush-bgp`. Of several connections, the newest with a report counts. */
 export function bgpReports(states: readonly PeerState[]): Map<string, BgpReport> {
-  return new Map(
-    states
-      .flatMap(({ clients }) => clients.filter(isBgpProcess))
-      .sort((a, b) => compareStrings(a.connectedAt, b.connectedAt))
-      .flatMap(({ hostname, bgp }) => (bgp === undefined ? [] : [[hostname, bgp] as const])),
-  );
+  const processes = states.flatMap(({ clients }) => clients.filter(isBgpProcess));
+  processes.sort((a, b) => compareStrings(a.connectedAt, b.connectedAt));
+  const reports = new Map<string, BgpReport>();
+  for (const { hostname, bgp } of processes) {
+    if (bgp !== undefined) reports.set(hostname, bgp);
+  }
+  return reports;
 }
 
 /**
@@ -83,5 +84,6 @@ function sessionsDown(node: string, { sessions, sessionCount, establishedCount }
   const message = `Node ${node} has ${share} down: ${formatList(peers, 3)}`;
   const remedy =
     "Check that the peer is running, that its BGP port is reachable, and that AS numbers and passwords match";
-  return [(isCutOff ? error : warning)("BGPSessionDown", node, message, remedy)];
+  const problem = isCutOff ? error : warning;
+  return [problem("BGPSessionDown", node, message, remedy)];
 }

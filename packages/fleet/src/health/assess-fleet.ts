@@ -1,5 +1,5 @@
 /** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
-import { compareStrings, formatList, pluralize, printable } from "@bulrush/base";
+import { compareStrings, formatList, pluralize, printable, pushAll } from "@bulrush/base";
 import { describeChanges, STARTUP_TAINT } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO, NODE_REPORT_LIMITS, type NodeReport } from "@bulrush/proto";
 import { assessBgp } from "./assess-bgp.ts";
@@ -78,11 +78,12 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const connections = clients.filter(isEnforcing);
   const byNode = Map.groupBy(connections, ({ hostname }) => hostname);
   // An agent that is moving between replicas has two connections. Only the one with the latest report counts.
-  const latestOf = (groups: ReadonlyMap<string, ClientView[]>) =>
-    [...groups.values()].map((all) => all.reduce(latestReport));
-  const agents = latestOf(byNode);
+  const agents = latestOfEach(byNode);
   // If two hosts use one node name, the report of one must not hide the problems of the other.
-  const processes = latestOf(Map.groupBy(connections, ({ hostname, clientId }) => `${hostname} ${clientId}`));
+  const byProcess = Map.groupBy(connections, ({ hostname, clientId }) => `${hostname} ${clientId}`);
+  const processes = latestOfEach(byProcess);
+
+  // These nodes have only an agent in shadow mode.
   const shadows = new Set(clients.flatMap(({ hostname }) => (byNode.has(hostname) ? [] : hostname)));
   const absent = [...expected].filter((node) => !byNode.has(node));
   const withoutAgent = absent.filter((node) => !shadows.has(node));
@@ -93,7 +94,9 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const unconfirmed = states.flatMap((state) => state.unconfirmed);
   const ofObjects = [...processes.flatMap(noticeProblems), ...objects, ...unconfirmedChanges(unconfirmed, nowMs)];
   const { cluster = NO_CLUSTER } = facts;
+  // Unless every replica has responded, an absent agent may be connected to one that has not.
   const missing = new Set(isComplete ? absent : []);
+  const tainted = isComplete ? (facts.taintedNodes ?? []).filter(isSelected) : [];
   const rejected = rejectedHosts(states).filter(isSelected);
   const bgp = assessBgp(states, isComplete ? [...expected] : [], isSelected);
   const usage = usageOf(states, clients);
@@ -109,21 +112,18 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
     ...processes.flatMap(agentProblems),
     ...uploadProblems(clients),
-    ...(isComplete ? (facts.taintedNodes ?? []) : [])
-      .filter(isSelected)
-      .flatMap((node) => keptTaint(node, byNode.get(node) ?? [], shadows.has(node))),
+    ...tainted.flatMap((node) => keptTaint(node, byNode.get(node) ?? [], shadows.has(node))),
     // Routing does not decide whether manifests are enforced.
     ...(bgp?.problems ?? []).map((problem) => (scope.manifests ? withinScope(problem, scope) : problem)),
     ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
     ...outgrownRequests(cluster, usage.size?.nodes ?? 0),
     ...ofObjects.map((problem) => withinScope(problem, scope)),
-    ...(scope.manifests === undefined
-      ? []
-      : [
-          ...unlistedPolicies(processes, scope.manifests.policies),
-          ...replicas.flatMap((replica) => rolloutProblems(replica, isEnforcing)),
-        ]),
   ];
+  if (scope.manifests !== undefined) {
+    pushAll(all, unlistedPolicies(processes, scope.manifests.policies));
+    for (const replica of replicas) pushAll(all, rolloutProblems(replica, isEnforcing));
+  }
+
   const problems = selectProblems(all);
   return {
     healthy: all.every(({ severity }) => severity !== "error"),
@@ -178,8 +178,15 @@ export function unlistedNamespaces(report: Pick<NodeReport, "rejected" | "omitte
   return listed.size >= NODE_REPORT_LIMITS.rejected ? [ANY_NAMESPACE] : [...listed];
 }
 
+function latestOfEach(groups: ReadonlyMap<string, ClientView[]>): ClientView[] {
+  return Array.from(groups.values(), (connections) => connections.reduce(latestReport));
+}
+
+/** Prefers a connection on which the agent has reported, and then the newer one. */
 function latestReport(a: ClientView, b: ClientView): ClientView {
-  if ((a.appliedSequence === null) !== (b.appliedSequence === null)) return a.appliedSequence === null ? b : a;
+  const aHasReported = a.appliedSequence !== null;
+  const bHasReported = b.appliedSequence !== null;
+  if (aHasReported !== bHasReported) return aHasReported ? a : b;
   return a.connectedAt > b.connectedAt ? a : b;
 }
 
@@ -284,8 +291,12 @@ function limitProblems(name: string, { streams, limit, status }: ReplicaReport):
 /** Returns the host of each distinct client that a replica has rejected and that no replica serves. */
 function rejectedHosts(states: readonly PeerState[]): string[] {
   const keyOf = ({ hostname, syncer }: Pick<ClientView, "hostname" | "syncer">): string => `${syncer} ${hostname}`;
-  const hosts = new Map(states.flatMap(({ rejected }) => rejected).map((each) => [keyOf(each), each.hostname]));
-  if (hosts.size > 0) for (const { clients } of states) for (const client of clients) hosts.delete(keyOf(client));
+  const rejected = states.flatMap((state) => state.rejected);
+  if (rejected.length === 0) return [];
+  const hosts = new Map(rejected.map((client) => [keyOf(client), client.hostname]));
+  for (const { clients } of states) {
+    for (const client of clients) hosts.delete(keyOf(client));
+  }
   return [...hosts.values()];
 }
 
@@ -458,21 +469,22 @@ function clusterProblems(
   isReported: (node: string) => boolean,
 ): FleetProblem[] {
   const { unreadyTyphas, unreadyAgents, pendingRollout } = cluster;
-  const remedy = `Run kubectl -n ${cluster.namespace} rollout status daemonset/bulrush-agent`;
-  return [
+  const problems: FleetProblem[] = [];
+  for (const { pod, reason, hasCrashed } of unreadyTyphas) {
     // A pending or starting replica is only a warning, because the others serve its clients.
-    ...unreadyTyphas.map(({ pod, reason, hasCrashed }) =>
-      (hasCrashed ? error : warning)("TyphaPodNotReady", pod, `Typha ${reason}`, inspectPod(pod, cluster)),
-    ),
-    ...unreadyAgents
-      .filter(({ node }) => isReported(node))
-      .map(({ node, pod, reason }) =>
-        error("AgentPodNotReady", node, `On node ${node}: ${reason}`, inspectPod(pod, cluster)),
-      ),
-    ...(pendingRollout === undefined
-      ? []
-      : [(scope.isInstallation ? error : warning)("AgentRollout", "bulrush-agent", pendingRollout, remedy)]),
-  ];
+    const problem = hasCrashed ? error : warning;
+    problems.push(problem("TyphaPodNotReady", pod, `Typha ${reason}`, inspectPod(pod, cluster)));
+  }
+  for (const { node, pod, reason } of unreadyAgents) {
+    if (!isReported(node)) continue;
+    problems.push(error("AgentPodNotReady", node, `On node ${node}: ${reason}`, inspectPod(pod, cluster)));
+  }
+  if (pendingRollout !== undefined) {
+    const remedy = `Run kubectl -n ${cluster.namespace} rollout status daemonset/bulrush-agent`;
+    const problem = scope.isInstallation ? error : warning;
+    problems.push(problem("AgentRollout", "bulrush-agent", pendingRollout, remedy));
+  }
+  return problems;
 }
 
 /** Turns the problem of an object outside the scope into a warning. Otherwise one tenant could block every pipeline. */
@@ -542,16 +554,17 @@ function noticeProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
 
 /** Returns one warning for all agents that fail alike, as they do when the manager is down. Shadow agents count too. */
 function uploadProblems(agents: readonly ClientView[]): FleetProblem[] {
-  const failures = agents.flatMap(
-    ({ hostname, nodeReport }) =>
-      nodeReport?.notices?.listed.flatMap((each) => (each.kind === "UploadFailing" ? { hostname, ...each } : [])) ?? [],
-  );
-  return [...Map.groupBy(failures, ({ message }) => message).values()].flatMap((group) => {
+  const failures = agents.flatMap(({ hostname, nodeReport }) => {
+    const notices = nodeReport?.notices?.listed.filter(({ kind }) => kind === "UploadFailing") ?? [];
+    return notices.map((notice) => ({ hostname, ...notice }));
+  });
+  const byMessage = Map.groupBy(failures, ({ message }) => message);
+  return [...byMessage.values()].flatMap((group) => {
+    const [first] = group;
+    if (first === undefined) return [];
     const nodes = [...new Set(group.map(({ hostname }) => hostname))].sort();
     const where = `${nodes.length === 1 ? "Node" : "Nodes"} ${formatList(nodes)}`;
-    return group
-      .slice(0, 1)
-      .map(({ kind, subject, message, remedy }) => warning(kind, subject, `${where}: ${message}`, remedy));
+    return warning(first.kind, first.subject, `${where}: ${first.message}`, first.remedy);
   });
 }
 
@@ -588,29 +601,27 @@ export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs:
  * the namespace's selectors, or combine policies that select the same pods. See docs/design/fail-closed.md.
  */
 function objectProblems(states: readonly PeerState[], agents: readonly ClientView[]): FleetProblem[] {
-  const stored = new Map(
-    states.flatMap(({ objects }) => objects).map((object) => [`${object.isRejected} ${object.subject}`, object]),
-  );
-  const remedy = "Correct or delete the object; bulrushctl validate checks a manifest before it is applied";
+  // Every replica reports the same objects.
+  const reported = states.flatMap(({ objects }) => objects);
+  const distinct = new Map(reported.map((object) => [`${object.isRejected} ${object.subject}`, object]));
+  const problems: FleetProblem[] = [];
+  for (const { subject, message, isRejected } of distinct.values()) {
+    const remedy = "Correct or delete the object; bulrushctl validate checks a manifest before it is applied";
+    if (isRejected) problems.push(error("ObjectRejected", subject, message, remedy));
+    else problems.push(warning("ObjectWarning", subject, message, remedy));
+  }
+
   const failures = agents.flatMap(
     ({ hostname, nodeReport }) => nodeReport?.rejected.map((each) => ({ hostname, ...each })) ?? [],
   );
-  return [
-    ...[...stored.values()].map(({ subject, message, isRejected }) =>
-      isRejected
-        ? error("ObjectRejected", subject, message, remedy)
-        : warning("ObjectWarning", subject, message, remedy),
-    ),
-    ...[...Map.groupBy(failures, ({ policy }) => policy)].map(([policy, [first, ...others]]) => {
-      const where = `node ${first?.hostname}${others.length > 0 ? ` and ${others.length} more` : ""}`;
-      return error(
-        "PolicyFailedClosed",
-        policy,
-        `${policy} failed closed on ${where}: ${first?.reason}`,
-        "Simplify or correct the policy; it is not enforced as written until then",
-      );
-    }),
-  ];
+  const byPolicy = Map.groupBy(failures, ({ policy }) => policy);
+  for (const [policy, [first, ...others]] of byPolicy) {
+    const more = others.length > 0 ? ` and ${others.length} more` : "";
+    const message = `${policy} failed closed on node ${first?.hostname}${more}: ${first?.reason}`;
+    const remedy = "Simplify or correct the policy; it is not enforced as written until then";
+    problems.push(error("PolicyFailedClosed", policy, message, remedy));
+  }
+  return problems;
 }
 
 /**
@@ -618,19 +629,32 @@ function objectProblems(states: readonly PeerState[], agents: readonly ClientVie
  * kind, so that every kind keeps its first problems.
  */
 function selectProblems(all: readonly FleetProblem[]): FleetProblem[] {
-  return [...Map.groupBy(all, ({ severity, kind }) => `${severity} ${kind}`).values()]
-    .flatMap((group) => group.slice(0, MAX_PROBLEMS_PER_KIND).map((problem, rank) => ({ problem, rank })))
-    .map((entry, position) => ({ ...entry, position }))
-    .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.rank - b.rank)
-    .slice(0, MAX_PROBLEMS)
-    .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.position - b.position)
-    .map(({ problem: { severity, kind, subject, message, remedy } }) => ({
-      severity,
-      kind: printable(kind),
-      subject: printable(subject),
-      message: printable(message),
-      remedy: printable(remedy),
-    }));
+  const byKind = Map.groupBy(all, ({ severity, kind }) => `${severity} ${kind}`);
+  const candidates: { problem: FleetProblem; rank: number; position: number }[] = [];
+  for (const group of byKind.values()) {
+    const firstOfKind = group.slice(0, MAX_PROBLEMS_PER_KIND);
+    for (const [rank, problem] of firstOfKind.entries())
+      candidates.push({ problem, rank, position: candidates.length });
+  }
+  candidates.sort((a, b) => errorsFirst(a.problem, b.problem) || a.rank - b.rank);
+  const selected = candidates.slice(0, MAX_PROBLEMS);
+  // Put the problems of each kind together again.
+  selected.sort((a, b) => errorsFirst(a.problem, b.problem) || a.position - b.position);
+  return selected.map(({ problem }) => escapeProblem(problem));
+}
+
+function errorsFirst(a: FleetProblem, b: FleetProblem): number {
+  return compareStrings(a.severity, b.severity);
+}
+
+function escapeProblem({ severity, kind, subject, message, remedy }: FleetProblem): FleetProblem {
+  return {
+    severity,
+    kind: printable(kind),
+    subject: printable(subject),
+    message: printable(message),
+    remedy: printable(remedy),
+  };
 }
 
 function seconds(ms: number): string {

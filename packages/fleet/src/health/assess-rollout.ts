@@ -14,24 +14,40 @@ export interface PolicyStatus {
   readonly deadlineMs?: number;
 }
 
+/** An agent's report that a policy has failed closed. */
+interface Failure {
+  readonly agent: Agent;
+  /** The index of the replica to which the agent is connected. */
+  readonly replica: number;
+  readonly reason: string;
+}
+
+/** The most nodes that a message names in one list. */
 const MAX_NODES = 3;
 
-/** One observation of all replicas. It reads the agents once for all policies on which they are equally far. */
+/**
+ * One observation of all replicas. Going through every agent for every policy would be slow, so policies that the same
+ * agents have applied share one result.
+ */
 export class RolloutAssessment {
   /** The policies that some node reports as failed closed, by `objectName`. */
-  readonly failures: ReadonlyMap<string, readonly { agent: Agent; replica: number; reason: string }[]>;
+  readonly failures: ReadonlyMap<string, readonly Failure[]>;
   /** The namespaces about whose policies nothing can be said. */
   readonly unknownNamespaces: ReadonlySet<string>;
   readonly #replicas: readonly (Rollout | undefined)[];
   readonly #nodes: readonly string[] | undefined;
   /** The distinct sequence numbers that each replica's agents have applied. */
   readonly #applied: readonly (readonly number[])[];
+  /** The results of `#countNodes`, by `#progressKey`. */
   readonly #progress = new Map<string, PolicyStatus>();
 
   /** @param replicas Undefined for a replica that does not respond. */
   constructor(replicas: readonly (Rollout | undefined)[]) {
     const agents = replicas.flatMap((each, replica) => each?.agents.map((agent) => ({ agent, replica })) ?? []);
-    const failures = agents.flatMap((each) => each.agent.nodeReport?.rejected.map((it) => ({ ...each, ...it })) ?? []);
+    const failures = agents.flatMap(({ agent, replica }) => {
+      const rejected = agent.nodeReport?.rejected ?? [];
+      return rejected.map((rejection) => ({ agent, replica, ...rejection }));
+    });
     const unlisted = agents.flatMap(({ agent }) => unlistedNamespaces(agent.nodeReport));
     this.#replicas = replicas;
     this.#nodes = replicas.find((each) => each?.nodes)?.nodes;
@@ -75,9 +91,17 @@ export class RolloutAssessment {
         reason: "Unknown",
         message: "Unknown: too many policies have failed closed on a node to check them all",
       };
-    const key = sequences.map((sequence, i) => this.#applied[i]?.filter((each) => each < sequence).length).join();
     const expected = this.#nodes;
-    return getOrInsert(this.#progress, key, () => this.#countNodes(expected, sequences));
+    return getOrInsert(this.#progress, this.#progressKey(sequences), () => this.#countNodes(expected, sequences));
+  }
+
+  /** Returns a key that is equal for versions that the same agents have applied: the version's rank on each replica. */
+  #progressKey(sequences: readonly number[]): string {
+    const ranks = sequences.map((sequence, replica) => {
+      const earlier = this.#applied[replica]?.filter((applied) => applied < sequence);
+      return earlier?.length;
+    });
+    return ranks.join();
   }
 
   #countNodes(expected: readonly string[], sequences: readonly number[]): PolicyStatus {
@@ -94,16 +118,17 @@ export class RolloutAssessment {
     const absence = this.#replicas.includes(undefined)
       ? "unknown while a Typha replica is unreachable"
       : "not connected";
-    const parts = [
-      `Enforced on ${done} of ${pluralize(total, "node")}`,
-      ...(lagging.size > 0 ? [`lagging: ${nodeList(lagging)}`] : []),
-      ...(absent.length > 0 ? [`${absence}: ${nodeList(absent)}`] : []),
-    ];
+    const parts = [`Enforced on ${done} of ${pluralize(total, "node")}`];
+    if (lagging.size > 0) parts.push(`lagging: ${nodeList(lagging)}`);
+    if (absent.length > 0) parts.push(`${absence}: ${nodeList(absent)}`);
     return { reason: done === total && total > 0 ? "Enforced" : "Pending", message: parts.join("; ") };
   }
 }
 
-/** Agents write for operators, and name the namespace or the `namespace/name` of a peer that caused a failure. */
+/**
+ * Hides other namespaces from the readers of a namespaced policy. Agents write for operators, and name the namespace or
+ * the `namespace/name` of a peer that caused a failure.
+ */
 function withoutOtherNamespaces(text: string, own: string): string {
   const mention = /(?<=\bnamespace )[a-z0-9-]+|\b[a-z0-9-]+\/[a-z0-9.-]+/g;
   return text.replaceAll(mention, (found) => (own === "" || found.split("/")[0] === own ? found : "(hidden)"));

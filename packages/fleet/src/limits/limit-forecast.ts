@@ -37,7 +37,8 @@ export function forecastMoves(streams: readonly number[], limit: number, rebalan
   const mean = counts.reduce((sum, count) => sum + count, 0) / counts.length;
   for (let moves = 0; ; moves++) {
     counts.sort((a, b) => a - b);
-    const [least = 0, most = 0] = [counts[0], counts.at(-1)];
+    const least = counts[0] ?? 0;
+    const most = counts.at(-1) ?? 0;
     const sheds = most > limit || (rebalanceBelowLimit && most - least > toleratedDifference(mean));
     if (!sheds || least >= limit || most - least < 2) return moves;
     counts[0] = least + 1;

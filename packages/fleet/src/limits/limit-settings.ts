@@ -48,7 +48,8 @@ export function parseLimits(data: LimitsData): LimitSettings | string {
     const text = data[key]?.trim() ?? String(limits[name]);
     const [min, max] = RANGES[name];
     const isWhole = Number.isInteger(min);
-    const value = (isWhole ? /^\d+$/ : /^\d*\.?\d+$/).test(text) ? Number(text) : Number.NaN;
+    const syntax = isWhole ? /^\d+$/ : /^\d*\.?\d+$/;
+    const value = syntax.test(text) ? Number(text) : Number.NaN;
     if (!(value >= min && value <= max))
       return `${name} is "${text.slice(0, 40)}", expected a ${isWhole ? "whole " : ""}number from ${min} to ${max}`;
     limits[name] = value;

@@ -7,6 +7,7 @@ import type { KubeSettings } from "../settings.ts";
 import { readYamlDocument } from "../yaml/read.ts";
 
 /** Returns the schema of the kubeconfig fields that Bulrush interprets. Relative paths resolve against `directory`. */
+// oxlint-disable-next-line bulrush/declared-return-type -- The kubeconfig's type is derived from this schema.
 function kubeconfigSchema(directory: string) {
   const text = v.nullish(v.string(), "");
   const path = v.pipe(

@@ -16,7 +16,8 @@ const REFS_PER_QUESTION = 1000;
 function clusterAt(port: MessagePort): Cluster {
   const closed = new AbortController();
   let onReply: (reply: Reply) => void;
-  port.on("message", (reply: Reply) => onReply(reply)).once("close", () => closed.abort());
+  port.on("message", (reply: Reply) => onReply(reply));
+  port.once("close", () => closed.abort());
   function ask(question: Question): Promise<unknown[]> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
     const items: unknown[] = [];
@@ -31,15 +32,17 @@ function clusterAt(port: MessagePort): Cluster {
   return {
     async read(named, limit = Infinity) {
       const refs = [...named];
-      const found = [] as unknown[];
-      while (refs.length > 0 && found.length < limit)
-        pushAll(found, await ask({ refs: refs.splice(0, REFS_PER_QUESTION), limit: limit - found.length }));
+      const found: unknown[] = [];
+      while (refs.length > 0 && found.length < limit) {
+        const batch = refs.splice(0, REFS_PER_QUESTION);
+        const items = await ask({ refs: batch, limit: limit - found.length });
+        pushAll(found, items);
+      }
       return found as Update[];
     },
     async readFlows(user, namespace, selectors) {
-      const [record, ...pages] = (await ask({ user, namespace, selectors })).map((text): unknown =>
-        JSON.parse(String(text)),
-      );
+      const texts = await ask({ user, namespace, selectors });
+      const [record, ...pages] = texts.map((text): unknown => JSON.parse(String(text)));
       return record === undefined ? undefined : { ...(record as FlowRecord), flows: pages.flat() as RecordedFlow[] };
     },
   };

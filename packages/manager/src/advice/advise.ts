@@ -59,7 +59,7 @@ export async function advise(request: AdmissionRequest, context: AdviceContext):
   if (problems.some(isError)) return [];
   const old = resourceOf(oldObject);
   const namespace = (entry?.resource ?? old)?.metadata.namespace;
-  const readRecord = async (selectors?: readonly string[]) =>
+  const readRecord = async (selectors?: readonly string[]): Promise<FlowRecord | "failed" | undefined> =>
     user && cluster?.readFlows(user, namespace, selectors).catch(() => "failed" as const);
 
   const warnings = keptRules(request);
@@ -71,7 +71,7 @@ export async function advise(request: AdmissionRequest, context: AdviceContext):
   // Lint finds only likely mistakes, so a user loses little if it is cut short, and is not told.
   context.onProgress(warnings);
 
-  const stored = cluster && (await surroundings(entry.resource, updates, old, cluster.read));
+  const stored = cluster && (await readLintContext(entry.resource, updates, old, cluster.read));
   let findings = lint([entry], updates, stored);
   // A CronJob between its runs has no pods, but a selector for it is no mistake.
   const hasUnmatched = findings.some(({ selector }) => selector !== undefined);
@@ -115,7 +115,7 @@ function appliedByKubectl({ object, oldObject }: AdmissionRequest): string[] | u
  * @param updates The resource in v1 form.
  * @param old The version that the resource replaces.
  */
-async function surroundings(
+async function readLintContext(
   resource: Resource,
   updates: readonly Update[],
   old: Resource | undefined,
@@ -124,7 +124,8 @@ async function surroundings(
   const { namespace = "" } = resource.metadata;
   if (resource.kind === "IPPool") {
     const replaced = old && convertResources([old]).updates.find(({ key }) => key.type === "IPPool");
-    return { namespace, values: (await read([["pool"]])).filter(({ path }) => path !== replaced?.path) };
+    const pools = await read([["pool"]]);
+    return { namespace, values: pools.filter(({ path }) => path !== replaced?.path) };
   }
   const policy = updates.find(({ key }) => key.type === "Policy");
   if (policy === undefined && !["HostEndpoint", "FelixConfiguration"].includes(resource.kind))
@@ -132,7 +133,8 @@ async function surroundings(
 
   const others = await read([["tier"], ["policy", namespace], ["service", namespace]]);
   // A global policy can select pods of any namespace.
-  const found = await read([policy && namespace === "" ? ["member"] : ["member", namespace]], MAX_MEMBERS + 1);
+  const isGlobalPolicy = policy !== undefined && namespace === "";
+  const found = await read([isGlobalPolicy ? ["member"] : ["member", namespace]], MAX_MEMBERS + 1);
   const members = found.length > MAX_MEMBERS ? [] : found;
   const names = new Set(members.flatMap(({ value }) => (value as Partial<WorkloadEndpoint>).profile_ids ?? []));
   const profiles = await read(names.values().map((name) => formatKey({ type: "ProfileLabels", name })));

@@ -30,7 +30,8 @@ interface StateRequest {
 /** Returns the policies that are in effect at `nowMs`, and everything that they and the flows refer to. */
 export async function readState(request: StateRequest, read: ReadStored, nowMs: number): Promise<Update[]> {
   const { flows, scopes, nodes, written } = request;
-  const policies = stateInEffect(await read(scopes.values().map((scope): Ref => ["policy", scope])), nowMs);
+  const storedPolicies = await read(scopes.values().map((scope): Ref => ["policy", scope]));
+  const policies = stateInEffect(storedPolicies, nowMs);
   const ofHosts = ["", ...nodes].flatMap((node): Ref[] => [
     ["host", node],
     ["hostEndpoint", node],
@@ -44,7 +45,7 @@ export async function readState(request: StateRequest, read: ReadStored, nowMs: 
 /** Returns the state that decides the flows at the ends that recorded them. */
 export function readStateFor(flows: readonly RecordedFlow[], read: ReadStored, nowMs: number): Promise<Update[]> {
   const scopes = new Set(["", ...flows.map((flow) => localEnd(flow).namespace ?? "")]);
-  const nodes = new Set(flows.flatMap((flow) => [flow.node, ...peerNodesOf(flow)]));
+  const nodes = new Set(flows.flatMap(nodesOf));
   return readState({ flows, scopes, nodes: [...nodes], written: [] }, read, nowMs);
 }
 
@@ -54,15 +55,19 @@ async function readReferenced(updates: readonly Update[], read: ReadStored): Pro
   const add = (ref: Ref): unknown => refs.set(JSON.stringify(ref), ref);
   const services = new Set<string | undefined>();
   for (const { key, value } of updates) {
-    for (const name of key.type === "HostEndpoint" ? (value as HostEndpoint).profile_ids : [])
-      [profilePath(name), formatKey({ type: "ProfileRules", name })].forEach(add);
+    const profiles = key.type === "HostEndpoint" ? (value as HostEndpoint).profile_ids : [];
+    for (const name of profiles) {
+      add(profilePath(name));
+      add(formatKey({ type: "ProfileRules", name }));
+    }
     if (key.type !== "Policy") continue;
     for (const rule of [...(value as Policy).inbound_rules, ...(value as Policy).outbound_rules])
       for (const end of ["src", "dst"] as const) {
         // The peers of Kubernetes policies are never network sets.
         if (!isKubernetesPolicy(key.kind)) setsOf(rule, end).forEach(add);
-        const [name, namespace = ""] = [rule[`${end}_service`], rule[`${end}_service_ns`]];
+        const name = rule[`${end}_service`];
         if (!name) continue;
+        const namespace = rule[`${end}_service_ns`] ?? "";
         services.add(`${namespace}/${name}`);
         add(formatKey({ type: "Resource", kind: "KubernetesService", namespace, name }));
         add(["slice", namespace]);
@@ -73,13 +78,21 @@ async function readReferenced(updates: readonly Update[], read: ReadStored): Pro
   return found.filter((update) => !isSlice(update) || services.has(serviceOfSlice(update.value as ServiceResource)));
 }
 
-/** Leaves out the namespaces that a selector excludes, so that their large sets do not slow this replay. */
+/**
+ * Returns the network sets that one end of a rule may select. Leaves out the namespaces that the selector excludes, so
+ * that their large sets do not slow this replay.
+ */
 function setsOf(rule: Rule, end: "src" | "dst"): Ref[] {
   const selector = rule[`${end}_selector`] || rule[`!${end}_selector`];
   if (!selector) return [];
   const { mustBeAbsent, mustHaveOneOfValues } = parseSelector(selector).restrictions.get(NAMESPACE_LABEL) ?? {};
   const scopes = mustBeAbsent ? [""] : mustHaveOneOfValues;
   return scopes?.map((scope) => ["set", scope]) ?? [["set"]];
+}
+
+/** Returns the node that recorded a flow, and the ends that are nodes. */
+export function nodesOf(flow: RecordedFlow): string[] {
+  return [flow.node, ...peerNodesOf(flow)];
 }
 
 /** Returns the names of the ends that are nodes. */

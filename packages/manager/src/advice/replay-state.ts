@@ -13,7 +13,7 @@ import {
   type Update,
 } from "@bulrush/model";
 import { endsOf, type FlowPeer, labelVariants, type RecordedFlow } from "@bulrush/proto/flows";
-import { peerNodesOf, profilesOf, readState } from "./read-state.ts";
+import { nodesOf, peerNodesOf, profilesOf, readState } from "./read-state.ts";
 import type { ReadStored, Ref } from "./stored-index.ts";
 
 /** A cluster-scoped write is replayed for this many namespaces, so that a large cluster gets a partial answer in time. */
@@ -46,17 +46,24 @@ export async function writeOf(
   const isOwn = ({ key }: Update): boolean => key.type === type && (key.type !== "Tier" || key.name === metadata?.name);
   const keysOf = (resource: Resource | undefined): readonly Update[] =>
     resource ? convertResources([resource]).updates.filter(isOwn) : [];
-  const write = (...versions: (readonly Update[])[]): Write | undefined => {
-    const [before = [], after = []] = versions.map((updates) => stateInEffect(updates, nowMs));
-    const [a, b] = [before, after].map((updates) => updates.map(({ value }) => value));
-    return sameValue(a, b)
-      ? undefined
-      : { namespace: metadata?.namespace, isStaged: kind.startsWith("Staged"), before, after };
-  };
-  if (!kind.startsWith("Staged")) return write(keysOf(old), converted.filter(isOwn));
+  const target = { namespace: metadata?.namespace, isStaged: kind.startsWith("Staged") };
+  if (!target.isStaged)
+    return effectiveWrite({ ...target, before: keysOf(old), after: converted.filter(isOwn) }, nowMs);
+
   const { stagedAction, ...spec } = isObject(next?.spec) ? next.spec : {};
-  const keys = keysOf(next && { ...next, spec }).map(asEnforced);
-  return write(await read(keys.map(({ path }) => path)), stagedAction === "Delete" ? [] : keys);
+  const enforced = keysOf(next && { ...next, spec }).map(asEnforced);
+  const before = await read(enforced.map(({ path }) => path));
+  const after = stagedAction === "Delete" ? [] : enforced;
+  return effectiveWrite({ ...target, before, after }, nowMs);
+}
+
+/** Returns a write with the values that are in effect at `nowMs`, or undefined if it does not change them. */
+function effectiveWrite(write: Write, nowMs: number): Write | undefined {
+  const before = stateInEffect(write.before, nowMs);
+  const after = stateInEffect(write.after, nowMs);
+  const oldValues = before.map(({ value }) => value);
+  const newValues = after.map(({ value }) => value);
+  return sameValue(oldValues, newValues) ? undefined : { ...write, before, after };
 }
 
 /** Returns the selectors of a namespaced policy before and after a write. It can affect only the pods that they match. */
@@ -82,44 +89,62 @@ export async function replayWrite(
   const { namespace } = write;
   const written = [...write.before, ...write.after];
   const maySelect = await selectorTest(recorded.flatMap(endsOf), read);
-  // A policy changes only the verdicts of the endpoints that it selects, in the directions of its types.
-  const isAffected = (flow: RecordedFlow): boolean =>
-    written.some(({ key, value }) => {
-      const { selector = "all()", types = [] } = key.type === "Policy" ? (value as Policy) : {};
-      const ends =
-        types.length === 1 ? [types[0]?.toLowerCase() === "egress" ? flow.source : flow.destination] : endsOf(flow);
-      return ends.some((peer) => peer.kind === "workload" && maySelect(selector, peer));
-    });
-  const hosts = new Set(namespace === undefined ? recorded.flatMap((flow) => [flow.node, ...peerNodesOf(flow)]) : []);
-  const hostEndpoints = await read(hosts.values().map((node): Ref => ["hostEndpoint", node]));
-  const guarded = new Set(hostEndpoints.flatMap(({ key }) => (key.type === "HostEndpoint" ? key.hostname : [])));
-  const guardsOf = (flow: RecordedFlow): string[] => [flow.node, ...peerNodesOf(flow)].filter((n) => guarded.has(n));
-  const affected = recorded.filter((flow) => guardsOf(flow).length > 0 || labelVariants(flow).some(isAffected));
+  const isAffected = (flow: RecordedFlow): boolean => written.some((update) => mayAffect(update, flow, maySelect));
+  // Only a cluster-scoped write can affect host endpoints.
+  const hosts = namespace === undefined ? recorded.flatMap(nodesOf) : [];
+  const protectedNodes = await nodesWithHostEndpoints(new Set(hosts), read);
+  const protectedNodesOf = (flow: RecordedFlow): string[] => nodesOf(flow).filter((node) => protectedNodes.has(node));
+  const affected = recorded.filter((flow) => protectedNodesOf(flow).length > 0 || labelVariants(flow).some(isAffected));
 
   const scopesOf = (flow: RecordedFlow): string[] => endsOf(flow).map((end) => namespace ?? end.namespace ?? "");
-  const scopes = new Set(new Set(["", ...affected.flatMap(scopesOf)]).values().take(MAX_NAMESPACES + 1));
+  // The scope "" holds the global policies, and does not count as a namespace.
+  const allScopes = new Set(["", ...affected.flatMap(scopesOf)]);
+  const scopes = new Set(allScopes.values().take(MAX_NAMESPACES + 1));
   const flows = affected.filter((flow) => scopesOf(flow).every((scope) => scopes.has(scope)));
   const isPartial = flows.length < affected.length;
   if (flows.length === 0) return { broken: [], unknown: [], isPartial };
 
-  const nodes = [...new Set(flows.flatMap((flow) => [...guardsOf(flow), ...peerNodesOf(flow)]))];
+  const nodes = [...new Set(flows.flatMap((flow) => [...protectedNodesOf(flow), ...peerNodesOf(flow)]))];
   const stored = await readState({ flows, scopes, nodes, written }, read, nowMs);
   const paths = new Set(written.map(({ path }) => path));
   const kept = stored.filter(({ path }) => !paths.has(path));
   // Staged policies are written one by one, but enforced together.
-  const staged = stored
-    .filter(({ key }) => write.isStaged && key.type === "Policy" && isStaged(key))
-    .filter(({ key }) => key.type === "Policy" && key.namespace === (namespace ?? key.namespace))
-    .map(asEnforced)
-    .filter(({ path }) => !paths.has(path));
+  const allStaged = write.isStaged ? stagedPoliciesIn(namespace, stored) : [];
+  const otherStaged = allStaged.map(asEnforced).filter(({ path }) => !paths.has(path));
   const before = stateOf([...kept, ...write.before]);
-  const after = stateOf([...kept, ...staged, ...write.after]);
+  const after = stateOf([...kept, ...otherStaged, ...write.after]);
   return { ...replayChange(before, after, flows, namespace), isPartial };
 }
 
-/** Of two updates of one key, the later one counts. */
+/** Returns whether a written key may change a flow's verdict at a pod. A policy affects only the pods that it selects. */
+function mayAffect({ key, value }: Update, flow: RecordedFlow, maySelect: Replayer["maySelect"]): boolean {
+  const { selector = "all()", types = [] } = key.type === "Policy" ? (value as Policy) : {};
+  return enforcingEnds(flow, types).some((peer) => peer.kind === "workload" && maySelect(selector, peer));
+}
+
+/** Returns the ends of a flow at which a policy with these types is evaluated. */
+function enforcingEnds(flow: RecordedFlow, types: readonly string[]): FlowPeer[] {
+  if (types.length !== 1) return endsOf(flow);
+  return types[0]?.toLowerCase() === "egress" ? [flow.source] : [flow.destination];
+}
+
+async function nodesWithHostEndpoints(nodes: ReadonlySet<string>, read: ReadStored): Promise<Set<string>> {
+  const hostEndpoints = await read(nodes.values().map((node): Ref => ["hostEndpoint", node]));
+  return new Set(hostEndpoints.flatMap(({ key }) => (key.type === "HostEndpoint" ? key.hostname : [])));
+}
+
+/** Returns the staged policies of a namespace, or all of them for undefined. */
+function stagedPoliciesIn(namespace: string | undefined, stored: readonly Update[]): Update[] {
+  return stored.filter(({ key }) => {
+    if (key.type !== "Policy" || !isStaged(key)) return false;
+    return namespace === undefined || key.namespace === namespace;
+  });
+}
+
+/** Returns the state that results from a list of updates. Of two updates of one key, the later one counts. */
 function stateOf(updates: readonly Update[]): { readonly updates: readonly Update[] } {
-  return { updates: [...new Map(updates.map((update) => [update.path, update])).values()] };
+  const byPath = new Map(updates.map((update) => [update.path, update]));
+  return { updates: [...byPath.values()] };
 }
 
 function asEnforced(update: Update): Update {

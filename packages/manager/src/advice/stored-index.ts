@@ -8,8 +8,16 @@ import type { ClusterState } from "../cluster-state.ts";
  */
 type Group = "member" | "set" | "host" | "hostEndpoint" | "slice" | "policy" | "service" | "tier" | "pool";
 
-/** A key path, or a group in one scope or in all. */
-export type Ref = string | readonly [group: Group, scope?: string];
+/** A group in one scope. A read without a scope covers all scopes. */
+type GroupRef = readonly [group: Group, scope?: string];
+
+/** A key path, or a group of keys. */
+export type Ref = string | GroupRef;
+
+interface TemplateCache {
+  /** Set once a reader has gone through the whole scope. */
+  complete?: readonly Update[];
+}
 
 /** Reads part of the cluster's state: at most `limit` keys, and none for a path that does not exist. */
 export type ReadStored = (refs: Iterable<Ref>, limit?: number) => Promise<Update[]>;
@@ -23,8 +31,8 @@ export class StoredIndex {
   /** Whether the state has been complete. It stays usable while Typha is unreachable. */
   isLoaded = false;
   readonly #groups = new Map<Group, Map<string, Map<string, Update>>>();
-  /** The results of `#templatesOf` for the scopes that have not changed since it began. */
-  readonly #templates = new WeakMap<object, { complete?: readonly Update[] }>();
+  /** The results of `#templatesOf` by scope. A change deletes the entry, so a read in progress caches no stale result. */
+  readonly #templates = new WeakMap<object, TemplateCache>();
   readonly #state: ClusterState;
 
   constructor(state: ClusterState) {
@@ -34,7 +42,9 @@ export class StoredIndex {
         for (const update of updates)
           for (const [group, scope] of locate(update.key)) this.#apply(update, group, scope);
       },
-      onStatusUpdated: (status) => (this.isLoaded ||= status === "in-sync"),
+      onStatusUpdated: (status) => {
+        if (status === "in-sync") this.isLoaded = true;
+      },
     });
   }
 
@@ -44,33 +54,48 @@ export class StoredIndex {
    */
   *read(refs: Iterable<Ref>, limit = Infinity): Generator<Update | undefined, undefined> {
     let count = 0;
-    for (const ref of refs)
-      for (const update of typeof ref === "string" ? [this.#state.get(ref)] : this.#readGroup(...ref)) {
+    for (const ref of refs) {
+      const updates = typeof ref === "string" ? [this.#state.get(ref)] : this.#readGroup(...ref);
+      for (const update of updates) {
         yield update;
-        if (update !== undefined && ++count >= limit) return;
+        if (update === undefined) continue;
+        count++;
+        if (count >= limit) return;
       }
+    }
   }
 
-  *#readGroup(group: Group, only?: string): Generator<Update | undefined> {
+  *#readGroup(group: Group, scopeName?: string): Generator<Update | undefined> {
+    for (const scope of this.#scopesOf(group, scopeName)) {
+      if (group === "member") yield* this.#templatesOf(scope);
+      else yield* scope.values();
+    }
+  }
+
+  #scopesOf(group: Group, scopeName: string | undefined): Iterable<ReadonlyMap<string, Update>> {
     const scopes = this.#groups.get(group);
-    for (const scope of only === undefined
-      ? (scopes?.values() ?? [])
-      : [scopes?.get(only) ?? new Map<string, Update>()])
-      yield* group === "member" ? this.#templatesOf(scope) : scope.values();
+    if (scopeName === undefined) return scopes?.values() ?? [];
+    const scope = scopes?.get(scopeName);
+    return scope === undefined ? [] : [scope];
   }
 
   /** Yields one of each set of members that no selector or named port can tell apart, such as the replicas of a pod. */
   *#templatesOf(members: ReadonlyMap<string, Update>): Generator<Update | undefined> {
-    const cached = getOrInsert(this.#templates, members, (): { complete?: readonly Update[] } => ({}));
+    const cached = getOrInsert(this.#templates, members, (): TemplateCache => ({}));
     if (cached.complete) return yield* cached.complete;
     const templates = new Map<string, Update>();
     for (const update of members.values()) {
-      const { labels, profile_ids, ports, allowedEgressDomains } = update.value as Partial<
-        WorkloadEndpoint & NetworkSet
-      >;
-      const value = { labels, profile_ids, ports, allowedEgressDomains: allowedEgressDomains?.slice(0, 1) };
+      const member = update.value as Partial<WorkloadEndpoint & NetworkSet>;
+      const { labels, profile_ids, ports, allowedEgressDomains } = member;
       const id = JSON.stringify([update.key.type, [...(labels ?? [])], profile_ids, ports, !allowedEgressDomains]);
-      yield templates.has(id) ? undefined : getOrInsert(templates, id, () => ({ ...update, value: value as Value }));
+      if (templates.has(id)) {
+        yield undefined;
+        continue;
+      }
+      const value = { labels, profile_ids, ports, allowedEgressDomains: allowedEgressDomains?.slice(0, 1) };
+      const template = { ...update, value: value as Value };
+      templates.set(id, template);
+      yield template;
     }
     cached.complete = [...templates.values()];
   }
@@ -84,8 +109,14 @@ export class StoredIndex {
   }
 }
 
-function locate(key: Key): readonly Exclude<Ref, string>[] {
-  const namespaceOf = (name: string): string => name.slice(0, Math.max(0, name.indexOf("/")));
+/** Returns the namespace of `NAMESPACE/NAME`, or "" for a name without one. */
+function namespaceOf(name: string): string {
+  const slash = name.indexOf("/");
+  return slash < 0 ? "" : name.slice(0, slash);
+}
+
+/** Returns the groups under which a key is indexed. An omitted scope is "". */
+function locate(key: Key): readonly GroupRef[] {
   if (key.type === "WorkloadEndpoint") return [["member", namespaceOf(key.workload)]];
   if (key.type === "NetworkSet") return (["member", "set"] as const).map((group) => [group, namespaceOf(key.name)]);
   if (key.type === "HostEndpoint") return [["member"], ["hostEndpoint", key.hostname]];

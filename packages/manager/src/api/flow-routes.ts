@@ -33,7 +33,10 @@ export function flowRoutes(
       const evicted = raw.destroyed ? raw : queries.offer(caller, raw);
       if (evicted === raw) throw httpError(429, "Too many flow queries are in progress; try again");
       evicted?.destroy();
-      raw.once("close", () => queries.delete(raw)).once("close", () => closed.abort());
+      raw.once("close", () => {
+        queries.delete(raw);
+        closed.abort();
+      });
       return record.query(authorized, { readable, caller, signal: closed.signal });
     };
     const result = await (user ? queryAs(user, query, reviewer, read, clock.nowMs()) : read(query));
@@ -54,7 +57,9 @@ export function flowRoutes(
 async function* jsonChunks({ flows, ...rest }: FlowRecord): AsyncGenerator<string> {
   yield '{"flows":[';
   for (let i = 0; i < flows.length; i += FLOWS_PER_CHUNK) {
-    yield (i === 0 ? "" : ",") + JSON.stringify(flows.slice(i, i + FLOWS_PER_CHUNK)).slice(1, -1);
+    const array = JSON.stringify(flows.slice(i, i + FLOWS_PER_CHUNK));
+    const withoutBrackets = array.slice(1, -1);
+    yield i === 0 ? withoutBrackets : `,${withoutBrackets}`;
     await yieldToEventLoop();
   }
   yield `],${JSON.stringify(rest).slice(1)}`;

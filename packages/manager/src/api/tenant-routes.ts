@@ -59,16 +59,17 @@ function addRollout(app: HttpApp, { auth, clock, logger }: Context, typha: Typha
           throw httpError(400, `${path} is not the key of a namespaced policy`);
         return { key, path, revision };
       });
-      await authorizedNamespaces(user, [...new Set(policies.map(({ key }) => key.namespace))], auth.reviewer);
+      const namespaces = new Set(policies.map(({ key }) => key.namespace));
+      await authorizedNamespaces(user, [...namespaces], auth.reviewer);
 
       const tenant = tenantOf(user.username ?? "");
       if (busy.has(tenant) || busy.size >= MAX_ROLLOUT_QUERIES)
         throw httpError(429, "Too many rollout queries are in progress; try again");
       busy.add(tenant);
-      const observation = typhaObserver(typha, onError)(policies.map(({ path }) => path));
-      const [replicas] = await Promise.all([observation, sleep(clock, MIN_ROLLOUT_MS)]).finally(() =>
-        busy.delete(tenant),
-      );
+      const observe = typhaObserver(typha, onError);
+      const observation = observe(policies.map(({ path }) => path));
+      const minimumTime = sleep(clock, MIN_ROLLOUT_MS);
+      const [replicas] = await Promise.all([observation, minimumTime]).finally(() => busy.delete(tenant));
 
       const assessment = new RolloutAssessment(replicas);
       return policies.map(({ key, path, revision }) => {

@@ -65,14 +65,27 @@ export class ExportQueue {
     this.#gaps.clear();
     if (gaps.length > 0) await this.#send(gaps);
     // Flows that arrive meanwhile wait for the next flush, so that a flood cannot hold back gaps.
-    for (let due = this.#lines.length; due > 0 && !this.isFailing; ) {
-      let bytes = 0;
-      const last = this.#lines.findIndex(({ text }) => (bytes += text.length) > BATCH_BYTES);
-      const batch = this.#lines.splice(0, last < 0 ? due : Math.min(due, last + 1));
-      for (const { text, account } of batch) this.#charge(account, -text.length);
+    let due = this.#lines.length;
+    while (due > 0 && !this.isFailing) {
+      const batch = this.#takeBatch(due);
       due -= batch.length;
-      if (await this.#send(batch.map(({ text }) => text))) this.#options.sent.inc(batch.length);
+      const isSent = await this.#send(batch);
+      if (isSent) this.#options.sent.inc(batch.length);
     }
+  }
+
+  /** Removes at most `maxLines` from the queue. The line that exceeds BATCH_BYTES is the batch's last. */
+  #takeBatch(maxLines: number): string[] {
+    const batch: string[] = [];
+    let bytes = 0;
+    for (const { text, account } of this.#lines) {
+      if (batch.length >= maxLines || bytes > BATCH_BYTES) break;
+      batch.push(text);
+      bytes += text.length;
+      this.#charge(account, -text.length);
+    }
+    this.#lines.splice(0, batch.length);
+    return batch;
   }
 
   #charge(account: string, bytes: number): void {

@@ -6,11 +6,20 @@ import { ExportQueue, type Send } from "./export-queue.ts";
 const FLUSH_INTERVAL_MS = 2000;
 const STOP_TIMEOUT_MS = 1000;
 
+interface FlowExport {
+  /** Queues flows, whose counts are increments, and gaps. Does no I/O. */
+  add(flows: readonly RecordedFlow[], gaps: readonly FlowGap[]): void;
+  /** Sends what is queued, for at most a second. Never rejects. */
+  stop(): Promise<void>;
+}
+
 /**
  * Starts sending flows to a file, an OTLP receiver or both. Returns undefined if the settings enable neither. Each
  * target's libraries are loaded on its first use. See docs/how-to/export-flows.md.
  */
-export function startFlowExport(context: Pick<Context, "config" | "env" | "clock" | "logger" | "metrics">) {
+export function startFlowExport(
+  context: Pick<Context, "config" | "env" | "clock" | "logger" | "metrics">,
+): FlowExport | undefined {
   const { config, env, clock, logger, metrics } = context;
   const targets = new Map<string, Send>();
   if (config.FlowLogsFileEnabled)
@@ -47,11 +56,9 @@ export function startFlowExport(context: Pick<Context, "config" | "env" | "clock
     for (const queue of queues) void queue.flush();
   });
   return {
-    /** Queues flows, whose counts are increments, and gaps. Does no I/O. */
     add(flows: readonly RecordedFlow[], gaps: readonly FlowGap[]): void {
       for (const queue of queues) queue.add(flows, gaps);
     },
-    /** Sends what is queued, for at most a second. Never rejects. */
     async stop(): Promise<void> {
       cancel();
       // The first call may join a flush that began before the last flows arrived.

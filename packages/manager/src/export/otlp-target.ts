@@ -49,7 +49,17 @@ export function otlpTarget(url: string, clock: Clock, logger: Logger): Send {
   };
 }
 
-function recordOf(entry: Entry, text: string, now: HrTime) {
+/** The fields of an OpenTelemetry log record that describe a flow or a gap. */
+interface EventFields {
+  readonly eventName: string;
+  readonly hrTime: HrTime;
+  readonly severityText: string;
+  readonly severityNumber: SeverityNumber;
+  readonly body: string;
+  readonly attributes: Attributes;
+}
+
+function recordOf(entry: Entry, text: string, now: HrTime): EventFields {
   const isGap = "gap" in entry;
   const severityText = isGap || entry.decision.verdict === "deny" ? "WARN" : "INFO";
   const attributes = isGap

@@ -74,7 +74,10 @@ const PUBLIC_ADDRESS = {
 export function* countIsolation(updates: Iterable<Update>, nowMs: number): Steps<NamespaceIsolation[]> {
   const cluster = yield* readCluster(updates, nowMs);
   const selectors = new Map<string, Selector | undefined>();
-  const selects: Selects = (text, labels) => getOrInsert(selectors, text, () => parse(text))?.evaluate(labels) ?? false;
+  const selects: Selects = (text, labels) => {
+    const selector = getOrInsert(selectors, text, () => parse(text));
+    return selector?.evaluate(labels) ?? false;
+  };
   const counts: NamespaceIsolation[] = [];
   for (const namespace of [...cluster.pods.keys()].sort(compareStrings))
     counts.push(yield* countNamespace(cluster, namespace, selects));
@@ -119,7 +122,7 @@ function* readCluster(updates: Iterable<Update>, nowMs: number): Steps<Cluster> 
 
 function* countNamespace(cluster: Cluster, namespace: string, selects: Selects): Steps<NamespaceIsolation> {
   const policies = [...new Set(["", namespace])].flatMap((scope) => cluster.policies.get(scope) ?? []);
-  // Replicas differ only in their addresses, and the first one's stands for the pod network.
+  // Replicas differ only in their addresses, so the result for the first replica is used for all of them.
   const templates = new Map<string, Isolated>();
   const workloads = new Map<string, Isolated>();
   for (const { name, endpoint } of cluster.pods.get(namespace) ?? []) {

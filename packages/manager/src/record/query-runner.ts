@@ -55,10 +55,12 @@ export class QueryRunner {
       await yieldToEventLoop(undefined, { signal });
     }
     const verdicts = await this.#replay([...replays.values()], turn);
-    for (const [i, index] of [...replays.keys()].entries()) {
-      const flow = flows[index];
-      if (flow?.denial)
-        flows[index] = { ...flow, denial: withPolicyVerdict(flow.denial, verdicts[i] ?? "unknown", clock.nowMs()) };
+    const replayedIndexes = [...replays.keys()];
+    for (const [position, flowIndex] of replayedIndexes.entries()) {
+      const flow = flows[flowIndex];
+      if (!flow?.denial) continue;
+      const denial = withPolicyVerdict(flow.denial, verdicts[position] ?? "unknown", clock.nowMs());
+      flows[flowIndex] = { ...flow, denial };
     }
     return { ...head, flows };
   }

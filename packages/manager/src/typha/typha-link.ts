@@ -5,16 +5,23 @@ import { kubernetesConfig } from "@bulrush/control-plane";
 import { formatServerAddress, type ServerSource, tlsOptions, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
 import type { Context } from "../context.ts";
 
-export type TyphaLink = ReturnType<typeof linkToTypha>;
+export interface TyphaLink {
+  readonly servers: ServerSource;
+  readonly tls: ReturnType<typeof typhaTls>;
+  readonly close: () => void;
+  /** Returns the base URL of each ready replica. */
+  readonly urls: () => Promise<string[]>;
+  /** Sends a GET, or a POST of `body`, and returns the decoded response. Rejects unless its status is 200. */
+  readonly request: <T>(url: string, path: string, timeoutMs: number, body?: object) => Promise<T>;
+}
 
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 
 /** Starts discovering Typha's replicas. All traffic goes to their sync port, which is a failsafe port. */
-export function linkToTypha(context: Context) {
+export function linkToTypha(context: Context): TyphaLink {
   const { config, env, datastore, clock } = context;
-  const { servers, close }: { servers: ServerSource; close: () => void } = typhaDiscovery(context, () =>
-    kubernetesConfig(env, datastore),
-  )();
+  const startDiscovery = typhaDiscovery(context, () => kubernetesConfig(env, datastore));
+  const { servers, close } = startDiscovery();
   const tls = typhaTls(config);
 
   async function send(url: string, body: object | undefined, signal: AbortSignal): Promise<unknown> {
@@ -41,9 +48,7 @@ export function linkToTypha(context: Context) {
     servers,
     tls,
     close,
-    /** Returns the base URL of each ready replica. */
     urls: async () => (await servers.list()).map((each) => `${tls ? "https" : "http"}://${formatServerAddress(each)}`),
-    /** Sends a GET, or a POST of `body`, and returns the decoded response. Rejects unless its status is 200. */
     request: <T>(url: string, path: string, timeoutMs: number, body?: object) =>
       withTimeout(clock, timeoutMs, (signal) => send(url + path, body, signal) as Promise<T>).catch(
         (cause: unknown) => {

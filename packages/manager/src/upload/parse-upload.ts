@@ -19,20 +19,23 @@ type ShiftTime = (agentMs: number) => number;
 
 /** Parses the body of a request. Throws HTTP status 400. */
 export function parseUpload(text: string): FlowUpload {
-  // Flows reach terminals. A reviver is slow, so it runs only on text that can have control characters.
+  // Flows are printed to terminals, so control characters are escaped. A reviver is slow, and runs only if needed.
+  const mayHaveControlCharacters = /\\[^"]|[^ -~]/.test(text);
   const escape = (key: string, value: unknown): unknown => {
     if (printable(key) !== key) return undefined;
     return typeof value === "string" ? printable(value).toWellFormed() : value;
   };
   let value: unknown;
   try {
-    value = /\\[^"]|[^ -~]/.test(text) ? JSON.parse(text, escape) : JSON.parse(text);
+    value = mayHaveControlCharacters ? JSON.parse(text, escape) : JSON.parse(text);
   } catch {
     throw httpError(400, "The upload is not JSON");
   }
   const result = v.safeParse(flowUpload, value, { abortEarly: true });
   if (result.success) return result.output;
-  throw httpError(400, truncate(`${v.getDotPath(result.issues[0]) ?? "body"}: ${result.issues[0].message}`, 300));
+  const [issue] = result.issues;
+  const field = v.getDotPath(issue) ?? "body";
+  throw httpError(400, truncate(`${field}: ${issue.message}`, 300));
 }
 
 /** Moves the times to the manager's clock, up to `latestMs`, and bounds every value. Throws HTTP status 400. */

@@ -1,4 +1,4 @@
-/** The port to which agents upload flows. Everything in an upload is a node's word, and may be hostile. */
+/** The port to which agents upload flows. A node may be compromised, so everything in an upload is untrusted. */
 import { TLSSocket } from "node:tls";
 import type { FastifyRequest } from "fastify";
 import { putRecent, sleep } from "@bulrush/base";
@@ -48,7 +48,10 @@ export function serveUploads(
   const clocks = new Map<string, { readonly offsetMs: number; readonly proposedMs?: number }>();
   let bufferedBytes = 0;
 
-  /** A request that has waited, as for a frozen manager, also looks like a wrong clock. Only a retry can tell. */
+  /**
+   * Returns the offset of a node's clock in milliseconds. A request that was delayed, as by a frozen manager, looks like
+   * a wrong clock. A new offset therefore gets HTTP status 503, and is accepted only if the retry measures it again.
+   */
   function offsetOf(node: string, measuredMs: number): number {
     const { offsetMs = 0, proposedMs = Infinity } = clocks.get(node) ?? {};
     const confirmedMs = [offsetMs, proposedMs].find((ms) => Math.abs(measuredMs - ms) <= MAX_SKEW_MS);
@@ -91,7 +94,8 @@ export function serveUploads(
       const { node, refusal } = (await auth.identifyNode?.(request.headers.authorization)) ?? {};
       if (refusal !== undefined) throw httpError(401, refusal);
       const bytes = Math.min(Number(request.headers["content-length"] ?? Infinity), MAX_BODY_BYTES);
-      const isFull = bufferedBytes + bytes > MAX_BUFFERED_BYTES / (bytes > SMALL_BODY_BYTES ? 2 : 1);
+      const limitBytes = bytes > SMALL_BODY_BYTES ? MAX_BUFFERED_BYTES / 2 : MAX_BUFFERED_BYTES;
+      const isFull = bufferedBytes + bytes > limitBytes;
       if (isFull || busy.has(node) || socket.destroyed) throw httpError(429, "Too many uploads are in progress");
       if (node !== undefined) busy.add(node);
       bufferedBytes += bytes;

@@ -40,7 +40,8 @@ export function episodeAt(
   const durationMs = (episode.at(-1)?.last_ms ?? atMs) - startMs;
   if (durationMs < MIN_RATE_MS) return { startMs };
   const count = episode.reduce((sum, period) => sum + period.count, 0);
-  return { startMs, perMinute: Number(((60_000 * count) / durationMs).toPrecision(2)) };
+  const perMinute = (60_000 * count) / durationMs;
+  return { startMs, perMinute: Number(perMinute.toPrecision(2)) };
 }
 
 /**
@@ -54,13 +55,15 @@ export function withPolicyVerdict(
 ): FlowDenial {
   const hasStopped = nowMs - denial.lastMs > REPORT_MS;
   const hasWorkedSince = denial.allowedMs !== undefined;
-  const isFixed = { allow: hasStopped || hasWorkedSince, unknown: hasStopped && hasWorkedSince, deny: false }[
-    policyVerdict
-  ];
+  let isFixed = false;
+  if (policyVerdict === "allow") isFixed = hasStopped || hasWorkedSince;
+  else if (policyVerdict === "unknown") isFixed = hasStopped && hasWorkedSince;
   if (isFixed) return { ...denial, policyVerdict, state: "fixed" };
   return { ...denial, policyVerdict, state: nowMs - denial.lastMs > IDLE_AFTER_MS ? "idle" : "ongoing" };
 }
 
 function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)] ?? 0;
+  const sorted = values.toSorted((a, b) => a - b);
+  const middle = Math.floor((sorted.length - 1) / 2);
+  return sorted[middle] ?? 0;
 }

@@ -63,13 +63,10 @@ function explain(denied: LoadedFlow, history: History, nowMs: number): Explanati
   const allowedTimes = allowed.flatMap(({ times }) => times);
   const episode = episodeAt(flow.lastMs, periods, allowedTimes);
   const latestAllowed = latestUntil(Infinity, allowed);
-  const since = latestAllowed !== undefined && latestAllowed.atMs > lastMs ? latestAllowed : undefined;
+  const recovery = latestAllowed !== undefined && latestAllowed.atMs > lastMs ? latestAllowed : undefined;
   const changes = changesBefore(episode.startMs, denied, history);
-  const denial = withPolicyVerdict(
-    { ...episode, lastMs, ...(since && { allowedMs: since.atMs }), changes },
-    "unknown",
-    nowMs,
-  );
+  const observed = { ...episode, lastMs, ...(recovery && { allowedMs: recovery.atMs }), changes };
+  const denial = withPolicyVerdict(observed, "unknown", nowMs);
 
   // A replay knows neither the built-in rules nor the staged policies.
   if (row.verdict !== "deny" || row.built_in_rule !== null) return { denial, present: undefined };
@@ -79,7 +76,8 @@ function explain(denied: LoadedFlow, history: History, nowMs: number): Explanati
     const [recorded] = denied.ends[side];
     const stillRunning = denied.ends[side].find((peer) => isRunning(peer, history));
     const [replacement] = history.runningVersions(recorded);
-    present[side] = history.expand(stillRunning ?? replacement ?? since?.flow.ends[side][0] ?? recorded);
+    const lastAllowed = recovery?.flow.ends[side][0];
+    present[side] = history.expand(stillRunning ?? replacement ?? lastAllowed ?? recorded);
   }
   return { denial, present };
 }

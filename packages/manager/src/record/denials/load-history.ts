@@ -71,16 +71,15 @@ export async function loadHistory(db: Database, denials: readonly LoadedFlow[]):
 
   const peers = [...denials, ...allowed.values()].flatMap(({ ends }) => SIDES.flatMap((side) => ends[side]));
   const namespaces = peers.flatMap(({ namespace }) => namespace ?? []);
-  const running = Map.groupBy(await loadRunningLabelSets(db, namespaces), (set) => `${set.namespace}/${set.workload}`);
+  const runningLabelSets = await loadRunningLabelSets(db, namespaces);
+  const running = Map.groupBy(runningLabelSets, ({ namespace, workload }) => `${namespace}/${workload}`);
   const runningVersions = (peer: CompactPeer): CompactPeer[] =>
     (running.get(`${peer.namespace}/${peer.name}`) ?? []).map(({ id }) => ({ ...peer, labelSetId: id }));
   const newestVersions = peers.flatMap((peer) => runningVersions(peer).slice(0, 1));
 
   const policies = [...denials.flatMap(denyingPolicies), ...allowedRows.map(({ policy }) => policy)];
-  const changes = Map.groupBy(
-    await loadChanges(db, [...policies, ...namespaces]),
-    ({ kind, name }) => `${kind} ${name}`,
-  );
+  const changeRows = await loadChanges(db, [...policies, ...namespaces]);
+  const changes = Map.groupBy(changeRows, ({ kind, name }) => `${kind} ${name}`);
   return {
     deniedPeriods: (denial) => deniedIds(denial).flatMap((id) => periodsByFlow.get(id) ?? []),
     allowedFlows,

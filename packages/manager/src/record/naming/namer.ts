@@ -137,8 +137,8 @@ export class Namer {
     if (this.#cluster.nowMs - flow.lastMs < WAIT_MS.update) return "wait";
     const peer = { ...claimed, address: end.address, node: report.node };
     if (!report.isAuthenticated) return { peer, isUnverified: false };
-    const rivals = [...this.#leases.atAddress(end), ...this.#leases.ofPod(end)];
-    const mayHaveRun = this.#isInOutage(flow) && !rivals.some((lease) => isCertain(lease, flow));
+    const knownLeases = [...this.#leases.atAddress(end), ...this.#leases.ofPod(end)];
+    const mayHaveRun = this.#isInOutage(flow) && !knownLeases.some((lease) => isCertain(lease, flow));
     return { peer: mayHaveRun ? peer : unknown(end.address), isUnverified: true };
   }
 
@@ -156,12 +156,13 @@ export class Namer {
   #peerAt(end: UploadedEnd, flow: FlowTimes): CompactPeer | "wait" {
     const { address } = end;
     const possible = this.#leases.atAddress(end).filter((lease) => isPossible(lease, flow));
-    // A finished pod's last status is its node's word, so it can take neither an outside address nor another node's.
+    // Only its node vouches for a finished pod's address, so it may be neither an outside address nor another node's.
     const isCredible = (pod: Lease): boolean =>
       !pod.is_unchecked || (this.#isIn("sites", end) && possible.every(({ node }) => node === pod.node));
     const pods = possible.filter((lease) => lease.kind === "pod" && isCredible(lease));
     if (pods.length > 0) return this.#podAmong(pods, address, flow);
-    const [node, otherNode] = new Set(possible.filter(({ kind }) => kind === "node").map(({ name }) => name));
+    const nodeLeases = possible.filter(({ kind }) => kind === "node");
+    const [node, otherNode] = new Set(nodeLeases.map(({ name }) => name));
     if (node === undefined) return this.#unleasedPeer(end, flow);
     return otherNode === undefined ? { kind: "node", name: node, address } : unknown(address);
   }
@@ -177,7 +178,10 @@ export class Namer {
     return isForPods || !this.#isWatched(flow) ? unknown(end.address) : external;
   }
 
-  /** Names an address that these pods may have had. Pods with one label set must certainly have had it throughout. */
+  /**
+   * Names an address that these pods may have had. The result is `unknown` unless the pods that certainly had it cover
+   * the flow's start and end, and all have the same label set.
+   */
   #podAmong(pods: readonly Lease[], address: string, flow: FlowTimes): CompactPeer | "wait" {
     const isUncertain = (pod: Lease): boolean =>
       pod.certain_from_ms > flow.firstMs || pod.certain_until_ms < flow.lastMs;

@@ -67,7 +67,10 @@ export async function loadEnds(db: Database, flows: readonly FlowRow[], period: 
   return endsById;
 }
 
-/** Falls back to the oldest row: the only one, whose times repeats do not update, or the nearest to a dropped one. */
+/**
+ * Returns the rows of one end that were used in a period, the latest first. If there are none, returns the oldest row.
+ * Either it is the only row, whose times repeated flows do not update, or it is the nearest to a row that was dropped.
+ */
 function usedIn({ fromMs, toMs }: Period, rows: EndRow[]): EndRow[] {
   rows.sort((a, b) => b.last_ms - a.last_ms || a.serial - b.serial);
   const used = rows.filter(({ first_ms, last_ms }) => last_ms >= fromMs && first_ms < toMs);
@@ -114,7 +117,10 @@ async function loadDescriber(db: Database, ends: readonly Ends[]): Promise<(peer
   };
 }
 
-/** A repeat names no pod, so the stored one may be a replica on another node. A replay needs the nodes to agree. */
+/**
+ * Places a peer on the node that recorded the flow, as a replay requires. A repeated flow names no pod, so the stored
+ * pod may be a replica on another node.
+ */
 function onNode(peer: FlowPeer, side: Side, row: FlowRow, node: string): FlowPeer {
   if (side === farSide(row)) return row.is_own_node ? { ...peer, name: node } : peer;
   if (peer.node === undefined || peer.node === node) return peer;

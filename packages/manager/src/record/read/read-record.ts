@@ -66,10 +66,10 @@ export async function readRecord(db: Database, request: ReadRequest): Promise<Re
 
 /** Returns the counted period without its empty parts: the future, and the time before the record and its flows. */
 function statedPeriod({ state, nowMs }: RecordView, period: Period, { flows }: SelectedFlows): Period {
-  const earliestMs = flows.reduce(
-    (ms, { flow }) => (flow.unverified ? ms : Math.min(ms, flow.firstMs)),
-    recordStartMs(state),
-  );
+  let earliestMs = recordStartMs(state);
+  for (const { flow } of flows) {
+    if (!flow.unverified) earliestMs = Math.min(earliestMs, flow.firstMs);
+  }
   const toMs = Math.min(period.toMs, nowMs);
   return { fromMs: Math.min(Math.max(period.fromMs, earliestMs), toMs), toMs };
 }
@@ -100,7 +100,7 @@ async function readCompleteness(
     recordStartMs: startMs,
     ...(state.lost_from_ms !== null && startMs > expiredMs && { lostFromMs: state.lost_from_ms }),
     nodes,
-    gaps: gaps.filter(({ node }) => node === "" || node === (query.node ?? node)),
+    gaps: gaps.filter(({ node }) => query.node === undefined || node === query.node || node === ""),
     coverage: await readCoverage(view, namespaces, asked),
   };
 }

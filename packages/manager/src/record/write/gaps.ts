@@ -44,8 +44,10 @@ export function withGap(gaps: readonly GapRow[], added: GapRow): GapRow[] {
   const isFull = gaps.length >= MAX_GAPS;
   const hasSameCause = (gap: GapRow): boolean => {
     if (gap.kind !== added.kind) return false;
-    // Partial gaps last, so one would hide the message of another.
-    return isFull || (gap.namespace === added.namespace && (gap.kind !== "partial" || gap.message === added.message));
+    if (isFull) return true;
+    if (gap.namespace !== added.namespace) return false;
+    // Partial gaps are long-lived, so merging two with different messages would hide one message.
+    return gap.kind !== "partial" || gap.message === added.message;
   };
   const others = gaps.filter((gap) => !hasSameCause(gap));
   const similar = [...gaps.filter(hasSameCause), added].sort((a, b) => a.from_ms - b.from_ms);

@@ -39,6 +39,7 @@ export async function cancelAttempts(db: Database, answersByFlow: ReadonlyMap<Fl
   }
   await saveRows(db, "flow_counts", changed, ["bucket_seconds", "flow_id", "bucket_ms"]);
   await db.deleteFrom("flow_counts").where(isOfFlows).where("count", "=", 0).where("is_open", "=", 0).execute();
-  const emptyIds = flowIds.filter((id) => !bucketsByFlow.get(id)?.some(({ count, is_open }) => count > 0 || is_open));
+  const isInUse = ({ count, is_open }: CountRow): boolean => count > 0 || Boolean(is_open);
+  const emptyIds = flowIds.filter((id) => !bucketsByFlow.get(id)?.some(isInUse));
   await deleteFlows(db, emptyIds);
 }

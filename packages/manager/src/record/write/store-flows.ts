@@ -188,7 +188,6 @@ function variantKey(flow: NamedFlow, isGroupedByNetwork: boolean): string {
   const keyed = isGroupedByNetwork ? { ...flow, [far]: { ...flow[far], name: "" } } : flow;
   const fieldsOf = (decision: FlowDecision | undefined): unknown =>
     decision && [decision.verdict, decision.tier, decision.policy, decision.rule, decision.by, decision.isolatedBy];
-  return (
-    connectionKey(keyed, identityOf) + JSON.stringify([fieldsOf(flow.decision), fieldsOf(flow.staged), flow.loggedBy])
-  );
+  const decisions = JSON.stringify([fieldsOf(flow.decision), fieldsOf(flow.staged), flow.loggedBy]);
+  return connectionKey(keyed, identityOf) + decisions;
 }

@@ -72,12 +72,13 @@ export async function storeUploads(
   for (const upload of uploads) {
     if (progress.has(upload)) continue;
     const own = checked.tickets.get(upload) ?? [];
-    if (own.includes(undefined))
-      staleRepeats.set(
-        upload,
-        [...own.keys()].filter((index) => own[index] === undefined),
-      );
-    else acceptedNodeIds.set(upload, progress.enter(upload));
+    if (own.includes(undefined)) {
+      const staleIndexes = [...own.keys()].filter((index) => own[index] === undefined);
+      staleRepeats.set(upload, staleIndexes);
+      continue;
+    }
+    const nodeId = progress.enter(upload);
+    acceptedNodeIds.set(upload, nodeId);
   }
   await progress.save();
   await storeRepeats(tx, acceptedNodeIds, checked);
@@ -107,11 +108,10 @@ async function checkRepeats(db: Database, uploads: readonly Upload[], tickets: T
   const flows = flowIds.size === 0 ? [] : await select.where(isOneOf(db, "id", flowIds)).execute();
   if (flows.length < flowIds.size) {
     const existingIds = new Set(flows.map(({ id }) => id));
-    for (const [upload, own] of byUpload)
-      byUpload.set(
-        upload,
-        own.map((ticket) => (ticket && existingIds.has(ticket.flowId) ? ticket : undefined)),
-      );
+    for (const [upload, own] of byUpload) {
+      const rechecked = own.map((ticket) => (ticket && existingIds.has(ticket.flowId) ? ticket : undefined));
+      byUpload.set(upload, rechecked);
+    }
   }
   const withSeveral = flows.filter((flow) => flow.has_several_label_sets).map(({ id }) => id);
   return { tickets: byUpload, flowsWithSeveralLabelSets: new Set(withSeveral) };

@@ -1,4 +1,8 @@
-/** Reads and edits `metadata.managedFields`, where the API server records which tool set each field. */
+/**
+ * Reads and edits `metadata.managedFields`, where the API server records which tool set each field. Server-side apply
+ * removes an omitted field only if the applying tool is its sole owner, so ownership decides whether a rule that was
+ * deleted from a manifest is still enforced.
+ */
 import { tryParseJson } from "@bulrush/base";
 import { LAST_APPLIED } from "@bulrush/convert";
 import { isObject, type JsonObject, type Resource, sameValue, STATUS_ANNOTATION } from "@bulrush/model";
@@ -8,7 +12,7 @@ import { withoutNulls } from "../../../api/without-nulls.ts";
 import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import { parseMetadataAnnotation } from "../../../manifest/crd-codec.ts";
 
-/** A set of fields in the FieldsV1 format. */
+/** A set of fields in the FieldsV1 format: a tree such as `{ "f:spec": { "f:egress": {} } }` for `.spec.egress`. */
 export interface Fields {
   readonly [name: string]: Fields | undefined;
 }
@@ -24,20 +28,36 @@ export interface Owner {
 /** An object as the API server returns it. */
 export type Managed = Resource & { readonly metadata: { readonly managedFields?: readonly Owner[] } };
 
+/** The names that lead to a field, such as `["metadata", "labels", "team"]`. */
 type Path = readonly string[];
 
 export const FIELD_MANAGER = "bulrush";
-/** kubectl's record as a flattened key. */
+/** The flattened key of kubectl's last-applied-configuration annotation. */
 export const LAST_APPLIED_KEY: string = `annotations/${LAST_APPLIED}`;
 
 /** The tools with which a user writes a whole manifest by hand. Their fields are the user's own. */
 const BY_HAND =
   /^(?:bulrush(?:-restore)?|calicoctl|before-first-apply|kubectl(?:-client-side-apply|-create|-replace)?)$/;
 
-export const pathOf = (key: string): Path => ["metadata", ...key.split(/\/(.*)/s, 2)];
-export const at = (fields: Fields | undefined, path: Path): Fields | undefined =>
-  path.reduce((it, name) => it?.[`f:${name}`], fields);
-const ownersOf = ({ metadata }: Managed, path: Path) => metadata.managedFields?.filter((it) => at(it.fieldsV1, path));
+/** Returns the path of a flattened key. Only the first slash separates, because a label's name can contain one. */
+export function pathOf(key: string): Path {
+  return ["metadata", ...key.split(/\/(.*)/s, 2)];
+}
+
+/** Returns the subtree at a path, or undefined if the set does not contain the path. */
+export function fieldsAt(fields: Fields | undefined, path: Path): Fields | undefined {
+  let subtree = fields;
+  for (const name of path) subtree = subtree?.[`f:${name}`];
+  return subtree;
+}
+
+export function owns(owner: Owner, path: Path): boolean {
+  return fieldsAt(owner.fieldsV1, path) !== undefined;
+}
+
+function ownersOf({ metadata }: Managed, path: Path): Owner[] {
+  return metadata.managedFields?.filter((owner) => owns(owner, path)) ?? [];
+}
 
 /** Returns the flattened labels and annotations in kubectl's record of the last applied manifest. */
 export function lastAppliedMetadata({ metadata }: Resource): Record<string, string> {
@@ -49,31 +69,44 @@ export function lastAppliedMetadata({ metadata }: Resource): Record<string, stri
 export function appliedKeysOf(object: Managed): string[] {
   const nested = flatten(parseMetadataAnnotation(object.metadata.annotations?.[METADATA_ANNOTATION]));
   const recorded = lastAppliedMetadata(object);
-  return Object.keys({ ...flatten(object.metadata), ...nested }).filter((key) => {
-    const owners = ownersOf(object, pathOf(key)) ?? [];
-    const isOwn =
-      owners.length > 0 ? owners.every(({ manager }) => BY_HAND.test(manager)) : key in nested || key in recorded;
-    return isOwn && key !== LAST_APPLIED_KEY;
+  const allKeys = Object.keys({ ...flatten(object.metadata), ...nested });
+  return allKeys.filter((key) => {
+    if (key === LAST_APPLIED_KEY) return false;
+    const owners = ownersOf(object, pathOf(key));
+    if (owners.length === 0) return key in nested || key in recorded;
+    return owners.every(({ manager }) => BY_HAND.test(manager));
   });
 }
 
 /** Returns the labels, annotations and top-level fields of the spec that `after` changes or removes. */
 export function changedFields(before: Resource, after: Resource): Path[] {
-  const [a = {}, b = {}] = [before, after].map(withWriteDefaults).map(({ metadata, spec }) => ({
-    ...Object.fromEntries(Object.entries(flatten(metadata)).map(([key, it]) => [pathOf(key).join(" "), it])),
-    ...Object.fromEntries(Object.entries(spec ?? {}).map(([key, it]) => [`spec ${key}`, it])),
-  }));
-  const changed = Object.keys(a).filter((key) => !key.endsWith(STATUS_ANNOTATION) && !sameValue(a[key], b[key]));
-  return changed.map((key) => key.split(" "));
+  const oldValues = valuesByPath(before);
+  const newValues = valuesByPath(after);
+  const changed: Path[] = [];
+  for (const [path, oldValue] of oldValues) {
+    if (path.endsWith(STATUS_ANNOTATION)) continue;
+    if (!sameValue(oldValue, newValues.get(path))) changed.push(path.split(" "));
+  }
+  return changed;
+}
+
+/** Returns the labels, annotations and top-level fields of the spec. Each key is a path, joined with spaces. */
+function valuesByPath(resource: Resource): Map<string, unknown> {
+  const { metadata, spec } = withWriteDefaults(resource);
+  const values = new Map<string, unknown>();
+  for (const [key, value] of Object.entries(flatten(metadata))) values.set(pathOf(key).join(" "), value);
+  for (const [field, value] of Object.entries(spec ?? {})) values.set(`spec ${field}`, value);
+  return values;
 }
 
 /** Describes each of `paths` that another tool manages. Bulrush's own annotations never conflict. */
 export function findConflicts(object: Managed, paths: readonly Path[]): string[] {
-  return paths.flatMap((path) =>
-    (ownersOf(object, path) ?? [])
-      .filter(({ manager }) => !BY_HAND.test(manager) && !path[2]?.startsWith("bulrush.io/"))
-      .map(({ manager }) => `.${path.join(".")} (managed by "${manager}")`),
-  );
+  return paths.flatMap((path) => {
+    const metadataKey = path[2];
+    if (metadataKey?.startsWith("bulrush.io/")) return [];
+    const otherTools = ownersOf(object, path).filter(({ manager }) => !BY_HAND.test(manager));
+    return otherTools.map(({ manager }) => `.${path.join(".")} (managed by "${manager}")`);
+  });
 }
 
 /**
@@ -82,34 +115,57 @@ export function findConflicts(object: Managed, paths: readonly Path[]): string[]
  */
 export function takeOver(object: Managed, paths: readonly Path[]): Owner[] | undefined {
   const { apiVersion, metadata } = object;
-  const isOwn = ({ manager, operation }: Owner): boolean => manager === FIELD_MANAGER && operation === "Apply";
   const entries = metadata.managedFields ?? [];
-  const own = entries.find(isOwn) ?? { manager: FIELD_MANAGER, operation: "Apply", apiVersion, fieldsType: "FieldsV1" };
-  let fields = (own as Owner).fieldsV1;
-  let others = entries.filter((it) => !isOwn(it));
-  let isTaken = false;
+  const newEntry = { manager: FIELD_MANAGER, operation: "Apply", apiVersion, fieldsType: "FieldsV1" } as const;
+  const own: Owner = entries.find(isBulrushApply) ?? newEntry;
+  let ownFields = own.fieldsV1 ?? {};
+  let others = entries.filter((entry) => !isBulrushApply(entry));
+  let hasChanged = false;
   for (const path of paths) {
-    const owners = ownersOf(object, path) ?? [];
-    const stored = at(fieldsOf(object), path);
-    if (!stored || (owners.length > 0 && owners.every(isOwn))) continue;
-    const taken = owners.reduce<Fields | undefined>((all, it) => union(all, at(it.fieldsV1, path)), undefined);
-    fields = withField(fields, path, taken ?? stored);
-    others = others.map((it) => (at(it.fieldsV1, path) ? { ...it, fieldsV1: withField(it.fieldsV1, path) } : it));
-    isTaken = true;
+    const owners = ownersOf(object, path);
+    const stored = fieldsAt(toFieldSet(object), path);
+    const isSoleOwner = owners.length > 0 && owners.every(isBulrushApply);
+    if (!stored || isSoleOwner) continue;
+    let owned: Fields | undefined;
+    for (const owner of owners) owned = union(owned, fieldsAt(owner.fieldsV1, path));
+    ownFields = withSubtree(ownFields, path, owned ?? stored);
+    others = others.map((entry) => withoutOwnership(entry, path));
+    hasChanged = true;
   }
-  return isTaken ? [...others, { ...own, fieldsV1: fields ?? {} }] : undefined;
+  return hasChanged ? [...others, { ...own, fieldsV1: ownFields }] : undefined;
 }
 
-function fieldsOf(value: unknown): Fields {
+function isBulrushApply({ manager, operation }: Owner): boolean {
+  return manager === FIELD_MANAGER && operation === "Apply";
+}
+
+/** Returns the set of all fields of a JSON value. A list counts as one field. */
+function toFieldSet(value: unknown): Fields {
   const object: JsonObject = isObject(value) ? value : {};
-  return Object.fromEntries(Object.entries(object).map(([name, it]) => [`f:${name}`, fieldsOf(it)]));
+  const children = Object.entries(object).map(([name, child]) => [`f:${name}`, toFieldSet(child)] as const);
+  return Object.fromEntries(children);
 }
 
-/** Sets the fields below a path, or removes the path if `value` is undefined. */
-export function withField(fields: Fields | undefined, [name, ...rest]: Path, value?: Fields): Fields {
-  return { ...fields, [`f:${name}`]: rest.length > 0 ? withField(fields?.[`f:${name}`], rest, value) : value };
+/** Returns the entry without the field at `path` and the fields below it. */
+export function withoutOwnership(owner: Owner, path: Path): Owner {
+  if (!owns(owner, path)) return owner;
+  return { ...owner, fieldsV1: withSubtree(owner.fieldsV1, path, undefined) };
 }
 
+/**
+ * Returns a copy of `fields` with `subtree` at `path`, and creates any missing parents. An undefined subtree removes
+ * the path, because JSON omits undefined values.
+ */
+export function withSubtree(fields: Fields | undefined, path: Path, subtree: Fields | undefined): Fields {
+  const [name, ...remainingPath] = path;
+  const key = `f:${name}`;
+  if (remainingPath.length === 0) return { ...fields, [key]: subtree };
+  const child = withSubtree(fields?.[key], remainingPath, subtree);
+  return { ...fields, [key]: child };
+}
+
+/** Returns the fields that are in either set. */
 export function union(a: Fields = {}, b: Fields = {}): Fields {
-  return Object.fromEntries(Object.keys({ ...a, ...b }).map((name) => [name, union(a[name], b[name])]));
+  const names = Object.keys({ ...a, ...b });
+  return Object.fromEntries(names.map((name) => [name, union(a[name], b[name])]));
 }

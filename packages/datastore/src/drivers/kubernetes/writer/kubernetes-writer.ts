@@ -124,12 +124,8 @@ export class KubernetesWriter implements DatastoreWriter {
     // Admission policies limit what an agent may change, so fields that the caller kept retain their stored spelling.
     const stored = this.#toStoredOrThrow(id, found.object).resource;
     if (isCalicoNode(id)) {
-      const labels = metadataOf(found.object)["labels"];
-      const annotationsOf = (node: Resource) =>
-        nodeAnnotations(node as NodeResource, isObject(labels) ? (labels as Record<string, string>) : {});
-      const before = annotationsOf(stored);
-      const changed = Object.entries(annotationsOf(resource)).filter(([key, value]) => before[key] !== value);
-      const body = { metadata: { resourceVersion: revision, annotations: Object.fromEntries(changed) } };
+      const annotations = changedNodeAnnotations(found.object, stored, resource);
+      const body = { metadata: { resourceVersion: revision, annotations } };
       // Patching nodes/status can change annotations without permission to modify the Node spec.
       const written = await this.#client.patchStatus(reference, body, signal).catch(throwAsDatastoreError);
       return this.#toStoredOrThrow(id, written);
@@ -149,12 +145,9 @@ export class KubernetesWriter implements DatastoreWriter {
     const confirmed = withRollback(found.object as unknown as Resource, undefined);
     const kept = withWriteDefaults(this.#toStoredOrThrow(id, confirmed).resource);
     const wanted = withWriteDefaults(resource);
-    const body = {
-      ...(sameValue(wanted, kept) ? confirmed : bodyOf(target, { ...resource, metadata }, found.name)),
-      ...(sameValue(wanted.metadata, kept.metadata) && {
-        metadata: { ...confirmed.metadata, resourceVersion: revision },
-      }),
-    };
+    let body = sameValue(wanted, kept) ? confirmed : bodyOf(target, { ...resource, metadata }, found.name);
+    if (sameValue(wanted.metadata, kept.metadata))
+      body = { ...body, metadata: { ...confirmed.metadata, resourceVersion: revision } };
     const written = await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError);
     return this.#writeStatus(id, target, found.name, resource, written, signal);
   }
@@ -191,17 +184,7 @@ export class KubernetesWriter implements DatastoreWriter {
       object = (await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError)) as Managed;
     }
     const body = withoutImpliedTypes(bodyOf(target, resource, name), resource);
-    // kubectl and Helm keep the metadata on the object itself, and look for it there.
-    const isPlain = target.isCrd && object && !object.metadata.annotations?.[METADATA_ANNOTATION];
-    const { labels } = resource.metadata;
-    const metadata = {
-      ...body.metadata,
-      ...(isPlain && { labels, annotations: withWriteDefaults(resource).metadata.annotations }),
-      ...(!object && { uid: undefined }),
-      managedFields: undefined,
-      // A creation ignores the version. No stored object has version 1, so a concurrent creation is a conflict.
-      resourceVersion: object?.metadata.resourceVersion ?? "1",
-    };
+    const metadata = metadataToApply(target, resource, body, object);
     if (isDryRun && object && (managedFields || isUpdate)) {
       // Without the takeover, a dry apply would keep the fields that the real one removes.
       const removed = Object.fromEntries(paths.map((path) => [path.slice(1).join("/"), null]));
@@ -362,10 +345,8 @@ export class KubernetesWriter implements DatastoreWriter {
     if (!target.hasStatus || resource.status === undefined) return this.#toStoredOrThrow(id, written);
     const body = { ...(isObject(written) ? written : {}), status: resource.status };
     const reference = referenceTo(target, id, name);
-    return this.#toStoredOrThrow(
-      id,
-      await this.#client.replaceStatus(reference, body, signal).catch(throwAsDatastoreError),
-    );
+    const withStatus = await this.#client.replaceStatus(reference, body, signal).catch(throwAsDatastoreError);
+    return this.#toStoredOrThrow(id, withStatus);
   }
 
   #withAppliedKeys(id: ResourceId, object: JsonObject): StoredResource {
@@ -416,6 +397,36 @@ function bodyOf(target: WriteTarget, resource: Resource, name?: string): Resourc
 function withoutImpliedTypes(body: Resource, { spec, metadata: { annotations } }: Resource): Resource {
   if (body.apiVersion !== CALICO_V3 || !hasOriginalName(body.kind)) return body;
   return { ...body, spec, metadata: { ...body.metadata, ...(annotations && { annotations }) } };
+}
+
+/** Returns the metadata for a server-side apply of `body`, which is `resource` in its stored format. */
+function metadataToApply(
+  target: WriteTarget,
+  resource: Resource,
+  body: Resource,
+  existing: Managed | undefined,
+): object {
+  // kubectl and Helm keep the metadata on the object itself, and look for it there.
+  const isPlain = target.isCrd && existing && !existing.metadata.annotations?.[METADATA_ANNOTATION];
+  const { labels } = resource.metadata;
+  return {
+    ...body.metadata,
+    ...(isPlain && { labels, annotations: withWriteDefaults(resource).metadata.annotations }),
+    ...(!existing && { uid: undefined }),
+    managedFields: undefined,
+    // A creation ignores the version. No stored object has version 1, so a concurrent creation is a conflict.
+    resourceVersion: existing?.metadata.resourceVersion ?? "1",
+  };
+}
+
+/** Returns the annotations of a Kubernetes Node that differ between two versions of its Calico Node. */
+function changedNodeAnnotations(kubernetesNode: JsonObject, stored: Resource, wanted: Resource): object {
+  const storedLabels = metadataOf(kubernetesNode)["labels"];
+  const labels = isObject(storedLabels) ? (storedLabels as Record<string, string>) : {};
+  const before = nodeAnnotations(stored as NodeResource, labels);
+  const after = nodeAnnotations(wanted as NodeResource, labels);
+  const changed = Object.entries(after).filter(([key, value]) => before[key] !== value);
+  return Object.fromEntries(changed);
 }
 
 function metadataOf(object: JsonObject): JsonObject {
