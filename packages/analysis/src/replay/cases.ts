@@ -34,8 +34,12 @@ export class Cases {
   }
 }
 
-/** Evaluates a flow in every case, unless there are too many. `doubt` says why the results may differ or be incomplete. */
-export function inEveryCase<T>(evaluate: (cases: Cases) => T): { results: T[]; isComplete: boolean; doubt: string } {
+/** Evaluates a flow in every case, unless there are too many. `uncertainty` says why the results may differ or be incomplete. */
+export function inEveryCase<T>(evaluate: (cases: Cases) => T): {
+  results: T[];
+  isComplete: boolean;
+  uncertainty: string;
+} {
   const cases = new Cases();
   const results: T[] = [];
   let isComplete = false;
@@ -46,8 +50,8 @@ export function inEveryCase<T>(evaluate: (cases: Cases) => T): { results: T[]; i
     }
   } catch (error) {
     if (!(error instanceof FlowError)) throw error;
-    return { results: [], isComplete: false, doubt: `the flow is invalid: ${error.message}` };
+    return { results: [], isComplete: false, uncertainty: `the flow is invalid: ${error.message}` };
   }
-  const doubt = `it depends on ${[...cases.unknowns].join(" or ")}, which the record does not show`;
-  return { results, isComplete, doubt };
+  const uncertainty = `it depends on ${[...cases.unknowns].join(" or ")}, which the record does not show`;
+  return { results, isComplete, uncertainty };
 }

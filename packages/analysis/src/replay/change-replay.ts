@@ -66,17 +66,28 @@ export function realTraffic(all: readonly RecordedFlow[]): ReadonlySet<RecordedF
     datagrams,
     (flow) => `${peerName(flow.source)} ${flow.domain ?? peerName(flow.destination)}`,
   );
-  const needed = [...pairs.values()].flatMap((pair) => {
-    const ports = [...Map.groupBy(pair, trafficOf).values()].map((flows) => ({ flows, ...totalsOf(flows) }));
-    const oneWay = ports.filter(({ answered }) => answered === 0).sort((a, b) => a.count - b.count);
-    // Beside a scan, a port counts only if it got far more than the typical one.
-    const noise = oneWay.length > MAX_ONE_WAY_PORTS ? 4 * (oneWay[oneWay.length >> 1]?.count ?? 0) : 1;
-    const isStream = ({ firstMs, lastMs }: RecordedFlow): boolean => lastMs - firstMs >= MIN_STREAM_MS;
-    return ports.flatMap(({ flows, count, answered }) =>
-      answered > 0 || count > noise || (noise <= 1 && flows.some(isStream)) ? flows : [],
-    );
+  const needed = [...pairs.values()].flatMap(neededDatagrams);
+  const answered = allowed.filter((flow) => flow.answered > 0);
+  return new Set([...answered, ...needed]);
+}
+
+/** Returns the datagram flows between one pair of peers that were answered, or were repeated and are not a scan. */
+function neededDatagrams(flowsOfPair: readonly RecordedFlow[]): RecordedFlow[] {
+  const byPort = Map.groupBy(flowsOfPair, trafficOf);
+  const ports = Array.from(byPort.values(), (flows) => ({ flows, ...totalsOf(flows) }));
+  const oneWay = ports.filter(({ answered }) => answered === 0).sort((a, b) => a.count - b.count);
+  const isScan = oneWay.length > MAX_ONE_WAY_PORTS;
+  const medianCount = oneWay[Math.floor(oneWay.length / 2)]?.count ?? 0;
+  // During a scan, a port counts only if it got far more connections than the median port.
+  const noiseLevel = isScan ? 4 * medianCount : 1;
+  return ports.flatMap(({ flows, count, answered }) => {
+    if (answered > 0 || count > noiseLevel) return flows;
+    return noiseLevel <= 1 && flows.some(isStream) ? flows : [];
   });
-  return new Set([...allowed.filter(({ answered }) => answered > 0), ...needed]);
+}
+
+function isStream({ firstMs, lastMs }: RecordedFlow): boolean {
+  return lastMs - firstMs >= MIN_STREAM_MS;
 }
 
 /**
@@ -94,7 +105,7 @@ export function replayChange(
   const baseline = new Replayer(before, { namespace });
   const scopes = [...changedScopes(before.updates, after.updates), ...changedScopes(after.updates, before.updates)];
   const change = { before: baseline, after: new Replayer(after, { baseline, namespace }), scopes: new Set(scopes) };
-  // A node's flows count for nothing at a pod that it is known not to have run.
+  // Ignore the flows that a node reports for a pod that it is known not to have run.
   const allowed = flows.filter(
     (flow) => flow.decision.verdict === "allow" && !(flow.unverified && localEnd(flow).kind === "unknown"),
   );
@@ -105,8 +116,8 @@ export function replayChange(
   let alreadyDenied = 0;
   let neverConnected = 0;
   for (const recorded of connections.values()) {
-    const isFutile = !recorded.some((flow) => traffic.has(flow));
-    const siblings = recorded.filter((flow) => isFutile || traffic.has(flow));
+    const hasTraffic = recorded.some((flow) => traffic.has(flow));
+    const siblings = hasTraffic ? recorded.filter((flow) => traffic.has(flow)) : recorded;
     const findings = siblings.map((flow) => {
       const variants = labelVariants(flow).map((each) =>
         compare(change, each, () => otherEndOf(each, siblings, connections)),
@@ -115,14 +126,19 @@ export function replayChange(
       return { flow, ...(worst as Finding) };
     });
     const byOutcome = Object.groupBy(findings, ({ outcome }) => outcome);
-    if (isFutile && (byOutcome.broken || byOutcome.unknown)) neverConnected++;
+    if (!hasTraffic && (byOutcome.broken || byOutcome.unknown)) neverConnected++;
     else if (byOutcome.broken) broken.push(summarize(byOutcome.broken));
     else if (byOutcome.unknown) unknown.push(summarize(byOutcome.unknown));
     else if (byOutcome["already-denied"]) alreadyDenied++;
   }
-  for (const list of [broken, unknown])
-    list.sort((a, b) => Math.sign(b.answered) - Math.sign(a.answered) || b.count - a.count || b.lastMs - a.lastMs);
+  broken.sort(byImportance);
+  unknown.sort(byImportance);
   return { broken, unknown, replayed: connections.size, alreadyDenied, neverConnected };
+}
+
+/** Puts answered connections first, then the more frequent, and then the more recent. */
+function byImportance(a: BrokenConnection, b: BrokenConnection): number {
+  return Math.sign(b.answered) - Math.sign(a.answered) || b.count - a.count || b.lastMs - a.lastMs;
 }
 
 interface Change {
@@ -135,9 +151,12 @@ interface Change {
 /** Whether the other end has a flow of its own, which shows the packet as that end's policy sees it. */
 type OtherEnd = "recorded" | "masqueraded" | "missing";
 
-/** Both states get the same assumptions, so that an unknown that the change does not touch raises no doubt. */
+/**
+ * Compares the verdicts of a flow before and after a change. Both states get the same assumptions about what the record
+ * does not show, so that a missing fact makes the outcome unknown only if the change depends on it.
+ */
 function compare({ before, after, scopes }: Change, flow: RecordedFlow, findOtherEnd: () => OtherEnd): Finding {
-  const { results, isComplete, doubt } = inEveryCase((cases): Finding => {
+  const { results, isComplete, uncertainty } = inEveryCase((cases): Finding => {
     const denials = after.stages(flow, cases).filter(isDenial);
     if (denials.length === 0) return { outcome: "kept", cause: "" };
     const otherEnd = findOtherEnd();
@@ -152,7 +171,7 @@ function compare({ before, after, scopes }: Change, flow: RecordedFlow, findOthe
   });
   const broken = results.find(({ outcome }) => outcome === "broken");
   const kept = results.find(({ outcome }) => outcome === "kept");
-  if (!isComplete || (broken && kept)) return { outcome: "unknown", cause: doubt };
+  if (!isComplete || (broken && kept)) return { outcome: "unknown", cause: uncertainty };
   // An unknown peer at the other end is known to its own node, which recorded that end.
   const unevaluated = [flow.source, flow.destination].filter((peer) =>
     peer === localEnd(flow) ? isUnidentified(peer) : peer.kind === "hidden",

@@ -88,7 +88,7 @@ export class Replayer {
   /** Returns the verdict at the end that recorded a flow. That of a malformed flow is unknown. */
   replay(flow: RecordedFlow): ReplayVerdict {
     if (isUnidentified(localEnd(flow))) return { verdict: "unknown", by: UNIDENTIFIED, matches: [] };
-    const { results, isComplete, doubt } = inEveryCase((cases) =>
+    const { results, isComplete, uncertainty } = inEveryCase((cases) =>
       this.stages(flow, cases).filter(({ isOwn }) => isOwn),
     );
     const matched = results.flatMap((stages, index) =>
@@ -105,7 +105,7 @@ export class Replayer {
     });
     const denials = results.flatMap((stages) => stages.find(isDenial) ?? []);
     if (!isComplete || (denials[0] && denials.length < results.length))
-      return { verdict: "unknown", by: doubt, matches };
+      return { verdict: "unknown", by: uncertainty, matches };
     return denials[0] ? { verdict: "deny", by: causeOf(denials[0]), matches } : { verdict: "allow", by: "", matches };
   }
 

@@ -29,11 +29,11 @@ export function withAssumedBackends(all: readonly RepositoryResource[]): Reposit
     valid("Pod").flatMap(({ resource }) => selectablePod(resource as PodResource)),
     ({ namespace }) => namespace,
   );
-  const slices = services.flatMap(({ resource, source }) =>
-    selectedSlices(resource as ServiceResource, pods.get(resource.metadata.namespace ?? "") ?? []).map(
-      (slice): RepositoryResource => ({ resource: slice, source, isAssumed: true }),
-    ),
-  );
+  const slices = services.flatMap(({ resource, source }) => {
+    const candidates = pods.get(resource.metadata.namespace ?? "") ?? [];
+    const selected = selectedSlices(resource as ServiceResource, candidates);
+    return selected.map((slice): RepositoryResource => ({ resource: slice, source, isAssumed: true }));
+  });
   return [...resources, ...slices];
 }
 
@@ -68,18 +68,25 @@ export function withUpdatedBackends(before: readonly Update[], after: readonly U
   const next = new StoredServices(after);
   const podAddresses = new Set([...old.pods.values()].flat().flatMap(({ addresses }) => addresses));
   const result = new Map(after.map((update) => [update.path, update]));
-  const put = (slice: EndpointSliceResource): void => void result.set(updateOf(slice).path, updateOf(slice));
+  const put = (slice: EndpointSliceResource): void => {
+    const update = updateOf(slice);
+    result.set(update.path, update);
+  };
   for (const name of new Set([...old.services.keys(), ...next.services.keys()])) {
     const slices = next.slices.get(name) ?? [];
     const oldSlices = old.slices.get(name) ?? [];
     const isWritten = slices.some(
       (slice) => !isAssumedSlice(slice) && !oldSlices.some((other) => sameValue(slice, other)),
     );
-    if (isWritten) for (const slice of slices.filter(isAssumedSlice)) result.delete(updateOf(slice).path);
+    if (isWritten) {
+      for (const slice of slices.filter(isAssumedSlice)) result.delete(updateOf(slice).path);
+      continue;
+    }
     const selected = next.selectedBy(name);
-    const [oldSelector, selector] = [old, next].map(({ services }) => services.get(name)?.spec?.selector ?? {});
-    const isSameSelector = sameValue(oldSelector, selector);
-    if (isWritten || (isSameSelector && sameValue(old.selectedBy(name), selected))) continue;
+    const oldSelector = old.services.get(name)?.spec?.selector ?? {};
+    const newSelector = next.services.get(name)?.spec?.selector ?? {};
+    const isSameSelector = sameValue(oldSelector, newSelector);
+    if (isSameSelector && sameValue(old.selectedBy(name), selected)) continue;
     for (const slice of slices) {
       // Host-network pods have no workload endpoints, so only the slices show that the selector matches them.
       const endpoints = (slice.endpoints ?? []).filter(

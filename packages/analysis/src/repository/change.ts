@@ -88,23 +88,27 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
   };
 
   const touched = await render(pairs.filter(isTouched));
-  const changed = touched.filter((pair) => options.differs(...both((side) => resourcesOf([pair], side))));
+  const changed = touched.filter((pair) => options.differs(resourcesOf([pair], 0), resourcesOf([pair], 1)));
   const needsAll = changed.length > 0 || options.needsState;
-  const rendered = needsAll ? await render(pairs.filter((it) => isTouched(it) || it.part.type !== "unused")) : touched;
+  const isRelevant = (pair: Pair): boolean => isTouched(pair) || pair.part.type !== "unused";
+  const rendered = needsAll ? await render(pairs.filter(isRelevant)) : touched;
 
   const units = unitsOf(rendered, new Set(changed));
   const needsComparison = options.needsState || !differsOnlyInUnreadLabels(units, options.differs);
   const moves = movedPolicies(pairs, changed);
-  const changesPolicy = options.differs(...both((side) => resourcesOf(changed, side).filter(isPolicy)));
-  const unshown = changesPolicy ? [] : listings.flatMap(([before]) => before?.editedPolicies ?? []);
-  const missing = listings.flatMap(
-    ([before, after]) => before?.missing?.filter((it) => after?.missing?.includes(it)) ?? [],
-  );
+  const [oldPolicies, newPolicies] = both((side) => resourcesOf(changed, side).filter(isPolicy));
+  const changesPolicy = options.differs(oldPolicies, newPolicies);
+  const editsWithoutEffect = changesPolicy ? [] : listings.flatMap(([before]) => before?.editedPolicies ?? []);
+  const missing = listings.flatMap(missingInBothCopies);
   const runs = touched.flatMap((pair) => (pair.part.type === "command" ? pair.results : []));
   const hasRun = runs.some(({ built }) => built !== undefined);
   const foreign = rendered.flatMap((pair) => pair.results[1].foreign ?? []);
-  const hasContent = (pair: Pair): boolean =>
-    results.get(pair)?.results.some((it) => it.built !== undefined || hasObjects(it)) ?? mayHaveObjects(pair.part);
+  const hasContent = (pair: Pair): boolean => {
+    const versions = results.get(pair)?.results;
+    if (versions === undefined) return mayHaveObjects(pair.part);
+    return versions.some((version) => version.built !== undefined || hasObjects(version));
+  };
+  const deployments = needsComparison ? deploymentsOf(units) : [];
   return {
     touched: touchedRepositories(listings, pairs, touched, options.differs),
     commandFailure: hasRun ? undefined : runs.find(({ failure }) => failure)?.failure,
@@ -118,19 +122,35 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
     notRendered: [
       ...moves.notes,
       ...(hasRun && !runs.some(hasObjects) ? ["the render command printed no objects"] : []),
-      ...note("the render command's output shows no change to the policies in", unshown, "Check that it reads them"),
+      ...note(
+        "the render command's output shows no change to the policies in",
+        editsWithoutEffect,
+        "Check that it reads them",
+      ),
       ...note("found nothing at the declared", missing, "Correct the declaration"),
       ...(needsAll ? failureNotes(rendered) : []),
       ...(changed.length > 0 ? disabledNotes(rendered) : []),
     ],
     foreignPolicies: foreign.filter((it) => reasonOf(it) === "policy").map(({ value }) => nameOf(value)),
     inferredRoots: listings.map(([, after]) => inferRoots(after?.parts ?? [], mayHaveObjects)),
-    deployments: Iterator.from(needsComparison ? deploymentsOf(units) : []).map(({ units: chosen, ...deployment }) => ({
+    deployments: Iterator.from(deployments).map(({ units: chosen, ...deployment }) => ({
       ...deployment,
-      read: () =>
-        both((side) => repositoryOf(chosen.map(({ before, after }) => [{ resources: side ? after : before }]))),
+      read: () => repositoriesOf(chosen),
     })),
   };
+}
+
+/** Merges units into the baseline and the proposed repository. Later units win. */
+function repositoriesOf(units: readonly Unit[]): Both<Repository> {
+  return both((side) => {
+    const inputs = units.map(({ before, after }) => [{ resources: side === 0 ? before : after }]);
+    return repositoryOf(inputs);
+  });
+}
+
+/** Returns the declared roots and values files that neither copy has. */
+function missingInBothCopies([before, after]: Both<Listing | undefined>): readonly string[] {
+  return before?.missing?.filter((name) => after?.missing?.includes(name)) ?? [];
 }
 
 /** Lists the parts of both copies of each input. Returns nothing if no renderer can read a file that differs. */

@@ -19,27 +19,37 @@ export function chooseDefinitions(
   const resources: RepositoryResource[] = [];
   const alternatives: RepositoryResource[] = [];
   const problems: Problem[] = [];
-  const conflicting: RepositoryResource[] = [];
+  const conflicting = new Set<RepositoryResource>();
   for (const group of groups.values()) {
     const chosen = group.reduce((_, next) => next);
     resources.push(chosen.entry);
     for (const { entry, input } of group.slice(0, -1)) {
-      const isSameDeployment = input === chosen.input && originOf(entry) === originOf(chosen.entry);
       const { resource, source, workload } = entry;
-      const isSame = sameValue(resource, chosen.entry.resource);
+      const isSameInput = input === chosen.input;
+      const isSameDeployment = isSameInput && originOf(entry) === originOf(chosen.entry);
+      const isIdentical = sameValue(resource, chosen.entry.resource);
+      if (isSameInput && !isSameDeployment) alternatives.push(entry);
+      if (isIdentical) continue;
+
       // Even within one directory, a deployer may apply the files in another order.
-      if (input === chosen.input && isSameDeployment && !isSame) alternatives.push({ ...entry, isReplaced: true });
-      if (input === chosen.input && !isSameDeployment) alternatives.push(entry);
-      if (isSame) continue;
-      const found = validateResource(resource).map((it) => problemOf(resourceIdOf(resource), it, source, "ignored"));
-      if (input === chosen.input) found.push(replacedProblem(entry, chosen.entry));
-      if (!isSameDeployment && conflicting.at(-1) !== chosen.entry) conflicting.push(chosen.entry);
+      if (isSameDeployment) alternatives.push({ ...entry, isReplaced: true });
+      else conflicting.add(chosen.entry);
+
+      const issues = validateResource(resource);
+      const found = issues.map((issue) => problemOf(resourceIdOf(resource), issue, source, "ignored"));
+      if (isSameInput) found.push(replacedProblem(entry, chosen.entry));
       for (const problem of found) problems.push(workload ? asWorkloadProblem(problem, workload) : problem);
     }
   }
-  const choices = conflicting.map((entry) => `${writtenName(entry)} from ${entry.source.file}`);
-  const note = `Found different definitions of ${pluralize(choices.length, "object")}; using ${formatNames(choices)}. Pass one directory to choose`;
-  return { resources, alternatives, problems, notes: choices.length > 0 ? [note] : [] };
+  return { resources, alternatives, problems, notes: conflictNotes(conflicting) };
+}
+
+/** Returns one note that names the chosen definitions, or none if there was no conflict. */
+function conflictNotes(chosen: ReadonlySet<RepositoryResource>): readonly string[] {
+  if (chosen.size === 0) return [];
+  const choices = Array.from(chosen, (entry) => `${writtenName(entry)} from ${entry.source.file}`);
+  const objects = pluralize(choices.length, "object");
+  return [`Found different definitions of ${objects}; using ${formatNames(choices)}. Pass one directory to choose`];
 }
 
 function originOf({ origin, source }: RepositoryResource): string {

@@ -1,6 +1,9 @@
 /**
- * Finds the directories that Flux and Argo CD objects name, and the namespaces and variables that they give to them.
- * Nothing else that these tools do is imitated: a render command runs the real ones.
+ * A manifest often lacks its namespace and the values of its variables, because a deployer supplies them. A deployer is
+ * a Flux Kustomization or HelmRelease, or an Argo CD Application or ApplicationSet.
+ *
+ * This module finds the directories that deployers name, and the namespace and variables of each. It imitates nothing
+ * else that Flux and Argo CD do, because a render command can run the real tools.
  */
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -11,29 +14,57 @@ import { objectAt, stringAt } from "./object-at.ts";
 import type { ParseOptions } from "./parse.ts";
 import { isDirectory, isWithin, realPath, type Tree } from "./tree.ts";
 
+/** The namespace and the variables with which a directory is deployed. */
 export type Placement = Pick<ParseOptions, "namespace" | "isForced" | "variables">;
 
+interface PlacedDirectory {
+  readonly directory: string;
+  readonly placement: Placement;
+}
+
 const DEPLOYER_TEXT = /apiVersion"?: *["']?(?:(?:kustomize|helm)\.toolkit\.fluxcd\.io|argoproj\.io)\//;
+const DEPLOYER_KIND = /^(?:Application(?:Set)?|HelmRelease|Kustomization)$/;
+const GIT_SOURCE_TEXT = /GitRepository|repoURL/;
+/** Matches the fields of a deployer below which a `path` is not a deployed directory. */
+const UNRELATED_FIELD = /^(?:values|helm|patch|ignoreDiff|files)/;
+/** Matches the repository's root, a path outside it, and a path whose first segment has a variable. */
+const UNUSABLE_PATH = /^(?:\.\.?(?:\/|$)|[^/]*[{$])/;
+const NAMESPACE_NAME = /^[a-z0-9-]{1,63}$/;
 const WILDCARD = /[*?[{$]/;
 
 /** Returns the deployers in a file, which may be a template of a chart. */
 export function deployersIn(tree: Tree, text: string): readonly JsonObject[] {
-  return (DEPLOYER_TEXT.test(text) ? text.split(/^---$/m) : [])
-    .filter((it) => DEPLOYER_TEXT.test(it) && /GitRepository|repoURL/.test(it))
-    .flatMap((it) => tree.documents(it.replace(/^ *\{\{.*\}\} *$/gm, "").replace(/\{\{[^{}]*\}\}/g, "$$")));
+  if (!DEPLOYER_TEXT.test(text)) return [];
+  return text
+    .split(/^---$/m)
+    .filter((document) => DEPLOYER_TEXT.test(document) && GIT_SOURCE_TEXT.test(document))
+    .flatMap((document) => tree.documents(withoutTemplateActions(document)));
+}
+
+/** Makes a Go template parse as YAML. An action within a line becomes "$", which counts as a wildcard. */
+function withoutTemplateActions(template: string): string {
+  const withoutActionLines = template.replace(/^ *\{\{.*\}\} *$/gm, "");
+  return withoutActionLines.replace(/\{\{[^{}]*\}\}/g, "$$");
 }
 
 /** Returns the paths in a Git repository that a deployer names, except for its root. They may have wildcards. */
 export function pathsNamedBy({ kind, spec }: JsonObject): readonly string[] {
-  const collect = (value: unknown): readonly string[] => {
-    if (Array.isArray(value)) return value.flatMap(collect);
-    if (!isObject(value) || !(stringAt(value, "sourceRef", "kind") ?? "Git").startsWith("Git")) return [];
-    const own = stringAt(value, "path") ?? (value["sourceRef"] ? stringAt(value, "chart") : undefined);
-    const nested = Object.entries(value).filter(([name]) => !/^(?:values|helm|patch|ignoreDiff|files)/.test(name));
-    return own === undefined ? nested.flatMap(([, it]) => collect(it)) : [join(".", own, ".")];
-  };
-  const paths = /^(?:Application(?:Set)?|HelmRelease|Kustomization)$/.test(String(kind)) ? collect(spec) : [];
-  return paths.filter((path) => !/^(?:\.\.?(?:\/|$)|[^/]*[{$])/.test(path));
+  if (!DEPLOYER_KIND.test(String(kind))) return [];
+  return collectGitPaths(spec).filter((path) => !UNUSABLE_PATH.test(path));
+}
+
+/** Returns the normalized paths of the Git sources at any depth of a deployer's spec. */
+function collectGitPaths(value: unknown): readonly string[] {
+  if (Array.isArray(value)) return value.flatMap(collectGitPaths);
+  if (!isObject(value)) return [];
+  const sourceKind = stringAt(value, "sourceRef", "kind") ?? "Git";
+  if (!sourceKind.startsWith("Git")) return [];
+  const chartPath = value["sourceRef"] ? stringAt(value, "chart") : undefined;
+  const path = stringAt(value, "path") ?? chartPath;
+  if (path !== undefined) return [join(".", path, ".")];
+  return Object.entries(value)
+    .filter(([field]) => !UNRELATED_FIELD.test(field))
+    .flatMap(([, child]) => collectGitPaths(child));
 }
 
 /** Returns whether an object is a Flux Kustomization that deploys, without patches, a directory that has been read. */
@@ -46,32 +77,60 @@ export function isFollowed(object: JsonObject, readPaths: readonly string[]): bo
 
 /** Returns the directories below `root` that a path names. A name with a wildcard matches every directory. */
 export function expand(root: string, path: string): readonly string[] {
-  const step = (parent: string, name: string): readonly string[] =>
-    (WILDCARD.test(name) ? readdirSync(parent).filter((it) => !it.startsWith(".")) : [name])
-      .map((it) => join(parent, it))
-      .filter((it) => realPath(it) === it && name !== ".git" && isDirectory(it));
-  return path.split("/").reduce((parents, name) => parents.flatMap((it) => step(it, name)), [root]);
+  let directories = [root];
+  for (const segment of path.split("/")) {
+    directories = directories.flatMap((parent) => matchingSubdirectories(parent, segment));
+  }
+  return directories;
+}
+
+/** Returns the subdirectories that one segment of a path matches. Links are not followed. */
+function matchingSubdirectories(parent: string, segment: string): readonly string[] {
+  if (segment === ".git") return [];
+  const names = WILDCARD.test(segment) ? readdirSync(parent).filter((name) => !name.startsWith(".")) : [segment];
+  const paths = names.map((name) => join(parent, name));
+  return paths.filter((path) => realPath(path) === path && isDirectory(path));
 }
 
 /** Returns the directories that a deployer names, each with the namespace that it gives to their objects. */
-export function placementsOf(object: JsonObject, root: string): readonly (readonly [string, Placement])[] {
-  const spec = objectAt(object, ...(object["kind"] === "ApplicationSet" ? ["spec", "template", "spec"] : ["spec"]));
-  const target = stringAt(spec, "targetNamespace") ?? stringAt(spec, "source", "kustomize", "namespace");
-  const isRelease = object["kind"] === "HelmRelease";
-  const written = target ?? stringAt(isRelease ? object["metadata"] : spec["destination"], "namespace") ?? "";
+export function placementsOf(deployer: JsonObject, root: string): readonly PlacedDirectory[] {
+  const isApplicationSet = deployer["kind"] === "ApplicationSet";
+  const isRelease = deployer["kind"] === "HelmRelease";
+  const spec = isApplicationSet ? objectAt(deployer, "spec", "template", "spec") : objectAt(deployer, "spec");
+  const targetNamespace = stringAt(spec, "targetNamespace") ?? stringAt(spec, "source", "kustomize", "namespace");
+  const defaultNamespace = stringAt(isRelease ? deployer["metadata"] : spec["destination"], "namespace");
+  const writtenNamespace = targetNamespace ?? defaultNamespace ?? "";
   const variables = objectAt(spec, "postBuild", "substitute");
-  const paths = pathsNamedBy(object);
-  const components = paths.flatMap((path) =>
-    [spec["components"] ?? []].flat().flatMap((it) => (typeof it === "string" ? join(path, it) : [])),
-  );
-  return [...paths, ...components.filter((it) => !it.startsWith(".."))].flatMap((path) =>
-    expand(root, path).map((directory) => {
+  const paths = pathsNamedBy(deployer);
+  const components = paths.flatMap((path) => componentPaths(spec, path));
+
+  const placed: PlacedDirectory[] = [];
+  for (const path of [...paths, ...components]) {
+    for (const directory of expand(root, path)) {
+      const relativePath = directory.slice(root.length + 1);
       // A generator usually names the namespace after the directory. If not, this still keeps its applications apart.
-      const matched = directory.slice(root.length + 1).split("/")[path.split("/").findIndex((it) => WILDCARD.test(it))];
-      const namespace = (WILDCARD.test(written) ? matched : written)?.match(/^[a-z0-9-]{1,63}$/)?.[0];
-      return [directory, { namespace, isForced: Boolean(namespace && target && !isRelease), variables }] as const;
-    }),
-  );
+      const name = WILDCARD.test(writtenNamespace) ? firstWildcardMatch(path, relativePath) : writtenNamespace;
+      const namespace = name?.match(NAMESPACE_NAME)?.[0];
+      const isForced = Boolean(namespace && targetNamespace && !isRelease);
+      placed.push({ directory, placement: { namespace, isForced, variables } });
+    }
+  }
+  return placed;
+}
+
+/** Returns the components that a Flux Kustomization adds to `path`, except for those outside the repository. */
+function componentPaths(spec: JsonObject, path: string): readonly string[] {
+  return [spec["components"] ?? []]
+    .flat()
+    .filter((component) => typeof component === "string")
+    .map((component) => join(path, component))
+    .filter((component) => !component.startsWith(".."));
+}
+
+/** Returns the segment of `path` that the first wildcard of `pattern` matched, if there is a wildcard. */
+function firstWildcardMatch(pattern: string, path: string): string | undefined {
+  const position = pattern.split("/").findIndex((segment) => WILDCARD.test(segment));
+  return path.split("/")[position];
 }
 
 /**
@@ -84,8 +143,10 @@ export function findRoot({ root, top }: Tree, deployers: readonly JsonObject[]):
   const counts = parents.map((parent) => {
     const found = paths.flatMap((path) => expand(parent, path));
     // Outside Git, only a path that leads back into the directory shows that a parent belongs to the repository.
-    return top !== undefined || found.some((it) => isWithin(root, it)) ? found.length : 0;
+    const isInRepository = top !== undefined || found.some((directory) => isWithin(root, directory));
+    return isInRepository ? found.length : 0;
   });
-  const best = maxOf(counts);
-  return parents[counts.findIndex((count) => count > 0 && 2 * count >= best)] ?? top ?? root;
+  const highestCount = maxOf(counts);
+  const firstPlausible = counts.findIndex((count) => count > 0 && count >= highestCount / 2);
+  return parents[firstPlausible] ?? top ?? root;
 }

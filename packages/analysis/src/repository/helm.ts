@@ -8,8 +8,9 @@ import { holdsPolicy } from "./skipped.ts";
 import type { Tree } from "./tree.ts";
 import { UNSET } from "./variables.ts";
 
-/** Links and dependencies can form a cycle or a maze. */
+/** These limits end the listing of a chart whose links or dependencies form a cycle or multiply its files. */
 const MAX_ENTRIES = 10_000;
+const MAX_PATH_LENGTH = 500;
 /** Matches the values files of a chart's environments, such as `values-prod.yaml`. */
 export const ENVIRONMENT_FILE: RegExp = /^(?:values[-_./][^/]+|[^/]+[-_.]values)\.ya?ml$/;
 /** Matches the paths in a chart that belong to Helm and its test tools. */
@@ -43,43 +44,73 @@ export interface Release {
   readonly environment?: string | undefined;
 }
 
+/** Lists the files of the chart in `directory`, including those of its `file://` dependencies. */
 export function readChart(tree: Tree, directory: string): Chart {
   const files = new Map<string, string>();
   const edits = new Map<string, { text: string }>();
   const omitted: JsonObject[] = [];
   const errors: string[] = [];
-  const fieldsOf = (path: string): JsonObject => tree.documents(tree.text(files.get(path) ?? ""))[0] ?? {};
-  let count = 0;
-  const add = (from: string, to: string, base: string): void => {
-    const real = tree.resolve(from, base);
-    if (real === undefined) return void errors.push(`${tree.name(from)} is missing or outside the repository`);
-    if (++count + files.size > MAX_ENTRIES || to.length > 500) return void errors.push("the chart has too many files");
-    if (!tree.isDirectory(real)) return void files.set(to, real);
-    for (const entry of readdirSync(real, { withFileTypes: true })) {
-      if (entry.isFile()) files.set(to ? `${to}/${entry.name}` : entry.name, `${real}/${entry.name}`);
-      else if (entry.name !== ".git") add(join(real, entry.name), join(to, entry.name), real);
+  let visited = 0;
+
+  function fieldsOf(chartPath: string): JsonObject {
+    const text = tree.text(files.get(chartPath) ?? "");
+    return tree.documents(text)[0] ?? {};
+  }
+
+  /** Adds the file or directory `source`, to which the directory `base` refers, at `chartPath` in the chart. */
+  function add(source: string, chartPath: string, base: string): void {
+    const real = tree.resolve(source, base);
+    if (real === undefined) {
+      errors.push(`${tree.name(source)} is missing or outside the repository`);
+      return;
     }
-    const isPresent = (dependency: JsonObject): boolean => {
-      const target = join(to, "charts", stringAt(dependency, "name")?.replace(/^\.|\//g, "_") ?? "_");
-      const local = stringAt(dependency, "repository")?.match(/^file:\/\/(.*)/)?.[1];
-      const archives = [...files.keys()].filter(
-        (it) => it.startsWith(target) && /^-v?\d.*\.tgz$/.test(it.slice(target.length)),
-      );
-      if (local === undefined) return archives.length > 0 || files.has(join(target, "Chart.yaml"));
-      // `helm dependency build` replaces the archive with the directory's current files.
-      for (const archive of archives) files.delete(archive);
-      add(resolve(real, local), target, real);
-      return true;
-    };
-    for (const path of [join(to, "Chart.yaml"), join(to, "requirements.yaml")].filter((it) => files.has(it))) {
-      const fields = fieldsOf(path);
-      const all = [fields["dependencies"]].flat().filter(isObject);
-      const dependencies = all.filter((it) => isPresent(it) || void omitted.push(it));
-      if (dependencies.length < all.length) edits.set(path, { text: JSON.stringify({ ...fields, dependencies }) });
+    visited++;
+    const isTooLarge = visited + files.size > MAX_ENTRIES || chartPath.length > MAX_PATH_LENGTH;
+    if (isTooLarge) errors.push("the chart has too many files");
+    else if (tree.isDirectory(real)) addDirectory(real, chartPath);
+    else files.set(chartPath, real);
+  }
+
+  function addDirectory(source: string, chartPath: string): void {
+    for (const entry of readdirSync(source, { withFileTypes: true })) {
+      const { name } = entry;
+      if (entry.isFile()) files.set(chartPath ? `${chartPath}/${name}` : name, `${source}/${name}`);
+      else if (name !== ".git") add(join(source, name), join(chartPath, name), source);
     }
-  };
+    const dependencyLists = [join(chartPath, "Chart.yaml"), join(chartPath, "requirements.yaml")];
+    for (const list of dependencyLists.filter((path) => files.has(path))) {
+      const fields = fieldsOf(list);
+      const declared = [fields["dependencies"]].flat().filter(isObject);
+      const dependencies: JsonObject[] = [];
+      for (const dependency of declared) {
+        const isPresent = addDependency(dependency, source, chartPath);
+        if (isPresent) dependencies.push(dependency);
+        else omitted.push(dependency);
+      }
+      if (dependencies.length < declared.length) edits.set(list, { text: JSON.stringify({ ...fields, dependencies }) });
+    }
+  }
+
+  /** Adds the files of a `file://` dependency. Returns false for a dependency that would have to be downloaded. */
+  function addDependency(dependency: JsonObject, source: string, chartPath: string): boolean {
+    const safeName = stringAt(dependency, "name")?.replace(/^\.|\//g, "_") ?? "_";
+    const target = join(chartPath, "charts", safeName);
+    const localPath = stringAt(dependency, "repository")?.match(/^file:\/\/(.*)/)?.[1];
+    const archives = [...files.keys()].filter((path) => isArchiveOf(target, path));
+    if (localPath === undefined) return archives.length > 0 || files.has(join(target, "Chart.yaml"));
+    // `helm dependency build` replaces the archive with the directory's current files.
+    for (const archive of archives) files.delete(archive);
+    add(resolve(source, localPath), target, source);
+    return true;
+  }
+
   add(directory, "", directory);
   return { fields: fieldsOf("Chart.yaml"), files, omitted, edits, errors };
+}
+
+/** Returns whether a path is a packaged version of a subchart, as `charts/db-1.2.0.tgz` is of `charts/db`. */
+function isArchiveOf(subchart: string, path: string): boolean {
+  return path.startsWith(subchart) && /^-v?\d.*\.tgz$/.test(path.slice(subchart.length));
 }
 
 /**
@@ -108,20 +139,26 @@ export async function renderChart(
     }
     return withFiles(copy, (directory) => run(argv, directory, tree.options.env ?? process.env, OFFLINE));
   };
-  const lenient = (template: string): string =>
-    template.replace(/\brequired\s+(?:"(?:[^"\\]|\\.)*"|`[^`]*`)/g, `default "${UNSET}"`);
-  // A chart can have dozens of environments that all lack a value, so these are not tried without placeholders first.
-  // Templates of policies are, because `default` also replaces false.
+  // A chart can have dozens of environments that all lack a value, so an environment gets placeholders in the first
+  // attempt. Its policy templates keep `required` in that attempt, because `default` also replaces the value false.
   const result = await render((template) =>
-    environment === undefined || holdsPolicy(template) ? template : lenient(template),
+    environment === undefined || holdsPolicy(template) ? template : withoutRequired(template),
   );
   if (result === undefined) return result;
-  if ("output" in result)
-    return { ...result, ...(result.output.includes(UNSET) && { missing: "a required value is not set" }) };
-  const retried = result.error.includes("execution error") ? await render(lenient) : undefined;
-  return retried && "output" in retried
-    ? { ...retried, missing: result.error }
-    : { error: `Helm failed: ${result.error}` };
+  if ("output" in result) {
+    const hasPlaceholder = result.output.includes(UNSET);
+    return hasPlaceholder ? { ...result, missing: "a required value is not set" } : result;
+  }
+  if (result.error.includes("execution error")) {
+    const retried = await render(withoutRequired);
+    if (retried && "output" in retried) return { ...retried, missing: result.error };
+  }
+  return { error: `Helm failed: ${result.error}` };
+}
+
+/** Replaces each `required "message"` in a template with a `default` that yields a placeholder. */
+function withoutRequired(template: string): string {
+  return template.replace(/\brequired\s+(?:"(?:[^"\\]|\\.)*"|`[^`]*`)/g, `default "${UNSET}"`);
 }
 
 /** Returns whether only `helm test` creates a document. Helm's `--skip-tests` also drops one that has other hooks. */
@@ -132,14 +169,21 @@ export function isTest(tree: Tree, text: string): boolean {
 
 /** Returns whether all of the literal text of a template is in an output, in order. If not, a condition left some out. */
 export function isRenderedInFull(template: string, output: string): boolean {
-  const compact = (text: string): string => text.replace(/^ *#.*|^---|\s/gm, "");
-  const rest = compact(output);
+  const rendered = significantText(output);
+  const textsBetweenActions = template.split(/\{\{[^]*?(?:\}\}|$)/);
   let position = 0;
-  return template.split(/\{\{[^]*?(?:\}\}|$)/).every((literal) => {
-    const found = rest.indexOf(compact(literal), position);
-    position = found + compact(literal).length;
-    return found >= 0;
-  });
+  for (const text of textsBetweenActions) {
+    const literal = significantText(text);
+    const start = rendered.indexOf(literal, position);
+    if (start < 0) return false;
+    position = start + literal.length;
+  }
+  return true;
+}
+
+/** Removes comment lines, document separators and white space. */
+function significantText(yaml: string): string {
+  return yaml.replace(/^ *#.*|^---|\s/gm, "");
 }
 
 /** Makes two renders of a template agree on the names and labels that it generates. */

@@ -43,12 +43,15 @@ export function kustomizationIn(directory: string, tree: Pick<Tree, "realPath"> 
 
 /** Returns whether an entry is a patch or a plugin configuration instead of a path. */
 function isInline(entry: string): boolean {
-  return /\n|^\s*\{|: /.test(entry) && !/^\/|(?:^|\/)\.\.\//.test(entry);
+  const resemblesYaml = /\n|^\s*\{|: /.test(entry);
+  const mayLeaveDirectory = /^\/|(?:^|\/)\.\.\//.test(entry);
+  return resemblesYaml && !mayLeaveDirectory;
 }
 
 /** Returns a copy of a kustomization in which `replace` has replaced or removed every path and inline entry. */
 function mapPaths(value: unknown, replace: (path: string, field: string) => string | undefined, field = ""): unknown {
   if (typeof value === "string") {
+    // An entry of a generator's `files` may have the form "key=path".
     const key = /^files$/iu.test(field) ? value.slice(0, value.indexOf("=") + 1) : "";
     const path = replace(value.slice(key.length), field);
     return path === undefined ? undefined : key + path;
@@ -69,42 +72,69 @@ function readLayer(tree: Tree, file: string): Layer {
   const errors: string[] = [];
   const omitted: unknown[] = [helmCharts ?? []].flat();
   if (written === undefined) errors.push(`${tree.name(file)} is empty, malformed or outside the repository`);
-  const valuesFiles = omitted
-    .flatMap((chart) => [objectAt(chart)["valuesFile"], objectAt(chart)["additionalValuesFiles"]].flat())
-    .flatMap((path) => (typeof path === "string" && tree.resolve(resolve(base, path), base)) || []);
-  const visit = (path: string, field: string): string | undefined => {
-    if (REMOTE.test(path)) return void omitted.push(path);
-    const named = resolve(base, path);
-    const real = isInline(path) || isAbsolute(path) ? undefined : tree.resolve(named, base);
-    const nested = real !== undefined && tree.isDirectory(real) ? (kustomizationIn(real, tree) ?? "") : undefined;
-    if (real === undefined ? !isInline(path) : nested === "")
-      errors.push(`${tree.name(file)} names ${path}, which is missing or outside the repository`);
-    else if (real !== undefined) (nested ? bases : files).push(nested ?? named);
-    if (PLUGIN_FIELD.test(field) && nested === undefined) {
-      const plugins = tree.documents(real ? tree.text(real) : path);
-      if (
-        field === "generators" &&
-        plugins.some((it) => it["apiVersion"] !== "builtin" || String(it["kind"]).startsWith("Helm"))
-      )
-        return void omitted.push(plugins);
-      for (const plugin of plugins) mapPaths(plugin, (it) => visit(it, ""));
+  const valuesFiles = omitted.flatMap((chart) => valuesFilesOf(tree, chart, base));
+
+  /** Records what an entry refers to. Returns the entry for the rewritten kustomization, or undefined to omit it. */
+  const visit = (entry: string, field: string): string | undefined => {
+    if (REMOTE.test(entry)) {
+      omitted.push(entry);
+      return undefined;
     }
-    return isInline(path) ? path : relative(base, nested ? dirname(nested) : named);
+    const isPath = !isInline(entry);
+    const absolute = resolve(base, entry);
+    const real = isPath && !isAbsolute(entry) ? tree.resolve(absolute, base) : undefined;
+    const isDirectory = real !== undefined && tree.isDirectory(real);
+    const kustomization = isDirectory ? kustomizationIn(real, tree) : undefined;
+    if (kustomization !== undefined) {
+      bases.push(kustomization);
+      return relative(base, dirname(kustomization));
+    }
+    if (real !== undefined && !isDirectory) files.push(absolute);
+    else if (isPath) errors.push(`${tree.name(file)} names ${entry}, which is missing or outside the repository`);
+
+    if (PLUGIN_FIELD.test(field) && !isDirectory) {
+      const plugins = tree.documents(real ? tree.text(real) : entry);
+      if (field === "generators" && plugins.some(isExternalGenerator)) {
+        omitted.push(plugins);
+        return undefined;
+      }
+      for (const plugin of plugins) mapPaths(plugin, (path) => visit(path, ""));
+    }
+    return isPath ? relative(base, absolute) : entry;
   };
   // A kustomization that had only charts must not become empty.
-  const fields = mapPaths({ ...(helmCharts !== undefined && { resources: [] }), ...own }, visit) as JsonObject;
+  const withoutCharts = helmCharts === undefined ? own : { resources: [], ...own };
+  const fields = mapPaths(withoutCharts, visit) as JsonObject;
   return { file, fields, files, bases, omitted, valuesFiles, errors };
+}
+
+/** Returns the readable values files of one entry of `helmCharts`. */
+function valuesFilesOf(tree: Tree, chart: unknown, base: string): readonly string[] {
+  const { valuesFile, additionalValuesFiles } = objectAt(chart);
+  const paths = [valuesFile, additionalValuesFiles].flat().filter((path) => typeof path === "string");
+  return paths.flatMap((path) => tree.resolve(resolve(base, path), base) ?? []);
+}
+
+function isExternalGenerator({ apiVersion, kind }: JsonObject): boolean {
+  return apiVersion !== "builtin" || String(kind).startsWith("Helm");
+}
+
+function hasPlugins({ fields }: Layer): boolean {
+  return Object.entries(fields).some(([name, value]) => PLUGIN_FIELD.test(name) && [value ?? []].flat().length > 0);
 }
 
 /** Returns a kustomization, followed by those that it includes directly or indirectly. */
 export function layersOf(tree: Tree, file: string): readonly Layer[] {
   const queue = new Set([file]);
   const known = tree.once(`layers ${tree.root}`, () => new Map<string, Layer>());
-  return Array.from(queue, (next) => {
+  const layers: Layer[] = [];
+  // The loop also visits the bases that it adds, each once, so a cycle ends.
+  for (const next of queue) {
     const layer = getOrInsert(known, next, () => readLayer(tree, next));
+    layers.push(layer);
     for (const base of layer.bases) queue.add(base);
-    return layer;
-  });
+  }
+  return layers;
 }
 
 /** Returns whether a build lacks objects that its patches may name. A Component is built without what it is added to. */
@@ -115,7 +145,8 @@ export function isPartial(layers: readonly Layer[]): boolean {
 /** Returns the patches of a layer, each with its text and a target. Only a patch with a target may match nothing. */
 export function patchesOf(tree: Tree, { file, fields }: Layer): readonly JsonObject[] {
   const legacy = [fields["patchesStrategicMerge"] ?? []].flat().map(String);
-  const entries = [legacy.map((it) => (isInline(it) ? { patch: it } : { path: it })), fields["patches"] ?? []].flat();
+  const converted = legacy.map((entry) => (isInline(entry) ? { patch: entry } : { path: entry }));
+  const entries = [converted, fields["patches"] ?? []].flat();
   return entries.filter(isObject).flatMap(({ path, ...entry }) => {
     const patch = typeof path === "string" ? tree.text(resolve(dirname(file), path)) : String(entry["patch"]);
     if (entry["target"]) return { ...entry, patch };
@@ -142,14 +173,12 @@ export function buildLayers(tree: Tree, layers: readonly Layer[]): Promise<Outco
     const patches = isPartial(layers) && { patchesStrategicMerge: undefined, patches: patchesOf(tree, layer) };
     copy.set(layer.file, { text: JSON.stringify({ ...layer.fields, ...patches }) });
   }
-  // Flux lets a kustomization name a file in another directory. The paths in a plugin's configuration were not rewritten.
-  const hasPlugins = layers.some(({ fields }) =>
-    Object.entries(fields).some(([name, it]) => PLUGIN_FIELD.test(name) && [it ?? []].flat().length > 0),
-  );
-  const flags = hasPlugins ? [] : ["--load-restrictor=LoadRestrictionsNone"];
-  return withFiles(copy, (root) =>
-    buildKustomization(join(root, dirname(layers[0]?.file ?? "")), tree.options.env ?? process.env, flags),
-  );
+  // Flux lets a kustomization name a file in another directory, so the load restriction is lifted. It stays if there
+  // are plugins, because the paths in their configuration were not rewritten to stay within the copy.
+  const flags = layers.some(hasPlugins) ? [] : ["--load-restrictor=LoadRestrictionsNone"];
+  const directory = dirname(layers[0]?.file ?? "");
+  const env = tree.options.env ?? process.env;
+  return withFiles(copy, (root) => buildKustomization(join(root, directory), env, flags));
 }
 
 /** Builds an absolute directory. Returns undefined if neither `kustomize` nor `kubectl` is on the PATH of `env`. */

@@ -1,6 +1,7 @@
 /**
- * Finds the discovered builds and directories that lose a policy while another gains one in that namespace, under any
- * name. The comparison may merge the two and show nothing, although the second need not be deployed with the first, or at all.
+ * If a policy moves to another directory, a comparison that merges both directories shows no change. But the new
+ * directory need not be deployed with the old one, or at all. This module finds the discovered builds and directories
+ * that lose a policy while another gains one, under any name, in the same namespace.
  */
 import { dirname } from "node:path";
 import { isPolicy } from "./deployments.ts";
@@ -32,7 +33,8 @@ export function movedPolicies(
     const targets = gained.get(namespace)?.filter((it) => it.owner !== owner) ?? [];
     const target = targets.find((it) => it.part.deployedIn) ?? targets[0];
     if (owner === undefined || target === undefined) continue;
-    const [from, to] = [part, target.part].map(({ tree, entry }) => tree.name(entry));
+    const from = part.tree.name(part.entry);
+    const to = target.part.tree.name(target.part.entry);
     const message = `a policy left ${from} and one appeared in ${to}`;
     if (part.deployedIn && !target.part.deployedIn) {
       incomplete.add(`${message}, which Flux or Argo CD does not deploy`);

@@ -5,6 +5,7 @@ import type { Part } from "./parts.ts";
 import { type Rendered, unrendered } from "./render.ts";
 import type { RepositoryResource } from "./repository.ts";
 import { holdsPolicy } from "./skipped.ts";
+import type { Tree } from "./tree.ts";
 
 /** 0 is the baseline, and 1 the proposed state. */
 export type Side = 0 | 1;
@@ -57,33 +58,50 @@ export async function renderPair(pair: Pair, incomplete: string[]): Promise<Rend
 
 /** Pairs the parts of two copies. Adds to `incomplete` if it cannot tell whether a changed part is deployed. */
 export function pairParts(input: number, sides: Both<readonly Part[]>, incomplete: string[]): readonly Pair[] {
-  const [before, after] = sides.map((parts) => new Map(parts.map((part) => [part.id, part])));
-  const users = sides.map((parts) => {
-    const used = parts.filter(({ type }) => type !== "unused" && type !== "command");
-    return new Map(used.flatMap((part) => part.files.map((it) => [part.tree.id(it), part] as const)));
-  });
+  const [before, after] = both((side) => new Map(sides[side].map((part) => [part.id, part])));
+  const includers = both((side) => partsByIncludedFile(sides[side]));
+  const latestVersions = new Map([...before, ...after]);
   // Later definitions win, so a file that only the baseline has must keep its place.
-  const order = ({ type, tree, entry }: Part): string => (type === "file" ? tree.id(entry) : "");
-  const all = [...new Map([...(before ?? []), ...(after ?? [])]).values()].sort((a, b) =>
-    compareCodePoints(order(a), order(b)),
-  );
-  return all.flatMap((part) => {
-    const parts = [before?.get(part.id), after?.get(part.id)] as const;
-    const { tree, entry, type } = part;
-    const user = parts[0] && parts[1] ? undefined : users[parts[0] ? 1 : 0]?.get(tree.id(entry));
-    if (user === undefined) return { input, part, parts };
-    // On the other side, a part includes this one. A base that an overlay drops must not stay deployed by itself.
+  const sortKey = ({ type, tree, entry }: Part): string => (type === "file" ? tree.id(entry) : "");
+  const sorted = [...latestVersions.values()].sort((a, b) => compareCodePoints(sortKey(a), sortKey(b)));
+  return sorted.flatMap((part) => {
+    const { id, tree, entry, type } = part;
+    const pair: Pair = { input, part, parts: [before.get(id), after.get(id)] };
+    if (before.has(id) && after.has(id)) return pair;
+
+    // The copy that lacks this part may still have its file, as an input of another part.
+    const otherSide = before.has(id) ? 1 : 0;
+    const includer = includers[otherSide].get(tree.id(entry));
+    if (includer === undefined) return pair;
     if (type === "unused") return [];
-    if (user.tree.id(user.entry) === tree.id(entry) || part.isNamed) return { input, part, parts };
-    const isEdited = part.files.some(
-      (file) =>
-        holdsPolicy(tree.text(file)) && tree.digest(file) !== user.tree.digest(join(user.tree.root, tree.id(file))),
-    );
-    if (isEdited)
-      incomplete.push(
-        `the policies of ${tree.name(entry)} changed, and so did whether ${user.tree.name(user.entry)} includes them`,
-      );
-    return before?.has(user.id) && after?.has(user.id) ? [] : { input, part, parts };
+    const hasSameEntry = includer.tree.id(includer.entry) === tree.id(entry);
+    if (hasSameEntry || part.isNamed) return pair;
+    if (hasEditedPolicies(part, includer.tree)) {
+      const includerName = includer.tree.name(includer.entry);
+      incomplete.push(`the policies of ${tree.name(entry)} changed, and so did whether ${includerName} includes them`);
+    }
+    // A base that an overlay drops must not stay deployed by itself.
+    const isIncluderOnBothSides = before.has(includer.id) && after.has(includer.id);
+    return isIncluderOnBothSides ? [] : pair;
+  });
+}
+
+/** Returns the last deployed part that includes each file, by the file's relative path. */
+function partsByIncludedFile(parts: readonly Part[]): ReadonlyMap<string, Part> {
+  const includers = new Map<string, Part>();
+  for (const part of parts) {
+    if (part.type === "unused" || part.type === "command") continue;
+    for (const file of part.files) includers.set(part.tree.id(file), part);
+  }
+  return includers;
+}
+
+/** Returns whether one of a part's files has a policy and differs in the other copy. */
+function hasEditedPolicies({ tree, files }: Part, otherTree: Tree): boolean {
+  return files.some((file) => {
+    if (!holdsPolicy(tree.text(file))) return false;
+    const otherFile = join(otherTree.root, tree.id(file));
+    return tree.digest(file) !== otherTree.digest(otherFile);
   });
 }
 
@@ -98,9 +116,11 @@ function reconcile(
   const isDefaults = part.environment === "";
   if (isDefaults && [before, after].every((it) => it === undefined || it.failure)) return [{}, {}];
   if (before === undefined || after === undefined) return [before ?? {}, after ?? {}];
-  // A pipeline has the exit status of its last command.
-  const silence = part.type === "command" && hasObjects(before) && !hasObjects(after) && "it printed no objects";
-  const failure = after.failure ?? (isDefaults || before.missing ? undefined : after.missing) ?? silence;
+  const newlyMissingValue = isDefaults || before.missing ? undefined : after.missing;
+  // A shell pipeline has the exit status of its last command, so empty output may be the only sign of a failure.
+  const hasLostOutput = part.type === "command" && hasObjects(before) && !hasObjects(after);
+  const outputFailure = hasLostOutput ? "it printed no objects" : undefined;
+  const failure = after.failure ?? newlyMissingValue ?? outputFailure;
   if (failure && !before.failure && !before.isOther) {
     const name = after.built ?? after.skipped?.[0]?.path ?? part.tree.name(part.entry);
     incomplete.push(`${name} no longer renders: ${failure}`);
@@ -108,6 +128,7 @@ function reconcile(
     return [before, { ...kept, problems: after.problems ?? [] }];
   }
   if (!before.failure || after.built === undefined) return [before, after];
+  // The change repairs the part, so the resources of its baseline are unknown.
   const { resources = [] } = after;
   const path = join(part.tree.root, before.skipped?.[0]?.id ?? "");
   const skipped = unrendered(part.tree, path, part.files, "failed", `in the baseline, ${before.failure}`);

@@ -46,10 +46,10 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
   const mayHaveVariables = text.includes("${") || text.includes(UNSET);
   const read = (written: ManifestObject): ParsedManifest => {
     const value = objectAt(written.value);
-    if (typeof value["apiVersion"] !== "string" || typeof value["kind"] !== "string")
-      return !options.isDiscovered || [written.value].flat().some(resemblesResource)
-        ? readObject(written)
-        : EMPTY_MANIFEST;
+    if (typeof value["apiVersion"] !== "string" || typeof value["kind"] !== "string") {
+      const isMeantAsManifest = !options.isDiscovered || [written.value].flat().some(resemblesResource);
+      return isMeantAsManifest ? readObject(written) : EMPTY_MANIFEST;
+    }
     const field = value["kind"] === "Namespace" ? "name" : "namespace";
     const moved = options.isForced && { metadata: { ...objectAt(value, "metadata"), [field]: options.namespace } };
     const object = { ...written, value: { ...value, ...moved } as JsonObject };
@@ -89,11 +89,10 @@ function resemblesPolicy(text: string): boolean {
 
 /** Returns whether a text that cannot be parsed may have been meant as a manifest of a kind that is read. */
 function mayBeRelevant(text: string): boolean {
+  if (resemblesPolicy(text)) return true;
   const kinds = Array.from(text.matchAll(/\bkind["']?\s*:\s*["']?(\w+)/g), ([, kind]) => kind ?? "");
-  return (
-    resemblesPolicy(text) ||
-    (kinds.length === 0 ? /\bapiVersion\b/.test(text) : kinds.some((kind) => READ_KINDS.has(kind)))
-  );
+  if (kinds.length === 0) return /\bapiVersion\b/.test(text);
+  return kinds.some((kind) => READ_KINDS.has(kind));
 }
 
 /** Reads an object that has a kind. Otherwise returns why it is skipped, or undefined if its kind is the reason. */

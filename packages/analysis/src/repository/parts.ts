@@ -102,27 +102,40 @@ export function haveSameInputs(before: Tree, after: Tree): boolean {
   const next = after.walk(after.root);
   const isListed = (file: string): boolean =>
     hasManifestExtension(file) || isKustomization(file) || TEMPLATE_NAME.test(basename(file));
-  const [oldFiles = [], files = []] = [old, next].map((walk) => walk.files.filter(isListed));
+  const oldFiles = old.files.filter(isListed);
+  const files = next.files.filter(isListed);
   if (oldFiles.length !== files.length || old.problems.length + next.problems.length > 0) return false;
   if (oldFiles.some((file, i) => before.digest(file) !== after.digest(files[i] ?? ""))) return false;
-  // Deployers and charts can reach outside a directory that is not the root of its repository.
-  if (
-    after.root !== after.top &&
-    files.some((it) => basename(after.root) === "templates" || /GitRepository|repoURL/.test(after.text(it)))
-  )
-    return false;
-  const reach = (tree: Tree, entries: readonly string[], links: readonly string[]): unknown[] => [
-    links.map((link) => [tree.id(link), readlinkSync(link)]),
-    filesOf(entries.filter(isKustomization).flatMap((it) => layersOf(tree, it))).map((it) => tree.digest(it)),
-    entries
-      .filter((it) => basename(it) === "Chart.yaml")
-      .map((it) => readChart(tree, dirname(it)))
-      .map((chart) => [chart.errors.length, Array.from(chart.files, ([path, file]) => path + tree.digest(file))]),
-  ];
-  return (
-    sameValue(reach(before, oldFiles, old.links), reach(after, files, next.links)) &&
-    files.some((it) => after.text(it).includes("apiVersion"))
-  );
+  if (mayReachOutside(after, files)) return false;
+  const oldInputs = indirectInputsOf(before, oldFiles, old.links);
+  const newInputs = indirectInputsOf(after, files, next.links);
+  if (!sameValue(oldInputs, newInputs)) return false;
+  return files.some((file) => after.text(file).includes("apiVersion"));
+}
+
+/** Returns whether deployers or chart templates may refer to files outside a subdirectory of a repository. */
+function mayReachOutside(tree: Tree, files: readonly string[]): boolean {
+  if (tree.root === tree.top) return false;
+  const isInChart = basename(tree.root) === "templates";
+  return files.some((file) => isInChart || /GitRepository|repoURL/.test(tree.text(file)));
+}
+
+/** Returns a value that changes with the target of a link, or with a file that a kustomization or a chart includes. */
+function indirectInputsOf(tree: Tree, files: readonly string[], links: readonly string[]): unknown {
+  const linkTargets = links.map((link) => [tree.id(link), readlinkSync(link)]);
+  const kustomizeDigests = kustomizeInputsOf(tree, files).map((file) => tree.digest(file));
+  const charts = files.filter((file) => basename(file) === "Chart.yaml").map((file) => readChart(tree, dirname(file)));
+  const chartContents = charts.map((chart) => ({
+    errorCount: chart.errors.length,
+    digests: Array.from(chart.files, ([path, file]) => path + tree.digest(file)),
+  }));
+  return { linkTargets, kustomizeDigests, chartContents };
+}
+
+/** Returns every file that the kustomizations among `files` include, directly or indirectly. */
+function kustomizeInputsOf(tree: Tree, files: readonly string[]): readonly string[] {
+  const layers = files.filter(isKustomization).flatMap((file) => layersOf(tree, file));
+  return filesOf(layers);
 }
 
 /** Returns the part that stands for the entries that listing a tree left out. */
@@ -133,7 +146,9 @@ export function omittedEntries(tree: Tree): Part {
 
 /** Returns every file that the layers of a kustomization name. */
 export function filesOf(layers: readonly Layer[]): readonly string[] {
-  return [...new Set([...new Set(layers)].flatMap(({ file, files, valuesFiles }) => [file, ...files, ...valuesFiles]))];
+  const distinctLayers = [...new Set(layers)];
+  const named = distinctLayers.flatMap(({ file, files, valuesFiles }) => [file, ...files, ...valuesFiles]);
+  return [...new Set(named)];
 }
 
 /** What is known about a tree before anything is rendered. Paths are absolute. */
@@ -156,76 +171,103 @@ export function scan(tree: Tree): Scan {
   const searched = new Set<string>();
   let references = "";
   let root: string | undefined;
-  for (let queue: readonly string[] = [...files]; queue.length > 0; ) {
+  let queue: readonly string[] = [...files];
+  while (queue.length > 0) {
     const deployers: JsonObject[] = [];
-    for (const file of [...queue, ...filesOf(queue.filter(isKustomization).flatMap((it) => layersOf(tree, it)))]) {
+    for (const file of [...queue, ...kustomizeInputsOf(tree, queue)]) {
       if (!hasManifestExtension(file) || searched.has(file)) continue;
       searched.add(file);
       const text = tree.text(file);
       const found = tree.once(tree.digest(file), () => ({
         isPolicy: holdsPolicy(text),
         deployers: deployersIn(tree, text),
-        references: text.match(/\b(?:valuesFrom|substituteFrom)\b[^]{0,400}/g)?.join() ?? "",
-        valuesFiles:
-          text
-            .match(/\bvalues?Files\b[^]{0,400}/g)
-            ?.join()
-            .match(/[\w-]+\.ya?ml/g)
-            ?.map((it) => `/${it},`)
-            .join("") ?? "",
+        references: referencesIn(text),
       }));
       if (found.isPolicy) policies.set(file, text);
-      references += found.references + found.valuesFiles;
+      references += found.references;
       pushAll(deployers, found.deployers);
     }
-    const top = (root ??= findRoot(tree, deployers));
+    root ??= findRoot(tree, deployers);
+    const repositoryRoot = root;
+    const placedDirectories = deployers.flatMap((deployer) => placementsOf(deployer, repositoryRoot));
     const added: string[] = [];
-    for (const [directory, placement] of deployers.flatMap((it) => placementsOf(it, top))) {
+    for (const { directory, placement } of placedDirectories) {
       getOrInsert(placements, directory, () => new Map()).set(JSON.stringify(placement), placement);
-      if (nearest(listed, directory) === undefined && listed.add(directory)) pushAll(added, tree.list(directory));
+      if (nearest(listed, directory) !== undefined) continue;
+      listed.add(directory);
+      pushAll(added, tree.list(directory));
     }
-    for (const file of (queue = added)) files.add(file);
+    for (const file of added) files.add(file);
+    queue = added;
   }
   return { files: [...files], placements, policies, references, root: root ?? tree.root };
 }
 
-function listDirectory(tree: Tree): Listing {
-  const scanned = scan(tree);
-  const { files, placements, policies } = scanned;
-  const parts = new Map<string, Part>();
-  type Source = Pick<Part, "type" | "entry" | "files" | "environment" | "valuesFile">;
-  /** Adds a part for each namespace to which the nearest deployers put a source. */
-  const add = (
-    source: Source,
-    render: (options: Placement & { isDiscovered: true }) => Promise<Rendered>,
-    extra?: unknown,
-  ): void => {
-    const deployedIn = source.type === "unused" ? undefined : nearest(placements, dirname(source.entry));
-    const placed = placements.get(deployedIn ?? "");
-    const digest = JSON.stringify([extra, source.files.map((file) => tree.digest(file))]);
-    const isNamed = placements.has(dirname(source.entry));
-    const hasVariables = (): boolean => source.files.some((file) => tree.text(file).includes("${"));
-    for (const placement of placed?.values() ?? [{} as Placement]) {
-      const { namespace = tree.options.namespace, isForced = false } = placement;
-      const variables =
-        Object.keys(placement.variables ?? {}).length > 0 && hasVariables() ? (placement.variables ?? {}) : {};
-      const target = JSON.stringify([namespace, variables]);
-      const id = `${source.type} ${tree.id(source.entry)} ${source.environment ?? ""} ${target}`;
-      const options = { namespace, isForced, variables, isDiscovered: true } as const;
-      parts.set(id, {
-        ...source,
-        tree,
-        id,
-        digest: digest + isForced,
-        placement: options,
-        target,
-        isNamed,
-        deployedIn,
-        render: () => render(options),
-      });
-    }
-  };
+/** Returns one file's share of `PolicyInputs.references`. The 400 characters after a list's key stand for the list. */
+function referencesIn(text: string): string {
+  const objectLists = text.match(/\b(?:valuesFrom|substituteFrom)\b[^]{0,400}/g)?.join() ?? "";
+  const fileLists = text.match(/\bvalues?Files\b[^]{0,400}/g)?.join() ?? "";
+  const fileNames = fileLists.match(/[\w-]+\.ya?ml/g) ?? [];
+  return objectLists + fileNames.map((name) => `/${name},`).join("");
+}
 
+/** The state of the search for the parts of one directory. */
+interface Discovery extends Scan {
+  readonly tree: Tree;
+  /** The parts found so far, by ID. */
+  readonly parts: Map<string, Part>;
+}
+
+function listDirectory(tree: Tree): Listing {
+  const discovery: Discovery = { ...scan(tree), tree, parts: new Map() };
+  const kustomizeDirectories = addKustomizations(discovery);
+  const chartDirectories = addCharts(discovery);
+  addRemainingFiles(discovery, kustomizeDirectories, chartDirectories);
+  const parts = [...discovery.parts.values()];
+  return { parts: [...parts, omittedEntries(tree)], inputs: policyInputsOf(discovery, parts) };
+}
+
+/**
+ * Adds one part for each placement that the nearest deployers give to a source.
+ *
+ * @param layout What the result depends on besides the contents of the source's files.
+ */
+function addParts(
+  { tree, placements, parts }: Discovery,
+  source: Pick<Part, "type" | "entry" | "files" | "environment" | "valuesFile">,
+  render: (options: Placement & { isDiscovered: true }) => Promise<Rendered>,
+  layout?: unknown,
+): void {
+  const deployedIn = source.type === "unused" ? undefined : nearest(placements, dirname(source.entry));
+  const placed = placements.get(deployedIn ?? "");
+  const digest = JSON.stringify([layout, source.files.map((file) => tree.digest(file))]);
+  const isNamed = placements.has(dirname(source.entry));
+  const hasVariables = (): boolean => source.files.some((file) => tree.text(file).includes("${"));
+  for (const placement of placed?.values() ?? [{} as Placement]) {
+    const { namespace = tree.options.namespace, isForced = false } = placement;
+    const offeredVariables = placement.variables ?? {};
+    const usesVariables = Object.keys(offeredVariables).length > 0 && hasVariables();
+    const variables = usesVariables ? offeredVariables : {};
+    const target = JSON.stringify([namespace, variables]);
+    const id = `${source.type} ${tree.id(source.entry)} ${source.environment ?? ""} ${target}`;
+    const options = { namespace, isForced, variables, isDiscovered: true } as const;
+    parts.set(id, {
+      ...source,
+      tree,
+      id,
+      digest: digest + isForced,
+      placement: options,
+      target,
+      isNamed,
+      deployedIn,
+      render: () => render(options),
+    });
+  }
+}
+
+/** Adds the kustomizations that are not only bases of others. Returns the directories of all kustomizations. */
+function addKustomizations(discovery: Discovery): ReadonlySet<string> {
+  const { tree, files, placements } = discovery;
   const kustomizations = files.filter(isKustomization).map((entry) => ({ entry, layers: layersOf(tree, entry) }));
   const directories = new Set(kustomizations.map(({ entry }) => dirname(entry)));
   // The members of a cycle are built, so that Kustomize reports the cycle.
@@ -235,17 +277,20 @@ function listDirectory(tree: Tree): Listing {
     ),
   );
   for (const { entry, layers } of kustomizations) {
-    const isOutside = directories.has(tree.root) && nearest(placements, entry) === undefined;
-    const isBase = isOutside || included.has(entry) || layers[0]?.fields["kind"] === "Component";
-    if (isBase && dirname(entry) !== tree.root && !placements.has(dirname(entry))) continue;
+    const isLeftToRootBuild = directories.has(tree.root) && nearest(placements, entry) === undefined;
+    const isBase = isLeftToRootBuild || included.has(entry) || layers[0]?.fields["kind"] === "Component";
+    const isNamed = dirname(entry) === tree.root || placements.has(dirname(entry));
+    if (isBase && !isNamed) continue;
     const source = { type: "kustomization", entry, files: filesOf(layers) } as const;
-    add(
-      source,
-      (options) => renderKustomization(tree, entry, layers, source.files, options),
-      layers.map((it) => it.errors.length),
-    );
+    const layout = layers.map(({ errors }) => errors.length);
+    addParts(discovery, source, (options) => renderKustomization(tree, entry, layers, source.files, options), layout);
   }
+  return directories;
+}
 
+/** Adds each installable chart with its defaults and with each environment. Returns the directories of all charts. */
+function addCharts(discovery: Discovery): ReadonlySet<string> {
+  const { tree, files, placements } = discovery;
   const parent = join(tree.root, "../Chart.yaml");
   const entries = basename(tree.root) === "templates" && existsSync(parent) ? [parent] : files;
   const charts = entries
@@ -255,7 +300,8 @@ function listDirectory(tree: Tree): Listing {
     charts.flatMap((chart) => [...chart.files].flatMap(([path, file]) => (path.startsWith("charts/") ? file : []))),
   );
   for (const { entry, ...chart } of charts) {
-    if (chart.fields["type"] === "library" || (subcharts.has(entry) && !placements.has(dirname(entry)))) continue;
+    const isOnlySubchart = subcharts.has(entry) && !placements.has(dirname(entry));
+    if (chart.fields["type"] === "library" || isOnlySubchart) continue;
     const environments = [...chart.files.keys()].filter((path) => ENVIRONMENT_FILE.test(path));
     for (const environment of environments.length > 0 ? ["", ...environments] : [undefined]) {
       const own = new Map([...chart.files].filter(([path]) => path === environment || !environments.includes(path)));
@@ -264,19 +310,30 @@ function listDirectory(tree: Tree): Listing {
       const render = ({ namespace }: Placement): Promise<Rendered> =>
         renderHelm(tree, dirname(entry), { ...chart, files: own }, { namespace, values, environment });
       const source = { entry, files: [...own.values()], environment, valuesFile };
-      add({ ...source, type: "chart" }, render, [...own.keys(), chart.errors.length]);
+      const layout = [...own.keys(), chart.errors.length];
+      addParts(discovery, { ...source, type: "chart" }, render, layout);
     }
   }
+  return new Set(charts.map(({ entry }) => dirname(entry)));
+}
 
+/** Adds the manifests and templates that the kustomizations and charts in `discovery.parts` do not render. */
+function addRemainingFiles(
+  discovery: Discovery,
+  kustomizeDirectories: ReadonlySet<string>,
+  chartDirectories: ReadonlySet<string>,
+): void {
+  const { tree, files, placements, policies, parts } = discovery;
   const reachedBy = (type: Part["type"]): Set<string> =>
     new Set(parts.values().flatMap((it) => (it.type === type ? it.files : [])));
   const inBuild = reachedBy("kustomization");
   const inChart = reachedBy("chart");
-  const chartDirectories = new Set(charts.map(({ entry }) => dirname(entry)));
-  const owners = new Set([...directories, ...chartDirectories, ...placements.keys()]);
+  const owners = new Set([...kustomizeDirectories, ...chartDirectories, ...placements.keys()]);
   for (const entry of files) {
-    if (inBuild.has(entry) || !(hasManifestExtension(entry) || TEMPLATE_NAME.test(tree.id(entry)))) continue;
-    const [owner = "", chart] = [nearest(owners, entry), nearest(chartDirectories, entry)];
+    if (inBuild.has(entry)) continue;
+    if (!hasManifestExtension(entry) && !TEMPLATE_NAME.test(tree.id(entry))) continue;
+    const owner = nearest(owners, entry) ?? "";
+    const chart = nearest(chartDirectories, entry);
     // Helm ignores a manifest next to the templates, but kubectl would apply it.
     const isStray =
       chart !== undefined &&
@@ -284,18 +341,16 @@ function listDirectory(tree: Tree): Listing {
       !/^(?:templates|charts|crds|ci|tests)\/|values/.test(relative(chart, entry));
     if (inChart.has(entry) && !isStray) {
       const path = relative(chart ?? entry, entry);
-      if (!CHART_FILE.test(path) && !ENVIRONMENT_FILE.test(path))
-        add({ type: "unused", entry, files: [entry] }, () => Promise.resolve(possibleValues(tree, entry)));
+      if (CHART_FILE.test(path) || ENVIRONMENT_FILE.test(path)) continue;
+      const render = (): Promise<Rendered> => Promise.resolve(possibleValues(tree, entry));
+      addParts(discovery, { type: "unused", entry, files: [entry] }, render);
       continue;
     }
-    const isDeployed = hasManifestExtension(entry) && !directories.has(owner) && (chart === undefined || isStray);
-    add({ type: isDeployed ? "file" : "unused", entry, files: [entry] }, (options) =>
-      renderFile(tree, entry, options, isDeployed),
-    );
+    const belongsToTool = kustomizeDirectories.has(owner) || (chart !== undefined && !isStray);
+    const isDeployed = hasManifestExtension(entry) && !belongsToTool;
+    const type = isDeployed ? "file" : "unused";
+    addParts(discovery, { type, entry, files: [entry] }, (options) => renderFile(tree, entry, options, isDeployed));
   }
-
-  const found = [...parts.values()];
-  return { parts: [...found, omittedEntries(tree)], inputs: policyInputsOf(scanned, found) };
 }
 
 /** Returns what the policies of a tree read from other files. */

@@ -7,7 +7,15 @@ import { chooseDefinitions } from "./choose.ts";
 import { isFollowed } from "./deployers.ts";
 import { listParts, NO_INPUTS, type Part } from "./parts.ts";
 import { type Rendered, unrendered } from "./render.ts";
-import { formatNames, type PolicyInputs, type Repository, type RepositoryOptions, type Skip } from "./repository.ts";
+import {
+  type ForeignObject,
+  formatNames,
+  type PolicyInputs,
+  type Repository,
+  type RepositoryOptions,
+  type Skip,
+  type SkippedInput,
+} from "./repository.ts";
 import { readRegistrations } from "./registrations.ts";
 import { nameOf, reasonOf, skipNotes, skipObject } from "./skipped.ts";
 import { digestOf } from "./tree.ts";
@@ -24,15 +32,18 @@ export const RENDERING: { readonly concurrency: number } = { concurrency: Math.m
 export async function readRepository(paths: readonly string[], options: RepositoryOptions = {}): Promise<Repository> {
   const cache = new Map<string, unknown>();
   const listings = await pMap(paths, (path, index) => listParts(path, index, options, cache), { concurrency: 1 });
-  // The environments of a chart are alternatives, so only its defaults are rendered.
-  const renderPart = async ({ tree, valuesFile, render }: Part): Promise<Rendered> =>
-    valuesFile ? { skipped: unrendered(tree, valuesFile, [valuesFile], "template").skipped ?? [] } : render();
-  const rendered = await pMap(listings, ({ parts }) => pMap(parts, renderPart, RENDERING), { concurrency: 1 });
+  const renderAll = (parts: readonly Part[]): Promise<Rendered[]> => pMap(parts, renderWithDefaults, RENDERING);
+  const rendered = await pMap(listings, ({ parts }) => renderAll(parts), { concurrency: 1 });
   const { policyInputs } = options;
-  return repositoryOf(
-    rendered,
-    combineInputs(listings.map(({ inputs }) => (policyInputs ? [inputs, policyInputs] : [inputs]))),
-  );
+  const copies = listings.map(({ inputs }) => (policyInputs ? [inputs, policyInputs] : [inputs]));
+  return repositoryOf(rendered, combineInputs(copies));
+}
+
+/** Renders a part, but skips the environments of a chart, because they are alternatives to its defaults. */
+async function renderWithDefaults({ tree, valuesFile, render }: Part): Promise<Rendered> {
+  if (!valuesFile) return render();
+  const { skipped = [] } = unrendered(tree, valuesFile, [valuesFile], "template");
+  return { skipped };
 }
 
 /**
@@ -66,6 +77,55 @@ function valuesIn(contents: readonly unknown[]): NonNullable<Skip["policyValues"
   return values.map((it) => ({ name: Object.keys(it).join(), digest: digestOf(it) }));
 }
 
+function skippedInputsOf(part: ScopedPart, policyInputs: PolicyInputs): readonly SkippedInput[] {
+  const { skipped = [], values, valuesKeys, foreign = [] } = part;
+  const hasHelmValues = values && (isUsedAsValues(values, policyInputs) || configuresChart(valuesKeys, policyInputs));
+  const valuesFiles = hasHelmValues ? [values] : [];
+  const objects = foreign.flatMap((object) => skipObject(object, policyInputs));
+  return [...skipped, ...valuesFiles, ...objects].map((skip) => toSkippedInput(skip, part, policyInputs));
+}
+
+/** Returns whether a deployer names a file as a values file, or the file sets a value on which a policy depends. */
+function isUsedAsValues({ path, policy }: Skip, policyInputs: PolicyInputs): boolean {
+  const isNamedByDeployer = policyInputs.references.includes(`/${basename(path)},`);
+  return isNamedByDeployer || Boolean(policy?.(policyInputs).length);
+}
+
+/**
+ * Returns whether most top-level keys of a file are values of one chart, any of which can become a label. One match is
+ * not enough, because the files of other tools share a key or two with a chart, such as `volumes`.
+ */
+function configuresChart(keys: ReadonlySet<string> | undefined, { chartKeys = [] }: PolicyInputs): boolean {
+  if (keys === undefined) return false;
+  return chartKeys.some((known) => keys.intersection(known).size > keys.size / 2);
+}
+
+/** Adds the edited files that reach a skipped input, and the digests of the contents on which a policy depends. */
+function toSkippedInput({ policy, ...input }: Skip, part: ScopedPart, policyInputs: PolicyInputs): SkippedInput {
+  const { scope, mayHaveMoved = false, edited = [] } = part;
+  const contents = policy?.(policyInputs) ?? [];
+  const isChangedIndirectly = edited.length > 0 && !edited.includes(input.path);
+  const described = isChangedIndirectly ? { ...input, editedFiles: formatNames(edited) } : input;
+  if (contents.length === 0) return described;
+  return {
+    ...described,
+    policyDigest: digestOf(scope, input.id, contents),
+    policyValues: valuesIn(contents),
+    move: { digest: digestOf(input.reason, input.object, contents), mayHaveMoved },
+  };
+}
+
+/** Returns phrases that count the skipped objects and files that do not affect traffic. */
+function describeHarmlessInputs(parts: readonly Rendered[], foreign: readonly ForeignObject[]): readonly string[] {
+  const objects = foreign.filter((object) => !reasonOf(object));
+  const kinds = objects.map(({ value }) => String(value["kind"])).sort();
+  const otherFiles = parts.filter(({ isOther }) => isOther).length;
+  const phrases: string[] = [];
+  if (kinds.length > 0) phrases.push(`${pluralize(kinds.length, "object")} of other kinds (${formatNames(kinds)})`);
+  if (otherFiles > 0) phrases.push(`${pluralize(otherFiles, "file")} without Kubernetes objects`);
+  return phrases;
+}
+
 /** Merges the parts of each input. Later definitions win. */
 export function repositoryOf(
   inputs: readonly (readonly ScopedPart[])[],
@@ -74,37 +134,8 @@ export function repositoryOf(
   const chosen = chooseDefinitions(inputs.map((parts) => parts.flatMap(({ resources = [] }) => resources)));
   const parts = inputs.flat();
   const foreign = parts.flatMap((it) => it.foreign ?? []);
-  const isValues = ({ path, policy }: Skip): boolean =>
-    policyInputs.references.includes(`/${basename(path)},`) || Boolean(policy?.(policyInputs).length);
-  // Any value can become a label. The files of other tools share a key or two with a chart, such as `volumes`.
-  const configuresChart = (keys: ReadonlySet<string> = new Set()): boolean =>
-    policyInputs.chartKeys?.some((known) => keys.intersection(known).size > keys.size / 2) ?? false;
-  const skipped = parts.flatMap(
-    ({ skipped = [], values, valuesKeys, foreign = [], scope, mayHaveMoved = false, edited = [] }) =>
-      [
-        ...skipped,
-        ...(values && (isValues(values) || configuresChart(valuesKeys)) ? [values] : []),
-        ...foreign.flatMap((it) => skipObject(it, policyInputs)),
-      ].map(({ policy, ...input }) => {
-        const contents = policy?.(policyInputs) ?? [];
-        const cause = edited.length > 0 && !edited.includes(input.path) && { editedFiles: formatNames(edited) };
-        return {
-          ...input,
-          ...cause,
-          ...(contents.length > 0 && {
-            policyDigest: digestOf(scope, input.id, contents),
-            policyValues: valuesIn(contents),
-            move: { digest: digestOf(input.reason, input.object, contents), mayHaveMoved },
-          }),
-        };
-      }),
-  );
-  const kinds = foreign.flatMap((object) => (reasonOf(object) ? [] : String(object.value["kind"]))).sort();
-  const otherFiles = parts.filter(({ isOther }) => isOther).length;
-  const harmless = [
-    ...(kinds.length > 0 ? [`${pluralize(kinds.length, "object")} of other kinds (${formatNames(kinds)})`] : []),
-    ...(otherFiles > 0 ? [`${pluralize(otherFiles, "file")} without Kubernetes objects`] : []),
-  ];
+  const skipped = parts.flatMap((part) => skippedInputsOf(part, policyInputs));
+  const harmless = describeHarmlessInputs(parts, foreign);
   const built = parts.flatMap((it) => it.built ?? []).sort();
   const readPaths = [...new Set([...built, ...chosen.resources.map(({ source }) => source.file)])];
   const followed = new Set(foreign.flatMap(({ value }) => (isFollowed(value, readPaths) ? nameOf(value) : [])));

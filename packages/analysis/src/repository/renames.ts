@@ -6,7 +6,7 @@
  */
 import { sameValue } from "@bulrush/model";
 import { objectAt } from "./object-at.ts";
-import { keyOf, type Repository, type RepositoryResource } from "./repository.ts";
+import { keyOf, type Repository, type RepositoryResource, type Workload } from "./repository.ts";
 import { WORKLOAD_ANNOTATION, WORKLOAD_KINDS } from "./workloads.ts";
 
 /** Returns the baseline in which each removed workload has the name of an equal one that `proposed` adds, if any. */
@@ -18,17 +18,21 @@ export function withRenamedWorkloads(baseline: Repository, proposed: Repository)
     const successor = added.keys().find((it) => sameValue(added.get(it), view));
     if (successor?.workload === undefined) continue;
     added.delete(successor);
-    const { workload } = successor;
-    const { resource } = entry;
-    const annotations = {
-      ...resource.metadata.annotations,
-      [WORKLOAD_ANNOTATION]: `${workload.kind}/${workload.name}`,
-    };
-    const metadata = { ...resource.metadata, name: workload.name, annotations };
-    renamed.set(entry, { ...entry, workload, resource: { ...resource, metadata } });
+    renamed.set(entry, renameTo(entry, successor.workload));
   }
   if (renamed.size === 0) return baseline;
-  return { ...baseline, resources: baseline.resources.map((entry) => renamed.get(entry) ?? entry) };
+  const resources = baseline.resources.map((entry) => renamed.get(entry) ?? entry);
+  return { ...baseline, resources };
+}
+
+function renameTo(entry: RepositoryResource, workload: Workload): RepositoryResource {
+  const { resource } = entry;
+  const annotations = {
+    ...resource.metadata.annotations,
+    [WORKLOAD_ANNOTATION]: `${workload.kind}/${workload.name}`,
+  };
+  const metadata = { ...resource.metadata, name: workload.name, annotations };
+  return { ...entry, workload, resource: { ...resource, metadata } };
 }
 
 function workloadsOnlyIn({ resources }: Repository, other: Repository): readonly RepositoryResource[] {
@@ -38,7 +42,8 @@ function workloadsOnlyIn({ resources }: Repository, other: Repository): readonly
 
 /** Returns what a policy can know about a workload, except for the labels that its controller derives from its name. */
 function policyViewOf({ resource: { metadata, spec }, workload }: RepositoryResource): unknown {
-  const derived = WORKLOAD_KINDS.get(workload?.kind ?? "")?.labels?.(metadata.name, {}) ?? {};
+  const workloadKind = WORKLOAD_KINDS.get(workload?.kind ?? "");
+  const derived = workloadKind?.labels?.(metadata.name, {}) ?? {};
   const labels = Object.entries(metadata.labels ?? {}).filter(([name, value]) => derived[name] !== value);
   const { serviceAccountName = "default", hostNetwork = false, containers, initContainers } = objectAt(spec);
   const ports = [containers, initContainers].flat().flatMap((container) => objectAt(container)["ports"] ?? []);

@@ -50,14 +50,18 @@ export const TEMPLATE_NAME: RegExp =
 /** Matches a template that can yield a policy without naming one, or that differs between an installation and an upgrade. */
 const OPAQUE_TEMPLATE = /^kind:.*\{\{|\.Release\.(?:Is(?:Upgrade|Install)|Revision)\b/m;
 const SOPS_TEXT = /\bENC\[AES256_GCM,/;
+const TEMPLATE_SYNTAX = /\{[{%]/;
 
 /** Parses a text. Lists it as skipped if part of it cannot be read. */
 export function renderText(text: string, path: string, id: string, options: ParseOptions): Rendered {
   const { isUnreadable, ...parsed } = parseRepositoryFile(text, path, options);
   const isEmpty = parsed.resources.length + parsed.foreign.length + parsed.problems.length === 0;
-  const reason = isUnreadable ? "unreadable" : isEmpty && SOPS_TEXT.test(text) ? "encrypted" : undefined;
-  // The templates of other tools are seldom valid YAML.
-  const mayBePolicy = isUnreadable && (holdsPolicy(text) || (!isEmpty && !/\{[{%]/.test(text)));
+  let reason: SkipReason | undefined;
+  if (isUnreadable) reason = "unreadable";
+  else if (isEmpty && SOPS_TEXT.test(text)) reason = "encrypted";
+  // The templates of other tools are seldom valid YAML, so an unreadable template counts only if it names a policy.
+  const isBrokenManifest = isUnreadable && !isEmpty && !TEMPLATE_SYNTAX.test(text);
+  const mayBePolicy = isBrokenManifest || (isUnreadable && holdsPolicy(text));
   const skipped: Skip[] = reason
     ? [{ id, path, reason, digest: digestOf(id, text), policy: () => (mayBePolicy ? [text] : []) }]
     : [];
@@ -87,7 +91,7 @@ export async function renderFile(
       ...(isDeployed && !isToolFile && { problems }),
     };
   }
-  // It can remove any policy from what Flux deploys.
+  // A .sourceignore file can remove any policy from what Flux deploys.
   if (basename(file) === ".sourceignore") return { skipped: opaque("template") };
   if (isToolFile && !mayDefineObjects(text) && !file.includes(".argocd-source")) return {};
   const isManifest = hasManifestExtension(file) || !options.isDiscovered;
@@ -99,14 +103,13 @@ export async function renderFile(
     holdsPolicy(text) ||
     rendered.foreign?.some((it) => reasonOf(it) === "policy") ||
     (!isManifest && POLICY_NAME.test(text));
-  if (
-    !isTemplate &&
-    !mayBePolicy &&
-    !isKustomization(file) &&
-    !rendered.resources?.length &&
-    !rendered.foreign?.some(reasonOf)
-  )
-    return values;
+  const mayAffectTraffic =
+    isTemplate ||
+    mayBePolicy ||
+    isKustomization(file) ||
+    rendered.resources?.length ||
+    rendered.foreign?.some(reasonOf);
+  if (!mayAffectTraffic) return values;
   const policy: Skip["policy"] = (inputs) =>
     mayBePolicy ? [text] : policyValues(tree.documents(text), { ...inputs, isChartUnknown: true });
   return { isOther: isTemplate, skipped: [{ ...tree.skip(file, isTemplate ? "template" : "unused"), policy }] };
@@ -136,11 +139,15 @@ export function unrendered(
   const policies = files.filter((file) => holdsPolicy(tree.text(file)));
   const policy: Skip["policy"] = (inputs) =>
     files.flatMap((file) => {
-      if (policies.includes(file) || (policies.length > 0 && file.endsWith(".tpl"))) return tree.text(file);
+      const mayBePolicyHelper = policies.length > 0 && file.endsWith(".tpl");
+      if (policies.includes(file) || mayBePolicyHelper) return tree.text(file);
       const text = hasManifestExtension(file) ? tree.text(file) : "";
       const { resources } = parseRepositoryFile(text, "", { namespace: undefined, isDiscovered: true });
-      const read = resources.map(({ resource: { metadata: it, spec } }) => [it.name, it.namespace, it.labels, spec]);
-      return [...read, ...policyValues(tree.documents(text), inputs)];
+      const relevantFields = resources.map(({ resource }) => {
+        const { name, namespace, labels } = resource.metadata;
+        return [name, namespace, labels, resource.spec];
+      });
+      return [...relevantFields, ...policyValues(tree.documents(text), inputs)];
     });
   const skipped = [{ ...tree.skip(path, reason, files), policy, ...(detail && { detail }) }];
   return {
@@ -192,7 +199,6 @@ export async function renderKustomization(
   options: ParseOptions,
 ): Promise<Rendered> {
   const directory = dirname(file);
-  const omitted = layers.flatMap((layer) => layer.omitted);
   const result = await tree.once(`build ${tree.root} ${file}`, () => buildLayers(tree, layers));
   if (result === undefined) return unrendered(tree, directory, files, "unbuilt");
   if ("error" in result) {
@@ -203,34 +209,69 @@ export async function renderKustomization(
     return { ...unrendered(tree, directory, files, "failed", result.error), problems };
   }
   const output = renderOutput(tree, result.output, tree.name(directory), options, () => tree.name(file));
-  const originals = files.flatMap((it) =>
-    tree.once(`policies ${tree.name(it)} ${JSON.stringify(options.variables)}`, () =>
-      holdsPolicy(tree.text(it)) ? parseRepositoryFile(tree.text(it), tree.name(it), options).resources : [],
-    ),
-  );
-  // A policy that Kustomize did not patch has its original position.
-  const resources = output.resources.map((entry) => {
-    const { kind, metadata, spec } = entry.resource;
-    const original = originals.find(
-      ({ resource: it }) => it.kind === kind && metadata.name.includes(it.metadata.name) && sameValue(it.spec, spec),
-    );
-    return original ? { ...entry, source: { ...original.source } } : entry;
+  const originals = files.flatMap((input) => resourcesOfPolicyFile(tree, input, options));
+  const resources = output.resources.map((entry) => withOriginalSource(entry, originals));
+  const sourceByDocument = new Map(output.resources.map(({ source }, i) => [source.document, resources[i]?.source]));
+  const problems = output.problems.map((problem) => {
+    const source = sourceByDocument.get(problem.source?.document ?? 0) ?? problem.source;
+    return { ...problem, source } as Problem;
   });
-  const moved = new Map(output.resources.map(({ source }, i) => [source.document, resources[i]?.source]));
-  const problems = output.problems.map(
-    (it) => ({ ...it, source: moved.get(it.source?.document ?? 0) ?? it.source }) as Problem,
-  );
   if (!isPartial(layers)) return { ...output, resources, problems };
-  const built = new Set([
+  const settings = unappliedSettings(tree, layers, resources, output.foreign);
+  const skipped = [...output.skipped, ...external(tree, directory, settings)];
+  return { ...output, resources, problems, skipped };
+}
+
+/** Parses a file if it may define a policy. Returns no resources for any other file. */
+function resourcesOfPolicyFile(tree: Tree, file: string, options: ParseOptions): readonly RepositoryResource[] {
+  const name = tree.name(file);
+  return tree.once(`policies ${name} ${JSON.stringify(options.variables)}`, () => {
+    const text = tree.text(file);
+    return holdsPolicy(text) ? parseRepositoryFile(text, name, options).resources : [];
+  });
+}
+
+/** Gives a built resource the position of its original, unless Kustomize patched its spec. */
+function withOriginalSource(entry: RepositoryResource, originals: readonly RepositoryResource[]): RepositoryResource {
+  const { kind, metadata, spec } = entry.resource;
+  // Kustomize may have added a prefix or a suffix to the name.
+  const original = originals.find(
+    ({ resource }) =>
+      resource.kind === kind && metadata.name.includes(resource.metadata.name) && sameValue(resource.spec, spec),
+  );
+  return original ? { ...entry, source: { ...original.source } } : entry;
+}
+
+/** Returns what a partial build omitted, the patches that name none of its objects, and the omitted charts' values. */
+function unappliedSettings(
+  tree: Tree,
+  layers: readonly Layer[],
+  resources: readonly RepositoryResource[],
+  foreign: readonly ForeignObject[],
+): readonly unknown[] {
+  const builtObjects = new Set([
     ...resources.map(({ resource, workload }) => `${workload?.kind ?? resource.kind} ${resource.metadata.name}`),
-    ...output.foreign.map(({ value }) => `${String(value["kind"])} ${stringAt(value, "metadata", "name")}`),
+    ...foreign.map(({ value }) => `${String(value["kind"])} ${stringAt(value, "metadata", "name")}`),
   ]);
-  const patches = layers
-    .flatMap((layer) => [patchesOf(tree, layer), layer.fields["patchesJson6902"] ?? []].flat())
-    .filter((it) => !built.has(`${stringAt(it, "target", "kind")} ${stringAt(it, "target", "name")}`));
-  const values = layers.flatMap(({ valuesFiles }) => valuesFiles).map((it) => tree.documents(tree.text(it)));
-  const left = [...omitted, ...patches, ...values];
-  return { ...output, resources, problems, skipped: [...output.skipped, ...external(tree, directory, left)] };
+  const patches = layers.flatMap((layer) => [patchesOf(tree, layer), layer.fields["patchesJson6902"] ?? []].flat());
+  const unmatchedPatches = patches.filter((patch) => {
+    const target = `${stringAt(patch, "target", "kind")} ${stringAt(patch, "target", "name")}`;
+    return !builtObjects.has(target);
+  });
+  const omitted = layers.flatMap((layer) => layer.omitted);
+  const valuesFiles = layers.flatMap((layer) => layer.valuesFiles);
+  const values = valuesFiles.map((file) => tree.documents(tree.text(file)));
+  return [...omitted, ...unmatchedPatches, ...values];
+}
+
+/** Returns the path in the chart of a document's template. Helm's "# Source" comment names a subchart by its alias. */
+function templatePathOf(chart: Chart, document: string): string {
+  const source = /^# Source: [^/]*\/(.*)/m.exec(document)?.[1] ?? "";
+  return source.replace(/(?<=^charts\/)[^/]*/, (alias) => {
+    const dependencies = [chart.fields["dependencies"]].flat();
+    const aliased = dependencies.find((dependency) => stringAt(dependency, "alias") === alias);
+    return stringAt(aliased, "name") ?? alias;
+  });
 }
 
 /** Renders one release of the chart in `directory`. */
@@ -243,20 +284,19 @@ export async function renderHelm(tree: Tree, directory: string, chart: Chart, re
     return unrendered(tree, path, [...files], result ? "failed" : "chart", result?.error);
   }
   const fileOf = (text: string): string => {
-    const template = (/^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? "").replace(/(?<=^charts\/)[^/]*/, (alias) => {
-      const dependency = [chart.fields["dependencies"]].flat().find((it) => stringAt(it, "alias") === alias);
-      return stringAt(dependency, "name") ?? alias;
-    });
+    const template = templatePathOf(chart, text);
     return tree.name(chart.files.get(template) ?? join(directory, template));
   };
   const documents = result.output.split(/^---(?=\s|$)/m).filter((text) => !isTest(tree, text));
   const output = renderOutput(tree, documents.join("---"), tree.name(path), { namespace }, fileOf);
   const sources = [chart.files.get("values.yaml") ?? "", ...values];
   const settings = sources.flatMap((it) => tree.documents(typeof it === "string" ? tree.text(it) : it.text));
-  const omitted = chart.omitted.map((it) => [
-    it,
-    settings.map((own) => objectAt(own, String(it["alias"] ?? it["name"]))),
-  ]);
+  const omitted = chart.omitted.map((dependency) => {
+    const dependencyValues = settings.map((document) =>
+      objectAt(document, String(dependency["alias"] ?? dependency["name"])),
+    );
+    return [dependency, dependencyValues];
+  });
   const disabled = disabledTemplates(tree, chart, settings, Map.groupBy(documents, fileOf));
   const skipped = [...output.skipped, ...disabled, ...external(tree, directory, omitted)];
   return { ...output, skipped, ...(result.missing && { missing: result.missing }) };
@@ -277,24 +317,32 @@ function disabledTemplates(
     /^(?:charts\/.*\/)?templates\//.test(name) ? file : [],
   );
   // A policy can depend on any helper, and on a template that only includes one.
-  const shared = templates.filter((it) => basename(it).startsWith("_") || !/\bkind["']?:/.test(tree.text(it)));
-  const read = (texts: readonly string[]) => policyValues(settings, { values: valuesReadBy(texts) });
+  const shared = templates.filter((file) => isHelper(file) || !/\bkind["']?:/.test(tree.text(file)));
+  const settingsFor = (texts: readonly string[]): readonly unknown[] =>
+    policyValues(settings, { values: valuesReadBy(texts) });
   return templates.flatMap((file): Skip[] => {
     const text = tree.text(file);
     const policies = policyDocuments(text);
     if (policies.length === 0 && !OPAQUE_TEMPLATE.test(text)) return [];
-    const output = basename(file).startsWith("_") ? [...outputs.values()].flat() : (outputs.get(tree.name(file)) ?? []);
+    // A helper's text can appear in the output of any template.
+    const output = isHelper(file) ? [...outputs.values()].flat() : (outputs.get(tree.name(file)) ?? []);
     if (isRenderedInFull(policies.join("\n") || text, output.join("\n"))) return [];
     if (policies.length === 0) return [tree.skip(file, "template")];
-    const skip = tree.skip(file, "disabled", [file, ...shared], read([text, ...shared.map((it) => tree.text(it))]));
-    // With declared values, the render shows the effect of the settings of other policies.
-    const ownValues = (): readonly unknown[] =>
-      settings.flatMap((it) => valuesAt(it, { values: valuesReadBy(policies) }));
-    const isSubchart = ![...chart.files].some(([name, it]) => it === file && name.startsWith("templates/"));
-    return [
-      { ...skip, policy: ({ isDeclared }) => [policies, isDeclared && !isSubchart ? ownValues() : read(policies)] },
-    ];
+    const sharedTexts = shared.map((template) => tree.text(template));
+    const skip = tree.skip(file, "disabled", [file, ...shared], settingsFor([text, ...sharedTexts]));
+    const isSubchart = ![...chart.files].some(([path, source]) => source === file && path.startsWith("templates/"));
+    const policy: Skip["policy"] = ({ isDeclared }) => {
+      if (!isDeclared || isSubchart) return [policies, settingsFor(policies)];
+      // With declared values, the render shows the effect of other policies' settings, so only this template's count.
+      const ownValues = settings.flatMap((document) => valuesAt(document, { values: valuesReadBy(policies) }));
+      return [policies, ownValues];
+    };
+    return [{ ...skip, policy }];
   });
+}
+
+function isHelper(template: string): boolean {
+  return basename(template).startsWith("_");
 }
 
 /** Describes what a build left out, given everything that configures it. */

@@ -45,11 +45,7 @@ export function listRoots(tree: Tree, declaration: Declaration): Listing {
       }
     }
     if (parts.length === count) missing.push(`${pattern.type} ${pattern.path}`);
-    for (const [i, path] of (pattern.values ?? []).entries()) {
-      const files = roots.map(({ values }) => values?.[i]);
-      const isFound = files.some((file) => typeof file === "string" && locate(tree, file) !== undefined);
-      if (typeof path === "string" && roots.length > 0 && !isFound) missing.push(`values ${path}`);
-    }
+    for (const path of missingValuesFiles(tree, pattern, roots)) missing.push(`values ${path}`);
   }
   const chartDirectories = new Set(parts.filter(({ type }) => type === "chart").map(({ entry }) => dirname(entry)));
   for (const entry of scanned.files) {
@@ -74,7 +70,20 @@ export function listRoots(tree: Tree, declaration: Declaration): Listing {
   return { parts: [...parts, omittedEntries(tree)], inputs, missing };
 }
 
-/** Returns one root for each path that matches. */
+/** Returns the values files of a declared pattern that exist for none of the roots that it matches. */
+function missingValuesFiles(tree: Tree, pattern: Root, roots: readonly Root[]): readonly string[] {
+  if (roots.length === 0) return [];
+  const missing: string[] = [];
+  for (const [index, path] of (pattern.values ?? []).entries()) {
+    if (typeof path !== "string") continue;
+    const files = roots.map(({ values }) => values?.[index]);
+    const isFound = files.some((file) => typeof file === "string" && locate(tree, file) !== undefined);
+    if (!isFound) missing.push(path);
+  }
+  return missing;
+}
+
+/** Returns one root for each path that matches. In its fields, "{name}" becomes the first segment that "*" matched. */
 function expandRoot(tree: Tree, root: Root): readonly Root[] {
   const pattern = normalize(root.path);
   const position = pattern.split("/").findIndex((segment) => segment.includes("*"));
@@ -84,7 +93,8 @@ function expandRoot(tree: Tree, root: Root): readonly Root[] {
     const name = path.split("/")[position] ?? "";
     const fill = (_: string, value: unknown): unknown =>
       typeof value === "string" ? value.split(NAME).join(name) : value;
-    return { ...(JSON.parse(JSON.stringify(root), fill) as Root), path };
+    const filled = JSON.parse(JSON.stringify(root), fill) as Root;
+    return { ...filled, path };
   });
 }
 
@@ -211,8 +221,11 @@ function isManifest({ tree, entry }: Part): boolean {
 function parentsOfOtherParts(parts: readonly Part[]): ReadonlySet<string> {
   const parents = new Set<string>();
   for (const { type, entry, files } of parts) {
-    for (const file of type === "file" ? [dirname(entry)] : files)
-      for (let parent = dirname(file); !parents.has(parent); parent = dirname(parent)) parents.add(parent);
+    const paths = type === "file" ? [dirname(entry)] : files;
+    for (const path of paths) {
+      // The root of the file system is its own parent, so the loop ends there at the latest.
+      for (let parent = dirname(path); !parents.has(parent); parent = dirname(parent)) parents.add(parent);
+    }
   }
   return parents;
 }

@@ -78,13 +78,16 @@ export function run(
     // A signal to this process does not reach that group. The last listener restores the signal's default effect.
     const interrupt = (signal: NodeJS.Signals): void => {
       stop(signal);
-      // Only now, because a second signal would otherwise end this process before the group.
+      // Remove the listener only after the group was killed. A second signal could otherwise end this process first.
       process.off(signal, interrupt);
       if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
     };
     for (const signal of SIGNALS) process.on(signal, interrupt);
     const timer = setTimeout(stop, TIMEOUT_MS, `no result after ${TIMEOUT_MS / 1000} s`);
-    child.stderr.on("data", (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-4 * MAX_ERROR_LENGTH)));
+    child.stderr.on("data", (chunk: Buffer) => {
+      stderr += chunk.toString();
+      stderr = stderr.slice(-4 * MAX_ERROR_LENGTH);
+    });
     const ended = new Promise<unknown>((resolve) => void child.on("error", resolve).on("close", resolve));
     const bytes = await readAtMost(child.stdout, MAX_OUTPUT_BYTES).catch(() => undefined);
     if (bytes === undefined) stop(`more than ${MAX_OUTPUT_BYTES} bytes of output`);
@@ -93,10 +96,14 @@ export function run(
     for (const signal of SIGNALS) process.off(signal, interrupt);
     if (hasCode(status, "ENOENT")) return undefined;
     if (status === 0 && stopped === "") return { output: new TextDecoder().decode(bytes) };
-    // Lines that start with "#" are deprecation warnings. Some builds of kubectl add a klog header.
-    const reason = stderr
-      .replace(/^#.*$|^error: |^Use --debug.*|^[EIW]\d{4} .*?\] (?:"command failed" err=)?/gim, "")
-      .replace(/\S*\/bulrush-render-\w+|\s+/g, " ");
-    return { error: stopped || reason.trim().slice(-MAX_ERROR_LENGTH) || `exit status ${messageOf(status)}` };
+    return { error: stopped || errorMessageIn(stderr) || `exit status ${messageOf(status)}` };
   });
+}
+
+/** Returns the end of a renderer's standard error as one line, without log prefixes and temporary directories. */
+function errorMessageIn(stderr: string): string {
+  // Lines that start with "#" are deprecation warnings. Some builds of kubectl add a klog header.
+  const message = stderr.replace(/^#.*$|^error: |^Use --debug.*|^[EIW]\d{4} .*?\] (?:"command failed" err=)?/gim, "");
+  const line = message.replace(/\S*\/bulrush-render-\w+|\s+/g, " ");
+  return line.trim().slice(-MAX_ERROR_LENGTH);
 }

@@ -131,17 +131,19 @@ function groupOf(object: JsonObject): string {
 
 /** Formats an object as `Kind namespace/name`. */
 export function nameOf(object: JsonObject): string {
-  const [name = "", namespace] = ["name", "namespace"].map((field) => stringAt(object, "metadata", field));
+  const name = stringAt(object, "metadata", "name") ?? "";
+  const namespace = stringAt(object, "metadata", "namespace");
   return objectName({ kind: String(object["kind"]), name, ...(namespace && { namespace }) });
 }
 
 /** Returns why an object may affect traffic, or undefined if it cannot. */
 export function reasonOf({ value, reason }: ForeignObject): SkipReason | undefined {
+  if (reason !== undefined) return reason;
   const kind = String(value["kind"]);
-  const kinds = HARMLESS_KINDS.get(groupOf(value))?.split(" ") ?? [];
+  const harmlessKinds = HARMLESS_KINDS.get(groupOf(value))?.split(" ") ?? [];
+  if (harmlessKinds.includes("*") || harmlessKinds.includes(kind)) return undefined;
   // The configuration files of many tools have a kind, but no metadata.
-  if (reason !== undefined || kinds.includes("*") || kinds.includes(kind) || !isObject(value["metadata"]))
-    return reason;
+  if (!isObject(value["metadata"])) return undefined;
   return POLICY_KIND.test(kind) ? "policy" : "object";
 }
 
@@ -154,23 +156,34 @@ export function skipObject(object: ForeignObject, inputs: PolicyInputs): readonl
   const isUsed = isSource && inputs.references.includes(id.replace(/.*[ /]/, ""));
   const reason = isUsed ? "values" : reasonOf(object);
   if (reason === undefined) return [];
-  const sorted = (_: string, it: unknown): unknown =>
-    isObject(it) ? Object.fromEntries(Object.entries(it).sort(([a], [b]) => (a < b ? -1 : 1))) : it;
-  const digest = digestOf(id, variables ?? JSON.stringify(value, sorted));
+  const digest = digestOf(id, variables ?? JSON.stringify(value, (_, child: unknown) => withSortedKeys(child)));
   const policy = (): readonly unknown[] => {
-    if (variables || reason === "policy" || (reason === "encrypted" && !isSource && value["spec"])) return [digest];
-    const isHarmless = (name: string): boolean =>
-      HARMLESS_FIELD.test(name) || (PLACEMENT_FIELD.test(name) && !inputs.isDeclared);
-    // The version of a remote chart does not change the policies that another source of the Application has.
-    const relevant = (name: string, it: unknown): unknown =>
-      isHarmless(name) || (stringAt(it, "chart") && stringAt(it, "repoURL")) ? undefined : sorted(name, it);
-    const deploys = pathsNamedBy(value).some((it) => inputs.hasPolicies(it));
-    const settings = deploys ? [JSON.stringify(value["spec"], relevant)] : [];
+    const hasEncryptedSpec = reason === "encrypted" && !isSource && value["spec"];
+    if (variables || reason === "policy" || hasEncryptedSpec) return [digest];
+    const deploysPolicies = pathsNamedBy(value).some((directory) => inputs.hasPolicies(directory));
+    const settings = deploysPolicies ? [deployerSettings(value, inputs)] : [];
     const data = Object.entries({ ...objectAt(value, "data"), ...objectAt(value, "stringData") });
     const used = data.filter(([name]) => isUsed && inputs.variables.has(name));
     return [...settings, ...used, ...policyValues({ ...value, metadata: undefined }, inputs)];
   };
   return [{ id, path, object: nameOf(value), reason, digest, policy }];
+}
+
+/** Returns the JSON of those fields of a deployer that can change its policies and are not evaluated. */
+function deployerSettings(deployer: JsonObject, { isDeclared }: PolicyInputs): string {
+  return JSON.stringify(deployer["spec"], (field, value: unknown) => {
+    if (HARMLESS_FIELD.test(field)) return undefined;
+    if (PLACEMENT_FIELD.test(field) && !isDeclared) return undefined;
+    // The version of a remote chart does not change the policies that another source of the Application has.
+    const isRemoteChart = stringAt(value, "chart") && stringAt(value, "repoURL");
+    return isRemoteChart ? undefined : withSortedKeys(value);
+  });
+}
+
+function withSortedKeys(value: unknown): unknown {
+  if (!isObject(value)) return value;
+  const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return Object.fromEntries(entries);
 }
 
 /** Returns one note for each reason. */

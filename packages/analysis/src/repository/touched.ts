@@ -1,59 +1,101 @@
-/** Collects what the parts that a change touches have skipped, so that the two copies can be checked for a difference. */
+/**
+ * A change to an input that is not evaluated, such as a disabled template, can still affect a policy. This module
+ * collects the skipped inputs of the parts that a change touches, so that their two versions can be compared.
+ */
 import { join } from "node:path";
 import { isPolicy } from "./deployments.ts";
 import { type Both, both, type Pair, type RenderedPair, resourcesOf, type Side, unitOf } from "./pairs.ts";
 import { type Listing, NO_INPUTS } from "./parts.ts";
 import { combineInputs, repositoryOf, type ScopedPart } from "./read.ts";
 import type { Repository, RepositoryResource } from "./repository.ts";
+import type { Tree } from "./tree.ts";
 
 /** Returns whether two versions of a part can lead to different verdicts. */
 export type Differs = (...versions: Both<readonly RepositoryResource[]>) => boolean;
 
-/** Returns the two versions of a repository that has only the `touched` ones of `pairs`. */
+interface ChangeContext {
+  readonly listings: readonly Both<Listing | undefined>[];
+  readonly touched: readonly RenderedPair[];
+  readonly differs: Differs;
+  /** The IDs of all units, touched or not. */
+  readonly unitIds: Both<ReadonlySet<string>>;
+  /** The policies of the touched parts, by the name of their source file. */
+  readonly policiesByFile: Both<ReadonlyMap<string, readonly RepositoryResource[]>>;
+}
+
+/** Returns both versions of a repository that consists of only the `touched` subset of `pairs`. */
 export function touchedRepositories(
   listings: readonly Both<Listing | undefined>[],
   pairs: readonly Pair[],
   touched: readonly RenderedPair[],
   differs: Differs,
 ): Both<Repository> {
-  const units = both((side) => new Set(pairs.filter(({ parts }) => parts[side]).map(unitOf)));
-  const policies = both((side) => Map.groupBy(resourcesOf(touched, side).filter(isPolicy), (it) => it.source.file));
-
-  const describe = (pair: RenderedPair, side: Side): ScopedPart => {
-    const trees = both((it) => listings[pair.input]?.[it]?.parts[0]?.tree);
-    const isEdited = (id: string): boolean => {
-      const [before, after] = trees.map((tree) => tree?.digest(join(tree.root, id)));
-      return before !== after;
-    };
-    const nameOf = (id: string, at: Side): string => {
-      const tree = trees[at] ?? pair.part.tree;
-      return tree.name(join(tree.root, id));
-    };
-    // A change that shows in a template's policies is evaluated. So is a new environment that leaves them disabled.
-    const mayHideChange = (template: string): boolean => {
-      if (!isDisabled(touched, template, side)) return false;
-      const outputs = both((at) => policies[at].get(nameOf(template, at)) ?? []);
-      return pair.parts.every(Boolean) ? !differs(...outputs) : isEdited(template) && outputs[side].length === 0;
-    };
-    const rendered = pair.results[side];
-    const skipped = rendered.skipped?.filter(({ reason, id }) => reason !== "disabled" || mayHideChange(id)) ?? [];
-    const files = pair.parts.flatMap((part) => part?.files.map((file) => part.tree.id(file)) ?? []);
-    const edited = files.filter(isEdited).map((id) => nameOf(id, side));
-    const scope = unitOf(pair);
-    const isOnBothSides = units[0].has(scope) && units[1].has(scope);
-    // A new build may be one that nothing deploys, so only the end of the old one shows that its objects were moved.
-    const mayHaveMoved = !isOnBothSides && (side === 0 || pair.part.type === "file");
-    return { ...rendered, skipped, scope, mayHaveMoved, edited };
-  };
-
-  const inputs = combineInputs(listings.map((sides) => sides.map((it) => it?.inputs ?? NO_INPUTS)));
+  const unitIds = both((side) => {
+    const present = pairs.filter(({ parts }) => parts[side]);
+    return new Set(present.map(unitOf));
+  });
+  const policiesByFile = both((side) => {
+    const policies = resourcesOf(touched, side).filter(isPolicy);
+    return Map.groupBy(policies, ({ source }) => source.file);
+  });
+  const context = { listings, touched, differs, unitIds, policiesByFile };
+  const inputsOfCopies = listings.map((copies) => copies.map((listing) => listing?.inputs ?? NO_INPUTS));
+  const inputs = combineInputs(inputsOfCopies);
   return both((side) => {
-    const parts = touched.map((pair) => [describe(pair, side)]);
+    const parts = touched.map((pair) => [scopedPartOf(context, pair, side)]);
     return repositoryOf(parts, inputs);
   });
 }
 
-/** Returns whether none of the parts yields all of a template, given its relative path. */
+function scopedPartOf(context: ChangeContext, pair: RenderedPair, side: Side): ScopedPart {
+  const rendered = pair.results[side];
+  const skipped = (rendered.skipped ?? []).filter(
+    ({ reason, id }) => reason !== "disabled" || mayHideChange(context, pair, id, side),
+  );
+  const paths = pair.parts.flatMap((part) => part?.files.map((file) => part.tree.id(file)) ?? []);
+  const editedPaths = paths.filter((path) => isEdited(context, pair, path));
+  const edited = editedPaths.map((path) => fileNameOf(context, pair, path, side));
+  const scope = unitOf(pair);
+  const isOnBothSides = context.unitIds.every((ids) => ids.has(scope));
+  // A new build may be one that nothing deploys, so only the removal of the old one shows that its objects were moved.
+  const mayHaveMoved = !isOnBothSides && (side === 0 || pair.part.type === "file");
+  return { ...rendered, skipped, scope, mayHaveMoved, edited };
+}
+
+/** Returns whether a change may affect the disabled text of a template without showing in its rendered policies. */
+function mayHideChange(context: ChangeContext, pair: RenderedPair, template: string, side: Side): boolean {
+  if (!isDisabled(context.touched, template, side)) return false;
+  const outputs = both((copy) => {
+    const file = fileNameOf(context, pair, template, copy);
+    return context.policiesByFile[copy].get(file) ?? [];
+  });
+  const isOnBothSides = pair.parts.every(Boolean);
+  if (isOnBothSides) return !context.differs(...outputs);
+  // A new environment that leaves an unchanged template disabled hides nothing.
+  return isEdited(context, pair, template) && outputs[side].length === 0;
+}
+
+/** Returns whether the file at a relative path differs between the two copies. */
+function isEdited(context: ChangeContext, pair: Pair, path: string): boolean {
+  const [before, after] = both((side) => {
+    const tree = treeOf(context, pair, side);
+    return tree?.digest(join(tree.root, path));
+  });
+  return before !== after;
+}
+
+/** Returns a relative path in one copy as the user would type it. */
+function fileNameOf(context: ChangeContext, pair: Pair, path: string, side: Side): string {
+  const tree = treeOf(context, pair, side) ?? pair.part.tree;
+  return tree.name(join(tree.root, path));
+}
+
+function treeOf({ listings }: ChangeContext, { input }: Pair, side: Side): Tree | undefined {
+  const listing = listings[input]?.[side];
+  return listing?.parts[0]?.tree;
+}
+
+/** Returns whether no part renders a template in full, given the template's relative path. */
 export function isDisabled(pairs: readonly RenderedPair[], template: string, side: Side): boolean {
   return !pairs.some(({ parts, results }) => {
     const part = parts[side];

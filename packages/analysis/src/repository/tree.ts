@@ -57,7 +57,9 @@ export function isDirectory(path: string): boolean {
 /** Returns the nearest of the directories that are a path or contain it. */
 export function nearest(directories: { has(path: string): boolean }, path: string): string | undefined {
   if (directories.has(path)) return path;
-  return path.length > 1 ? nearest(directories, path.slice(0, Math.max(1, path.lastIndexOf("/")))) : undefined;
+  if (path.length <= 1) return undefined;
+  const parent = path.slice(0, Math.max(1, path.lastIndexOf("/")));
+  return nearest(directories, parent);
 }
 
 /** Hashes JSON data. */
@@ -127,7 +129,9 @@ export class Tree {
     const real = this.realPath(path);
     if (real === undefined || /\/\.git(?:\/|$)/.test(real)) return undefined;
     if (isWithin(this.top ?? this.root, real)) return real;
-    return this.top === undefined && real === path && (isWithin(base, real) || isDirectory(real)) ? real : undefined;
+    const hasLinks = real !== path;
+    if (this.top !== undefined || hasLinks) return undefined;
+    return isWithin(base, real) || isDirectory(real) ? real : undefined;
   }
 
   /** Like {@link realPath}, but needs no system call for what was listed. */
@@ -259,5 +263,7 @@ export class Tree {
 export function documentsOf(text: string): readonly JsonObject[] {
   const documents = readYamlDocuments(text);
   const isValid = documents.every((it) => "value" in it && plainDataIssue(it.value, 100) === undefined);
-  return documents.map((it) => objectAt(it, "value")).filter((it) => isValid && Object.keys(it).length > 0);
+  if (!isValid) return [];
+  const objects = documents.map((document) => objectAt(document, "value"));
+  return objects.filter((object) => Object.keys(object).length > 0);
 }

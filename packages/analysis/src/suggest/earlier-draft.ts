@@ -6,7 +6,10 @@ import { objectAt } from "../repository/object-at.ts";
 import { DRAFT_LABEL, type DraftPolicy, selectorField } from "./policy-yaml.ts";
 import type { KnownState } from "./surroundings.ts";
 
-/** The drafts that have been applied in the namespace, and the policies around them. */
+/**
+ * The drafts that have been applied in a namespace. A new draft extends them, so it must tell a flow that they do not
+ * allow yet from one that another policy denies.
+ */
 export class EarlierDraft {
   /** The drafts that are in effect. */
   readonly #drafts: ReadonlyMap<Resource, Update>;
@@ -14,30 +17,31 @@ export class EarlierDraft {
   readonly taken: readonly Resource[];
   /** The state without the drafts. */
   readonly others: readonly Update[];
+  /** Replays flows against the whole state. */
   readonly current: Replayer;
-  readonly #alone: Replayer;
-  readonly #without: Replayer;
+  readonly #onlyDrafts: Replayer;
+  readonly #withoutDrafts: Replayer;
 
   constructor(namespace: string, state: KnownState) {
     const policies = state.resources.filter(
       ({ resource: { kind, metadata } }) => kind.endsWith("Policy") && metadata.namespace === namespace,
     );
     const byPath = new Map(state.updates.map((update) => [update.path, update]));
-    this.#drafts = new Map(
-      policies
-        .filter(({ resource }) => isDraft(resource))
-        .flatMap((entry) =>
-          convertResources([entry])
-            .updates.flatMap(({ key, path }) => (key.type === "Policy" && byPath.get(path)) || [])
-            .map((update) => [entry.resource, update] as const),
-        ),
-    );
+    const drafts = new Map<Resource, Update>();
+    for (const entry of policies) {
+      if (!isDraft(entry.resource)) continue;
+      for (const { key, path } of convertResources([entry]).updates) {
+        const stored = key.type === "Policy" ? byPath.get(path) : undefined;
+        if (stored !== undefined) drafts.set(entry.resource, stored);
+      }
+    }
+    this.#drafts = drafts;
     this.taken = policies.map(({ resource }) => resource).filter((each) => !isDraft(each) || this.#drafts.has(each));
     const own = new Set(this.#drafts.values());
     this.others = state.updates.filter((update) => !own.has(update));
     this.current = new Replayer(state);
-    this.#without = own.size === 0 ? this.current : new Replayer({ updates: this.others });
-    this.#alone = new Replayer({
+    this.#withoutDrafts = own.size === 0 ? this.current : new Replayer({ updates: this.others });
+    this.#onlyDrafts = new Replayer({
       updates: state.updates.filter((each) => each.key.type !== "Policy" || own.has(each)),
     });
   }
@@ -51,15 +55,17 @@ export class EarlierDraft {
   /** Returns the draft of a policy's kind that has its name and selects `pods`, or else has its selector. */
   find(policy: DraftPolicy, pods: readonly FlowPeer[]): Resource | undefined {
     const [field, selector] = selectorField(policy);
-    const ofKind = [...this.#drafts].filter(
-      ([{ apiVersion }]) => (apiVersion === CALICO_V3) === (policy.kind === "calico"),
-    );
-    const namesake = ofKind.find(
-      ([{ metadata }, { value }]) =>
-        metadata.name.replace(/-bulrush$/, "") === policy.name &&
-        pods.every((pod) => this.current.maySelect((value as Policy).selector, pod)),
-    );
-    return (namesake ?? ofKind.find(([{ spec }]) => sameValue(objectAt(spec)[field], selector)))?.[0];
+    const isCalico = policy.kind === "calico";
+    const ofKind = [...this.#drafts].filter(([draft]) => (draft.apiVersion === CALICO_V3) === isCalico);
+    for (const [draft, update] of ofKind) {
+      const hasSameName = draft.metadata.name.replace(/-bulrush$/, "") === policy.name;
+      const stored = update.value as Policy;
+      if (hasSameName && pods.every((pod) => this.current.maySelect(stored.selector, pod))) return draft;
+    }
+    for (const [draft] of ofKind) {
+      if (sameValue(objectAt(draft.spec)[field], selector)) return draft;
+    }
+    return undefined;
   }
 
   isDenied(flow: RecordedFlow): boolean {
@@ -68,7 +74,7 @@ export class EarlierDraft {
 
   /** Returns whether a flow is denied now, and would be without the drafts. */
   isDeniedByOthers(flow: RecordedFlow): boolean {
-    return this.isDenied(flow) && this.#without.replay(flow).verdict === "deny";
+    return this.isDenied(flow) && this.#withoutDrafts.replay(flow).verdict === "deny";
   }
 
   /**
@@ -87,8 +93,9 @@ export class EarlierDraft {
   allows(flow: RecordedFlow, isDrafted: boolean): boolean {
     if (this.selectsHiddenPeer(flow)) return true;
     if (this.#drafts.size === 0) return false;
-    const { verdict, matches } = this.#alone.replay(flow);
-    return verdict === "allow" && (isDrafted || matches.some(({ policy }) => this.#alone.state.policies.has(policy)));
+    const { verdict, matches } = this.#onlyDrafts.replay(flow);
+    if (verdict !== "allow") return false;
+    return isDrafted || matches.some(({ policy }) => this.#onlyDrafts.state.policies.has(policy));
   }
 }
 

@@ -71,20 +71,25 @@ export function addressCover(pods: readonly Cidr[]): (addresses: readonly Cidr[]
   const widen = (cidrs: readonly Cidr[], enclosing: typeof siteOf): Cidr[] => {
     if (cidrs.length <= MAX_LISTED) return [...cidrs];
     const groups = Map.groupBy(cidrs, (cidr) => formatCidr(enclosing(cidr)));
-    return [...groups].flatMap(([network, members]) =>
-      members.length === 1 || members.some((cidr) => isWithin(podSites, cidr)) ? members : parseNetworks([network]),
-    );
+    return [...groups].flatMap(([network, members]) => {
+      const canWiden = members.length > 1 && !members.some((cidr) => isWithin(podSites, cidr));
+      return canWiden ? parseNetworks([network]) : members;
+    });
   };
   return (addresses) => {
     const { inside = [], outside = [] } = Object.groupBy(outermostCidrs(addresses), (cidr) =>
       isWithin(internal, cidr) ? "inside" : "outside",
     );
-    const blocks = widen(widen(inside, subnetOf), siteOf).map((cidr) => ({ cidr }));
-    const subnets = widen(outside, subnetOf);
-    const excess = subnets[MAX_LISTED];
-    if (excess === undefined) return [...blocks, ...subnets.map((cidr) => ({ cidr }))];
-    const except = internal.filter(({ family }) => family === excess.family);
-    return [...blocks, { cidr: maskCidr({ ...excess, prefixLength: 0 }), except }];
+    const internalSubnets = widen(inside, subnetOf);
+    const internalBlocks = widen(internalSubnets, siteOf).map((cidr) => ({ cidr }));
+    const publicSubnets = widen(outside, subnetOf);
+    const firstOverLimit = publicSubnets[MAX_LISTED];
+    if (firstOverLimit === undefined) return [...internalBlocks, ...publicSubnets.map((cidr) => ({ cidr }))];
+    const internet = {
+      cidr: maskCidr({ ...firstOverLimit, prefixLength: 0 }),
+      except: internal.filter(({ family }) => family === firstOverLimit.family),
+    };
+    return [...internalBlocks, internet];
   };
 }
 

@@ -44,11 +44,11 @@ export interface PlatformRules {
 }
 
 /** Returns a subject's rules for DNS and for the API server's calls, without the traffic that other policies deny. */
-export function platformRules(subject: Subject, platform: Platform, around: Surroundings): PlatformRules {
+export function platformRules(subject: Subject, platform: Platform, cluster: Surroundings): PlatformRules {
   const pods = subject.flows.map(localEnd);
   const needs = [
-    ...dnsNeeds(pods, platform.resolvers, around),
-    ...registeredPortNeeds(pods, platform.registrations, around),
+    ...dnsNeeds(pods, platform.resolvers, cluster),
+    ...registeredPortNeeds(pods, platform.registrations, cluster),
   ];
   const rules: Rule[] = [];
   const denied: string[] = [];
@@ -69,10 +69,10 @@ export function platformRules(subject: Subject, platform: Platform, around: Surr
 export function unresolvedRegistrations(
   namespace: string,
   registrations: readonly Registration[],
-  around: Surroundings,
+  cluster: Surroundings,
 ): string[] {
   return registrations
-    .filter((each) => each.namespace === namespace && targetPortsOf(each, around).length === 0)
+    .filter((each) => each.namespace === namespace && targetPortsOf(each, cluster).length === 0)
     .map(({ service, port }) => `${service}:${port}`);
 }
 
@@ -116,14 +116,14 @@ function dnsNeeds(pods: readonly FlowPeer[], { servers, caches }: Resolvers, { n
 function registeredPortNeeds(
   pods: readonly FlowPeer[],
   registrations: readonly Registration[],
-  around: Surroundings,
+  cluster: Surroundings,
 ): Need[] {
   const calls = registrations.flatMap((registration) => {
     const { object, namespace } = registration;
-    const service = around.services.get(`${namespace}/${registration.service}`);
+    const service = cluster.services.get(`${namespace}/${registration.service}`);
     if (service === undefined || service.terms.length === 0) return [];
     const pod = findPod(pods, namespace, service.terms);
-    const targets = targetPortsOf(registration, around);
+    const targets = targetPortsOf(registration, cluster);
     return pod === undefined ? [] : targets.map((target) => ({ object, pod, target }));
   });
   const [first] = calls;

@@ -1,3 +1,4 @@
+/** Formats drafted rules as Kubernetes or Calico NetworkPolicies, with comments that tell a reviewer what each is for. */
 import { assert, printable } from "@bulrush/base";
 import { namespaceSelectorText } from "@bulrush/convert";
 import { formatCidr } from "@bulrush/ip";
@@ -11,6 +12,7 @@ import { API_SERVER, type Peers, REVIEWS, type Rule, type Traffic } from "./rule
 import type { Term } from "./workloads.ts";
 
 const TYPES = { ingress: "Ingress", egress: "Egress" } as const;
+const TYPES_FIELD = { calico: "types", kubernetes: "policyTypes" } as const;
 const CALICO_PROTOCOLS = ["TCP", "UDP", "SCTP", "ICMP", "ICMPv6", "UDPLite"];
 
 /** Marks a policy as a draft, which a later draft may extend. */
@@ -28,7 +30,7 @@ export interface DraftPolicy {
   /** The directions that the policy denies even if it has no rules for them. */
   readonly isolates: readonly Direction[];
   readonly rules: readonly Rule[];
-  /** The rules of a first draft. The API server stores no comments, so an existing rule gets that of its equal. */
+  /** All rules that a first draft would have. They restore the comments of `existing`, which the API server dropped. */
   readonly known?: readonly Rule[];
   /** The applied draft to which the rules are added. Its own rules, selector and other fields are kept. */
   readonly existing?: Resource | undefined;
@@ -39,50 +41,81 @@ export function selectorField({ kind, selector }: Pick<DraftPolicy, "kind" | "se
   return kind === "calico" ? ["selector", calicoSelector(selector)] : ["podSelector", labelSelector(selector)];
 }
 
+/** The rules of one direction, in the syntax of the policy's kind. Without rules, the direction is denied. */
+interface Section {
+  readonly direction: Direction;
+  readonly specs: readonly unknown[];
+}
+
+/** Marks a value to be written in YAML's block style, with the given comments, and returns the value. */
+type MarkBlock = <T>(value: T, comments?: YamlBlock) => T;
+
 /** Formats a policy as a YAML document with comments. */
 export function policyYaml(policy: DraftPolicy, namespace: string): string {
-  const { kind, name, isolates, rules, known = [], existing } = policy;
+  const { kind, name, existing } = policy;
   const blocks = new Map<unknown, YamlBlock>();
   const block = <T>(value: T, comments: YamlBlock = {}): T => {
     blocks.set(value, comments);
     return value;
   };
-  const [typesField, specsOf] = kind === "calico" ? ["types", calicoRules] : ["policyTypes", kubernetesRules];
-  const { ingress: _ingress, egress: _egress, ...kept } = objectAt(existing?.spec);
-  const sections = DIRECTIONS.flatMap((direction) => {
-    const own = (rule: Rule): boolean => rule.direction === direction;
-    const old = listOf(existing?.spec, direction).map((spec) =>
-      block(
-        spec,
-        commentsOf(known.filter(own).find((rule) => specsOf(rule, namespace).some((each) => sameValue(each, spec)))),
-      ),
-    );
-    const added = rules
-      .filter(own)
-      .flatMap((rule) => specsOf(rule, namespace).map((spec, i) => block(spec, i === 0 ? commentsOf(rule) : {})));
-    const isType = existing ? listOf(kept, typesField).includes(TYPES[direction]) : isolates.includes(direction);
-    return isType || added.length > 0 ? { direction, specs: [...old, ...added] } : [];
-  });
-  const peers = sections.flatMap(({ specs }) => specs.flatMap((spec) => [listOf(spec, "from"), listOf(spec, "to")]));
-  for (const list of peers) if (list.length > 1) block(list);
-  const { open = [], closed = [] } = Object.groupBy(sections, ({ specs }) => (specs.length > 0 ? "open" : "closed"));
-  const annotations = Object.entries(existing?.metadata.annotations ?? {}).filter(
-    ([key]) => !OF_STORED_OBJECT.test(key) && key !== DENY_ALL_ANNOTATION,
-  );
-  // Only a policy that has rules needs the annotation to pass `validate`.
-  if (closed[0] && open[0]) annotations.push([DENY_ALL_ANNOTATION, TYPES[closed[0].direction]]);
+  const sections = DIRECTIONS.flatMap((direction) => sectionOf(policy, direction, namespace, block) ?? []);
+  const peerLists = sections
+    .flatMap(({ specs }) => specs)
+    .flatMap((spec) => [listOf(spec, "from"), listOf(spec, "to")]);
+  for (const list of peerLists) {
+    if (list.length > 1) block(list);
+  }
+  const { ingress: _ingress, egress: _egress, ...keptFields } = objectAt(existing?.spec);
+  const withRules = sections.filter(({ specs }) => specs.length > 0);
   const labels = { ...existing?.metadata.labels, [DRAFT_LABEL.key]: DRAFT_LABEL.value };
   const resource = {
     apiVersion: kind === "calico" ? CALICO_V3 : "networking.k8s.io/v1",
     kind: "NetworkPolicy",
-    metadata: block({ name, namespace, labels, annotations: annotations[0] && Object.fromEntries(annotations) }),
+    metadata: block({ name, namespace, labels, annotations: annotationsOf(existing, sections) }),
     spec: block({
-      ...(existing ? kept : Object.fromEntries([selectorField(policy)])),
-      [typesField]: sections.map(({ direction }) => TYPES[direction]),
-      ...Object.fromEntries(open.map(({ direction, specs }) => [direction, block(specs)])),
+      ...(existing ? keptFields : Object.fromEntries([selectorField(policy)])),
+      [TYPES_FIELD[kind]]: sections.map(({ direction }) => TYPES[direction]),
+      ...Object.fromEntries(withRules.map(({ direction, specs }) => [direction, block(specs)])),
     }),
   };
-  return formatCompactYaml(block(resource, { before: [printable(policy.comment)] }), blocks);
+  block(resource, { before: [printable(policy.comment)] });
+  return formatCompactYaml(resource, blocks);
+}
+
+/** Returns the existing and the new rules of a direction, or undefined if the policy does not apply to it. */
+function sectionOf(
+  policy: DraftPolicy,
+  direction: Direction,
+  namespace: string,
+  block: MarkBlock,
+): Section | undefined {
+  const { kind, isolates, rules, known = [], existing } = policy;
+  const specsOf = kind === "calico" ? calicoRules : kubernetesRules;
+  const knownRules = known.filter((rule) => rule.direction === direction);
+  const newRules = rules.filter((rule) => rule.direction === direction);
+  const oldSpecs = listOf(existing?.spec, direction).map((spec) => {
+    const equalRule = knownRules.find((rule) => specsOf(rule, namespace).some((each) => sameValue(each, spec)));
+    return block(spec, commentsOf(equalRule));
+  });
+  const newSpecs = newRules.flatMap((rule) =>
+    specsOf(rule, namespace).map((spec, i) => block(spec, i === 0 ? commentsOf(rule) : {})),
+  );
+  const existingTypes = listOf(existing?.spec, TYPES_FIELD[kind]);
+  const isIsolated = existing ? existingTypes.includes(TYPES[direction]) : isolates.includes(direction);
+  if (!isIsolated && newSpecs.length === 0) return undefined;
+  return { direction, specs: [...oldSpecs, ...newSpecs] };
+}
+
+/** Returns the annotations of a drafted policy, or undefined if it has none. */
+function annotationsOf(existing: Resource | undefined, sections: readonly Section[]): object | undefined {
+  const annotations = Object.entries(existing?.metadata.annotations ?? {}).filter(
+    ([key]) => !OF_STORED_OBJECT.test(key) && key !== DENY_ALL_ANNOTATION,
+  );
+  const denied = sections.find(({ specs }) => specs.length === 0);
+  const hasRules = sections.some(({ specs }) => specs.length > 0);
+  // Only a policy that has rules needs the annotation to pass `validate`.
+  if (denied && hasRules) annotations.push([DENY_ALL_ANNOTATION, TYPES[denied.direction]]);
+  return annotations.length > 0 ? Object.fromEntries(annotations) : undefined;
 }
 
 function commentsOf(rule: Rule | undefined): YamlBlock {
@@ -91,18 +124,18 @@ function commentsOf(rule: Rule | undefined): YamlBlock {
   return { before: rule.reviews.map((key) => `Review: ${REVIEWS[key]}.`), beside };
 }
 
-function kubernetesRules({ peers, traffic, direction }: Rule, own: string): object[] {
+function kubernetesRules({ peers, traffic, direction }: Rule, ownNamespace: string): object[] {
   const ports = traffic.map(({ protocol, port, endPort }) => ({
     protocol: protocol.toUpperCase(),
     port,
     ...(endPort && { endPort }),
   }));
-  return [
-    "anyone" in peers ? { ports } : { ports, [direction === "ingress" ? "from" : "to"]: kubernetesPeers(peers, own) },
-  ];
+  if ("anyone" in peers) return [{ ports }];
+  const peersField = direction === "ingress" ? "from" : "to";
+  return [{ ports, [peersField]: kubernetesPeers(peers, ownNamespace) }];
 }
 
-function kubernetesPeers(peers: Exclude<Peers, { anyone: true }>, own: string): object[] {
+function kubernetesPeers(peers: Exclude<Peers, { anyone: true }>, ownNamespace: string): object[] {
   assert(!("name" in peers), "A Kubernetes NetworkPolicy cannot name a peer");
   if ("anyPod" in peers) return [{ namespaceSelector: {} }];
   if ("blocks" in peers)
@@ -110,7 +143,9 @@ function kubernetesPeers(peers: Exclude<Peers, { anyone: true }>, own: string): 
       ipBlock: { cidr: formatCidr(cidr), ...(except && { except: except.map(formatCidr) }) },
     }));
   return peers.selectors.map((terms) => ({
-    ...(peers.namespace !== own && { namespaceSelector: { matchLabels: { [NAMESPACE_NAME_LABEL]: peers.namespace } } }),
+    ...(peers.namespace !== ownNamespace && {
+      namespaceSelector: { matchLabels: { [NAMESPACE_NAME_LABEL]: peers.namespace } },
+    }),
     podSelector: labelSelector(terms),
   }));
 }
@@ -128,36 +163,34 @@ function labelSelector(terms: readonly Term[]): object {
 }
 
 /** A Calico rule has one protocol and ICMP type, and its `notNets` apply to all of its `nets`. */
-function calicoRules({ peers, traffic, direction }: Rule, own: string): object[] {
+function calicoRules({ peers, traffic, direction }: Rule, ownNamespace: string): object[] {
   const groups = Map.groupBy(traffic, ({ protocol, icmpType }) => `${protocol} ${icmpType}`);
   return [...groups.values()].flatMap((group) => {
     const { protocol: name, icmpType: type } = group[0] as Traffic;
     const protocol = CALICO_PROTOCOLS.find((known) => known.toLowerCase() === name) ?? Number(name);
     const ports = group.flatMap(({ port, endPort }) => (endPort === undefined ? (port ?? []) : `${port}:${endPort}`));
-    const side = (key: string, entity: object): object => (Object.keys(entity).length === 0 ? {} : { [key]: entity });
-    return calicoPeers(peers, own).map((peer) => ({
-      action: "Allow",
-      protocol,
-      ...(type !== undefined && { icmp: { type } }),
-      ...side("source", direction === "ingress" ? peer : {}),
+    const common = { action: "Allow", protocol, ...(type !== undefined && { icmp: { type } }) };
+    return calicoPeers(peers, ownNamespace).map((peer) => {
       // A Service has its own ports.
-      ...side("destination", {
-        ...(direction === "egress" && peer),
-        ...(ports[0] && !("services" in peer) && { ports }),
-      }),
-    }));
+      const listsPorts = Boolean(ports[0]) && !("services" in peer);
+      const source = direction === "ingress" ? peer : {};
+      const destination = { ...(direction === "egress" && peer), ...(listsPorts && { ports }) };
+      return { ...common, ...fieldUnlessEmpty("source", source), ...fieldUnlessEmpty("destination", destination) };
+    });
   });
 }
 
-function calicoPeers(peers: Peers, own: string): object[] {
+function fieldUnlessEmpty(field: string, value: object): object {
+  return Object.keys(value).length === 0 ? {} : { [field]: value };
+}
+
+function calicoPeers(peers: Peers, ownNamespace: string): object[] {
   if ("anyone" in peers) return [{}];
   if ("anyPod" in peers) return [{ namespaceSelector: "all()" }];
-  if ("name" in peers)
-    return [
-      peers.name === API_SERVER
-        ? { services: { name: "kubernetes", namespace: "default" } }
-        : { domains: [peers.name] },
-    ];
+  if ("name" in peers) {
+    if (peers.name === API_SERVER) return [{ services: { name: "kubernetes", namespace: "default" } }];
+    return [{ domains: [peers.name] }];
+  }
   if ("blocks" in peers)
     return [...Map.groupBy(peers.blocks, ({ except }) => except)].map(([except, blocks]) => ({
       nets: blocks.map(({ cidr }) => formatCidr(cidr)),
@@ -165,7 +198,7 @@ function calicoPeers(peers: Peers, own: string): object[] {
     }));
   const namespaceSelector = calicoSelector([{ key: NAMESPACE_NAME_LABEL, values: [peers.namespace] }]);
   const selector = peers.selectors.map(calicoSelector).join(" || ");
-  return [{ ...(peers.namespace !== own && { namespaceSelector }), selector }];
+  return [{ ...(peers.namespace !== ownNamespace && { namespaceSelector }), selector }];
 }
 
 function calicoSelector(terms: readonly Term[]): string {

@@ -42,9 +42,9 @@ const CONVENTIONAL: DnsServers = {
 const DNS_SERVICES: readonly string[] = [CONVENTIONAL.service, "openshift-dns/dns-default"];
 
 /** @param flows The recorded flows that can be trusted. */
-export function findResolvers(state: KnownState, flows: readonly RecordedFlow[], around: Surroundings): Resolvers {
+export function findResolvers(state: KnownState, flows: readonly RecordedFlow[], cluster: Surroundings): Resolvers {
   const lookups = flows.filter((flow) => flow.direction === "egress" && flow.answered > 0 && isLookup(flow));
-  const servers = statedServers(around) ?? recordedServers(lookups, around);
+  const servers = statedServers(cluster) ?? recordedServers(lookups, cluster);
   const statedCaches = state.resources
     .filter(({ resource }) => SYSTEM_NAMESPACES.includes(resource.metadata.namespace ?? ""))
     .flatMap(({ workload }) => workload?.dnsCacheAddresses ?? []);
@@ -71,8 +71,10 @@ function recordedServers(lookups: readonly RecordedFlow[], { services }: Surroun
   if (lookups.some(isConventional)) return CONVENTIONAL;
   // A server in the client's own namespace belongs to the application.
   const acrossNamespaces = lookups.filter(({ source, destination }) => source.namespace !== destination.namespace);
-  const [name, another] = new Set(acrossNamespaces.flatMap(({ service }) => service?.name ?? []));
-  return name === undefined || another !== undefined ? undefined : serversOf(name, services.get(name));
+  const serviceNames = new Set(acrossNamespaces.flatMap(({ service }) => service?.name ?? []));
+  const [name] = serviceNames;
+  if (name === undefined || serviceNames.size > 1) return undefined;
+  return serversOf(name, services.get(name));
 }
 
 function serversOf(name: string, service: Service | undefined): DnsServers | undefined {

@@ -1,4 +1,8 @@
-/** Derives the rules of one workload from the flows that were recorded there. */
+/**
+ * Rules that allowed only the recorded addresses and ports would break after a rollout, a failover or a new node. This
+ * module derives one workload's rules from its flows, names each peer by something that lasts, and marks the rules
+ * that still need a review.
+ */
 import { compareStrings, formatList } from "@bulrush/base";
 import { formatCidr, isHostCidr } from "@bulrush/ip";
 import { type FlowPeer, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
@@ -59,6 +63,15 @@ export interface Rule {
 }
 
 type RulePeers = Pick<Rule, "peers" | "comment" | "reviews">;
+type Review = keyof typeof REVIEWS;
+
+/** A rule that can take over the flows of a redundant one. */
+interface MergedRule extends Rule {
+  readonly flows: RecordedFlow[];
+}
+
+/** Returns the result of {@link nameOf}, or undefined if the policy's kind cannot name its peers. */
+type NameLookup = (flow: RecordedFlow) => string | undefined;
 
 export function remoteEnd(flow: RecordedFlow): FlowPeer {
   return flow.direction === "egress" ? flow.destination : flow.source;
@@ -78,39 +91,51 @@ export function nameOf(flow: RecordedFlow, { services }: Surroundings): string |
  *
  * @param hasNames Whether the policy's kind can name its peers.
  */
-export function rulesFor(flows: readonly RecordedFlow[], around: Surroundings, hasNames: boolean): Rule[] {
-  const named = (flow: RecordedFlow): string | undefined => (hasNames ? nameOf(flow, around) : undefined);
-  const alike = Map.groupBy(flows, (flow) => {
-    const peer = remoteEnd(flow);
-    const who = peer.namespace === undefined ? peer.kind : [peerName(peer), around.workloads.of(peer)?.identity];
-    const via = [flow.domain, named(flow), flow.service && (flow.service.name ?? ""), isPublic(flow, around)];
-    return JSON.stringify([flow.direction, who, via, flow.ipVersion, isLinkLocal(peer.address), trafficOf(flow)]);
-  });
-  const peersOf = (group: readonly RecordedFlow[], flow: RecordedFlow): RulePeers => {
-    const name = named(flow);
-    if (name !== undefined) return { peers: { name }, comment: name, reviews: [] };
-    if (isPublic(flow, around))
-      return { peers: { anyone: true }, comment: "anywhere, because outside clients use this port", reviews: [] };
-    return podPeers(group, around) ?? addressPeers(group, around);
-  };
-  const parts = [...alike.values()].map((group) => {
+export function rulesFor(flows: readonly RecordedFlow[], cluster: Surroundings, hasNames: boolean): Rule[] {
+  const nameFor: NameLookup = (flow) => (hasNames ? nameOf(flow, cluster) : undefined);
+  const groups = Map.groupBy(flows, (flow) => groupKeyOf(flow, nameFor(flow), cluster));
+  const groupRules = [...groups.values()].map((group): Rule => {
     const flow = group[0] as RecordedFlow;
-    return { ...peersOf(group, flow), direction: flow.direction, traffic: trafficOf(flow), flows: group };
+    const peers = peersOf(group, nameFor(flow), cluster);
+    return { ...peers, direction: flow.direction, traffic: trafficOf(flow), flows: group };
   });
-  const rules = [...Map.groupBy(parts, ({ direction, peers }) => JSON.stringify([direction, peers]))]
-    // Shorter lists of peers come first, so that they are dropped in favor of longer ones.
-    .sort(([a], [b]) => a.length - b.length || compareStrings(a, b))
-    .map(([, same]) => merge(same));
+  const byPeers = Map.groupBy(groupRules, ({ direction, peers }) => JSON.stringify([direction, peers]));
+  // Shorter lists of peers come first, so that they are dropped in favor of longer ones.
+  const sorted = [...byPeers].sort(([a], [b]) => a.length - b.length || compareStrings(a, b));
+  const merged = sorted.map(([, rules]) => merge(rules));
+  return dropRedundantRules(merged, nameFor).sort((a, b) => compareStrings(a.comment, b.comment));
+}
+
+/** Returns a key that is equal for flows that differ only in the address of the peer. */
+function groupKeyOf(flow: RecordedFlow, name: string | undefined, cluster: Surroundings): string {
+  const peer = remoteEnd(flow);
+  const identity = peer.namespace === undefined ? peer.kind : [peerName(peer), cluster.workloads.of(peer)?.identity];
+  const serviceName = flow.service && (flow.service.name ?? "");
+  const route = [flow.domain, name, serviceName, isPublic(flow, cluster)];
+  return JSON.stringify([flow.direction, identity, route, flow.ipVersion, isLinkLocal(peer.address), trafficOf(flow)]);
+}
+
+/** @param flows Flows with the same {@link groupKeyOf}. */
+function peersOf(flows: readonly RecordedFlow[], name: string | undefined, cluster: Surroundings): RulePeers {
+  if (name !== undefined) return { peers: { name }, comment: name, reviews: [] };
+  if (isPublic(flows[0] as RecordedFlow, cluster))
+    return { peers: { anyone: true }, comment: "anywhere, because outside clients use this port", reviews: [] };
+  return podPeers(flows, cluster) ?? addressPeers(flows, cluster);
+}
+
+/** Drops, in order, each rule whose flows the remaining rules all allow, and adds its flows to those rules. */
+function dropRedundantRules(rules: readonly MergedRule[], nameFor: NameLookup): Rule[] {
   const kept = new Set(rules);
   for (const rule of rules) {
-    const heirs = rule.flows.map((flow) =>
-      kept.values().find((other) => other !== rule && allows(other, flow, named(flow))),
+    const coveringRules = rule.flows.map((flow) =>
+      kept.values().find((other) => other !== rule && allows(other, flow, nameFor(flow))),
     );
-    if (heirs.includes(undefined) || "anyone" in rule.peers) continue;
+    const isNeeded = coveringRules.includes(undefined) || "anyone" in rule.peers;
+    if (isNeeded) continue;
     kept.delete(rule);
-    for (const [i, flow] of rule.flows.entries()) heirs[i]?.flows.push(flow);
+    for (const [i, flow] of rule.flows.entries()) coveringRules[i]?.flows.push(flow);
   }
-  return [...kept].sort((a, b) => compareStrings(a.comment, b.comment));
+  return [...kept];
 }
 
 export function isLookup({ port, service }: RecordedFlow): boolean {
@@ -129,15 +154,15 @@ function isPublic(flow: RecordedFlow, { services, workloads }: Surroundings): bo
   const mayBeForwarded = source.kind === "node" && source.name !== flow.node && service === undefined;
   if (direction === "egress" || (source.kind !== "external" && !mayBeForwarded)) return false;
   if (service !== undefined) return services.get(service.name ?? "")?.isExposed ?? true;
-  return services
-    .values()
-    .some(
-      ({ isExposed, isLocal, backends, ports }) =>
-        isExposed &&
-        !(isLocal && mayBeForwarded) &&
-        backends.some((backend) => backend === workloads.of(destination)) &&
-        ports.some(({ protocol, targets }) => protocol === flow.protocol && targets.includes(flow.port ?? 0)),
+  return services.values().some(({ isExposed, isLocal, backends, ports }) => {
+    if (!isExposed) return false;
+    // With `externalTrafficPolicy: Local`, no node forwards a client to another node.
+    if (isLocal && mayBeForwarded) return false;
+    const isBackend = backends.some((backend) => backend === workloads.of(destination));
+    return (
+      isBackend && ports.some(({ protocol, targets }) => protocol === flow.protocol && targets.includes(flow.port ?? 0))
     );
+  });
 }
 
 /** @param flows Flows with the same workload and Service. */
@@ -154,24 +179,26 @@ function podPeers(flows: readonly RecordedFlow[], { workloads, services }: Surro
   const service = flow.direction === "egress" ? services.get(flow.service?.name ?? "") : undefined;
   const { backends = [], terms = [] } = service ?? {};
   const all = workloads.in(namespace).filter((each) => each === workload || backends.includes(each));
-  const isLasting =
+  const canUseServiceSelector =
     terms.length > 0 &&
     terms.every(isStableTerm) &&
     flows.every((each) => selects(terms, each.destination.labels ?? {}));
-  const selectors = isLasting ? [terms] : distinct(all.map((each) => workloads.selector(each)));
+  const selectors = canUseServiceSelector ? [terms] : distinct(all.map((each) => workloads.selector(each)));
   const comment = formatList(all.map(({ name }) => `${namespace}/${name}`));
   return { peers: { namespace, selectors }, comment, reviews: [] };
 }
 
 /** @param flows Flows that differ only in the address of the peer. */
-function addressPeers(flows: readonly RecordedFlow[], around: Surroundings): RulePeers {
+function addressPeers(flows: readonly RecordedFlow[], cluster: Surroundings): RulePeers {
   const flow = flows[0] as RecordedFlow;
   const observed = flows.map((each) => networkOf(remoteEnd(each)));
-  const { comment, others = [], review } = relatedAddresses(flow, observed, around);
+  const { comment, others = [], review } = relatedAddresses(flow, observed, cluster);
   const addresses = parseNetworks([...observed, ...others]).filter(({ family }) => family === flow.ipVersion);
-  const blocks = around.cover(addresses);
-  const isWide = blocks.some(({ cidr }) => !isHostCidr(cidr) && !isWithin(around.nodes.subnets, cidr));
-  return { peers: { blocks }, comment, reviews: [...(review ? [review] : []), ...(isWide ? ["wide" as const] : [])] };
+  const blocks = cluster.cover(addresses);
+  const isWide = blocks.some(({ cidr }) => !isHostCidr(cidr) && !isWithin(cluster.nodes.subnets, cidr));
+  const reviews: Review[] = review ? [review] : [];
+  if (isWide) reviews.push("wide");
+  return { peers: { blocks }, comment, reviews };
 }
 
 /** Returns the addresses that the same peer has after a failover, on another node, or on a new one. */
@@ -179,7 +206,7 @@ function relatedAddresses(
   flow: RecordedFlow,
   observed: readonly string[],
   { services, nodes }: Surroundings,
-): { readonly comment: string; readonly others?: Iterable<string>; readonly review?: keyof typeof REVIEWS } {
+): { readonly comment: string; readonly others?: Iterable<string>; readonly review?: Review } {
   const { kind, address } = remoteEnd(flow);
   const name = flow.direction === "egress" ? flow.service?.name : undefined;
   const subnets = nodes.subnets.map(formatCidr);
@@ -193,7 +220,8 @@ function relatedAddresses(
       comment: "nodes and host-network pods",
       others: [...(isOwn ? nodes.own : nodes.all), ...subnets],
     };
-    if (!parseNetworks(observed).every((cidr) => isWithin(nodes.subnets, cidr))) return { ...related, review: "nodes" };
+    const isInNodeSubnets = parseNetworks(observed).every((cidr) => isWithin(nodes.subnets, cidr));
+    if (!isInNodeSubnets) return { ...related, review: "nodes" };
     return nodes.hasPrefixes ? related : { ...related, review: "subnet" };
   }
   if (name !== undefined) {
@@ -210,31 +238,53 @@ function relatedAddresses(
 }
 
 /** Merges rules that have the same peers. */
-function merge(rules: readonly Rule[]): Rule & { flows: RecordedFlow[] } {
+function merge(rules: readonly Rule[]): MergedRule {
   const reviews = rules.flatMap((rule) => rule.reviews);
   const flows = rules.flatMap((rule) => rule.flows);
   const frequent = new Set(flows.filter(({ count }) => count > 2).map(({ port }) => port));
   const sorted = distinct(rules.flatMap((rule) => rule.traffic)).sort((a, b) => (a.port ?? 0) - (b.port ?? 0));
-  const traffic = [...Map.groupBy(sorted, ({ protocol }) => protocol)].flatMap(([protocol, all]) => {
-    const ports = all.flatMap(({ port = 0 }) => (port > 1023 ? port : []));
-    const rare = ports.filter((port) => ports.length > MAX_LISTED || !frequent.has(port));
-    const random = rare.filter((port) => port >= FIRST_DYNAMIC_PORT);
-    if (random.length < MIN_RANDOM_PORTS) {
-      if (random.length > 1 || rare.length > MIN_RANDOM_PORTS) reviews.push("ports");
-      return all;
-    }
-    reviews.push("range");
-    // The next port may be beyond those seen so far, and configured ranges have round limits.
-    const first = Math.floor((random[0] ?? 0) / 1000) * 1000;
-    const endPort = Math.min(65_535, Math.ceil((random.at(-1) ?? 0) / 1000) * 1000);
-    return [...all.filter(({ port = 0 }) => port < first || port > endPort), { protocol, port: first, endPort }];
-  });
+  const byProtocol = Map.groupBy(sorted, ({ protocol }) => protocol);
+  const summaries = Array.from(byProtocol, ([protocol, entries]) => summarizePorts(protocol, entries, frequent));
+  const traffic = summaries.flatMap((summary) => summary.traffic);
+  for (const { review } of summaries) {
+    if (review !== undefined) reviews.push(review);
+  }
   const names = formatList(distinct(rules.map(({ comment }) => comment)));
   const comment = flows.every(isLookup) ? `${names} (DNS)` : names;
   return { ...(rules[0] as Rule), traffic, comment, reviews: distinct(reviews), flows };
 }
 
-/** Returns whether a rule allows a flow for good. An address does not stand for a pod or a name. */
+/**
+ * Replaces the ports that a server seems to choose at random with one range.
+ *
+ * @param traffic The traffic of one protocol, sorted by port.
+ */
+function summarizePorts(
+  protocol: string,
+  traffic: readonly Traffic[],
+  frequentPorts: ReadonlySet<number | undefined>,
+): { readonly traffic: readonly Traffic[]; readonly review?: Review } {
+  const unprivileged = traffic.flatMap(({ port = 0 }) => (port > 1023 ? port : []));
+  const rare =
+    unprivileged.length > MAX_LISTED ? unprivileged : unprivileged.filter((port) => !frequentPorts.has(port));
+  const random = rare.filter((port) => port >= FIRST_DYNAMIC_PORT);
+  if (random.length < MIN_RANDOM_PORTS) {
+    const mayBeRandom = random.length > 1 || rare.length > MIN_RANDOM_PORTS;
+    return mayBeRandom ? { traffic, review: "ports" } : { traffic };
+  }
+  const lowest = random[0] ?? 0;
+  const highest = random.at(-1) ?? 0;
+  // The next port may be beyond those seen so far, and configured ranges have round limits.
+  const startPort = Math.floor(lowest / 1000) * 1000;
+  const endPort = Math.min(65_535, Math.ceil(highest / 1000) * 1000);
+  const outsideRange = traffic.filter(({ port = 0 }) => port < startPort || port > endPort);
+  return { traffic: [...outsideRange, { protocol, port: startPort, endPort }], review: "range" };
+}
+
+/**
+ * Returns whether a rule allows a flow and will continue to. A rule that lists addresses does not count for a pod or
+ * for a peer with a `name`, because their addresses change.
+ */
 export function allows({ direction, peers, traffic }: Rule, flow: RecordedFlow, name?: string): boolean {
   const { namespace, labels = {} } = remoteEnd(flow);
   const used = flow.port ?? 0;

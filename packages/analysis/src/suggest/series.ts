@@ -27,8 +27,9 @@ export function findSeries(pods: readonly NamedPod[]): ReadonlyMap<NamedPod, Nam
     const { namespace, name, labels } = group[0] as NamedPod;
     const common = Object.entries(labels).filter(([key, value]) => group.every((pod) => pod.labels[key] === value));
     if (identifyingLabels(common).length === 0) continue;
-    const isRenamed = isJob(labels) || group.some((pod) => pod.name !== name);
-    const shared = { namespace, name: isRenamed ? name.replace(SERIAL, "") : name, labels: Object.fromEntries(common) };
+    const hasSerialSuffix = isJob(labels) || group.some((pod) => pod.name !== name);
+    const commonName = hasSerialSuffix ? name.replace(SERIAL, "") : name;
+    const shared = { namespace, name: commonName, labels: Object.fromEntries(common) };
     for (const pod of group) series.set(pod, shared);
   }
   return series;

@@ -70,65 +70,60 @@ const OMISSIONS = {
 export function suggestPolicies(input: SuggestInput): Draft {
   const { namespace, state } = input;
   const recorded = withKnownDomains(input.flows);
-  const nameless = input.flows.filter((flow, index) => flow !== recorded[index]);
+  const withInferredDomain = input.flows.filter((flow, index) => flow !== recorded[index]);
   const traffic = realTraffic(recorded);
-  const variants = new Map(recorded.flatMap((flow) => labelVariants(flow).map((each) => [each, traffic.has(flow)])));
-  const flows = [...variants.keys()];
-  const around = surroundingsOf(state, flows.filter(isTrusted));
+  const isTrafficByFlow = new Map<RecordedFlow, boolean>();
+  for (const flow of recorded) {
+    for (const variant of labelVariants(flow)) isTrafficByFlow.set(variant, traffic.has(flow));
+  }
+  const flows = [...isTrafficByFlow.keys()];
+  const cluster = surroundingsOf(state, flows.filter(isTrusted));
   const earlier = new EarlierDraft(namespace, state);
   const isAllowed = (flow: RecordedFlow): boolean => !earlier.isDeniedByOthers(flow);
-  // The far end of a flow is only the word of another node.
+  // A pod's rules come from the flows that its own node recorded, because another node could forge the remote end.
   const own = flows.filter((flow) => localEnd(flow).kind === "workload" && localEnd(flow).namespace === namespace);
-  const byOmission = Map.groupBy(
-    own,
-    (flow) => omissionOf(flow, variants.get(flow) === true, around) ?? (isAllowed(flow) ? undefined : "denied"),
-  );
+  const byOmission = Map.groupBy(own, (flow) => {
+    const omission = omissionOf(flow, isTrafficByFlow.get(flow) === true, cluster);
+    if (omission !== undefined) return omission;
+    return isAllowed(flow) ? undefined : "denied";
+  });
   const usable = byOmission.get(undefined) ?? [];
-  const expected = flowsToOtherBackends(usable, flows, around).filter(isAllowed);
-  const subjects = subjectsOf(namespace, [...usable, ...expected], around);
-  const resolvers = findResolvers(state, flows.filter(isTrusted), around);
+  const expected = flowsToOtherBackends(usable, flows, cluster).filter(isAllowed);
+  const subjects = subjectsOf(namespace, [...usable, ...expected], cluster);
+  const resolvers = findResolvers(state, flows.filter(isTrusted), cluster);
   const platform = { resolvers, registrations: input.registrations ?? [], isAllowed };
   const deniedNeeds: string[] = [];
   const unnamed = subjects.flatMap((subject) => {
-    const { rules, denied } = platformRules(subject, platform, around);
+    const { rules, denied } = platformRules(subject, platform, cluster);
     pushAll(deniedNeeds, denied);
-    return policiesOf(subject, rules, input, around, earlier);
+    return policiesOf(subject, rules, input, cluster, earlier);
   });
   const policies = withFreeNames(unnamed, earlier.taken, state);
   const undecided = usable.filter((flow) => earlier.selectsHiddenPeer(flow));
   const yaml = policies.map((policy) => policyYaml(policy, namespace)).join("---\n");
 
-  const parsed = parseManifest(yaml, "draft");
-  const converted = convertResources(parsed.resources);
-  const added = converted.updates.filter(({ key }) => key.type === "Policy");
-  const paths = new Set(added.map(({ path }) => path));
-  const after = [...state.updates.filter(({ path }) => !paths.has(path)), ...added];
-  // A flow that the manager could not check may be forged, so it earns a warning, but must not block the draft.
-  const { verified = [], unchecked = [] } = Object.groupBy(input.flows, (flow) =>
-    flow.unverified ? "unchecked" : "verified",
-  );
-  const { broken, unknown } = replayChange(state, { updates: after }, verified);
-  const mayBreak = unchecked.length === 0 ? [] : replayChange(state, { updates: after }, unchecked).broken;
-  // A rule for one node is for all of them.
+  const { problems, broken, uncertain } = checkDraft(yaml, input);
+  // A rule that allows one node allows all nodes, so messages do not tell them apart.
   const textOf = (flow: RecordedFlow): string => flowText(flow).replace(/^node:\S+/, "a node");
   const drafted = new Set(usable.map(textOf));
-  const omitted = (reason: keyof typeof OMISSIONS, more: readonly RecordedFlow[] = []): string[] =>
-    listed(OMISSIONS[reason], new Set([...(byOmission.get(reason) ?? []), ...more].map(textOf)).difference(drafted));
+  const omitted = (reason: keyof typeof OMISSIONS, more: readonly RecordedFlow[] = []): string[] => {
+    const omittedFlows = [...(byOmission.get(reason) ?? []), ...more];
+    const withoutRule = new Set(omittedFlows.map(textOf)).difference(drafted);
+    return listed(OMISSIONS[reason], withoutRule);
+  };
   return {
     yaml,
     policies: policies.length,
     hasCalicoPolicies: policies.some(({ kind }) => kind === "calico"),
     hasUndecidedFlows: undecided.length > 0,
     workloads: subjects.length,
-    problems: [...parsed.problems, ...converted.problems]
-      .filter(({ severity }) => severity === "error")
-      .map(formatProblem),
-    broken: broken.map(({ flow }) => flowText(flow)),
+    problems,
+    broken,
     notes: [
       ...omitted("denied"),
       ...listed(
         "No rule for addresses that a drafted domain name covers. Add one if a client dials the address itself",
-        input.kind === "kubernetes" ? [] : nameless.map(flowText),
+        input.kind === "kubernetes" ? [] : withInferredDomain.map(flowText),
       ),
     ],
     warnings: [
@@ -136,10 +131,7 @@ export function suggestPolicies(input: SuggestInput): Draft {
         "The output relies on an unconfirmed trial. Confirm both together, or roll it back and draft again",
         policies.length > 0 ? earlier.pending() : [],
       ),
-      ...omitted(
-        "uncertain",
-        [...unknown, ...mayBreak].map(({ flow }) => flow),
-      ),
+      ...omitted("uncertain", uncertain),
       ...listed(
         "New rules allow what the applied draft denies. If you denied it on purpose, delete them or use --since",
         usable.filter((flow) => earlier.isDenied(flow)).map(textOf),
@@ -151,13 +143,13 @@ export function suggestPolicies(input: SuggestInput): Draft {
       ...listed("Other policies deny traffic that Kubernetes needs, so it gets no rule. Review them for", deniedNeeds),
       ...listed(
         "The API server calls Services whose target port is unknown. Allow that port from any address",
-        unresolvedRegistrations(namespace, platform.registrations, around),
+        unresolvedRegistrations(namespace, platform.registrations, cluster),
       ),
       ...listed(
         "Neither the record nor the readable objects show the cluster's resolver. Check that it is",
         resolvers.isAssumed && policies.length > 0 ? [resolvers.servers.service] : [],
       ),
-      ...blindSpots(input, subjects, policies, around),
+      ...blindSpots(input, subjects, policies, cluster),
       ...omitted("local"),
       ...omitted("stray"),
       ...listed(
@@ -168,17 +160,47 @@ export function suggestPolicies(input: SuggestInput): Draft {
   };
 }
 
+interface DraftCheck extends Pick<Draft, "problems" | "broken"> {
+  /** The flows whose verdict with the draft is unknown, and the unverified ones that it would break. */
+  readonly uncertain: readonly RecordedFlow[];
+}
+
+/** Validates the text of a draft, and replays the recorded flows against the state with the draft applied. */
+function checkDraft(yaml: string, { state, flows }: SuggestInput): DraftCheck {
+  const parsed = parseManifest(yaml, "draft");
+  const converted = convertResources(parsed.resources);
+  const added = converted.updates.filter(({ key }) => key.type === "Policy");
+  const addedPaths = new Set(added.map(({ path }) => path));
+  const kept = state.updates.filter(({ path }) => !addedPaths.has(path));
+  const after = { updates: [...kept, ...added] };
+  // A flow that the manager could not check may be forged, so it causes a warning, but must not block the draft.
+  const { verified = [], unverified = [] } = Object.groupBy(flows, (flow) =>
+    flow.unverified ? "unverified" : "verified",
+  );
+  const { broken, unknown } = replayChange(state, after, verified);
+  const mayBreak = unverified.length === 0 ? [] : replayChange(state, after, unverified).broken;
+  const errors = [...parsed.problems, ...converted.problems].filter(({ severity }) => severity === "error");
+  return {
+    problems: errors.map(formatProblem),
+    broken: broken.map(({ flow }) => flowText(flow)),
+    uncertain: [...unknown, ...mayBreak].map(({ flow }) => flow),
+  };
+}
+
 /**
  * Returns false for a flow that could widen its rule: a quote in a label would end a Calico selector's string, and a
  * rule without a valid protocol or port would allow all.
  */
 function isTrusted({ unverified, source, destination, protocol, port = 0 }: RecordedFlow): boolean {
-  const isWellFormed = ({ kind, address, namespace = "", labels }: FlowPeer): boolean =>
-    (kind === "hidden" || parseAddress(address) !== undefined) &&
-    (kind !== "workload" || labels !== undefined) &&
-    /^[\w./-]*$/.test([namespace, ...Object.entries(labels ?? {}).flat()].join(""));
   const isValidPort = hasPorts(protocol) ? port > 0 && port <= 65_535 : port === 0;
   return !unverified && PROTOCOLS.has(protocol) && isValidPort && [source, destination].every(isWellFormed);
+}
+
+function isWellFormed({ kind, address, namespace = "", labels }: FlowPeer): boolean {
+  if (kind !== "hidden" && parseAddress(address) === undefined) return false;
+  if (kind === "workload" && labels === undefined) return false;
+  const selectorTexts = [namespace, ...Object.entries(labels ?? {}).flat()];
+  return /^[\w./-]*$/.test(selectorTexts.join(""));
 }
 
 function omissionOf(
@@ -190,9 +212,12 @@ function omissionOf(
   if (decision.verdict === "deny") return decision.builtIn === undefined ? "denied" : "ignored";
   if (!isTraffic) return protocol === "udp" ? "stray" : "ignored";
   if (!isTrusted(flow) || remoteEnd(flow).kind === "unknown") return "uncertain";
-  // The kubelet does not probe through a Service, so such a client may also run elsewhere.
-  if (source.kind === "node" && source.name === flow.node && flow.service === undefined)
-    return protocol === "tcp" && workloads.of(destination)?.probePorts?.includes(port) ? "ignored" : "local";
+  // The kubelet does not probe through a Service, so a client that uses one may also run on another node.
+  const isDirectFromOwnNode = source.kind === "node" && source.name === flow.node && flow.service === undefined;
+  if (isDirectFromOwnNode) {
+    const isProbe = protocol === "tcp" && workloads.of(destination)?.probePorts?.includes(port);
+    return isProbe ? "ignored" : "local";
+  }
   return source.address === destination.address && decision.policy === "" ? "local" : undefined;
 }
 
@@ -202,7 +227,8 @@ function subjectsOf(namespace: string, flows: readonly RecordedFlow[], { workloa
   const all = workloads.in(namespace);
   const subjects = new Map<string, Subject>();
   // Versions share a policy, which gets the shortest of their names.
-  for (const workload of all.toSorted((a, b) => Number(b.exists) - Number(a.exists) || a.name.length - b.name.length)) {
+  const byPreference = all.toSorted((a, b) => Number(b.exists) - Number(a.exists) || a.name.length - b.name.length);
+  for (const workload of byPreference) {
     if (workloads.isGone(workload)) continue;
     const selector = workloads.selector(workload);
     const key = JSON.stringify(selector.toSorted((a, b) => compareStrings(a.key, b.key)));
@@ -226,7 +252,7 @@ function policiesOf(
   subject: Subject,
   required: readonly Rule[],
   { kind }: SuggestInput,
-  around: Surroundings,
+  cluster: Surroundings,
   earlier: EarlierDraft,
 ): DraftPolicy[] {
   const { workload, members, selector, flows } = subject;
@@ -243,13 +269,13 @@ function policiesOf(
   const companion = withExisting({ ...common, kind: "calico", name: `${name}-calico`, comment, isolates: [] });
 
   const isMissing = (flow: RecordedFlow): boolean => !earlier.allows(flow, main.existing !== undefined);
-  const rulesOf = (
+  const withRules = (
     policy: DraftPolicy,
-    some: readonly RecordedFlow[] = [],
+    policyFlows: readonly RecordedFlow[] = [],
     fixed: readonly Rule[] = [],
   ): DraftPolicy => {
-    const draft = (from: readonly RecordedFlow[]): Rule[] => rulesFor(from, around, policy.kind === "calico");
-    const known = draft(some);
+    const draft = (from: readonly RecordedFlow[]): Rule[] => rulesFor(from, cluster, policy.kind === "calico");
+    const known = draft(policyFlows);
     const missing = known.flatMap((rule) =>
       flowsOfListedNodes(rule).some(isMissing) ? rule.flows : rule.flows.filter(isMissing),
     );
@@ -257,12 +283,14 @@ function policiesOf(
     return { ...policy, known: [...fixed, ...known], rules: [...missingFixed, ...draft(missing)] };
   };
   const remaining = flows.filter((flow) => !required.some((rule) => allows(rule, flow)));
-  const { plain, other } = Object.groupBy(remaining, (flow) => {
-    const isPortable = ["tcp", "udp", "sctp"].includes(flow.protocol) && (kind !== undefined || !nameOf(flow, around));
-    return isPortable || kind === "calico" ? "plain" : "other";
+  const flowsByPolicy = Object.groupBy(remaining, (flow) => {
+    if (kind === "calico") return "main";
+    if (!["tcp", "udp", "sctp"].includes(flow.protocol)) return "companion";
+    return kind === undefined && nameOf(flow, cluster) ? "companion" : "main";
   });
-  // A Kubernetes rule could allow a protocol without ports only by opening every port, so a portable draft breaks it.
-  const policies = [rulesOf(main, plain, required), ...(kind === undefined ? [rulesOf(companion, other)] : [])];
+  const policies = [withRules(main, flowsByPolicy.main, required)];
+  // A Kubernetes-only draft has no rule for a protocol without ports, because that rule would have to open every port.
+  if (kind === undefined) policies.push(withRules(companion, flowsByPolicy.companion));
   const isNeeded = flows.some(isMissing) || policies.some(({ rules }) => rules.length > 0);
   if (!isNeeded) return [];
   return policies.filter(({ rules, isolates, existing }) => rules.length > 0 || (isolates.length > 0 && !existing));

@@ -72,7 +72,8 @@ export interface Surroundings {
 export function surroundingsOf({ resources, updates }: KnownState, flows: readonly RecordedFlow[]): Surroundings {
   const peers = flows.flatMap(({ source, destination }) => [source, destination]);
   const addressesOf = (kind: string): string[] => peers.flatMap((peer) => (peer.kind === kind ? peer.address : []));
-  const ofKind = (kind: string) => resources.flatMap(({ resource }) => (resource.kind === kind ? resource : []));
+  const ofKind = (kind: string): Resource[] =>
+    resources.flatMap(({ resource }) => (resource.kind === kind ? resource : []));
   const called = new Set(flows.map(({ service }) => service?.name));
   const selectors = ofKind("Service").map(({ metadata: { namespace = "default", name }, spec }) => {
     const terms = termsOf(Object.entries(objectAt(spec, "selector") as StringMap));
@@ -82,7 +83,7 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
   const nodes = updates.flatMap(({ key, value }) =>
     key.type === "Resource" && key.kind === "Node" ? (value as NodeResource) : [],
   );
-  const recorded = nodes.length > 0 ? [] : addressesOf("node").filter((address) => !isLinkLocal(address));
+  const recordedNodeAddresses = nodes.length > 0 ? [] : addressesOf("node").filter((address) => !isLinkLocal(address));
   const slices = Map.groupBy(ofKind("EndpointSlice"), serviceOfSlice);
   const podsByNamespace = Map.groupBy([...ofKind("Pod").map(podPortsOf), ...peers], ({ namespace }) => namespace);
   const services = selectors.map(({ namespace, name, spec, terms }): [string, Service] => {
@@ -101,28 +102,36 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
   const endpoints = updates.flatMap(({ key, value }) =>
     key.type === "WorkloadEndpoint" ? (value as WorkloadEndpoint) : [],
   );
-  const pods = parseNetworks([
+  const podNetworks = parseNetworks([
     ...["workload", "unknown"].flatMap(addressesOf),
     ...endpoints.flatMap(({ ipv4_nets, ipv6_nets }) => [...ipv4_nets, ...ipv6_nets]),
     ...nodes.flatMap(({ status }) => listOf(status, "podCIDRs").map(String)),
     ...ofKind("IPPool").map(({ spec }) => String(objectAt(spec)["cidr"])),
   ]);
+  return {
+    workloads,
+    services: new Map(services),
+    nodes: describeNodes(nodes, recordedNodeAddresses, podNetworks),
+    cover: addressCover(podNetworks),
+  };
+}
+
+function describeNodes(
+  nodes: readonly NodeResource[],
+  recordedAddresses: readonly string[],
+  podNetworks: readonly Cidr[],
+): Surroundings["nodes"] {
   const addresses = nodes.map(nodeAddresses);
   const networks = addresses.flatMap(({ ipv4, ipv6, subnet4, subnet6 }) => [
     ...(subnet4 ? [subnet4] : parseNetworks([ipv4])),
     ...(subnet6 ? [subnet6] : parseNetworks([ipv6])),
   ]);
   return {
-    workloads,
-    services: new Map(services),
-    nodes: {
-      own: new Set(addresses.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
-      all: new Set([...recorded, ...nodes.flatMap(allNodeAddresses)]),
-      subnets: nodeSubnets(networks, pods),
-      ranges: clusterRanges(nodes.length === 0 ? [] : [...networks, ...pods]),
-      hasPrefixes: !networks.some(isHostCidr),
-    },
-    cover: addressCover(pods),
+    own: new Set(addresses.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
+    all: new Set([...recordedAddresses, ...nodes.flatMap(allNodeAddresses)]),
+    subnets: nodeSubnets(networks, podNetworks),
+    ranges: clusterRanges(nodes.length === 0 ? [] : [...networks, ...podNetworks]),
+    hasPrefixes: !networks.some(isHostCidr),
   };
 }
 

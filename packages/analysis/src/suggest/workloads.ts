@@ -1,4 +1,7 @@
-/** Groups pods into workloads, and finds for each a selector that tells it from the others of its namespace. */
+/**
+ * A drafted policy must select a workload's future pods too, but many pod labels change with each rollout or run. This
+ * module groups pods into workloads, and finds for each a stable selector that tells it from the others of its namespace.
+ */
 import { compareStrings, getOrInsert } from "@bulrush/base";
 import { isFinishedPod } from "@bulrush/convert";
 import { type PodResource, sameValue, type StringMap } from "@bulrush/model";
@@ -14,6 +17,8 @@ const INJECTED =
   /(?:^|\.)(?:topology\.kubernetes\.io|istio\.io|linkerd\.io|eks\.amazonaws\.com|datadoghq\.com|skaffold\.dev)\/|managed-by$|^heritage$/;
 
 const INSTANCE_LABEL = "app.kubernetes.io/instance";
+const APP_NAME_LABEL = /^(?:app|k8s-app|app\.kubernetes\.io\/name)$/;
+const COMPONENT_LABEL = /^(?:app\.kubernetes\.io\/)?component$/;
 
 /** A term of a label selector. Without values, it tests whether the label exists. */
 export interface Term {
@@ -44,7 +49,7 @@ export interface Workload {
 }
 
 /** A Job's template, a running pod, or with `peer`, a recorded one. */
-interface Sighting extends NamedPod {
+interface ObservedPod extends NamedPod {
   readonly kind?: string;
   readonly peer?: FlowPeer;
   readonly createdMs?: number;
@@ -85,34 +90,35 @@ export class Workloads {
     const pods = resources.filter(
       ({ resource }) => resource.kind === "Pod" && (resource as PodResource).spec?.hostNetwork !== true,
     );
-    const sightings: Sighting[] = [];
+    const observedPods: ObservedPod[] = [];
     for (const { resource, workload } of pods) {
       const { namespace = "default", labels = {}, generateName, creationTimestamp } = resource.metadata;
-      if (isFinishedPod(resource as PodResource) || /^(?:CronJob|Deployment)\//.test(workload?.owner ?? "")) continue;
+      if (isFinishedPod(resource as PodResource)) continue;
+      // A CronJob stands for its Jobs, and a Deployment for its ReplicaSets.
+      if (/^(?:CronJob|Deployment)\//.test(workload?.owner ?? "")) continue;
       if (workload === undefined) {
         const name = podOwner(resource.metadata.name, generateName, new Map(Object.entries(labels)));
-        sightings.push({ namespace, name, labels, createdMs: Date.parse(creationTimestamp ?? "") });
+        observedPods.push({ namespace, name, labels, createdMs: Date.parse(creationTimestamp ?? "") });
         continue;
       }
       const { kind, name, selector, expressions = [], probePorts = [] } = workload;
+      // A Job's selector is the UID of one run, so the Job is identified by its labels, as a pod is.
+      if (kind === "Job") {
+        observedPods.unshift({ namespace, name, labels, kind });
+        continue;
+      }
       const own = [...termsOf(Object.entries(selector)), ...expressions.map(expressionTerm)];
-      const [identity = []] = [this.#lasting(own, namespace, labels), identityOf({ name, labels }), own].filter(
-        ({ length }) => length > 0,
-      );
-      // A Job's selector is the UID of one run.
-      if (kind === "Job") sightings.unshift({ namespace, name, labels, kind });
-      else
-        this.#create(
-          { namespace, name, kind, identity, declared: own.filter(isStableTerm), exists: true, probePorts },
-          labels,
-        );
+      const candidates = [this.#lasting(own, namespace, labels), identityOf({ name, labels }), own];
+      const identity = candidates.find((terms) => terms.length > 0) ?? [];
+      const declared = own.filter(isStableTerm);
+      this.#create({ namespace, name, kind, identity, declared, exists: true, probePorts }, labels);
     }
     for (const peer of peers) {
       const { kind, namespace, name, labels = {} } = peer;
-      if (kind === "workload" && namespace !== undefined) sightings.push({ namespace, name, labels, peer });
+      if (kind === "workload" && namespace !== undefined) observedPods.push({ namespace, name, labels, peer });
     }
-    const series = findSeries(sightings.filter((pod) => this.#find(pod, pod) === undefined));
-    for (const pod of sightings) this.#add(pod, series.get(pod) ?? pod);
+    const series = findSeries(observedPods.filter((pod) => this.#find(pod, pod) === undefined));
+    for (const pod of observedPods) this.#add(pod, series.get(pod) ?? pod);
     const order = ({ name, exists, identity }: Workload): string => JSON.stringify([!exists, name, identity]);
     for (const all of this.#byNamespace.values()) all.sort((a, b) => compareStrings(order(a), order(b)));
   }
@@ -133,7 +139,11 @@ export class Workloads {
    */
   isGone(workload: Workload): boolean {
     const { exists, namespace, identity } = workload;
-    return !exists && this.in(namespace)[0]?.exists === true && !(runsJobs(workload) && identity.length > 0);
+    if (exists) return false;
+    const isNamespaceReadable = this.in(namespace)[0]?.exists === true;
+    if (!isNamespaceReadable) return false;
+    const isSelectableJob = runsJobs(workload) && identity.length > 0;
+    return !isSelectableJob;
   }
 
   /** Returns the workload's identity, and terms that exclude the other workloads as far as their labels allow. */
@@ -160,24 +170,24 @@ export class Workloads {
     // A Service that names the application states which labels its next version must have.
     const services = this.#services.get(namespace)?.filter(({ terms }) => selects(terms, labels)) ?? [];
     const used = new Set(services.flatMap(({ terms }) => terms.map(({ key }) => key)));
-    const isNamed = stable.some(({ key }) => used.has(key) && /^(?:app|k8s-app|app\.kubernetes\.io\/name)$/.test(key));
-    return isNamed
-      ? stable.filter(({ key }) => used.has(key) || /^(?:app\.kubernetes\.io\/)?component$/.test(key))
-      : stable;
+    const selectsByAppName = stable.some(({ key }) => used.has(key) && APP_NAME_LABEL.test(key));
+    if (!selectsByAppName) return stable;
+    return stable.filter(({ key }) => used.has(key) || COMPONENT_LABEL.test(key));
   }
 
   /** Returns whether two workloads have one identity and serve the same clients, as a canary and its original do. */
   #areVersions(a: Workload, b: Workload): boolean {
     const isShared = ({ terms, isCalled }: ServiceSelector): boolean =>
       isCalled && [a, b].every((each) => selectsAnyPod(terms, each) && !runsJobs(each));
-    // An operator's pods may differ in their roles instead.
-    const isKin = !a.exists || !b.exists || (a.kind === b.kind && a.kind !== "Workload");
-    const isAlike = isKin && sameValue(a.identity, b.identity);
-    return isAlike && this.#services.get(a.namespace)?.some(isShared) === true;
+    // Pods without a known controller, such as an operator's, may differ in their roles and not in their versions.
+    const haveSameKnownKind = a.kind === b.kind && a.kind !== "Workload";
+    if (a.exists && b.exists && !haveSameKnownKind) return false;
+    if (!sameValue(a.identity, b.identity)) return false;
+    return this.#services.get(a.namespace)?.some(isShared) === true;
   }
 
   /** @param shared The name and the labels of the pod's series, or else the pod itself. */
-  #add(pod: Sighting, shared: NamedPod): void {
+  #add(pod: ObservedPod, shared: NamedPod): void {
     const { namespace, labels, kind = "Workload", peer, createdMs } = pod;
     let workload = this.#find(pod, shared);
     if (workload === undefined) {
@@ -192,12 +202,12 @@ export class Workloads {
 
   #find({ namespace, labels }: NamedPod, shared: NamedPod): Workload | undefined {
     // A Deployment and a CronJob can have the same name.
-    const namesake = this.in(namespace).find(({ name, exists, identity, kind }) => {
+    const sameName = this.in(namespace).find(({ name, exists, identity, kind }) => {
       if (name !== shared.name) return false;
       if (!exists) return sameValue(identity, identityOf(shared));
       return selects(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob(labels));
     });
-    if (namesake !== undefined || !isJob(labels)) return namesake;
+    if (sameName !== undefined || !isJob(labels)) return sameName;
     // A Job from "kubectl create job --from=cronjob/NAME" has a name of its own.
     return this.in(namespace).find(
       (each) =>
@@ -250,7 +260,7 @@ function expressionTerm(expression: unknown): Term {
   };
 }
 
-/** Returns one of the `candidatesOf` a workload, or a negated one of `other`, that selects the first and not the other. */
+/** Returns a term that selects `workload` but not `other`: one of its own candidates, or else a negated one of `other`. */
 function separatingTerm(
   workload: Workload,
   other: Workload,
