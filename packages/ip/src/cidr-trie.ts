@@ -9,8 +9,16 @@ interface Node<V> {
   one: Node<V> | undefined;
 }
 
+/** Returns one bit of an address in 32-bit words. Index 0 is the most significant bit. */
 function bitAt(words: readonly number[], index: number): number {
-  return ((words[index >>> 5] ?? 0) >>> (31 - (index & 31))) & 1;
+  const word = words[index >>> 5] ?? 0;
+  const shift = 31 - (index & 31);
+  return (word >>> shift) & 1;
+}
+
+/** Returns the child on the path from `node` to a longer prefix. */
+function childToward<V>(node: Node<V>, cidr: Cidr): Node<V> | undefined {
+  return bitAt(cidr.words, node.cidr.prefixLength) === 0 ? node.zero : node.one;
 }
 
 function commonPrefixLength(a: Cidr, b: Cidr): number {
@@ -42,17 +50,20 @@ export class CidrTrie<V> {
 
   /** Adds or replaces the value for a CIDR. */
   set(key: Cidr, value: V): void {
-    this.#roots[key.family] = this.#insert(this.#roots[key.family], isMasked(key) ? key : maskCidr(key), value);
+    const cidr = isMasked(key) ? key : maskCidr(key);
+    this.#roots[key.family] = this.#insert(this.#roots[key.family], cidr, value);
   }
 
+  /** Inserts into the subtree at `node`, and returns the subtree's new top. */
   #insert(node: Node<V> | undefined, cidr: Cidr, value: V): Node<V> {
     const common = node === undefined ? cidr.prefixLength : commonPrefixLength(node.cidr, cidr);
     const isExact = common === cidr.prefixLength;
     // The top of the subtree must contain both the old top and the new CIDR.
-    const top =
-      node?.cidr.prefixLength === common
-        ? node
-        : nodeAbove(node, isExact ? cidr : maskCidr({ ...cidr, prefixLength: common }));
+    let top = node;
+    if (top === undefined || top.cidr.prefixLength !== common) {
+      const commonPrefix = isExact ? cidr : maskCidr({ ...cidr, prefixLength: common });
+      top = nodeAbove(node, commonPrefix);
+    }
     if (isExact) {
       if (!top.present) this.#size++;
       top.value = value;
@@ -69,6 +80,7 @@ export class CidrTrie<V> {
     return this.#size < before;
   }
 
+  /** Removes from the subtree at `node`, and returns the subtree's new top. */
   #remove(node: Node<V> | undefined, cidr: Cidr): Node<V> | undefined {
     if (node === undefined || !containsCidr(node.cidr, cidr)) return node;
     if (node.cidr.prefixLength === cidr.prefixLength) {
@@ -87,7 +99,7 @@ export class CidrTrie<V> {
     let node = this.#roots[cidr.family];
     while (node !== undefined && containsCidr(node.cidr, cidr)) {
       if (node.cidr.prefixLength === cidr.prefixLength) return node.value;
-      node = bitAt(cidr.words, node.cidr.prefixLength) === 0 ? node.zero : node.one;
+      node = childToward(node, cidr);
     }
     return undefined;
   }
@@ -99,7 +111,7 @@ export class CidrTrie<V> {
     while (node !== undefined && containsCidr(node.cidr, cidr)) {
       if (node.present) entries.push([node.cidr, node.value as V]);
       if (node.cidr.prefixLength === cidr.prefixLength) break;
-      node = bitAt(cidr.words, node.cidr.prefixLength) === 0 ? node.zero : node.one;
+      node = childToward(node, cidr);
     }
     return entries;
   }
@@ -114,7 +126,7 @@ export class CidrTrie<V> {
     let node = this.#roots[cidr.family];
     while (node !== undefined && !containsCidr(cidr, node.cidr)) {
       if (!containsCidr(node.cidr, cidr)) return;
-      node = bitAt(cidr.words, node.cidr.prefixLength) === 0 ? node.zero : node.one;
+      node = childToward(node, cidr);
     }
     yield* walk(node);
   }

@@ -57,8 +57,15 @@ export function admittedFields({ spec = object({}) }: KindInfo): FieldTree {
   return { properties: { apiVersion: {}, kind: {}, metadata: {}, spec: toOpenApi(spec), status: {} } };
 }
 
+/** The CRD of one kind in one API group. */
+interface Definition {
+  readonly apiVersion: string;
+  readonly plural: string;
+  readonly manifest: ReturnType<typeof manifestOf>;
+}
+
 /** Returns every CRD that Bulrush ships. Calico's kinds have one in each of the two API groups. */
-export function customResourceDefinitions() {
+export function customResourceDefinitions(): Definition[] {
   return KINDS.flatMap((info) => {
     const { crd, plural } = info;
     if (crd === undefined) return [];
@@ -75,6 +82,7 @@ export function withoutAddressRules(manifest: object): unknown {
   );
 }
 
+// oxlint-disable-next-line bulrush/declared-return-type -- The manifest's type is derived from this literal.
 function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInfo["crd"]>) {
   const { kind, plural, status, name, checks = [] } = info;
   const [group = ""] = apiVersion.split("/");

@@ -3,7 +3,7 @@ import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import type { Address } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import { endAddresses, type Explainer, type FlowEnd, hostEndpointNode, type ResolvedEnd } from "@bulrush/verdict";
-import type { AddressTraits } from "./address-traits.ts";
+import type { AddressMemberships } from "./address-memberships.ts";
 import { hostChains, type PolicyChain } from "./policy-chain.ts";
 
 /** A workload endpoint or host endpoint in one state. */
@@ -31,7 +31,7 @@ export type EndpointVersions = readonly (Endpoint | undefined)[];
  */
 export function classifyEndpoints(
   explainers: readonly Explainer[],
-  traits: AddressTraits,
+  memberships: AddressMemberships,
   nodeKeyOf: (endpoint: Endpoint, index: number) => unknown,
 ): readonly (readonly EndpointVersions[])[] {
   const workloads = versionsOf(explainers, (state) =>
@@ -42,7 +42,7 @@ export function classifyEndpoints(
   );
   const keyOf = (endpoint: Endpoint | undefined, i: number): unknown => {
     if (endpoint === undefined) return null;
-    return [endpoint.chain, endpoint.addresses.map((address) => traits.keyOf(address)), nodeKeyOf(endpoint, i)];
+    return [endpoint.chain, endpoint.addresses.map((address) => memberships.keyOf(address)), nodeKeyOf(endpoint, i)];
   };
   const classes = Map.groupBy(workloads, (versions) => JSON.stringify(versions.map(keyOf)));
   return [...classes.values(), ...hosts.map((host) => [host])];

@@ -13,7 +13,7 @@ import {
   parseCidr,
 } from "@bulrush/ip";
 import { hostEndpointNode } from "@bulrush/verdict";
-import type { AddressTraits } from "./address-traits.ts";
+import type { AddressMemberships } from "./address-memberships.ts";
 
 /** A CIDR that a rule or IP set mentions. Its own addresses are those that no child contains. */
 export interface AddressBlock {
@@ -44,14 +44,14 @@ const PREFERRED_SAMPLES = ["203.0.113.7", "198.51.100.7", "192.0.2.7", "2001:db8
  */
 export function classifyExternal(
   states: readonly DataplaneState[],
-  traits: AddressTraits,
+  memberships: AddressMemberships,
   nodes: ReadonlySet<string> = new Set(),
 ): readonly ExternalClass[] {
   const known = new Set(states.flatMap((state) => [...endpointAddresses(state)]));
-  const listed = [...traits.addresses].filter((text) => !known.has(text));
+  const listed = [...memberships.addresses].filter((text) => !known.has(text));
   const cidrs = [
     ...["0.0.0.0/0", "::/0", ...listed].flatMap((text) => parseCidr(text) ?? []),
-    ...traits.networks.filter(({ prefixLength }) => prefixLength > 0),
+    ...memberships.networks.filter(({ prefixLength }) => prefixLength > 0),
   ];
   const blocks: AddressBlock[] = [];
   for (const cidr of cidrs.sort(compareCidrs)) {
@@ -67,7 +67,7 @@ export function classifyExternal(
     const ordinary = free().find((address) => !nodes.has(formatAddress(address)));
     block.sample = ordinary ?? free().next().value;
     if (block.sample === undefined) continue;
-    const key = `${traits.keyOf(block.sample)} ${ordinary === undefined}`;
+    const key = `${memberships.keyOf(block.sample)} ${ordinary === undefined}`;
     const existing = classes.get(key);
     if (existing === undefined) classes.set(key, { address: block.sample, blocks: [block] });
     else existing.blocks.push(block);

@@ -25,12 +25,11 @@ export const HOST_STAGES = ["untracked_tiers", "pre_dnat_tiers", "forward_tiers"
 
 /** Returns the host endpoint policies of a node. A workload's traffic does not traverse the normal stage. */
 export function hostChains(state: DataplaneState, node: string | undefined, isHost: boolean): PolicyChain[] {
-  return (node === undefined ? [] : hostEndpointsOf(state, node)).flatMap(({ endpoint }) =>
-    HOST_STAGES.filter((stage) => (stage === "tiers" ? isHost : endpoint[stage].length > 0)).map((stage) => ({
-      tiers: endpoint[stage],
-      profiles: stage === "tiers" ? endpoint.profile_ids : [],
-    })),
-  );
+  if (node === undefined) return [];
+  return hostEndpointsOf(state, node).flatMap(({ endpoint }) => {
+    const stages = HOST_STAGES.filter((stage) => (stage === "tiers" ? isHost : endpoint[stage].length > 0));
+    return stages.map((stage) => ({ tiers: endpoint[stage], profiles: stage === "tiers" ? endpoint.profile_ids : [] }));
+  });
 }
 
 /** Returns the rules of a chain's policies and profiles for one direction, including those of staged policies. */
@@ -49,7 +48,8 @@ export function chainRules(
 /** Returns every rule that can affect a verdict: those of all active policies and profiles, and the built-in ones. */
 export function allRules(explainer: Explainer): readonly DataplaneRule[] {
   const { state } = explainer;
-  const lists = [...[...state.policies.values()].map(({ policy }) => policy), ...state.profiles.values()];
+  const policies = [...state.policies.values()].map(({ policy }) => policy);
+  const lists = [...policies, ...state.profiles.values()];
   const nodes = [...state.hostEndpoints.keys()].map((id) => explainer.settingsOf(hostEndpointNode(id)));
   return [
     ...lists.flatMap(({ inbound_rules, outbound_rules }) => [...inbound_rules, ...outbound_rules]),

@@ -21,7 +21,7 @@ type ClassifiedRule = Exhaustive<
   | `${"" | "not_"}${"protocol.name" | "protocol.number" | "icmp.type" | "icmp.code"}`
   | "dst_ip_port_set_ids"
   | OnEachSide<"ports.first" | "ports.last" | "named_port_ip_set_ids">
-  // These depend on the ends of a flow, not on its traffic. See `AddressTraits` and `Distinctions`.
+  // These depend on the ends of a flow, not on its traffic. See `AddressMemberships` and `Distinctions`.
   | OnEachSide<"net" | "ip_set_ids">
   | "action, ip_version, dst_domains"
   | DisplayFields
@@ -68,27 +68,37 @@ export class TrafficClassifier {
     const rules = all.filter(
       (rule) => rule.protocol === undefined || numberOf(rule.protocol) === protocolNumber(protocol),
     );
-    const split = (side: keyof typeof SET_FIELDS, limit: number): readonly PortRange[] => {
-      const prefix = side === "source" ? "src" : "dst";
-      const ids = new Set(rules.flatMap((rule) => SET_FIELDS[side].flatMap((field) => rule[field] ?? [])));
-      const addresses = side === "destination" ? destinations : undefined;
-      const members = [...ids].flatMap((id) =>
-        this.#membersOf(id, protocol).filter(
-          ({ network }) => !addresses || !network || addresses.some((it) => containsAddress(network, it)),
-        ),
-      );
-      const ranges = splitRanges(ALL_VALUES.ports, [
-        ...rules.flatMap((rule) => [...(rule[`${prefix}_ports`] ?? []), ...(rule[`not_${prefix}_ports`] ?? [])]),
-        ...[...new Set(members.map(({ port }) => port))].map(single),
-      ]);
-      if (ranges.length > limit)
-        this.incomplete.add(`${protocol}: ${limit} of ${ranges.length} ${side} port classes were evaluated`);
-      return ranges.slice(0, limit);
-    };
-    const sources = split("source", MAX_SOURCE_PORT_CLASSES);
-    return split("destination", MAX_PORT_CLASSES).flatMap((ports) =>
-      sources.map((source) => ({ protocol, ports: [ports], ...(sources.length > 1 && { sourcePorts: [source] }) })),
+    const sourceRanges = this.#splitPorts(rules, protocol, "source");
+    const destinationRanges = this.#splitPorts(rules, protocol, "destination", destinations);
+    const hasSourcePorts = sourceRanges.length > 1;
+    return destinationRanges.flatMap((ports) =>
+      sourceRanges.map((source) => ({ protocol, ports: [ports], ...(hasSourcePorts && { sourcePorts: [source] }) })),
     );
+  }
+
+  /** Splits one side's ports into the ranges that `rules` distinguish. `addresses` limits whose named ports count. */
+  #splitPorts(
+    rules: readonly DataplaneRule[],
+    protocol: string,
+    side: keyof typeof SET_FIELDS,
+    addresses?: readonly Address[],
+  ): readonly PortRange[] {
+    const prefix = side === "source" ? "src" : "dst";
+    const numericPorts = rules.flatMap((rule) => [
+      ...(rule[`${prefix}_ports`] ?? []),
+      ...(rule[`not_${prefix}_ports`] ?? []),
+    ]);
+    const isRelevant = ({ network }: PortMember): boolean =>
+      !addresses || !network || addresses.some((address) => containsAddress(network, address));
+    const setIds = new Set(rules.flatMap((rule) => SET_FIELDS[side].flatMap((field) => rule[field] ?? [])));
+    const members = [...setIds].flatMap((id) => this.#membersOf(id, protocol).filter(isRelevant));
+    const memberPorts = [...new Set(members.map(({ port }) => port))];
+    const ranges = splitRanges(ALL_VALUES.ports, [...numericPorts, ...memberPorts.map(single)]);
+
+    const limit = side === "source" ? MAX_SOURCE_PORT_CLASSES : MAX_PORT_CLASSES;
+    if (ranges.length > limit)
+      this.incomplete.add(`${protocol}: ${limit} of ${ranges.length} ${side} port classes were evaluated`);
+    return ranges.slice(0, limit);
   }
 
   #membersOf(id: string, protocol: string): readonly PortMember[] {
@@ -97,6 +107,7 @@ export class TrafficClassifier {
       const members: PortMember[] = [];
       for (const state of this.#states)
         for (const member of state.ipSets.get(id)?.members ?? []) {
+          // A member has the form "10.0.0.1,tcp:80".
           const [, address = "", name, port] = /^(.*),([a-z]+):(\d+)$/.exec(member) ?? [];
           if (name === protocol) members.push({ network: parseCidr(address), port: Number(port) });
         }
@@ -110,7 +121,8 @@ function icmpClasses(rules: readonly DataplaneRule[]): readonly Traffic[] {
   if (matches.length === 0) return [{ protocol: "icmp" }];
   const types = matches.map(({ type }) => type);
   return partition(ALL_VALUES.icmpTypes, types).flatMap((icmpTypes) => {
-    const codes = matches.flatMap(({ type, code }) => (type === icmpTypes[0]?.first ? (code ?? []) : []));
+    const matchesOfType = matches.filter(({ type }) => type === icmpTypes[0]?.first);
+    const codes = matchesOfType.flatMap(({ code }) => code ?? []);
     return partition(ALL_VALUES.icmpCodes, codes).map((icmpCodes) => ({ protocol: "icmp", icmpTypes, icmpCodes }));
   });
 }

@@ -1,7 +1,11 @@
+/**
+ * Evaluating every pair of pods takes quadratic time. This module groups the endpoints and addresses that all rules
+ * treat alike, and evaluates only the pairs of groups that a rule or a default could allow.
+ */
 import { compareStrings, getOrInsert, must } from "@bulrush/base";
 import { type Family, isHostCidr, parseCidr } from "@bulrush/ip";
 import { canonicalDomain, matchesDomain } from "@bulrush/model";
-import { AddressTraits } from "../classes/address-traits.ts";
+import { AddressMemberships } from "../classes/address-memberships.ts";
 import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
 import { allRules } from "../classes/policy-chain.ts";
 import { TrafficClassifier } from "../classes/traffic-classes.ts";
@@ -20,8 +24,23 @@ export const CONNECTIVITY_LIMITS = { maxSteps: 5_000_000, maxConnections: 100_00
 interface Group {
   readonly party: Party;
   readonly targets: readonly Target[];
-  /** The traits of every address from which the party may send. Defaults to those of `party`. */
-  readonly sends?: Party["traits"];
+  /** The memberships of every address from which the party may send. Defaults to those of `party`. */
+  readonly sourceMemberships?: Party["memberships"];
+}
+
+type TargetFilter = (target: Target) => boolean;
+
+/** The connections that the caller asked for. */
+interface Filters {
+  readonly isSource: TargetFilter;
+  readonly isDestination: TargetFilter;
+  /** Tests for the requested namespaces. At least one end of a connection must be inside them. */
+  readonly isInside: TargetFilter;
+}
+
+interface Pair {
+  readonly source: Group;
+  readonly destination: Group;
 }
 
 /**
@@ -36,55 +55,59 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
   const states = [explainer.state];
   const { hostNetworkPods = [] } = options;
   const settings = hostNetworkPods.map(({ spec }) => explainer.settingsOf(spec?.nodeName ?? ""));
-  const traits = new AddressTraits(states, [...allRules(explainer), ...builtInMatches(explainer.state, settings)]);
+  const memberships = new AddressMemberships(states, [
+    ...allRules(explainer),
+    ...builtInMatches(explainer.state, settings),
+  ]);
   const nodeAddresses = allNodeAddresses(explainer);
-  const external = classifyExternal(states, traits, nodeAddresses);
-  const classes = classifyMembers(explainer, traits, external, hostNetworkPods);
+  const external = classifyExternal(states, memberships, nodeAddresses);
+  const classes = classifyMembers(explainer, memberships, external, hostNetworkPods);
   const shares = sharesOf(explainer, classes, options);
   const namespaces = options.namespaces && new Set(options.namespaces);
   const isInScope = ({ namespace }: Peer): boolean => namespace !== undefined && (namespaces?.has(namespace) ?? true);
-  const isSource = targetFilter(shares.flat(), options, "from");
-  const isDestination = targetFilter(shares.flat(), options, "to");
-  const isInside = (target: Target): boolean => "peer" in target && isInScope(target.peer);
+  const filters: Filters = {
+    isSource: targetFilter(shares.flat(), options, "from"),
+    isDestination: targetFilter(shares.flat(), options, "to"),
+    isInside: (target) => "peer" in target && isInScope(target.peer),
+  };
+
   const table = new ConnectionTable();
   const classifier = new TrafficClassifier(states);
   const incomplete = new Set<string>();
   const tooMany = `the limit of ${maxConnections} connections was reached`;
   let steps = 0;
   const spend = (count: number): void => {
-    if ((steps += count) > maxSteps) throw new LimitReached(`the limit of ${maxSteps} steps was reached`);
+    steps += count;
+    if (steps > maxSteps) throw new LimitReached(`the limit of ${maxSteps} steps was reached`);
     if (table.size > maxConnections) throw new LimitReached(tooMany);
   };
   try {
     for (const family of [4, 6] as const) {
-      const groups = groupsOf(family, explainer, traits, classes, shares, external);
-      const reachability = new Reachability({ explainer, traits, classifier, nodeAddresses, spend }, family);
-      const inside = narrow(groups, (target) => isSource(target) && isInside(target));
-      const outside = narrow(groups, (target) => isSource(target) && !isInside(target));
-      const insideDestinations = narrow(groups, (target) => isDestination(target) && isInside(target));
-      const connect = (source: Group, destination: Group): void => {
+      const groups = groupsOf(family, explainer, memberships, classes, shares, external);
+      const reachability = new Reachability({ explainer, memberships, classifier, nodeAddresses, spend }, family);
+      for (const { source, destination } of requestedPairs(reachability, groups, filters)) {
         spend(1);
         const traffic = reachability.between(source.party, destination.party);
-        for (const from of traffic.length === 0 ? [] : source.targets)
+        if (traffic.length === 0) continue;
+        for (const from of source.targets)
           for (const to of destination.targets) {
             spend(1);
             table.add(from, to, family, traffic);
           }
-      };
-      for (const source of inside)
-        for (const domain of narrow(domainsOf(reachability, source), isDestination)) connect(source, domain);
-      for (const pair of candidatePairs(reachability, inside, narrow(groups, isDestination))) connect(...pair);
-      for (const pair of candidatePairs(reachability, outside, insideDestinations)) connect(...pair);
+      }
     }
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;
     incomplete.add(error.message);
   }
-  const peers = new Map(shares.flat().flatMap(({ peer }) => (isInScope(peer) ? [[peer.id, peer]] : [])));
+
+  const peers = new Map<string, Peer>();
+  for (const { peer } of shares.flat()) if (isInScope(peer)) peers.set(peer.id, peer);
   const rows = [...table.rows().take(maxConnections + 1)];
   if (rows.length > maxConnections) incomplete.add(tooMany);
   const connections = rows.slice(0, maxConnections).map(({ from, to, ...connection }) => {
-    peers.set(from.id, from).set(to.id, to);
+    peers.set(from.id, from);
+    peers.set(to.id, to);
     return { from: from.id, to: to.id, ...connection };
   });
   return {
@@ -98,7 +121,7 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
 function groupsOf(
   family: Family,
   explainer: Explainer,
-  traits: AddressTraits,
+  memberships: AddressMemberships,
   classes: readonly (readonly Member[])[],
   shares: readonly (readonly Share[])[],
   external: readonly ExternalClass[],
@@ -109,20 +132,39 @@ function groupsOf(
     const address = endpoint.addresses.find((candidate) => candidate.family === family);
     if (address === undefined) return [];
     const remote = members.find((member) => nodeOf(member) !== nodeOf(endpoint));
-    const sends = sourceAddresses(explainer, endpoint).flatMap((each) => traits.of(each));
-    return { party: { address, traits: traits.of(address), endpoint, remote }, targets: shares[i] ?? [], sends };
+    const sourceMemberships = sourceAddresses(explainer, endpoint).flatMap((source) => memberships.of(source));
+    const party = { address, memberships: memberships.of(address), endpoint, remote };
+    return { party, targets: shares[i] ?? [], sourceMemberships };
   });
   if (internal.length === 0) return [];
-  return [
-    ...internal,
-    ...external
-      .filter(({ address }) => address.family === family)
-      .map((target) => ({ party: { address: target.address, traits: traits.of(target.address) }, targets: [target] })),
-  ];
+  const externalGroups = external
+    .filter(({ address }) => address.family === family)
+    .map((target): Group => {
+      const party = { address: target.address, memberships: memberships.of(target.address) };
+      return { party, targets: [target] };
+    });
+  return [...internal, ...externalGroups];
+}
+
+/** Yields the pairs to evaluate: first those from the requested namespaces, then those from elsewhere into them. */
+function* requestedPairs(
+  reachability: Reachability,
+  groups: readonly Group[],
+  { isSource, isDestination, isInside }: Filters,
+): Generator<Pair> {
+  const insideSources = narrow(groups, (target) => isSource(target) && isInside(target));
+  const outsideSources = narrow(groups, (target) => isSource(target) && !isInside(target));
+  const insideDestinations = narrow(groups, (target) => isDestination(target) && isInside(target));
+  for (const source of insideSources) {
+    const domains = narrow(domainsOf(reachability, source), isDestination);
+    for (const destination of domains) yield { source, destination };
+  }
+  yield* candidatePairs(reachability, insideSources, narrow(groups, isDestination));
+  yield* candidatePairs(reachability, outsideSources, insideDestinations);
 }
 
 /** Keeps the matching targets of each group, and drops the groups that have none. */
-function narrow(groups: readonly Group[], isKept: (target: Target) => boolean): readonly Group[] {
+function narrow(groups: readonly Group[], isKept: TargetFilter): readonly Group[] {
   return groups
     .map((group) => ({ ...group, targets: group.targets.filter(isKept) }))
     .filter(({ targets }) => targets.length > 0);
@@ -137,19 +179,25 @@ function* candidatePairs(
   reachability: Reachability,
   sources: readonly Group[],
   destinations: readonly Group[],
-): Generator<readonly [source: Group, destination: Group]> {
+): Generator<Pair> {
   if (sources.length === 0) return;
-  const members = indexBy(destinations, ({ party }) => party.traits.map(({ reference }) => reference));
+  // For each IP set or CIDR, the destinations that are in it, and those whose ingress rules refer to it.
+  const members = indexBy(destinations, ({ party }) => party.memberships.map(({ reference }) => reference));
   const referrers = indexBy(destinations, ({ party }) => reachability.side(party, "ingress").distinctions.references);
   const open = destinations.filter(({ party }) => reachability.isOpen(party, "ingress"));
-  const sizeOf = (lists: readonly (readonly Group[])[]): number => lists.reduce((sum, { length }) => sum + length, 0);
   for (const source of sources) {
-    const { party, sends = party.traits } = source;
-    const admitting = [open, ...sends.map(({ reference }) => referrers.get(reference) ?? [])];
-    const referred = reachability.side(party, "egress").distinctions.references.map((it) => members.get(it) ?? []);
-    const lists = !reachability.isOpen(party, "egress") && sizeOf(referred) < sizeOf(admitting) ? referred : admitting;
-    for (const destination of new Set(lists.flat())) yield [source, destination];
+    const { party, sourceMemberships = party.memberships } = source;
+    const byIngress = [open, ...sourceMemberships.map(({ reference }) => referrers.get(reference) ?? [])];
+    const { references } = reachability.side(party, "egress").distinctions;
+    const byEgress = references.map((reference) => members.get(reference) ?? []);
+    const isIsolated = !reachability.isOpen(party, "egress");
+    const candidates = isIsolated && totalLength(byEgress) < totalLength(byIngress) ? byEgress : byIngress;
+    for (const destination of new Set(candidates.flat())) yield { source, destination };
   }
+}
+
+function totalLength(lists: readonly (readonly Group[])[]): number {
+  return lists.reduce((sum, { length }) => sum + length, 0);
 }
 
 /**
@@ -159,7 +207,7 @@ function* candidatePairs(
 function domainsOf(reachability: Reachability, { party }: Group): readonly Group[] {
   const domains = new Set(reachability.side(party, "egress").rules.flatMap((rule) => rule.dst_domains ?? []));
   return [...domains].map((domain) => ({
-    party: { address: undefined, traits: [], domain },
+    party: { address: undefined, memberships: [], domain },
     targets: [{ peer: { id: domain, kind: "domain" }, endpoints: [] }],
   }));
 }
@@ -171,11 +219,7 @@ function indexBy(groups: readonly Group[], keysOf: (group: Group) => Iterable<st
 }
 
 /** Returns the predicate for the option `from` or `to`. */
-function targetFilter(
-  shares: readonly Share[],
-  options: ConnectivityOptions,
-  field: "from" | "to",
-): (target: Target) => boolean {
+function targetFilter(shares: readonly Share[], options: ConnectivityOptions, field: "from" | "to"): TargetFilter {
   const filter = options[field];
   if (filter === undefined) return () => true;
   const named = new Set(shares.filter((share) => isShareNamed(share, filter)));

@@ -1,7 +1,7 @@
 import { must } from "@bulrush/base";
 import { type Address, canonicalAddress, formatAddress, parseAddress } from "@bulrush/ip";
 import type { PodResource } from "@bulrush/model";
-import type { AddressTraits } from "../classes/address-traits.ts";
+import type { AddressMemberships } from "../classes/address-memberships.ts";
 import { classifyEndpoints, type Endpoint } from "../classes/endpoint-classes.ts";
 import type { ExternalClass } from "../classes/external-addresses.ts";
 import { hostChains, type PolicyChain } from "../classes/policy-chain.ts";
@@ -34,7 +34,7 @@ export function allNodeAddresses({ state }: Explainer): ReadonlySet<string> {
 /** Returns the classes of endpoints, followed by the classes of `hostNetworkPods`. */
 export function classifyMembers(
   explainer: Explainer,
-  traits: AddressTraits,
+  memberships: AddressMemberships,
   external: readonly ExternalClass[],
   hostNetworkPods: readonly PodResource[],
 ): readonly (readonly Member[])[] {
@@ -42,7 +42,7 @@ export function classifyMembers(
     const node = resolved.workload?.id.hostname ?? "";
     return hosts.length > 0 ? node : dropSettingsKey(explainer.settingsOf(node));
   };
-  const classes = classifyEndpoints([explainer], traits, nodeKeyOf).map((members) =>
+  const classes = classifyEndpoints([explainer], memberships, nodeKeyOf).map((members) =>
     members.map(([only]): Member => {
       const endpoint = must(only, "endpoint");
       const id = endpoint.resolved.workload?.id;
@@ -74,7 +74,10 @@ export function classifyMembers(
   const nodes = allNodeAddresses(explainer);
   const keyOf = (member: Member): string =>
     JSON.stringify([
-      sourceAddresses(explainer, member).map((address) => [traits.keyOf(address), nodes.has(formatAddress(address))]),
+      sourceAddresses(explainer, member).map((address) => [
+        memberships.keyOf(address),
+        nodes.has(formatAddress(address)),
+      ]),
       member.resolved.host,
       member.node && dropSettingsKey(explainer.settingsOf(member.node)),
     ]);

@@ -1,7 +1,7 @@
 import { getOrInsert } from "@bulrush/base";
 import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
-import type { AddressTraits, Trait } from "../classes/address-traits.ts";
+import type { AddressMemberships, Membership } from "../classes/address-memberships.ts";
 import { chainRules } from "../classes/policy-chain.ts";
 import type { TrafficClassifier } from "../classes/traffic-classes.ts";
 import {
@@ -31,7 +31,7 @@ import type { Member } from "./members.ts";
 /** A class of endpoints or external addresses, or a domain name, in one IP version. */
 export interface Party {
   readonly address: Address | undefined;
-  readonly traits: readonly Trait[];
+  readonly memberships: readonly Membership[];
   /** The endpoint that represents the class. */
   readonly endpoint?: Member;
   /** A member on a different node from `endpoint`, if the class has one. */
@@ -50,7 +50,7 @@ interface Side {
 /** The state shared by the IPv4 and IPv6 computations. */
 interface Context {
   readonly explainer: Explainer;
-  readonly traits: AddressTraits;
+  readonly memberships: AddressMemberships;
   readonly classifier: TrafficClassifier;
   readonly nodeAddresses: ReadonlySet<string>;
   /** Counts steps, and throws at a limit. */
@@ -58,7 +58,7 @@ interface Context {
 }
 
 /** A peer that no CIDR or IP set contains. */
-const UNMATCHED_PEER: Party = { address: undefined, traits: [] };
+const UNMATCHED_PEER: Party = { address: undefined, memberships: [] };
 const EXTERNAL_END: ResolvedEnd = { workload: undefined, host: undefined, address: undefined };
 
 /**
@@ -84,16 +84,18 @@ export class Reachability {
   /** Returns the traffic that a member of `source` may send to a different member of `destination`. */
   between(sender: Party, destination: Party): TrafficSet {
     const source = this.#withSourceAddress(sender, destination);
-    const egress = this.#withoutBuiltInDrops(this.#allowed(source, "egress", destination), source, destination);
+    const egressByPolicy = this.#allowed(source, "egress", destination);
+    const egress = this.#withoutBuiltInDrops(egressByPolicy, source, destination);
     if (egress.length === 0) return egress;
     const allowed = this.#intersect(egress, this.#allowed(destination, "ingress", source));
-    if (allowed.length === 0 || !(source.endpoint?.hosts.length || destination.endpoint?.hosts.length)) return allowed;
+    const crossesHostEndpoint = Boolean(source.endpoint?.hosts.length || destination.endpoint?.hosts.length);
+    if (allowed.length === 0 || !crossesHostEndpoint) return allowed;
     return this.#intersect(allowed, this.#allowedByHosts(source, destination));
   }
 
   /** Gives a party in the host network the address from which its node reaches the pods of `destination`. */
   #withSourceAddress(source: Party, destination: Party): Party {
-    const { explainer, traits } = this.#context;
+    const { explainer, memberships } = this.#context;
     const name = source.endpoint?.node;
     if (name === undefined) return source;
     const { resolved, addresses = [] } = representative(destination, source) ?? {};
@@ -102,7 +104,7 @@ export class Reachability {
     const pod = addresses.find(({ family }) => family === this.#family);
     if (node === undefined || peer === undefined || pod === undefined) return source;
     const { address } = sourceToRemotePod(explainer.state, node, explainer.nodeOf(peer), pod);
-    return address === undefined ? source : { ...source, address, traits: traits.of(address) };
+    return address === undefined ? source : { ...source, address, memberships: memberships.of(address) };
   }
 
   /** Returns whether `party` allows any traffic with peers that none of its `references` contains. */
@@ -132,10 +134,12 @@ export class Reachability {
   /** Removes what a node drops as a pod's traffic leaves the pod network, or as external traffic reaches the node. */
   #withoutBuiltInDrops(traffic: TrafficSet, source: Party, destination: Party): TrafficSet {
     if (traffic.length === 0 || destination.endpoint?.resolved.workload !== undefined) return traffic;
-    const [node, from, to, peer] = source.endpoint
-      ? ([source.endpoint.resolved.workload?.id.hostname, "workload", "network", destination] as const)
-      : ([destination.endpoint?.node, "network", "host", source] as const);
+    const isOutbound = source.endpoint !== undefined;
+    const node = isOutbound ? source.endpoint.resolved.workload?.id.hostname : destination.endpoint?.node;
     if (node === undefined) return traffic;
+    const from = isOutbound ? "workload" : "network";
+    const to = isOutbound ? "network" : "host";
+    const peer = isOutbound ? destination : source;
     const { explainer, nodeAddresses } = this.#context;
     const state = explainer.state;
     const settings = explainer.settingsOf(node);
@@ -144,7 +148,7 @@ export class Reachability {
     const key = peer.address ? `${nodeAddresses.has(formatAddress(peer.address))}${peerKey(side, peer)}` : "";
     const allowed = getOrInsert(side.allowed, key, () =>
       this.#select(side.rules, source, destination, ({ packet }) => {
-        const hop = { node, settings, from, to, arriving: packet, packet, translates: false };
+        const hop = { node, settings, from, to, arriving: packet, packet, translates: false } as const;
         return builtInDrop(state, hop, () => false) === undefined;
       }),
     );
@@ -192,7 +196,8 @@ export class Reachability {
     };
     const classes = classifier.classify(rules);
     spend(classes.length);
-    return this.#intern(unionOf(classes.filter((traffic) => isAllowed(contextOf(traffic)))));
+    const allowed = classes.filter((traffic) => isAllowed(contextOf(traffic)));
+    return this.#intern(unionOf(allowed));
   }
 
   #intersect(a: TrafficSet, b: TrafficSet): TrafficSet {
@@ -210,12 +215,13 @@ function sideOf(rules: readonly DataplaneRule[], direction: Direction): Side {
 }
 
 /** Returns a key that is equal for peers that the rules of `side` treat alike. */
-function peerKey({ distinctions }: Side, { domain, traits }: Party): string {
-  return domain ?? distinctions.of(traits).join();
+function peerKey({ distinctions }: Side, { domain, memberships }: Party): string {
+  return domain ?? distinctions.of(memberships).join();
 }
 
 /** Prefers a pod that is not on the host endpoint's node, because traffic within a node bypasses the host endpoint. */
 function representative({ endpoint, remote }: Party, other: Party): Member | undefined {
   const node = other.endpoint?.node;
-  return node !== undefined && endpoint?.resolved.workload?.id.hostname === node ? (remote ?? endpoint) : endpoint;
+  const isOnSameNode = node !== undefined && endpoint?.resolved.workload?.id.hostname === node;
+  return isOnSameNode ? (remote ?? endpoint) : endpoint;
 }

@@ -24,8 +24,9 @@ interface Row extends Pick<FlowChange, "before" | "after" | "sides"> {
 }
 
 /**
- * Merges differences into rows. A row whose ends have a rank above 0 is listed only if it has a cause that no row of a
- * lower rank has, so the list is empty only if nothing was added.
+ * Merges differences into rows. One edited rule changes the flows of many hypothetical peers, which would bury those of
+ * real workloads. A row is therefore listed only if it has a cause that no row with likelier ends (a lower rank) has.
+ * The list is empty only if no difference was added.
  */
 export class ChangeTable {
   readonly #rows = new Map<string, Row>();
@@ -49,10 +50,10 @@ export class ChangeTable {
     const sides = sideChanges(before, after);
     const causes = causesOf(found, sides);
     const isOpened = after?.verdict === "allow";
+    // A flow within a party goes to its second member.
     const toName = to.ends[from === to ? 1 : 0]?.name;
     for (const assignment of found.assignments().take(MAX_ALTERNATIVES)) {
       const source = this.#names.of(from, found.source, assignment, isOpened, from.ends[0].name);
-      // A flow within a party goes to its second member.
       const destination = this.#names.of(to, found.destination, assignment, isOpened, toName);
       const key = JSON.stringify([source.name, destination.name, sides]);
       const row = getOrInsert(
@@ -74,43 +75,63 @@ export class ChangeTable {
 
   /** @param families The IP versions that were compared. `dns` is the party of the assumed cluster DNS. */
   result(families: readonly Family[], dns: Party | undefined): Pick<Comparison, "changes" | "members" | "losesDns"> {
-    const seen = new Set<string>();
-    const byRank = Map.groupBy(this.#rows.values(), ({ source, destination }) => source.rank + destination.rank);
-    const rows = [...byRank]
-      .sort(([a], [b]) => a - b)
-      .flatMap(([, group]) => {
-        const kept = group.filter(({ causes }) => causes.some((cause) => !seen.has(cause)));
-        for (const { causes } of kept) for (const cause of causes) seen.add(cause);
-        return kept;
-      })
-      .sort((a, b) => this.#compare(a.source, b.source) || this.#compare(a.destination, b.destination));
-    const isDns = ({ party }: Named): boolean =>
-      party === dns ||
-      party.ends.some(({ name }) =>
-        this.#cluster.pods.some((pods) => isClusterDns(pods.get(name)?.labels ?? new Map())),
-      );
-    // A policy that is retired with its workload leaves only hypothetical pods without DNS.
-    const [oldPods, pods] = this.#cluster.pods;
-    const retiresPods = oldPods?.keys().some((name) => !pods?.has(name));
-    const exists = ({ members, needsLabels }: Named): boolean =>
-      !members[0]?.isPossible || !(needsLabels || retiresPods);
-    const losers = rows.filter(
-      ({ after, destination, hits }) =>
-        after === "deny" && isDns(destination) && intersectionOf([...hits[4], ...hits[6]], [DNS_QUERY]).length > 0,
-    );
+    const rows = rowsWithNewCauses(this.#rows.values());
+    rows.sort((a, b) => this.#compare(a.source, b.source) || this.#compare(a.destination, b.destination));
+    const ends = rows.flatMap(({ source, destination }) => [source, destination]);
     return {
       changes: rows.map((row) => changeOf(row, families)),
-      members: Object.fromEntries(
-        rows.flatMap(({ source, destination }) => [source, destination].map(({ name, members }) => [name, members])),
-      ),
-      losesDns: [...new Set(losers.flatMap(({ source }) => (exists(source) ? source.name : [])))],
+      members: Object.fromEntries(ends.map(({ name, members }) => [name, members])),
+      losesDns: this.#sourcesLosingDns(rows, dns),
     };
   }
 
-  #compare(a: Named, b: Named): number {
-    const [x = 0, y = 0] = [a, b].map(({ party }) => this.#order.get(party) ?? this.#order.size);
-    return x - y || compareStrings(a.name, b.name);
+  /** Returns the names of the sources that probably exist and can no longer query the cluster DNS. */
+  #sourcesLosingDns(rows: readonly Row[], assumedDns: Party | undefined): string[] {
+    // A policy that is retired with its workload leaves only hypothetical pods without DNS.
+    const [podsBefore, podsAfter] = this.#cluster.pods;
+    const retiresPods = podsBefore?.keys().some((name) => !podsAfter?.has(name));
+    const names = new Set<string>();
+    for (const { source, destination, after, hits } of rows) {
+      if (after !== "deny") continue;
+      const isToDns = destination.party === assumedDns || this.#hasDnsPod(destination.party);
+      if (!isToDns) continue;
+      const deniedQueries = intersectionOf([...hits[4], ...hits[6]], [DNS_QUERY]);
+      const isHypothetical = source.members[0]?.isPossible && (source.needsLabels || retiresPods);
+      if (deniedQueries.length > 0 && !isHypothetical) names.add(source.name);
+    }
+    return [...names];
   }
+
+  #hasDnsPod({ ends }: Party): boolean {
+    const isDnsPod = (name: string): boolean =>
+      this.#cluster.pods.some((pods) => isClusterDns(pods.get(name)?.labels ?? new Map()));
+    return ends.some(({ name }) => isDnsPod(name));
+  }
+
+  #compare(a: Named, b: Named): number {
+    return this.#positionOf(a) - this.#positionOf(b) || compareStrings(a.name, b.name);
+  }
+
+  /** Possible parties come after all known ones. */
+  #positionOf({ party }: Named): number {
+    return this.#order.get(party) ?? this.#order.size;
+  }
+}
+
+/** Keeps the rows that have a cause that no row of a lower rank has. */
+function rowsWithNewCauses(rows: Iterable<Row>): Row[] {
+  const byRank = Map.groupBy(rows, ({ source, destination }) => source.rank + destination.rank);
+  const ascending = [...byRank].sort(([a], [b]) => a - b);
+  const listedCauses = new Set<string>();
+  const listed: Row[] = [];
+  for (const [, rowsOfRank] of ascending) {
+    const kept = rowsOfRank.filter(({ causes }) => causes.some((cause) => !listedCauses.has(cause)));
+    for (const row of kept) {
+      listed.push(row);
+      for (const cause of row.causes) listedCauses.add(cause);
+    }
+  }
+  return listed;
 }
 
 /**
@@ -141,7 +162,8 @@ function changeOf({ source, destination, before, after, sides, hits }: Row, fami
   for (const { family, set } of sets)
     for (const traffic of set) {
       const key = JSON.stringify(traffic);
-      merged.set(key, { ...traffic, ipVersions: [...(merged.get(key)?.ipVersions ?? []), family] });
+      const otherVersions = merged.get(key)?.ipVersions ?? [];
+      merged.set(key, { ...traffic, ipVersions: [...otherVersions, family] });
     }
   return {
     from: source.name,

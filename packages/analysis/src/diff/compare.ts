@@ -4,7 +4,7 @@ import { netsOf } from "../classes/policy-chain.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Explorer } from "../peers/explore.ts";
 import type { OpenState } from "../peers/open-state.ts";
-import { knownParties, type Party } from "../peers/parties.ts";
+import { type KnownParties, knownParties, type Party } from "../peers/parties.ts";
 import { PossibleParties } from "../peers/possible-parties.ts";
 import { LimitReached, Search } from "../peers/search.ts";
 import { changedServices } from "../peers/services.ts";
@@ -12,6 +12,22 @@ import { ChangeTable } from "./change-table.ts";
 import type { Comparison } from "./comparison.ts";
 
 const DIRECTIONS = ["egress", "ingress"] as const;
+
+/** What the steps of one comparison share. */
+interface Context {
+  readonly cluster: Cluster;
+  readonly search: Search;
+  readonly known: KnownParties;
+  readonly possible: PossibleParties;
+  readonly table: ChangeTable;
+  /** Everything that a policy or profile can apply to. */
+  readonly subjects: readonly Party[];
+  /** The subjects that are not in the input. */
+  readonly possibleSubjects: readonly Party[];
+  readonly hasNewSettings: boolean;
+  /** Whether the settings, the pod network or the addresses of a host differ between the states. */
+  readonly isRearranged: boolean;
+}
 
 /**
  * Finds the flows whose verdict differs between two states of a cluster. The inputs must have the policies that matter,
@@ -32,14 +48,15 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
   const search = new Search(cluster, maxFlows);
   const parties = [...known.workloads, ...known.hosts, ...known.addresses];
   const table = new ChangeTable(cluster, parties);
-  const hostPods = [onlyOnHosts(before, after), onlyOnHosts(after, before)];
+  const removedHostPods = onlyOnHosts(before, after);
+  const addedHostPods = onlyOnHosts(after, before);
   const possibleSubjects = possible.subjects(known.hosts);
-  const newWorkloads = known.workloads.filter(({ ends }) => ends[0].versions[0] === undefined);
   const subjects = [
     ...known.workloads,
     ...known.hosts,
     ...possibleSubjects,
-    ...hostPods.flatMap((names, index) => names.map((name) => possible.hostPod(name, index))),
+    ...removedHostPods.map((name) => possible.hostPod(name, 0)),
+    ...addedHostPods.map((name) => possible.hostPod(name, 1)),
   ];
   const hasNewSettings = cluster.settingsNodes.some((node) => {
     const [old, next] = cluster.states.map(({ explainer }) => explainer.settingsOf(node));
@@ -49,68 +66,14 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
   const hasNewNetwork = !sameValue(oldNetwork, nextNetwork);
   const isRearranged = hasNewSettings || hasNewNetwork || known.hosts.some(isMoved);
 
-  /** Finds what the policies of `chosen` decide differently. */
-  const compareSubjects = (explorer: Explorer, chosen: readonly Party[]): void => {
-    for (const subject of chosen) {
-      for (const direction of DIRECTIONS) {
-        explorer.knownPeers(subject, direction);
-        explorer.possiblePeers(subject, direction);
-      }
-      if (possible.dns) explorer.pair(subject, "egress", possible.dns);
-      // Unless a rule or a setting singles nodes out, a node is like any other address.
-      for (const node of possible.nodes)
-        if (hasNewSettings || explorer.canMatch(subject.ends[0], "egress", node))
-          explorer.pair(subject, "egress", node);
-    }
-  };
-  /** Evaluates pairs for which it is not enough to evaluate each end with an address. */
-  const compareWith = (explorer: Explorer, peers: readonly Party[], chosen = subjects): void => {
-    for (const subject of chosen)
-      for (const peer of peers) for (const direction of DIRECTIONS) explorer.pair(subject, direction, peer);
-  };
-  /** Finds the pods outside the input whose policies admit a new workload. Its own rules do not tell them apart. */
-  const findGrants = (family: Family): void => {
-    const explorer = new Explorer({ cluster, search, known, possible }, family, (found, from, to) => {
-      // A profile, which allows by default, has no tier.
-      if (found.verdicts[1]?.ingress?.tier) table.add(found, from, to);
-    });
-    for (const client of newWorkloads) for (const server of possibleSubjects) explorer.pair(server, "ingress", client);
-  };
+  const context = { cluster, search, known, possible, table, subjects, possibleSubjects, hasNewSettings, isRearranged };
   const families: Family[] = [];
   const incomplete: string[] = [];
   try {
     for (const family of [4, 6] as const) {
       if (family === 6 && !table.isEmpty && !mentionsIpv6(cluster, parties)) break;
       families.push(family);
-      const explorer = new Explorer({ cluster, search, known, possible }, family, (...found) => table.add(...found));
-      compareSubjects(explorer, subjects);
-      findGrants(family);
-      // A node's source address and its exemptions depend on where both ends are, which neither end's policy shows.
-      compareWith(
-        explorer,
-        known.hosts,
-        isRearranged ? subjects : [...known.hosts, ...known.workloads.filter(isMoved)],
-      );
-      for (const [service, use] of changedServices(cluster, known.hosts, family)) {
-        // Nodes translate an external IP for their pods too, whoever else has that address.
-        const inside = use === "clusterIps" || use === "externalIps" ? subjects : [];
-        for (const client of [...inside, ...(use === "clusterIps" ? [] : [...known.addresses, possible.networkSet])])
-          if (client.ends[0].versions.every(Boolean)) explorer.pair(client, "egress", service);
-        if (inside.length > 0) explorer.possiblePeers(service, "ingress");
-      }
-      // A name may matter only in some network. Tried earlier, each name would repeat the differences of the networks.
-      for (const subject of table.isEmpty ? subjects : []) explorer.domains(subject, true);
-      // The labels that a changed pod inherits rarely decide, and trying them with every subject is slow.
-      const changed = table.isEmpty ? possible.changedPods(known) : [];
-      compareSubjects(explorer, changed);
-      compareWith(explorer, changed);
-      // Every policy that isolates pods would also be listed for these hosts.
-      const openHosts = table.isEmpty ? possible.openHosts() : [];
-      compareSubjects(explorer, openHosts);
-      for (const [pod, host] of table.isEmpty ? possible.movedPods(known.workloads) : []) {
-        compareSubjects(explorer, [pod]);
-        compareWith(explorer, [host], [pod]);
-      }
+      compareFamily(context, family);
     }
     // This holds without any policy too: a host endpoint denies by default, and a tunnel goes past it.
     if (table.isEmpty && hasNewNetwork && before.hasAllNodes !== true)
@@ -124,6 +87,7 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
   // A deployer may keep a Namespace whose manifest is gone, so its deletion must not turn a change into none.
   if (table.isEmpty && after.deletedNamespaces?.length)
     return compareStates(before, { ...after, deletedNamespaces: [] }, maxFlows);
+  const removedNamespaces = (after.deletedNamespaces ?? []).map((name) => `namespace ${name}`);
   const [added = [], removed = []] = known.missing;
   return {
     ...table.result(families, possible.dns),
@@ -131,9 +95,94 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
     incomplete: [...search.classifier.incomplete, ...incomplete],
     endpointClasses: parties.length,
     trafficClasses: search.trafficClasses,
-    added: [...added, ...(hostPods[1] ?? [])],
-    removed: [...removed, ...(hostPods[0] ?? []), ...(after.deletedNamespaces ?? []).map((it) => `namespace ${it}`)],
+    added: [...added, ...addedHostPods],
+    removed: [...removed, ...removedHostPods, ...removedNamespaces],
   };
+}
+
+/** Adds the differences of one IP version to the table. */
+function compareFamily(context: Context, family: Family): void {
+  const { known, table, subjects, isRearranged } = context;
+  const explorer = new Explorer(context, family, (found, from, to) => table.add(found, from, to));
+  compareSubjects(context, explorer, subjects);
+  findGrants(context, family);
+  // A node's source address and its exemptions depend on where both ends are, which neither end's policy shows.
+  const peersOfHosts = isRearranged ? subjects : [...known.hosts, ...known.workloads.filter(isMoved)];
+  comparePairs(explorer, peersOfHosts, known.hosts);
+  compareServices(context, explorer, family);
+  compareRareCases(context, explorer);
+}
+
+/** Finds what the policies of `subjects` decide differently. */
+function compareSubjects({ possible, hasNewSettings }: Context, explorer: Explorer, subjects: readonly Party[]): void {
+  for (const subject of subjects) {
+    for (const direction of DIRECTIONS) {
+      explorer.knownPeers(subject, direction);
+      explorer.possiblePeers(subject, direction);
+    }
+    if (possible.dns) explorer.pair(subject, "egress", possible.dns);
+    // Unless a rule or a setting singles nodes out, a node is like any other address.
+    for (const node of possible.nodes)
+      if (hasNewSettings || explorer.canMatch(subject.ends[0], "egress", node)) explorer.pair(subject, "egress", node);
+  }
+}
+
+/** Evaluates every subject with every peer, for the cases in which a peer's address alone does not decide. */
+function comparePairs(explorer: Explorer, subjects: readonly Party[], peers: readonly Party[]): void {
+  for (const subject of subjects) {
+    for (const peer of peers) {
+      for (const direction of DIRECTIONS) explorer.pair(subject, direction, peer);
+    }
+  }
+}
+
+/** Finds the pods outside the input whose policies admit a new workload. Its own rules do not tell them apart. */
+function findGrants(context: Context, family: Family): void {
+  const { known, table, possibleSubjects } = context;
+  const explorer = new Explorer(context, family, (found, from, to) => {
+    const [, after] = found.verdicts;
+    // Only a policy counts as a grant. A profile, which allows by default, has no tier.
+    if (after?.ingress?.tier) table.add(found, from, to);
+  });
+  const newWorkloads = known.workloads.filter(({ ends }) => ends[0].versions[0] === undefined);
+  for (const client of newWorkloads) for (const server of possibleSubjects) explorer.pair(server, "ingress", client);
+}
+
+function compareServices({ cluster, known, possible, subjects }: Context, explorer: Explorer, family: Family): void {
+  for (const { service, use } of changedServices(cluster, known.hosts, family)) {
+    // Nodes translate an external IP for their pods too, whoever else has that address.
+    const internalClients = use === "clusterIps" || use === "externalIps" ? subjects : [];
+    const externalClients = use === "clusterIps" ? [] : [...known.addresses, possible.networkSet];
+    for (const client of [...internalClients, ...externalClients]) {
+      const existsInBothStates = client.ends[0].versions.every(Boolean);
+      if (existsInBothStates) explorer.pair(client, "egress", service);
+    }
+    if (internalClients.length > 0) explorer.possiblePeers(service, "ingress");
+  }
+}
+
+/** Runs the slow or repetitive searches. They only serve to prove that nothing changed, so a difference ends them. */
+function compareRareCases(context: Context, explorer: Explorer): void {
+  const { known, possible, table, subjects } = context;
+  if (!table.isEmpty) return;
+  // A domain name may matter only in some network. Tried earlier, each name would repeat the networks' differences.
+  for (const subject of subjects) explorer.domains(subject, true);
+
+  if (!table.isEmpty) return;
+  // The labels that a changed pod inherits rarely decide, and trying them with every subject is slow.
+  const changedPods = possible.changedPods(known);
+  compareSubjects(context, explorer, changedPods);
+  comparePairs(explorer, subjects, changedPods);
+
+  if (!table.isEmpty) return;
+  // Tried earlier, these hosts would be listed for every policy that isolates pods.
+  compareSubjects(context, explorer, possible.openHosts());
+
+  if (!table.isEmpty) return;
+  for (const { pod, host } of possible.movedPods(known.workloads)) {
+    compareSubjects(context, explorer, [pod]);
+    comparePairs(explorer, [pod], [host]);
+  }
 }
 
 const NO_CHANGES: Comparison = {

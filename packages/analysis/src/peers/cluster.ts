@@ -4,12 +4,12 @@ import { isPendingEndpoint, sameValue, type Update, type WorkloadEndpoint } from
 import { parseProfileName } from "@bulrush/convert";
 import type { DataplaneRule } from "@bulrush/proto";
 import { builtInMatches } from "@bulrush/verdict";
-import { AddressTraits } from "../classes/address-traits.ts";
+import { AddressMemberships } from "../classes/address-memberships.ts";
 import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
 import { allRules } from "../classes/policy-chain.ts";
 import type { Distinctions } from "./distinctions.ts";
 import { ANY_NODE, OpenState, scopedSettings } from "./open-state.ts";
-import { Possible, type PossibleSpec, type Surroundings } from "./possible.ts";
+import { Possible, type PossibleSpec, type PeerContext } from "./possible.ts";
 
 /** One cluster state to analyze. It may be only a part of the cluster. */
 export interface Input {
@@ -26,10 +26,10 @@ export interface Input {
 }
 
 /** The facts that the analysis needs about all compared states of a cluster. */
-export class Cluster implements Surroundings {
+export class Cluster implements PeerContext {
   readonly states: readonly OpenState[];
   readonly definedProfiles: ReadonlySet<string>;
-  readonly changed: Surroundings["changed"];
+  readonly changed: PeerContext["changed"];
   /** The namespaces that have a policy or that differ between the states. Any other is like an unknown one. */
   readonly namespaces: readonly string[];
   /** The profiles that differ between the states and belong to no namespace or service account. */
@@ -41,7 +41,7 @@ export class Cluster implements Surroundings {
   /** Every rule of every state, including the built-in ones. */
   readonly rules: readonly DataplaneRule[];
   readonly inputs: readonly Input[];
-  readonly traits: AddressTraits;
+  readonly memberships: AddressMemberships;
   readonly external: readonly ExternalClass[];
   readonly #networks = new Map<string, readonly ExternalClass[]>();
   #possibles = 0;
@@ -77,8 +77,8 @@ export class Cluster implements Surroundings {
       return [...allRules(explainer), ...builtInMatches(state, nodes)];
     });
     const dataplanes = states.map(({ state }) => state);
-    this.traits = new AddressTraits(dataplanes, this.rules);
-    this.external = classifyExternal(dataplanes, this.traits);
+    this.memberships = new AddressMemberships(dataplanes, this.rules);
+    this.external = classifyExternal(dataplanes, this.memberships);
   }
 
   possible(spec: PossibleSpec): Possible {
@@ -91,7 +91,7 @@ export class Cluster implements Surroundings {
     return getOrInsert(this.#networks, key, () => {
       const kinds = this.external
         .filter(({ address }) => address.family === family)
-        .map((network) => ({ network, found: distinctions.of(this.traits.of(network.address)) }))
+        .map((network) => ({ network, found: distinctions.of(this.memberships.of(network.address)) }))
         .sort((a, b) => a.found.length - b.found.length);
       return [...Map.groupBy(kinds, ({ found }) => found.join()).values()].map(([it]) => must(it, "kind").network);
     });

@@ -108,7 +108,11 @@ function negate(value: boolean | Variable): boolean | Variable {
 }
 
 /** Evaluates a conjunction, which `false` decides, or a disjunction, which `true` decides. */
-function combine<T>(operands: readonly T[], decisive: boolean, valueOf: (operand: T) => boolean | Variable) {
+function combine<T>(
+  operands: readonly T[],
+  decisive: boolean,
+  valueOf: (operand: T) => boolean | Variable,
+): boolean | Variable {
   let undecided: Variable | undefined;
   for (const operand of operands) {
     const value = valueOf(operand);
@@ -125,7 +129,11 @@ function isTerm(node: SelectorNode): node is Term {
 }
 
 /** Returns a value for each way in which the terms of `conditions` can treat a variable. */
-function valuesOf(variable: Variable, conditions: readonly Condition[], spend: (steps: number) => void) {
+function valuesOf(
+  variable: Variable,
+  conditions: readonly Condition[],
+  spend: (steps: number) => void,
+): Set<string | undefined> {
   const terms: Term[] = [];
   const collect = (condition: Condition): void => {
     if (typeof condition === "boolean") return;
@@ -142,12 +150,14 @@ function valuesOf(variable: Variable, conditions: readonly Condition[], spend: (
     ...new Set(
       terms.flatMap((term) => {
         if (term.op === Op.has || !ops.includes(term.op)) return [];
-        return term.op === Op.in || term.op === Op.notIn ? [...term.values] : "value" in term ? term.value : [];
+        if (term.op === Op.in || term.op === Op.notIn) return [...term.values];
+        return "value" in term ? term.value : [];
       }),
     ),
   ];
   const substrings = operands(Op.contains);
   if (substrings.length > MAX_SUBSTRINGS) spend(Infinity);
+  // One text for each subset of the substrings.
   const middles = substrings.reduce(
     (all, text) => all.flatMap((middle) => [middle, middle + text + WILDCARD]),
     [WILDCARD],

@@ -1,6 +1,6 @@
-import type { Exhaustive } from "@bulrush/base";
+import { type Exhaustive, getOrInsert } from "@bulrush/base";
 import type { DataplaneRule, DisplayFields, OnEachSide } from "@bulrush/proto";
-import type { Trait } from "../classes/address-traits.ts";
+import type { Membership } from "../classes/address-memberships.ts";
 
 /** The source or the destination, as rule fields name them. */
 export type Role = "src" | "dst";
@@ -30,11 +30,11 @@ export class Distinctions {
       ...((role === "dst" && rule.dst_ip_port_set_ids) || []),
     ]);
     this.sets = new Set(sets.sort());
-    const lists = new Set(
-      rules.flatMap((rule) => [rule[`${role}_net`]?.join() ?? [], rule[`not_${role}_net`]?.join() ?? []].flat()),
-    );
-    for (const [i, list] of [...lists].entries())
-      for (const net of list.split(",")) this.#lists.set(net, [...(this.#lists.get(net) ?? []), i]);
+    const netFields = rules.flatMap((rule) => [rule[`${role}_net`], rule[`not_${role}_net`]]);
+    // Joining makes equal lists equal strings, of which the set keeps one.
+    const lists = new Set(netFields.filter((nets) => nets !== undefined).map((nets) => nets.join()));
+    for (const [index, list] of [...lists].entries())
+      for (const net of list.split(",")) getOrInsert(this.#lists, net, () => []).push(index);
     this.key = [...this.sets, ...lists].join(" ");
   }
 
@@ -43,9 +43,9 @@ export class Distinctions {
     return [...this.sets, ...this.#lists.keys()];
   }
 
-  /** Returns what the rules can tell about an address with these traits. They treat equal results alike. */
-  of(traits: readonly Trait[]): string[] {
-    const found = traits.flatMap(({ reference, id }) =>
+  /** Returns the IP sets and lists of these rules that contain an address. The rules treat equal results alike. */
+  of(memberships: readonly Membership[]): string[] {
+    const found = memberships.flatMap(({ reference, id }) =>
       this.sets.has(reference) ? `set ${id}` : (this.#lists.get(reference) ?? []).map((list) => `list ${list}`),
     );
     return [...new Set(found)].sort();

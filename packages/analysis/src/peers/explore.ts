@@ -2,7 +2,7 @@ import { getOrInsert, must } from "@bulrush/base";
 import { type Address, type Family, parseAddress } from "@bulrush/ip";
 import { allNodeAddresses, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
 import { type Direction, isNodeAddress } from "@bulrush/verdict";
-import type { Trait } from "../classes/address-traits.ts";
+import type { Membership } from "../classes/address-memberships.ts";
 import type { Cluster } from "./cluster.ts";
 import { WILDCARD } from "./conditions.ts";
 import { Distinctions } from "./distinctions.ts";
@@ -17,11 +17,11 @@ export const MAX_ALTERNATIVES = 20;
 /** Receives each difference with its parties. It may receive one difference more than once. */
 export type DifferenceListener = (found: Difference, source: Party, destination: Party) => void;
 
-/** A known workload, address or host, with one of its addresses in each state and the traits of that address. */
+/** A known workload, address or host, with one of its addresses in each state and the memberships of that address. */
 interface KnownPeer {
   readonly party: Party;
   readonly addresses: readonly (readonly Address[])[];
-  readonly traits: readonly (readonly Trait[])[];
+  readonly memberships: readonly (readonly Membership[])[];
   /** Built-in rules treat the address of a node unlike others. */
   readonly isNode: boolean;
 }
@@ -162,8 +162,8 @@ export class Explorer {
     return getOrInsert(this.#kinds, distinctions.key, () => {
       const peers = this.#peers ?? this.#indexPeers();
       const listed = new Set(distinctions.references.flatMap((reference) => this.#members.get(reference) ?? []));
-      const groups = Map.groupBy(listed, ({ traits, isNode }) =>
-        JSON.stringify([isNode, traits.map((each) => distinctions.of(each))]),
+      const groups = Map.groupBy(listed, ({ memberships, isNode }) =>
+        JSON.stringify([isNode, memberships.map((each) => distinctions.of(each))]),
       );
       const rest = { [Symbol.iterator]: () => peers.values().filter((peer) => !listed.has(peer)) };
       return [...groups.values(), ...(listed.size < peers.length ? [rest] : [])];
@@ -171,12 +171,17 @@ export class Explorer {
   }
 
   #indexPeers(): readonly KnownPeer[] {
-    const { states, traits } = this.#cluster;
+    const { states, memberships } = this.#cluster;
     const { workloads, addresses, hosts } = this.#known;
     const peerOf = (party: Party, all: readonly (readonly Address[])[]): KnownPeer => {
       const own = all.map((list) => list.filter(({ family }) => family === this.#family));
       const isNode = states.some(({ state }, index) => own[index]?.some((address) => isNodeAddress(state, address)));
-      return { party, addresses: own, traits: own.map(([address]) => (address ? traits.of(address) : [])), isNode };
+      return {
+        party,
+        addresses: own,
+        memberships: own.map(([address]) => (address ? memberships.of(address) : [])),
+        isNode,
+      };
     };
     // A peer that is missing from a state has differences of its own, which it reports as a subject.
     this.#peers = [...workloads, ...addresses, ...hosts]
@@ -192,7 +197,7 @@ export class Explorer {
         ].map((all) => peerOf(party, all));
       });
     for (const peer of this.#peers)
-      for (const reference of new Set(peer.traits.flat().map((trait) => trait.reference)))
+      for (const reference of new Set(peer.memberships.flat().map((membership) => membership.reference)))
         getOrInsert(this.#members, reference, () => []).push(peer);
     return this.#peers;
   }

@@ -41,10 +41,10 @@ export interface KnownParties {
 }
 
 export function knownParties(cluster: Cluster): KnownParties {
-  const { states, traits } = cluster;
+  const { states, memberships } = cluster;
   const explainers = states.map(({ explainer }) => explainer);
   const nodeKeyOf = nodeKeys(states);
-  const classes = classifyEndpoints(explainers, traits, ({ resolved, hosts }, index) =>
+  const classes = classifyEndpoints(explainers, memberships, ({ resolved, hosts }, index) =>
     nodeKeyOf(index, resolved.workload?.id.hostname ?? "", hosts.length > 0),
   ).filter(([versions]) => !versions?.some((endpoint) => isPossibleHost(endpoint?.resolved.host?.name ?? "")));
   const isWorkload = ([versions]: readonly EndpointVersions[]): boolean =>
@@ -67,7 +67,7 @@ export function knownParties(cluster: Cluster): KnownParties {
       const all = node ? allNodeAddresses(node).flatMap((text) => parseAddress(text) ?? []) : [];
       return [
         version.isHost && nodeKeyOf(index, version.node ?? "", true),
-        [...version.addresses, ...all].map((address) => traits.keyOf(address)),
+        [...version.addresses, ...all].map((address) => memberships.keyOf(address)),
         node && [nodeAddresses(node).tunnels.map(({ kind }) => kind), subnetOf(cluster, version.node)],
       ];
     });

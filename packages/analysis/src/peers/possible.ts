@@ -46,7 +46,7 @@ export interface PossibleSpec {
 }
 
 /** The states that possible peers live in, and what the input says about their namespaces and service accounts. */
-export interface Surroundings {
+export interface PeerContext {
   readonly states: readonly OpenState[];
   /** The profiles that the input defines. A namespace or service account without one can have any labels. */
   readonly definedProfiles: ReadonlySet<string>;
@@ -68,17 +68,17 @@ const NAME_ALIASES: ReadonlyMap<string, string> = new Map([
 export class Possible {
   readonly spec: PossibleSpec;
   readonly #id: string;
-  readonly #surroundings: Surroundings;
+  readonly #context: PeerContext;
   readonly #conditions = new Map<string, Condition>();
   readonly #variables = new Map<string, Variable>();
   readonly #labels: readonly UnknownLabels[];
 
   /** @param id Differs between the peers of one flow. */
-  constructor(id: string, spec: PossibleSpec, surroundings: Surroundings) {
+  constructor(id: string, spec: PossibleSpec, context: PeerContext) {
     this.spec = spec;
     this.#id = `${id} `;
-    this.#surroundings = surroundings;
-    this.#labels = surroundings.states.map((_, index) => ({
+    this.#context = context;
+    this.#labels = context.states.map((_, index) => ({
       read: (label, valueOf) => this.#read(index, label, valueOf),
       variableOf: (label) => this.#id + (NAME_ALIASES.get(label) ?? label),
     }));
@@ -89,7 +89,7 @@ export class Possible {
     const text = selector.toString();
     const { facts, profile } = this.spec;
     const isInherited = text.includes(NAMESPACE_LABEL_PREFIX) || text.includes(SERVICE_ACCOUNT_LABEL_PREFIX);
-    const differs = facts || profile !== undefined || (isInherited && this.#surroundings.changed.namespaces.length > 0);
+    const differs = facts || profile !== undefined || (isInherited && this.#context.changed.namespaces.length > 0);
     const name = `${differs ? index : ""} ${text}`;
     return getOrInsert(this.#conditions, name, () => {
       const { root } = typeof selector === "string" ? parseSelector(selector) : selector;
@@ -113,7 +113,7 @@ export class Possible {
       return and(this.matches(index, set.selector), or(...set.port.split(", ").map(isNamed)));
     if (set.kind !== "service") return this.matches(index, set.selector);
 
-    const { states } = this.#surroundings;
+    const { states } = this.#context;
     const [namespace = "", name = ""] = set.service.split("/");
     const inNamespace = term(compareLabel(Op.equal, NAMESPACE_LABEL, namespace));
     const spec = states[index]?.services.get(set.service)?.spec;
@@ -143,7 +143,7 @@ export class Possible {
 
   #read(index: number, label: string, valueOf: (variable: Variable) => Reading): Reading {
     const { kind, namespace, profile, facts, isPartial } = this.spec;
-    const { states, definedProfiles, changed } = this.#surroundings;
+    const { states, definedProfiles, changed } = this.#context;
     const variable = (...preferred: Variable["preferred"]): Reading => {
       const known = getOrInsert(this.#variables, label, () => ({ id: this.#id + label, preferred }));
       return valueOf(known);

@@ -181,7 +181,10 @@ export class Search {
   }
 
   /** Returns a candidate flow in one state, or undefined if an end does not exist there. */
-  #flowIn(index: number, { source, destination, family, traffic }: Omit<Difference, "verdicts" | "assignments">) {
+  #flowIn(
+    index: number,
+    { source, destination, family, traffic }: Omit<Difference, "verdicts" | "assignments">,
+  ): CandidateFlow | undefined {
     const open = must(this.#cluster.states[index], "state");
     const from = source.end.versions[index];
     const to = destination.end.versions[index];
@@ -219,7 +222,10 @@ export class Search {
     // The search is exponential for some selectors, and one of them could use up the whole limit for hours.
     let attempts = Math.max(this.#maxFlows / STEPS_PER_FLOW, MIN_ATTEMPTS);
     return solutions(conditions, (steps) => {
-      if (attempts-- < 0 || (this.#steps += steps) > this.#maxFlows * STEPS_PER_FLOW) throw new LimitReached();
+      if (attempts < 0) throw new LimitReached();
+      attempts--;
+      this.#steps += steps;
+      if (this.#steps > this.#maxFlows * STEPS_PER_FLOW) throw new LimitReached();
     });
   }
 }
@@ -242,4 +248,11 @@ function chainsOf({ own, hosts, isHost }: Version, direction: Direction): (reado
 
 function addressOf({ address }: PlacedEnd, version: Version | undefined, family: Family): Address | undefined {
   return address ?? version?.addresses.find((each) => each.family === family);
+}
+
+/** A flow in one state, whose ends may have unknown labels. */
+interface CandidateFlow {
+  readonly explain: (assignment: Assignment) => FlowVerdict;
+  /** Returns the branches of each chain on one side of the flow. */
+  readonly branches: (side: Direction) => Branches[];
 }

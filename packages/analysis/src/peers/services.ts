@@ -4,17 +4,28 @@
  */
 import { type Family, formatAddress, parseAddress } from "@bulrush/ip";
 import { NAMESPACE_LABEL, sameValue, serviceAddresses, type ServiceResource, type ServiceUse } from "@bulrush/model";
-import { endAddresses, type Flow, knownEnds, Services, StoredServices, translations } from "@bulrush/verdict";
+import {
+  endAddresses,
+  type Flow,
+  knownEnds,
+  type ResolvedEnd,
+  Services,
+  StoredServices,
+  translations,
+} from "@bulrush/verdict";
 import type { Traffic } from "../classes/traffic-set.ts";
 import type { Cluster } from "./cluster.ts";
 import { Distinctions } from "./distinctions.ts";
-import { possibleEnd, type Route, type Version, versionOf } from "./ends.ts";
+import { type End, possibleEnd, type Route, type Version, versionOf } from "./ends.ts";
 import { ANY_NODE } from "./open-state.ts";
 import { type Party, partyOf } from "./parties.ts";
 import type { PodFacts } from "./possible.ts";
 
 /** Stands for the other nodes if the input has none. Its address is one that the fewest rules list. */
 const UNKNOWN_NODE = "";
+
+type ServiceSpec = NonNullable<ServiceResource["spec"]>;
+type ServicePort = NonNullable<ServiceSpec["ports"]>[number];
 
 /** One port of a Service at one kind of address. */
 interface Frontend {
@@ -26,7 +37,7 @@ interface Frontend {
   /** The Service in each state, if it has this frontend there. */
   readonly services: readonly (ServiceResource | undefined)[];
   /** The port in each state. An ExternalName or a headless Service may list none. */
-  readonly ports: readonly (NonNullable<NonNullable<ServiceResource["spec"]>["ports"]>[number] | undefined)[];
+  readonly ports: readonly (ServicePort | undefined)[];
 }
 
 /** A backend in one state. `to` is its address or domain name; without one, only the labels that select it are known. */
@@ -40,8 +51,22 @@ interface Backend extends Pick<Flow, "port" | "aliases"> {
   readonly isUnmatched?: boolean;
 }
 
-/** A way to a backend. Ways with equal keys are alike. `isRelayed` is set if another node masquerades the client. */
-type Path = Backend & { readonly key: string; readonly route: Route; readonly isRelayed: boolean };
+/** A way from a frontend to a backend. */
+interface Path extends Backend {
+  /** Equal for paths that policy treats alike. */
+  readonly key: string;
+  readonly route: Route;
+  /** Whether a node other than the backend's receives the flow and masquerades the client. */
+  readonly isRelayed: boolean;
+}
+
+/** The paths to compare, by the index of their state. A state may have none. */
+type PathPair = readonly (Path | undefined)[];
+
+interface ChangedService {
+  readonly service: Party;
+  readonly use: ServiceUse;
+}
 
 /**
  * Yields the destinations to compare, with the kind of address at which clients reach each.
@@ -51,103 +76,137 @@ type Path = Backend & { readonly key: string; readonly route: Route; readonly is
  *
  * @param hosts The known hosts, whose nodes a load balancer can choose.
  */
-export function* changedServices(
-  cluster: Cluster,
-  hosts: readonly Party[],
-  family: Family,
-): Generator<readonly [Party, ServiceUse]> {
+export function* changedServices(cluster: Cluster, hosts: readonly Party[], family: Family): Generator<ChangedService> {
   const resolvers = cluster.states.map(({ state, updates }) => new Services(state, knownEnds(state, updates), updates));
   const nodes = hosts.flatMap(({ ends }) => ends.slice(0, 2).flatMap((end) => versionOf(end).node ?? []));
   for (const frontend of changedFrontends(cluster)) {
-    const { name, use, ip, services, ports } = frontend;
-    const find = (version?: Family): Backend[][] =>
-      resolvers.map((it, i) => backendsOf(cluster, it, frontend, i, version));
-    const isPartial = find().flat().length === 0;
-    const found = isPartial ? selectedPods(frontend) : find(family);
-    // With internalTrafficPolicy Local, only the nodes of backends are served. Restricting only the state that serves
-    // fewer nodes puts a client whose node is unknown where the states differ.
-    const served = found.map((all, i) =>
-      use === "clusterIps" && services[i]?.spec?.internalTrafficPolicy === "Local"
-        ? all.map(({ node = "" }) => node)
-        : undefined,
+    const findBackends = (ipVersion?: Family): Backend[][] =>
+      resolvers.map((resolver, index) => backendsOf(cluster, resolver, frontend, index, ipVersion));
+    // If the input has no backend at all, only the labels in the Service's selector are known.
+    const isPartial = findBackends().flat().length === 0;
+    const backendsByState = isPartial ? selectedPods(frontend) : findBackends(family);
+    const served = servedNodes(frontend, backendsByState);
+    const [before = [], after = []] = backendsByState.map((backends, index) =>
+      pathsOf(cluster, frontend, index, backends, { hosts: nodes, local: served[index], family }),
     );
-    const narrower = served.findLastIndex((own, i) => own && (served[1 - i]?.some((it) => !own.includes(it)) ?? true));
-    const [old = [], next = []] = found.map((backends, index) =>
-      pathsOf(cluster, frontend, index, backends, {
-        hosts: nodes,
-        local: index === narrower ? served[index] : undefined,
-        family,
-      }),
-    );
-    const only = (own: Path[], other: Path[]): Path[] => own.filter(({ key }) => !other.some((it) => it.key === key));
-    const gone = only(old, next);
-    const added = only(next, old);
-    const pairs = [
-      ...added.map((path) => [gone[0] ?? old[0], path]),
-      ...gone.slice(added.length > 0 ? 1 : 0).map((path) => [path, added[0] ?? next[0]]),
-    ];
-    for (const pair of pairs) {
-      // The flows of a pod that is added or removed are listed for the pod.
-      if (
-        services.every(Boolean) &&
-        pair.every((path) => path === undefined || path.isUnmatched) &&
-        !pair.every(Boolean)
-      )
-        continue;
-      const facts = pair.map((path) => path?.facts);
-      const possible = cluster.possible({ kind: "pod", namespace: name.replace(/\/.*/, ""), facts, isPartial });
-      const versions = pair.map((path, index): Version | undefined => {
-        if (path === undefined) return undefined;
-        const { to = "", node = ANY_NODE, route } = path;
-        const address = parseAddress(to);
-        const pod = possibleEnd(cluster.states, possible, node).versions[index];
-        const other = { hosts: [], resolve: () => (address ? { address: to } : { domain: to.replace(/\.$/, "") }) };
-        return { ...(pod ?? other), addresses: address ? [address] : [], route };
-      });
-      const { protocol, port } = ports.find(Boolean) ?? {};
-      const traffic = port && { protocol: (protocol || "TCP").toLowerCase(), ports: [{ first: port, last: port }] };
-      const isRelayed = pair.every(Boolean) && pair.some((path) => path?.isRelayed);
-      const title = `service:${name}${ip ? ` at ${ip}` : ""}${isRelayed ? " through another node" : ""}`;
-      yield [partyOf([{ name: title, versions, possible, ...(traffic && { traffic: traffic as Traffic }) }], 0), use];
+    for (const pair of pairChangedPaths(before, after)) {
+      if (isOnlyPodChange(frontend, pair)) continue;
+      const end = serviceEnd(cluster, frontend, pair, isPartial);
+      yield { service: partyOf([end], 0), use: frontend.use };
     }
   }
 }
 
+/**
+ * Returns, for each state, the nodes to which its clients are restricted, if any.
+ *
+ * With internalTrafficPolicy Local, only the nodes of backends are served. Only the state that serves fewer nodes is
+ * restricted, so that a client whose node is unknown counts as being on a node where the states differ.
+ */
+function servedNodes({ use, services }: Frontend, backendsByState: readonly Backend[][]): Route["nodes"][] {
+  const served = backendsByState.map((backends, index) => {
+    const isLocal = use === "clusterIps" && services[index]?.spec?.internalTrafficPolicy === "Local";
+    return isLocal ? backends.map(({ node = "" }) => node) : undefined;
+  });
+  const narrowerIndex = served.findLastIndex((nodes, index) => {
+    if (nodes === undefined) return false;
+    const otherNodes = served[1 - index];
+    return otherNodes === undefined || otherNodes.some((node) => !nodes.includes(node));
+  });
+  return served.map((nodes, index) => (index === narrowerIndex ? nodes : undefined));
+}
+
+/** Pairs each path that only one state has with a path of the other state, preferably one that also changed. */
+function pairChangedPaths(before: readonly Path[], after: readonly Path[]): PathPair[] {
+  const removed = pathsNotIn(before, after);
+  const added = pathsNotIn(after, before);
+  // The first removed path is already the partner of every added one.
+  const unpaired = added.length > 0 ? removed.slice(1) : removed;
+  return [
+    ...added.map((path) => [removed[0] ?? before[0], path]),
+    ...unpaired.map((path) => [path, added[0] ?? after[0]]),
+  ];
+}
+
+function pathsNotIn(paths: readonly Path[], others: readonly Path[]): Path[] {
+  return paths.filter(({ key }) => !others.some((other) => other.key === key));
+}
+
+/** Returns whether a path comes or goes only because its pod does. Such flows are listed for the pod. */
+function isOnlyPodChange({ services }: Frontend, pair: PathPair): boolean {
+  if (services.includes(undefined) || !pair.includes(undefined)) return false;
+  return pair.every((path) => path === undefined || path.isUnmatched);
+}
+
+/** Returns a destination that takes one path of the pair in each state. */
+function serviceEnd(cluster: Cluster, { name, ip, ports }: Frontend, pair: PathPair, isPartial: boolean): End {
+  const facts = pair.map((path) => path?.facts);
+  const possible = cluster.possible({ kind: "pod", namespace: namespaceOf(name), facts, isPartial });
+  const versions = pair.map((path, index): Version | undefined => {
+    if (path === undefined) return undefined;
+    const { to = "", node = ANY_NODE, route } = path;
+    const address = parseAddress(to);
+    const pod = possibleEnd(cluster.states, possible, node).versions[index];
+    const external = { hosts: [], resolve: () => (address ? { address: to } : { domain: to.replace(/\.$/, "") }) };
+    return { ...(pod ?? external), addresses: address ? [address] : [], route };
+  });
+  const isRelayed = pair.every(Boolean) && pair.some((path) => path?.isRelayed);
+  let title = `service:${name}`;
+  if (ip) title += ` at ${ip}`;
+  if (isRelayed) title += " through another node";
+  const end = { name: title, versions, possible };
+  const { protocol, port } = ports.find(Boolean) ?? {};
+  if (!port) return end;
+  const traffic = { protocol: (protocol || "TCP").toLowerCase(), ports: [{ first: port, last: port }] };
+  return { ...end, traffic: traffic as Traffic };
+}
+
+function namespaceOf(serviceName: string): string {
+  return serviceName.replace(/\/.*/, "");
+}
+
 function* changedFrontends({ states }: Cluster): Generator<Frontend> {
   const stored = states.map(({ updates }) => new StoredServices(updates));
-  for (const name of new Set(stored.flatMap(({ services }) => [...services.keys()]))) {
-    const [old, next] = stored.map(({ services, slices }) => [services.get(name), slices.get(name)]);
-    if (sameValue(old, next)) continue;
-    const all = stored.map(({ services }) => services.get(name));
-    const listed = all.flatMap((it, index) => (it?.spec?.ports ?? []).map((port) => ({ port, index })));
-    const groups = Map.groupBy(listed, ({ port }) => `${port.protocol || "TCP"} ${port.port}`);
-    for (const group of groups.size > 0 ? groups.values() : [[]]) {
-      const ports = all.map((_, index) => group.find((it) => it.index === index)?.port);
-      const frontend = (
-        use: ServiceUse,
-        has: (spec: NonNullable<ServiceResource["spec"]>) => unknown,
-        ip?: string,
-      ): Frontend => {
-        const hasPort = (i: number): boolean =>
-          !!ports[i] || group.length === 0 || all[i]?.spec?.type === "ExternalName";
-        return {
-          name,
-          use,
-          ip,
-          ports,
-          services: all.map((it, i) => (it?.spec && hasPort(i) && has(it.spec) ? it : undefined)),
-        };
-      };
-      // Pods reach the backends directly too, so a cluster IP or port that comes or goes opens and closes nothing.
-      const internal = frontend("clusterIps", () => true);
-      if (internal.services.every(Boolean)) yield internal;
-      yield frontend("loadBalancerIps", ({ type }) => type === "LoadBalancer");
-      if (all.some((it) => it?.spec?.type === "NodePort") || ports.every((it) => it?.nodePort))
-        yield frontend("nodePorts", ({ type }) => type === "NodePort" || type === "LoadBalancer");
-      for (const ip of new Set(all.flatMap((it) => it?.spec?.externalIPs ?? [])))
-        yield frontend("externalIps", ({ externalIPs }) => externalIPs?.includes(ip), ip);
-    }
+  const names = new Set(stored.flatMap(({ services }) => [...services.keys()]));
+  for (const name of names) {
+    const [before, after] = stored.map(({ services, slices }) => [services.get(name), slices.get(name)]);
+    if (sameValue(before, after)) continue;
+    const versions = stored.map(({ services }) => services.get(name));
+    for (const ports of matchPorts(versions)) yield* frontendsOfPort(name, versions, ports);
   }
+}
+
+/** Matches the ports of a Service's versions by protocol and number. A Service without ports gets one empty match. */
+function matchPorts(versions: Frontend["services"]): Frontend["ports"][] {
+  const listed = versions.flatMap((service, index) => (service?.spec?.ports ?? []).map((port) => ({ port, index })));
+  const byPort = Map.groupBy(listed, ({ port }) => `${port.protocol || "TCP"} ${port.port}`);
+  const groups = byPort.size > 0 ? [...byPort.values()] : [[]];
+  return groups.map((group) => versions.map((_, index) => group.find((entry) => entry.index === index)?.port));
+}
+
+/** Yields one port of a Service at each kind of address. */
+function* frontendsOfPort(name: string, versions: Frontend["services"], ports: Frontend["ports"]): Generator<Frontend> {
+  const listsNoPorts = !ports.some(Boolean);
+  const versionsWithPort = versions.map((service, index) => {
+    const hasPort = ports[index] !== undefined || listsNoPorts || service?.spec?.type === "ExternalName";
+    return hasPort ? service : undefined;
+  });
+  const frontend = (use: ServiceUse, hasAddress: (spec: ServiceSpec) => boolean | undefined, ip?: string): Frontend => {
+    const services = versionsWithPort.map((service) =>
+      service?.spec && hasAddress(service.spec) ? service : undefined,
+    );
+    return { name, use, ip, ports, services };
+  };
+
+  // Pods reach the backends directly too, so a cluster IP or port that comes or goes opens and closes nothing.
+  const internal = frontend("clusterIps", () => true);
+  if (internal.services.every(Boolean)) yield internal;
+  yield frontend("loadBalancerIps", ({ type }) => type === "LoadBalancer");
+  const isNodePortService = versions.some((service) => service?.spec?.type === "NodePort");
+  if (isNodePortService || ports.every((port) => port?.nodePort))
+    yield frontend("nodePorts", ({ type }) => type === "NodePort" || type === "LoadBalancer");
+  const ips = new Set(versions.flatMap((service) => service?.spec?.externalIPs ?? []));
+  for (const ip of ips) yield frontend("externalIps", ({ externalIPs }) => externalIPs?.includes(ip), ip);
 }
 
 /** Returns the backends that `explain` finds in one state. */
@@ -168,8 +227,10 @@ function backendsOf(
     ipVersion,
   };
   const targets = services[index] && resolver.targetsOf(flow);
-  return (targets && "flows" in targets ? targets.flows : []).map(({ to, original, port, aliases }) => {
-    const { workload = "", hostname: node } = states[index]?.state.endpointsWithAddress(String(to))[0]?.id ?? {};
+  if (!targets || !("flows" in targets)) return [];
+  return targets.flows.map(({ to, original, port, aliases }) => {
+    const endpoint = states[index]?.state.endpointsWithAddress(String(to))[0];
+    const { workload = "", hostname: node } = endpoint?.id ?? {};
     const pod = workload.startsWith(`${namespace}/`) ? pods[index]?.get(workload) : undefined;
     const facts = pod && { labels: pod.labels, ports: pod.ports ?? [] };
     const isUnmatched = pod && !pods.every((all) => all.has(workload));
@@ -185,10 +246,9 @@ function selectedPods({ name, services, ports }: Frontend): Backend[][] {
     if (selector.length === 0 || port === undefined || service?.spec?.type === "ExternalName") return [];
     const target = port.targetPort || port.port;
     const named = typeof target === "string" ? [{ name: target, protocol: port.protocol || "TCP", port: 1 }] : [];
-    const labels = new Map([...selector, [NAMESPACE_LABEL, name.replace(/\/.*/, "")]]);
-    return [
-      { facts: { labels, ports: named } as PodFacts, port: named[0]?.port ?? Number(target), isTranslated: true },
-    ];
+    const labels = new Map([...selector, [NAMESPACE_LABEL, namespaceOf(name)]]);
+    const facts = { labels, ports: named } as PodFacts;
+    return [{ facts, port: named[0]?.port ?? Number(target), isTranslated: true }];
   });
 }
 
@@ -207,54 +267,81 @@ function pathsOf(
   const addresses = ip ? [ip] : [service, ...services].flatMap((it) => (it ? serviceAddresses(it, use) : []));
   const address = addresses.find((text) => parseAddress(text)?.family === family);
   const port = [ports[index], ...ports].map((it) => (use === "nodePorts" ? it?.nodePort : it?.port)).find(Boolean);
-  const asNode = (name: string | undefined) => ({
-    host: name === undefined ? name : { name },
-    workload: undefined,
-    address: undefined,
-  });
-  const relays = [...new Set(hosts)].filter((node) => endAddresses(state, asNode(node))[family]);
+  const relays = [...new Set(hosts)].filter((node) => endAddresses(state, nodeEnd(node))[family]);
+  const original = { address, port };
   const paths = backends.flatMap((backend): Path[] => {
-    const { to, node, facts, port: targetPort, aliases, isTranslated } = backend;
-    const path = (entry: unknown, apply: Route["apply"], isRelayed = false): Path => {
-      const place = node && state.hostEndpointIds(node).length > 0 ? node : "";
-      const key = JSON.stringify([
-        facts ? [[...facts.labels], place] : to,
-        targetPort,
-        isTranslated && [address, port],
-        entry,
-      ]);
-      return {
-        ...backend,
-        key,
-        isRelayed,
-        route: { port: targetPort, nodes: local, apply },
-      };
-    };
-    if (use === "clusterIps")
-      return [
-        path(local, (flow, { isHost = false }) => ({
-          ...flow,
-          ...(aliases && { aliases }),
-          ...(isTranslated && { original: { address, port, masquerade: isHost } }),
-        })),
-      ];
-    const others = relays.filter((it) => it !== node);
-    return [node, ...(others.length > 0 ? others : [UNKNOWN_NODE])].flatMap((entry) =>
-      translations(service, { use: "nodePorts", node: entry }, undefined, asNode(node), []).map((translation) => {
-        if (entry !== UNKNOWN_NODE)
-          return path(
-            entry !== node && entry,
-            (flow) => ({ ...flow, original: { address, port, ...translation } }),
-            entry !== node,
-          );
-        const [unlisted] = cluster.networksFor(new Distinctions(cluster.rules, "src"), family);
-        return path(
-          entry,
-          (flow) => ({ ...flow, ...(unlisted && { source: { address: formatAddress(unlisted.address) } }) }),
-          true,
-        );
-      }),
-    );
+    const { to, node, facts, port: targetPort, isTranslated } = backend;
+    // Pods with equal labels are alike, unless host endpoints filter their traffic.
+    const protectedNode = node && state.hostEndpointIds(node).length > 0 ? node : "";
+    const backendKey = facts ? [[...facts.labels], protectedNode] : to;
+    const entries =
+      use === "clusterIps"
+        ? [clusterIpEntry(backend, original, local)]
+        : externalEntries(cluster, service, node, { original, relays, family });
+    return entries.map(({ id, apply, isRelayed }) => {
+      const key = JSON.stringify([backendKey, targetPort, isTranslated && [address, port], id]);
+      return { ...backend, key, isRelayed, route: { port: targetPort, nodes: local, apply } };
+    });
   });
-  return [...new Map(paths.map((it) => [it.key, it])).values()];
+  const pathsByKey = new Map(paths.map((path) => [path.key, path]));
+  return [...pathsByKey.values()];
+}
+
+/** The address and port to which a client sends. */
+type ServiceAddress = Pick<NonNullable<Flow["original"]>, "address" | "port">;
+
+/** Where a flow enters a Service, and how it is translated there. */
+interface Entry {
+  /** A JSON value that tells the entries to one backend apart. */
+  readonly id: unknown;
+  readonly isRelayed: boolean;
+  readonly apply: Route["apply"];
+}
+
+function clusterIpEntry({ aliases, isTranslated }: Backend, original: ServiceAddress, served: Route["nodes"]): Entry {
+  return {
+    id: served,
+    isRelayed: false,
+    apply: (flow, { isHost = false }) => ({
+      ...flow,
+      ...(aliases && { aliases }),
+      ...(isTranslated && { original: { ...original, masquerade: isHost } }),
+    }),
+  };
+}
+
+/** Returns the entries for external clients: at the backend's node, and at each of `relays` that may forward to it. */
+function externalEntries(
+  cluster: Cluster,
+  service: ServiceResource,
+  backendNode: string | undefined,
+  { original, relays, family }: { original: ServiceAddress; relays: readonly string[]; family: Family },
+): Entry[] {
+  const otherNodes = relays.filter((node) => node !== backendNode);
+  if (otherNodes.length === 0) otherNodes.push(UNKNOWN_NODE);
+  return [backendNode, ...otherNodes].flatMap((node) => {
+    const isRelayed = node !== backendNode;
+    const found = translations(service, { use: "nodePorts", node }, undefined, nodeEnd(backendNode), []);
+    return found.map((translation): Entry => {
+      if (node === UNKNOWN_NODE) return unknownNodeEntry(cluster, family);
+      return {
+        id: isRelayed && node,
+        isRelayed,
+        apply: (flow) => ({ ...flow, original: { ...original, ...translation } }),
+      };
+    });
+  });
+}
+
+function unknownNodeEntry(cluster: Cluster, family: Family): Entry {
+  const [unlisted] = cluster.networksFor(new Distinctions(cluster.rules, "src"), family);
+  return {
+    id: UNKNOWN_NODE,
+    isRelayed: true,
+    apply: (flow) => ({ ...flow, ...(unlisted && { source: { address: formatAddress(unlisted.address) } }) }),
+  };
+}
+
+function nodeEnd(name: string | undefined): ResolvedEnd {
+  return { host: name === undefined ? undefined : { name }, workload: undefined, address: undefined };
 }

@@ -1,4 +1,8 @@
-/** A shortcut through the trust boundary for the replicas of a pod template. A random test compares it with `toItem`. */
+/**
+ * The replicas of a pod template differ in a few fields, so validating and converting each in full repeats work. This
+ * module derives a replica's item from that of another, and validates only those fields. A randomized test compares
+ * the result with `toItem`.
+ */
 import { cidrOf, formatCidr, parseAddress } from "@bulrush/ip";
 import { dnsSubdomain, type WorkloadEndpointResource } from "@bulrush/model";
 import type { ConvertedItem } from "../item/item.ts";
@@ -38,8 +42,7 @@ export function replicaOf(
   if (value === undefined || issues.length > 0 || facts !== undefined) return undefined;
   const { apiVersion, metadata, spec } = value as Required<WorkloadEndpointResource>;
   if (metadata.annotations || metadata.deletionTimestamp) return undefined;
-  if (!uid || !resourceVersion || !(createdAt > 0 && createdAt < MAX_CREATED_AT)) return undefined;
-  if (!dnsSubdomain.test(podName) || !dnsSubdomain.test(node)) return undefined;
+  if (!hasValidIdentity(pod)) return undefined;
   if (podIPs.length !== spec.ipNetworks?.length || podIP !== podIPs[0]) return undefined;
   const addresses = podIPs.map(parseAddress);
   if (!addresses.every((address) => address !== undefined)) return undefined;
@@ -54,4 +57,10 @@ export function replicaOf(
   const ownMetadata = { ...metadata, name, uid, resourceVersion, creationTimestamp };
   const resource = { apiVersion, kind, metadata: ownMetadata, spec: endpoint };
   return { kind, namespace, name, subject: { kind: "Pod", namespace, name: podName }, value: resource, issues };
+}
+
+function hasValidIdentity({ name, uid, revision, createdAt, node }: PodReplica): boolean {
+  if (!uid || !revision) return false;
+  const hasValidTime = createdAt > 0 && createdAt < MAX_CREATED_AT;
+  return hasValidTime && dnsSubdomain.test(name) && dnsSubdomain.test(node);
 }

@@ -1,5 +1,8 @@
-/** Computes the only writes that the manager may make after a deadline. Typha's webhook holds it to these same functions. */
-import { isBlocking, type Resource, ROLLBACK_ANNOTATIONS, sameValue } from "@bulrush/model";
+/**
+ * After the deadline of an unconfirmed change, the manager restores the previous spec, and may write nothing else.
+ * The manager computes its write with these functions, and Typha's webhook checks the write with the same ones.
+ */
+import { isBlocking, type JsonObject, type Resource, ROLLBACK_ANNOTATIONS, sameValue } from "@bulrush/model";
 import {
   parseObject,
   readRollback,
@@ -23,7 +26,8 @@ export function expiredRollback(resource: Resource, nowMs: number): SpecRollback
   const rollback = readRollbackAnnotations(resource);
   if (rollback === undefined || nowMs < rollback.deadlineMs) return undefined;
   const issues = [...rollback.issues, ...(toItem(resource)?.issues ?? [])];
-  return issues.some((issue) => isBlocking(issue) && issue.path[1] === "annotations") ? undefined : rollback;
+  const hasInvalidAnnotation = issues.some((issue) => isBlocking(issue) && issue.path[1] === "annotations");
+  return hasInvalidAnnotation ? undefined : rollback;
 }
 
 /**
@@ -35,16 +39,25 @@ export function expiredRollback(resource: Resource, nowMs: number): SpecRollback
 export function withPreviousSpec<T extends Resource>(object: T): T {
   const { annotations = {} } = object.metadata;
   const spec = readRollbackAnnotations(object)?.previous;
-  const applied = parseObject(annotations[LAST_APPLIED] ?? "");
-  const hasNewSpec =
-    applied && readRollback(object) && sameValue(specOf({ ...object, spec: applied["spec"] }), specOf(object));
-  if (!hasNewSpec && !annotations[LAST_APPLIED]?.includes(ROLLBACK_ANNOTATIONS.deadline)) return { ...object, spec };
-  return withLastApplied({ ...object, spec }, { ...applied, spec });
+  const restored = { ...object, spec };
+  const appliedText = annotations[LAST_APPLIED] ?? "";
+  const applied = parseObject(appliedText);
+  const recordsChange = hasUnconfirmedSpec(applied, object) || appliedText.includes(ROLLBACK_ANNOTATIONS.deadline);
+  return recordsChange ? withLastApplied(restored, { ...applied, spec }) : restored;
+}
+
+/** Returns whether `object` has an unconfirmed change, and `manifest` has the spec of that change. */
+function hasUnconfirmedSpec(manifest: JsonObject | undefined, object: Resource): boolean {
+  if (manifest === undefined || readRollback(object) === undefined) return false;
+  const manifestSpec = specOf({ ...object, spec: manifest["spec"] });
+  return sameValue(manifestSpec, specOf(object));
 }
 
 /** Returns an object with `manifest` as the record of `kubectl apply`, or unchanged if that is too large to store. */
 export function withLastApplied<T extends Resource>(object: T, manifest: object): T {
   const annotations = { ...object.metadata.annotations, [LAST_APPLIED]: JSON.stringify(manifest) };
-  const bytes = new TextEncoder().encode(Object.entries(annotations).flat().join("")).length;
-  return bytes <= MAX_ANNOTATION_BYTES ? { ...object, metadata: { ...object.metadata, annotations } } : object;
+  const keysAndValues = Object.entries(annotations).flat().join("");
+  const bytes = new TextEncoder().encode(keysAndValues).length;
+  if (bytes > MAX_ANNOTATION_BYTES) return object;
+  return { ...object, metadata: { ...object.metadata, annotations } };
 }

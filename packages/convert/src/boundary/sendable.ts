@@ -27,34 +27,52 @@ const REVALIDATE_BYTES = 512 * 1024;
 export function checkSendable({ key, value }: KeyValue): number {
   if (formatKey(key).length > MAX_PATH_LENGTH) throw new RangeError(`The key exceeds ${MAX_PATH_LENGTH} characters`);
   const bytes = encodedBytes(value, 0);
-  const [issue] = bytes > REVALIDATE_BYTES && key.type === "Policy" ? validateV1(key, value) : [];
-  if (issue !== undefined) throw new RangeError(formatIssue(issue));
+  if (bytes > REVALIDATE_BYTES && key.type === "Policy") {
+    const [issue] = validateV1(key, value);
+    if (issue !== undefined) throw new RangeError(formatIssue(issue));
+  }
   return bytes;
 }
 
-/** The replicas in a list share one map of labels. */
+/** Caches the size of the last map, because consecutive replicas of a pod share one map of labels. */
 let lastMap: { readonly map: object | undefined; readonly bytes: number } = { map: undefined, bytes: 0 };
 
 /** Returns an upper bound of a value's encoded size. Throws as soon as a part exceeds a limit. */
 function encodedBytes(value: unknown, depth: number): number {
-  if (typeof value === "string")
-    return withinLimit(STRING_HEADER_BYTES + value.length * (/[\u0080-\uffff]/.test(value) ? 3 : 1));
+  if (typeof value === "string") return stringBytes(value);
   if (typeof value !== "object" || value === null) return NUMBER_BYTES;
   if (depth >= MAX_DEPTH) throw new RangeError("The value is nested too deeply");
-  if (value instanceof Map) {
-    if (value !== lastMap.map)
-      lastMap = { map: value, bytes: encodedBytes([...value.keys(), ...value.values()], depth) };
-    return lastMap.bytes;
-  }
+  if (value instanceof Map) return mapBytes(value, depth);
+  return Array.isArray(value) ? arrayBytes(value, depth) : objectBytes(value, depth);
+}
+
+function stringBytes(text: string): number {
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
+  const bytesPerUnit = /[\u0080-\uffff]/.test(text) ? 3 : 1;
+  return withinLimit(STRING_HEADER_BYTES + text.length * bytesPerUnit);
+}
+
+function mapBytes(map: ReadonlyMap<unknown, unknown>, depth: number): number {
+  if (map === lastMap.map) return lastMap.bytes;
+  const bytes = arrayBytes([...map.keys(), ...map.values()], depth);
+  lastMap = { map, bytes };
+  return bytes;
+}
+
+function arrayBytes(entries: readonly unknown[], depth: number): number {
   let bytes = CONTAINER_BYTES;
-  if (Array.isArray(value)) for (const entry of value) bytes = withinLimit(bytes + encodedBytes(entry, depth + 1));
-  else {
-    const names = Object.keys(value);
-    if (names.length > MAX_FIELDS) throw new RangeError(`An object has more than ${MAX_FIELDS} fields`);
-    for (const name of names) {
-      if (name === "__keys__") throw new RangeError(`The field name ${name} is reserved`);
-      bytes = withinLimit(bytes + encodedBytes(name, depth) + encodedBytes(Reflect.get(value, name), depth + 1));
-    }
+  for (const entry of entries) bytes = withinLimit(bytes + encodedBytes(entry, depth + 1));
+  return bytes;
+}
+
+function objectBytes(object: object, depth: number): number {
+  const names = Object.keys(object);
+  if (names.length > MAX_FIELDS) throw new RangeError(`An object has more than ${MAX_FIELDS} fields`);
+  let bytes = CONTAINER_BYTES;
+  for (const name of names) {
+    if (name === "__keys__") throw new RangeError(`The field name ${name} is reserved`);
+    const fieldBytes = stringBytes(name) + encodedBytes(Reflect.get(object, name), depth + 1);
+    bytes = withinLimit(bytes + fieldBytes);
   }
   return bytes;
 }

@@ -78,7 +78,8 @@ const UNITS: Readonly<Partial<Record<Count, string>>> = { addresses: "addresses 
 
 /** Formats an amount, as in "1,200 rules", or "1,200 of 10,000 rules" with a `limit`. */
 export function formatUse(count: Count, amount: number, limit?: number): string {
-  const numbers = [amount, limit ?? []].flat().map((value) => value.toLocaleString("en-US"));
+  const amounts = limit === undefined ? [amount] : [amount, limit];
+  const numbers = amounts.map((value) => value.toLocaleString("en-US"));
   return `${numbers.join(" of ")} ${UNITS[count] ?? count}`;
 }
 
@@ -98,13 +99,14 @@ export function excessIssues(namespace: string, before: Budget, after: Budget, b
 
 /** Returns a warning for each count of which a namespace uses from 80% to 100%. */
 export function nearBudgetIssues(namespace: string, usage: Budget, budget: Budget): Issue[] {
-  return COUNTS.filter((count) => usage[count] >= WARNING_SHARE * budget[count] && usage[count] <= budget[count]).map(
-    (count) => {
-      const percent = Math.floor((100 * usage[count]) / budget[count]);
-      const message = `Namespace ${namespace} uses ${percent}% of its budget: ${formatUse(count, usage[count], budget[count])}`;
-      return { ...warningAt([], message), code: "near-budget" };
-    },
-  );
+  const isNearLimit = (count: Count): boolean =>
+    usage[count] >= WARNING_SHARE * budget[count] && usage[count] <= budget[count];
+  return COUNTS.filter(isNearLimit).map((count) => {
+    const percent = Math.floor((100 * usage[count]) / budget[count]);
+    const use = formatUse(count, usage[count], budget[count]);
+    const message = `Namespace ${namespace} uses ${percent}% of its budget: ${use}`;
+    return { ...warningAt([], message), code: "near-budget" };
+  });
 }
 
 /** Returns whether every object of a kind counts toward the budget. The others are cluster-scoped, or grow with the number of pods. */
@@ -138,11 +140,6 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
     kind === "StagedKubernetesNetworkPolicy" ? stagedSpec(resource) : (resource.spec ?? {})
   ) as GlobalNetworkPolicySpec;
   const sets = new Set<string>();
-  const addSet = (definition: readonly unknown[], copies = 1): string => {
-    const id = hash("sha1", JSON.stringify(definition), "base64");
-    for (let i = 0; i < copies; i++) sets.add(i === 0 ? id : id + i);
-    return id;
-  };
   let rules = 0;
   let addresses = 0;
   for (const { source, destination } of [...(spec.ingress ?? []), ...(spec.egress ?? [])]) {
@@ -151,23 +148,11 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
     // A DNS reply is matched against each distinct list, and against each wildcard in it.
     if (destination?.domains) {
       rules += destination.domains.length - 1;
-      addSet(destination.domains);
+      addSet(sets, destination.domains);
     }
     for (const side of [source ?? {}, destination ?? {}]) {
-      const { selector, notSelector, namespaceSelector, serviceAccounts, services }: ChargedSide = side;
-      const selectors = [selector, notSelector, namespaceSelector, serviceAccounts?.selector];
-      const peer = [...selectors, serviceAccounts?.names, services];
-      const id = peer.some(Boolean) && addSet(peer, Math.ceil(countConditions(selectors) / CONDITIONS_PER_SET) || 1);
-      for (const nets of [side.nets ?? [], side.notNets ?? []]) {
-        addresses += nets.length;
-        if (nets.length > MAX_INLINE_NETS) addSet(nets);
-      }
-      for (const ports of [side.ports ?? [], side.notPorts ?? []]) {
-        addresses += ports.length;
-        const names = namesIn(ports);
-        for (const name of names) addSet([id, name]);
-        if (ports.length - names.length > 1) addSet(ports);
-      }
+      addSetsOfSide(sets, side);
+      addresses += countAddressesAndPorts(side);
     }
   }
   // The peers of a Kubernetes policy match no NetworkSet.
@@ -176,6 +161,38 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
     ({ destination: to }) => to?.selector || to?.notSelector || to?.namespaceSelector,
   ).length;
   return { rules: rules || 1, sets: [...sets], addresses, bytes: jsonBytes(resource.spec), memory: 0, setSelectors };
+}
+
+/** Adds the IDs of the kernel sets that a rule's source or destination can need. */
+function addSetsOfSide(sets: Set<string>, side: ChargedSide): void {
+  const { selector, notSelector, namespaceSelector, serviceAccounts, services } = side;
+  const selectors = [selector, notSelector, namespaceSelector, serviceAccounts?.selector];
+  const peer = [...selectors, serviceAccounts?.names, services];
+  let peerId: string | false = false;
+  if (peer.some(Boolean)) {
+    const weight = Math.ceil(countConditions(selectors) / CONDITIONS_PER_SET) || 1;
+    peerId = addSet(sets, peer, weight);
+  }
+  for (const nets of [side.nets ?? [], side.notNets ?? []]) {
+    if (nets.length > MAX_INLINE_NETS) addSet(sets, nets);
+  }
+  for (const ports of [side.ports ?? [], side.notPorts ?? []]) {
+    const names = namesIn(ports);
+    for (const name of names) addSet(sets, [peerId, name]);
+    if (ports.length - names.length > 1) addSet(sets, ports);
+  }
+}
+
+/** Adds a set so that it counts `weight` times, and returns its ID. Equal definitions have equal IDs. */
+function addSet(sets: Set<string>, definition: readonly unknown[], weight = 1): string {
+  const id = hash("sha1", JSON.stringify(definition), "base64");
+  sets.add(id);
+  for (let i = 1; i < weight; i++) sets.add(id + i);
+  return id;
+}
+
+function countAddressesAndPorts({ nets, notNets, ports, notPorts }: EntityRule): number {
+  return (nets?.length ?? 0) + (notNets?.length ?? 0) + (ports?.length ?? 0) + (notPorts?.length ?? 0);
 }
 
 function stagedSpec(policy: Resource): unknown {

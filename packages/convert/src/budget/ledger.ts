@@ -80,14 +80,16 @@ export function demandOf(item: ConvertedItem): Demand | undefined {
     return charge && namespaceOf(item) !== "" ? { kind, namespace, name, charges: [charge] } : undefined;
   }
   const value: RollbackResource | undefined = item.value;
-  const previous = value?.rollback?.previous;
-  const versions = value === undefined ? [] : previous ? [{ ...value, spec: previous }, value] : [value];
+  if (value === undefined) return { kind, namespace, name, charges: [] };
+  const previous = value.rollback?.previous;
+  const versions = previous ? [{ ...value, spec: previous }, value] : [value];
   return { kind, namespace, name, charges: versions.map((version) => chargeOf(kind, version)) };
 }
 
 interface Account {
   readonly entries: Map<string, Entry>;
   readonly quotas: readonly BudgetQuota[];
+  /** The larger quotas beyond which only the placeholder of a rejected version is retained. */
   readonly retentions: readonly BudgetQuota[];
   setSelectors: number;
 }
@@ -209,8 +211,7 @@ export class BudgetLedger {
   #replace(key: ItemKey, entry: Entry | undefined): void {
     const namespace = namespaceOf(key);
     const account = this.#accountOf(namespace);
-    const { entries, quotas, retentions } = account;
-    const entryOf = ({ id }: Version): Entry => must(entries.get(id), "a charged object");
+    const { entries } = account;
     const removed = entries.get(idOf(key))?.versions ?? [];
     const added = entry?.versions ?? [];
     for (const { charge } of removed) account.setSelectors -= charge.setSelectors;
@@ -219,23 +220,43 @@ export class BudgetLedger {
     if (entries.size > 0) this.#accounts.set(namespace, account);
     else this.#accounts.delete(namespace);
 
+    const changed = this.#updateAdmission(account, removed, added);
+    this.#updateRetention(account, removed, added);
+    for (const other of changed) {
+      if (other === entry) continue;
+      const outcome = this.#outcome(unpack(other), other.versions);
+      other.owner.onChange(outcome);
+    }
+  }
+
+  /** Replaces versions in the quotas. Returns the entries in which the `rejectedBy` of a version has changed. */
+  #updateAdmission({ entries, quotas }: Account, removed: readonly Version[], added: readonly Version[]): Set<Entry> {
+    const moved = quotas.flatMap((quota) => quota.replace(removed, added));
     const changed = new Set<Entry>();
-    for (const version of [...added, ...quotas.flatMap((quota) => quota.replace(removed, added))]) {
+    for (const version of [...added, ...moved]) {
+      const entry = must(entries.get(version.id), "a charged object");
       const rejectedBy = version.exceeds ?? quotas.find((quota) => quota.rejects(version))?.count;
-      if (rejectedBy === undefined && entryOf(version).isSuperseded) continue;
-      if (rejectedBy === undefined && version.isDiscarded) entryOf(version).owner.onMissing();
-      else if (rejectedBy !== version.rejectedBy) {
+      const fits = rejectedBy === undefined;
+      if (fits && entry.isSuperseded) continue;
+      if (fits && version.isDiscarded) {
+        entry.owner.onMissing();
+      } else if (rejectedBy !== version.rejectedBy) {
         version.rejectedBy = rejectedBy;
-        changed.add(entryOf(version));
+        changed.add(entry);
       }
     }
-    for (const version of [...added, ...retentions.flatMap((quota) => quota.replace(removed, added))])
-      if (!version.isDiscarded && retentions.some((quota) => quota.rejects(version))) {
-        version.isDiscarded = true;
-        Object.assign(entryOf(version), this.#retained(unpack(entryOf(version)), [version]));
-      }
-    for (const other of changed)
-      if (other !== entry) other.owner.onChange(this.#outcome(unpack(other), other.versions));
+    return changed;
+  }
+
+  /** Replaces versions in the retention quotas, and discards the contents of the versions that exceed one. */
+  #updateRetention({ entries, retentions }: Account, removed: readonly Version[], added: readonly Version[]): void {
+    const moved = retentions.flatMap((quota) => quota.replace(removed, added));
+    for (const version of [...added, ...moved]) {
+      if (version.isDiscarded || !retentions.some((quota) => quota.rejects(version))) continue;
+      version.isDiscarded = true;
+      const entry = must(entries.get(version.id), "a charged object");
+      Object.assign(entry, this.#retained(unpack(entry), [version]));
+    }
   }
 
   /** Returns what an entry keeps of `item`, which excludes the contents of the rejected `versions`. */
@@ -254,17 +275,15 @@ export class BudgetLedger {
     return versions.reduce((result, { rejectedBy: count, isPrevious, charge }): ConvertedItem => {
       if (count === undefined) return result;
       const value: RollbackResource = must(result.value, "a charged value");
-      const { rollback } = value;
-      const closed = placeholderOf(item.kind, isPrevious ? { ...value, spec: rollback?.previous } : value);
-      const next = isPrevious
-        ? { ...value, rollback: { ...rollback, previous: closed?.spec } }
-        : closed && { ...closed, ...(rollback && { rollback }) };
+      const next = withPlaceholder(item.kind, value, isPrevious);
       const subject = isPrevious ? "The previous version's" : "This object's";
-      const cause = `${subject} ${formatUse(count, amountOf(charge[count]))} do not fit in the budget of namespace ${namespaceOf(item)}, which is ${formatUse(count, this.budget[count])} for all its objects`;
+      const use = formatUse(count, amountOf(charge[count]));
+      const limit = formatUse(count, this.budget[count]);
+      const cause = `${subject} ${use} do not fit in the budget of namespace ${namespaceOf(item)}, which is ${limit} for all its objects`;
       const issues = [overBudgetIssue(count, cause), ...(result.issues ?? [])];
       return {
         ...result,
-        value: next as RollbackResource | undefined,
+        value: next,
         issues,
         ...(result.facts?.readyNodes && { facts: {} }),
       };
@@ -304,13 +323,9 @@ class BudgetQuota {
   replace(removed: readonly Version[], added: readonly Version[]): Version[] {
     const queue = this.#queue;
     this.#request(removed, added);
-    for (const [versions, sign] of [[removed, -1] as const, [added, 1] as const])
-      for (const version of versions.filter((candidate) => this.#isQueued(candidate))) {
-        const position = this.#positionOf(version);
-        if (sign > 0) queue.splice(position, 0, version);
-        else queue.splice(position, 1);
-        if (position < this.#admitted) this.#admit(version, sign);
-      }
+    for (const version of removed) this.#dequeue(version);
+    for (const version of added) this.#enqueue(version);
+    // Grow the admitted prefix until it overflows, and then shrink it until it fits.
     const before = this.#admitted;
     while (this.#used.total <= this.#limit && this.#admitted < queue.length) this.#admit(queue[this.#admitted], 1);
     while (this.#used.total > this.#limit) this.#admit(queue[this.#admitted - 1], -1);
@@ -328,6 +343,21 @@ class BudgetQuota {
     for (const { charge } of removed) this.requested.add(charge[this.count], -1);
   }
 
+  #enqueue(version: Version): void {
+    if (!this.#isQueued(version)) return;
+    const position = this.#positionOf(version);
+    this.#queue.splice(position, 0, version);
+    if (position < this.#admitted) this.#admit(version, 1);
+  }
+
+  #dequeue(version: Version): void {
+    if (!this.#isQueued(version)) return;
+    const position = this.#positionOf(version);
+    this.#queue.splice(position, 1);
+    if (position < this.#admitted) this.#admit(version, -1);
+  }
+
+  /** Adds a version to the admitted prefix (1), or removes it (-1). */
   #admit(version: Version | undefined, sign: 1 | -1): void {
     this.#used.add(must(version, "a queued version").charge[this.count], sign);
     this.#admitted += sign;
@@ -362,10 +392,28 @@ class Tally {
   readonly #references = new Map<string, number>();
 
   add(use: Use, sign: 1 | -1): void {
-    if (typeof use === "number") return void (this.total += sign * use);
+    if (typeof use === "number") {
+      this.total += sign * use;
+      return;
+    }
     for (const id of use) addCount(this.#references, id, sign);
     this.total = this.#references.size;
   }
+}
+
+/** Replaces the previous or the current version of a resource with its placeholder, and keeps the other version. */
+function withPlaceholder(
+  kind: DatastoreKind,
+  value: RollbackResource,
+  isPrevious: boolean,
+): RollbackResource | undefined {
+  const { rollback } = value;
+  if (isPrevious) {
+    const previous = placeholderOf(kind, { ...value, spec: rollback?.previous })?.spec;
+    return { ...value, rollback: { ...rollback, previous } } as RollbackResource;
+  }
+  const placeholder = placeholderOf(kind, value);
+  return placeholder && { ...placeholder, ...(rollback && { rollback }) };
 }
 
 function perCount(valueOf: (count: Count, index: number) => number): Budget {
@@ -385,10 +433,12 @@ function pack(listedAs: DatastoreKind, value: RollbackResource | undefined): str
   const { apiVersion, kind, spec, rollback } = value ?? {};
   const { name, namespace, labels } = value?.metadata ?? {};
   const metadata = { name, namespace, ...(kind === "NetworkSet" && { labels }) };
-  const kept = (!isCharged(listedAs) && value) || { apiVersion, kind, metadata, spec, rollback };
+  const kept = value && !isCharged(listedAs) ? value : { apiVersion, kind, metadata, spec, rollback };
   // The annotations of a converted Kubernetes policy are a Map.
   const json = JSON.stringify(kept, (_, part: unknown) => (part instanceof Map ? [...part] : part));
-  return json.length <= MAX_PLAIN_LENGTH ? json : `z${deflateRawSync(json, { level: 1 }).toString("latin1")}`;
+  if (json.length <= MAX_PLAIN_LENGTH) return json;
+  // No JSON text starts with "z", so that prefix marks a compressed value.
+  return `z${deflateRawSync(json, { level: 1 }).toString("latin1")}`;
 }
 
 function unpack({ item, packed }: Entry): ConvertedItem {

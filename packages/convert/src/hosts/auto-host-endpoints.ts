@@ -80,7 +80,7 @@ export class AutoHostEndpoints {
     return [...invalid, ...this.#missingEndpoints(), ...this.#missingAddresses()];
   }
 
-  /** Address ownership does not report a shared secondary address, because it takes that from no Node. */
+  /** Reports the secondary addresses that Nodes share. Address ownership does not, because both Nodes keep them. */
   #missingAddresses(): Problem[] {
     const live = [...this.#derived.keys()].filter((name) => !this.#nodes.get(name)?.isUnreachable);
     const ceded = live.flatMap((name) => Array.from(this.#shared.cededBy(name), (address) => `${address} of ${name}`));
@@ -140,12 +140,15 @@ export class AutoHostEndpoints {
       setOrDelete(this.#derived, node, after.size > 0 ? after : undefined);
       for (const [path, update] of after) {
         const old = before?.get(path);
+        // An automatic endpoint takes the path of a deleted HostEndpoint, so the deletion becomes an update.
         if (path === cause.path) passedOn = undefined;
         if (sameValue(old?.value, update.value)) continue;
-        out.push(old === undefined && path !== cause.path ? update : { ...update, type: "updated" });
+        const isNewPath = old === undefined && path !== cause.path;
+        out.push(isNewPath ? update : { ...update, type: "updated" });
       }
       for (const [path, { key }] of before ?? []) {
         if (after.has(path)) continue;
+        // A new HostEndpoint takes the path of an automatic endpoint, so the creation becomes an update.
         if (path === cause.path) passedOn = { ...cause, type: "updated" };
         else removed.push({ key, path, value: undefined, revision, type: "deleted" });
       }

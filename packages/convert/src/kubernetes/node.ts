@@ -132,7 +132,10 @@ function familyAddress(family: 4 | 6): AnnotationParser {
 
 const asNumber: AnnotationParser = (text) => parseAsNumber(text)?.toString();
 
-function annotationReader(annotations: Readonly<Record<string, string>>, issues: Issue[]) {
+/** Returns an annotation's parsed value, or undefined if it is absent or invalid. An invalid one adds a warning. */
+type AnnotationReader = <T>(name: string, parse: AnnotationParser<T>, expected?: string) => T | undefined;
+
+function annotationReader(annotations: Readonly<Record<string, string>>, issues: Issue[]): AnnotationReader {
   return <T>(name: string, parse: AnnotationParser<T>, expected?: string): T | undefined => {
     const text = annotations[PREFIX + name];
     if (text === undefined || text === "") return undefined;

@@ -22,8 +22,11 @@ function escapePart(part: string, partName: string): string {
  * @throws RangeError if a part is empty or begins or ends with a dash.
  */
 export function formatWorkloadName({ node, orchestrator, workload, endpoint }: WorkloadName): string {
-  const partName = orchestrator === "k8s" ? "pod" : "workload";
-  return `${escapePart(node, "node")}-${escapePart(orchestrator, "orchestrator")}-${escapePart(workload, partName)}-${escapePart(endpoint, "endpoint")}`;
+  const nodePart = escapePart(node, "node");
+  const orchestratorPart = escapePart(orchestrator, "orchestrator");
+  const workloadPart = escapePart(workload, orchestrator === "k8s" ? "pod" : "workload");
+  const endpointPart = escapePart(endpoint, "endpoint");
+  return `${nodePart}-${orchestratorPart}-${workloadPart}-${endpointPart}`;
 }
 
 const PART = "((?:[^-]|--)*)";
@@ -48,6 +51,7 @@ export function parseWorkloadName(name: string): WorkloadName | undefined {
 export function workloadInterfaceName(namespace: string, pod: string, prefixes = "cali"): string {
   const prefix = prefixes.split(",")[0]?.trim() || "cali";
   const digest = sha1(`${namespace}.${pod}`);
-  const hex = new DataView(digest.buffer, digest.byteOffset).getBigUint64(0).toString(16).padStart(16, "0");
+  const first64Bits = new DataView(digest.buffer, digest.byteOffset).getBigUint64(0);
+  const hex = first64Bits.toString(16).padStart(16, "0");
   return [prefix, hex.slice(0, 11)].join("");
 }

@@ -64,7 +64,8 @@ export class AddressOwnership {
     if (this.#isDeferring) this.#settle(undefined, out);
     this.#isDeferring = false;
     // These can revisit many addresses, so they happen at most once per batch.
-    if (this.#allocations.closeVote()) this.#staleAddresses = new Set(this.#claims.keys());
+    const hasMajorityChanged = this.#allocations.closeVote();
+    if (hasMajorityChanged) this.#staleAddresses = new Set(this.#claims.keys());
     if (this.#haveNodesChanged)
       for (const { rival, text } of this.#conflicts) if (rival) this.#staleAddresses.add(text);
     this.#haveNodesChanged = false;
@@ -88,29 +89,42 @@ export class AddressOwnership {
     const next = claimantOf(update);
     const pool = key.type === "IPPool" ? parseCidr(key.cidr) : undefined;
     if (pool !== undefined) this.#allocations.setPool(pool, value !== undefined);
-    if (key.type === "Resource" && key.kind === "Node") this.#setLive(key.name, !!value && !update.isUnreachable);
-    if (old === undefined && next === undefined && pool === undefined) return void out.push(update);
+    if (key.type === "Resource" && key.kind === "Node") {
+      const isLive = Boolean(value) && !update.isUnreachable;
+      this.#setLive(key.name, isLive);
+    }
+    if (old === undefined && next === undefined && pool === undefined) {
+      out.push(update);
+      return;
+    }
     if (old !== undefined && next !== undefined && hasSameClaims(old, next)) {
       old.update = update;
       if (!this.#staleClaimants.has(old)) out.push(withGrantedClaims(old));
       return;
     }
     if (old !== undefined) this.#staleClaimants.delete(old);
-    if (key.type === "Block")
-      this.#haveNodesChanged ||= [old, next].some((each) => each && !this.#allocations.liveNodes.has(each.node));
+    if (key.type === "Block") {
+      const concernsDeadNode = [old, next].some((block) => block && !this.#allocations.liveNodes.has(block.node));
+      if (concernsDeadNode) this.#haveNodesChanged = true;
+    }
     setOrDelete(this.#claimants, path, next);
-    for (const claim of old?.claims ?? []) this.#remove(claim);
-    for (const claim of next?.claims ?? []) this.#add(claim);
-    for (const claim of [...(old?.claims ?? []), ...(next?.claims ?? [])])
-      this.#allocations.settleRange(claim, this.#decide);
+    this.#replaceClaims(old?.claims ?? [], next?.claims ?? []);
     if (!this.#isDeferring) this.#settle(next ?? update, out);
     else if (next === undefined) out.push(update);
     else this.#staleClaimants.add(next);
   }
 
+  #replaceClaims(removed: readonly Claim[], added: readonly Claim[]): void {
+    for (const claim of removed) this.#remove(claim);
+    for (const claim of added) this.#add(claim);
+    for (const claim of [...removed, ...added]) this.#allocations.settleRange(claim, this.#decide);
+  }
+
   #setLive(node: string, isLive: boolean): void {
-    this.#haveNodesChanged ||= isLive !== this.#allocations.liveNodes.has(node);
-    this.#allocations.liveNodes[isLive ? "add" : "delete"](node);
+    const { liveNodes } = this.#allocations;
+    if (isLive !== liveNodes.has(node)) this.#haveNodesChanged = true;
+    if (isLive) liveNodes.add(node);
+    else liveNodes.delete(node);
   }
 
   #add(claim: Claim): void {
@@ -144,11 +158,29 @@ export class AddressOwnership {
     const bucket = bucketOf(text);
     if (bucket === undefined) return;
     const addresses = this.#buckets.get(bucket);
-    if (addresses?.delete(text) && addresses.size === 0) this.#buckets.delete(bucket);
+    addresses?.delete(text);
+    if (addresses?.size === 0) this.#buckets.delete(bucket);
   }
 
-  /** Updates the outcomes of the stale addresses, and appends the results around the update that caused them. */
+  /**
+   * Decides the stale addresses and appends the resulting updates: first the claimants with a refused claim, then
+   * `cause`, then the claimants whose claims are all granted.
+   */
   #settle(cause: Claimant | Update | undefined, out: Update[]): void {
+    this.#decideStaleAddresses();
+    const gains: Update[] = [];
+    for (const claimant of this.#staleClaimants) {
+      if (claimant === cause) continue;
+      const update = withGrantedClaims(claimant);
+      if (claimant.claims.every(isGranted)) gains.push(update);
+      else out.push(update);
+    }
+    if (this.#staleClaimants.size > 0) this.#staleClaimants = new Set();
+    if (cause !== undefined) out.push("claims" in cause ? withGrantedClaims(cause) : cause);
+    for (const gain of gains) out.push(gain);
+  }
+
+  #decideStaleAddresses(): void {
     for (const range of this.#allocations.staleRanges.splice(0))
       for (const [, addresses] of this.#buckets.descendants(widenToBucket(range)))
         for (const address of addresses) this.#staleAddresses.add(address);
@@ -156,15 +188,10 @@ export class AddressOwnership {
       const claims = this.#claims.get(address) ?? [];
       this.#allocations.place(address, claims);
       // Sorted claims make every replica name the same rival.
-      contest(claims.length > 1 ? claims.toSorted(compareClaims) : claims, this.#allocations, this.#decide);
+      const sorted = claims.length > 1 ? claims.toSorted(compareClaims) : claims;
+      contest(sorted, this.#allocations, this.#decide);
     }
     this.#staleAddresses = new Set();
-    const gains: Update[] = [];
-    for (const claimant of this.#staleClaimants)
-      if (claimant !== cause) (claimant.claims.every(isGranted) ? gains : out).push(withGrantedClaims(claimant));
-    if (this.#staleClaimants.size > 0) this.#staleClaimants = new Set();
-    if (cause !== undefined) out.push("claims" in cause ? withGrantedClaims(cause) : cause);
-    for (const gain of gains) out.push(gain);
   }
 
   readonly #decide: Decide = (claim, outcome, rival) => {
@@ -174,7 +201,8 @@ export class AddressOwnership {
     claim.outcome = outcome;
     claim.rival = rival;
     if (effectOf(claim) !== previousEffect) this.#staleClaimants.add(claim.claimant);
-    this.#conflicts[outcome === "granted" ? "delete" : "add"](claim);
+    if (outcome === "granted") this.#conflicts.delete(claim);
+    else this.#conflicts.add(claim);
     this.#conflictChanges++;
   };
 }
@@ -186,29 +214,29 @@ export function withOwnedAddresses(updates: readonly Update[]): { updates: Updat
   return {
     updates: updates.flatMap((update) => {
       const value = latest.get(update.path);
-      return value === undefined ? [] : value === update.value ? update : { ...update, value };
+      if (value === undefined) return [];
+      return value === update.value ? update : { ...update, value };
     }),
     problems: ownership.conflicts(),
   };
 }
 
+type ClaimId = Pick<Claim, "use" | "text">;
+
 /** Returns undefined if the update claims nothing. Claims to ranges start as lost, and the others as granted. */
 function claimantOf(update: Update): Claimant | undefined {
-  const found: (readonly [Use, string])[] = [];
-  filterClaims(update, (use, text) => found.push([use, text]) > 0);
+  const found: ClaimId[] = [];
+  filterClaims(update, (use, text) => {
+    found.push({ use, text });
+    return true;
+  });
   if (found.length === 0) return undefined;
-  const { createdAtMs = Infinity, key, path, value } = update;
-  const node =
-    "hostname" in key
-      ? key.hostname
-      : key.type === "Resource"
-        ? key.name
-        : (blockOwner((value as Block).affinity) ?? "");
+  const { createdAtMs = Infinity, key, path } = update;
+  const node = nodeOf(update);
   const owner = key.type === "WorkloadEndpoint" ? path : node;
   const claimant: Claimant = { update, node, owner, createdAtMs, claims: [] };
-  const distinct = found.length === 1 ? found : [...new Map(found.map((claim) => [claim.join(), claim])).values()];
-  claimant.claims = distinct.map(
-    ([use, text]): Claim => ({
+  claimant.claims = withoutDuplicates(found).map(
+    ({ use, text }): Claim => ({
       claimant,
       use,
       text,
@@ -220,6 +248,23 @@ function claimantOf(update: Update): Claimant | undefined {
     }),
   );
   return claimant;
+}
+
+/** Returns the node of an update that has claims, or "" for an IPAM block without affinity. */
+function nodeOf({ key, value }: Update): string {
+  if ("hostname" in key) return key.hostname;
+  if (key.type === "Resource") return key.name;
+  return blockOwner((value as Block).affinity) ?? "";
+}
+
+function withoutDuplicates(claims: readonly ClaimId[]): readonly ClaimId[] {
+  if (claims.length === 1) return claims;
+  const byKey = new Map(claims.map((claim) => [claimKey(claim.use, claim.text), claim]));
+  return [...byKey.values()];
+}
+
+function claimKey(use: Use, text: string): string {
+  return `${use} ${text}`;
 }
 
 function compareClaims(a: Claim, b: Claim): number {
@@ -251,8 +296,9 @@ function effectOf(claim: Claim): "kept" | "removed" | "contested" | "disputed" {
 
 function withGrantedClaims({ claims, update }: Claimant): Update {
   if (claims.every(isGranted)) return update;
-  const refused = new Set(claims.flatMap((claim) => (isGranted(claim) ? [] : `${claim.use} ${claim.text}`)));
-  const value = filterClaims(update, (use, text) => !refused.has(`${use} ${text}`));
+  const refused = claims.filter((claim) => !isGranted(claim));
+  const refusedKeys = new Set(refused.map(({ use, text }) => claimKey(use, text)));
+  const value = filterClaims(update, (use, text) => !refusedKeys.has(claimKey(use, text)));
   const effects = new Set(claims.map(effectOf));
   if (!effects.has("disputed") && !effects.has("contested"))
     return { ...update, value, type: value === undefined ? "deleted" : update.type };

@@ -1,8 +1,14 @@
 import { addCount, setOrDelete } from "@bulrush/base";
 import { type Cidr, CidrTrie, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import type { Block } from "@bulrush/model";
-import { type Claim, type Decide, isGranted, isStatusOfPod, rowOf, type Surroundings } from "./precedence.ts";
+import { type Claim, type Decide, isGranted, isStatusOfPod, rowOf, type RowConditions } from "./precedence.ts";
 import { cidrOfClaim, RangeTable } from "./range-table.ts";
+
+/** The number of addresses in the statuses of one node's pods, and how many are outside the node's pod CIDRs. */
+interface PodAddressCounts {
+  total: number;
+  outside: number;
+}
 
 /**
  * Finds the node to which an address is allocated, from IP pools, IPAM blocks and pod CIDRs, and knows which nodes
@@ -25,8 +31,7 @@ export class Allocations {
   readonly #podCidrsByNode = new Map<string, number>();
   /** The early addresses of each node's pods. Their rows depend on whether the node has pod CIDRs. No set is empty. */
   readonly #earlyByNode = new Map<string, Set<Claim>>();
-  /** The number of addresses in the statuses of each node's pods, and how many are outside its pod CIDRs. */
-  readonly #podsByNode = new Map<string, { total: number; outside: number }>();
+  readonly #podsByNode = new Map<string, PodAddressCounts>();
   /** The number of primary addresses that each node has in a /24 or /64, by that subnet. */
   readonly #nodesBySubnet = new Map<string, Map<string, number>>();
   /** The votes for pod CIDRs, minus those against. */
@@ -44,7 +49,9 @@ export class Allocations {
 
   /** Records an added (1) or removed (-1) claim of any use. Call `settleRange` after all those of an update. */
   count(claim: Claim, change: 1 | -1): void {
-    this.#tableOf(claim)?.[change > 0 ? "add" : "delete"](claim);
+    const table = this.#tableOf(claim);
+    if (change > 0) table?.add(claim);
+    else table?.delete(claim);
     if (claim.use === "block") addCount(this.#blocksByNode, claim.claimant.node, change);
     if (claim.use === "pod-cidr") this.#countPodCidr(claim, change);
     if (claim.use === "early") this.#countEarly(claim, change);
@@ -63,8 +70,11 @@ export class Allocations {
       decide(claim, outcome, rival);
     });
     if (table !== this.#blocks) return;
-    // The first block makes a pool managed.
-    for (const [pool] of this.#pools.ancestors(cidr)) if (table.countWithin(pool, 2) < 2) this.staleRanges.push(pool);
+    // A pool becomes managed with its first block, and unmanaged when its last block is deleted.
+    for (const [pool] of this.#pools.ancestors(cidr)) {
+      const hasAtMostOneBlock = table.countWithin(pool, 2) < 2;
+      if (hasAtMostOneBlock) this.staleRanges.push(pool);
+    }
   }
 
   /** Puts the votes into effect. Returns true if the majority has changed, which can affect every address. */
@@ -74,7 +84,7 @@ export class Allocations {
     return this.#majority !== before;
   }
 
-  /** See `Nodes` in precedence.ts. */
+  /** Returns whether the node's pods get allocated addresses, from pod CIDRs or from a block of the node. */
   hasAllocations(node: string): boolean {
     return this.#majority >= 0 || this.#blocksByNode.has(node);
   }
@@ -86,21 +96,28 @@ export class Allocations {
     const podCidrNode = address && this.#podCidrs.lookup(address)?.[1].claimant.node;
     const blockNode = address && this.#allocatedByBlock(address);
     // An agent can create a block with any CIDR, so a block counts only inside a pool or its node's pod CIDR.
-    const blockCounts = pool !== undefined || blockNode === podCidrNode;
-    const surroundings: Surroundings = {
+    const isBlockTrusted = pool !== undefined || blockNode === podCidrNode;
+    const trustedBlockNode = isBlockTrusted ? blockNode : undefined;
+    const conditions: RowConditions = {
       isInUnmanagedPool: () => pool !== undefined && this.#blocks.countWithin(pool, 1) === 0,
-      isInNodeSubnet: () => ((address && this.#nodesBySubnet.get(formatCidr(subnetOf(address)))?.size) ?? 0) > 1,
+      isInNodeSubnet: () => address !== undefined && this.#countNodesInSubnetOf(address) > 1,
       lacksPodCidrs: (node) => this.#majority < 0 || !this.#podCidrsByNode.has(node),
     };
     for (const claim of claims) {
-      if (claim.isInPodCidr !== (podCidrNode === claim.claimant.node)) {
+      const isInPodCidr = podCidrNode === claim.claimant.node;
+      if (claim.isInPodCidr !== isInPodCidr) {
         this.#countPod(claim, -1);
-        claim.isInPodCidr = !claim.isInPodCidr;
+        claim.isInPodCidr = isInPodCidr;
         this.#countPod(claim, 1);
       }
-      claim.allocatedTo = this.#allocatedTo(claim, blockCounts ? blockNode : undefined, podCidrNode);
-      claim.row = rowOf(claim, surroundings);
+      claim.allocatedTo = this.#allocatedTo(claim, trustedBlockNode, podCidrNode);
+      claim.row = rowOf(claim, conditions);
     }
+  }
+
+  #countNodesInSubnetOf(address: Cidr): number {
+    const subnet = formatCidr(subnetOf(address));
+    return this.#nodesBySubnet.get(subnet)?.size ?? 0;
   }
 
   /** Chooses between the node of the address's block and the node of its pod CIDR. */
@@ -118,12 +135,15 @@ export class Allocations {
     const [range, claim] = this.#blocks.lookup(address) ?? [];
     if (range === undefined || claim === undefined) return undefined;
     const { allocations, attributes } = claim.claimant.update.value as Block;
-    const ordinal = address.words.reduce((sum, word, i) => sum * 2 ** 32 + word - (range.words[i] ?? 0), 0);
-    return attributes[allocations?.[ordinal] ?? -1]?.secondary?.["node"] || claim.claimant.node || undefined;
+    const attributeIndex = allocations?.[offsetInRange(address, range)] ?? -1;
+    const borrower = attributes[attributeIndex]?.secondary?.["node"];
+    return borrower || claim.claimant.node || undefined;
   }
 
   #tableOf({ use }: Claim): RangeTable | undefined {
-    return use === "block" ? this.#blocks : use === "pod-cidr" ? this.#podCidrs : undefined;
+    if (use === "block") return this.#blocks;
+    if (use === "pod-cidr") return this.#podCidrs;
+    return undefined;
   }
 
   #countPodCidr({ claimant: { node } }: Claim, change: 1 | -1): void {
@@ -143,23 +163,35 @@ export class Allocations {
     if (!isStatusOfPod(claim)) return;
     const { node } = claim.claimant;
     const pods = this.#podsByNode.get(node) ?? { total: 0, outside: 0 };
-    const vote = (): number => (pods.total === 0 ? 0 : pods.outside === 0 ? 1 : -1);
-    this.#votes -= vote();
+    this.#votes -= voteOf(pods);
     pods.total += change;
     if (!claim.isInPodCidr) pods.outside += change;
-    this.#votes += vote();
+    this.#votes += voteOf(pods);
     setOrDelete(this.#podsByNode, node, pods.total === 0 ? undefined : pods);
   }
 
   #countNode(claim: Claim, change: 1 | -1): void {
     const subnet = subnetOf(cidrOfClaim(claim));
-    const nodes = this.#nodesBySubnet.get(formatCidr(subnet)) ?? new Map<string, number>();
+    const key = formatCidr(subnet);
+    const nodes = this.#nodesBySubnet.get(key) ?? new Map<string, number>();
     addCount(nodes, claim.claimant.node, change);
-    setOrDelete(this.#nodesBySubnet, formatCidr(subnet), nodes.size === 0 ? undefined : nodes);
+    setOrDelete(this.#nodesBySubnet, key, nodes.size === 0 ? undefined : nodes);
+    // `isInNodeSubnet` needs two nodes, so further nodes do not change it.
     if (nodes.size <= 2) this.staleRanges.push(subnet);
   }
 }
 
 function subnetOf(address: Cidr): Cidr {
   return maskCidr({ ...address, prefixLength: address.family === 4 ? 24 : 64 });
+}
+
+/** Returns 1 if a node votes for pod CIDRs, -1 if it votes against, and 0 if it has no pods. */
+function voteOf({ total, outside }: PodAddressCounts): number {
+  if (total === 0) return 0;
+  return outside === 0 ? 1 : -1;
+}
+
+/** Returns the distance of an address from the first address of a range that contains it. */
+function offsetInRange(address: Cidr, range: Cidr): number {
+  return address.words.reduce((offset, word, i) => offset * 2 ** 32 + word - (range.words[i] ?? 0), 0);
 }

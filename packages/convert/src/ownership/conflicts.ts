@@ -1,3 +1,4 @@
+/** Turns the outcomes of address ownership into problems, leaving out those that a healthy cluster has too. */
 import { objectName } from "@bulrush/model";
 import type { ItemSubject } from "../item/item.ts";
 import { type Problem, problemOf } from "../item/problem.ts";
@@ -15,23 +16,34 @@ export function isConflict({ claimant, outcome, use }: Claim): boolean {
   // Nodes behind one NAT gateway have the same ExternalIP.
   if (use === "node-secondary" && outcome === "shared") return false;
   // An address can be reused before the kubelet has withdrawn it from the previous pod.
-  return !((use === "early" || use === "terminating-pod") && outcome !== "ignored" && outcome !== "deferred");
+  const isStartingOrTerminating = use === "early" || use === "terminating-pod";
+  if (isStartingOrTerminating) return outcome === "ignored" || outcome === "deferred";
+  return true;
 }
 
 /** Describes a claim that passes {@link isConflict}. A refusal is an error, unless it ends by itself. */
 export function conflictOf(claim: Claim): Problem {
   const { claimant, outcome, text, use } = claim;
-  const message = `${USES[use]} ${isRange(use) ? text : text.replace(/\/(?:32|128)$/, "")} ${causeOf(claim)}`;
-  const blocksPod = claimant.update.key.type === "WorkloadEndpoint" && outcome !== "deferred";
-  const effect = isGranted(claim) ? undefined : blocksPod ? "the pod is blocked" : "it is ignored";
-  const severity = effect && outcome !== "yielded" && outcome !== "deferred" ? "error" : "warning";
+  const claimed = isRange(use) ? text : text.replace(/\/(?:32|128)$/, "");
+  const message = `${USES[use]} ${claimed} ${causeOf(claim)}`;
+  const effect = describeEffect(claim);
+  const isTemporary = outcome === "yielded" || outcome === "deferred";
+  const severity = effect && !isTemporary ? "error" : "warning";
   return problemOf(subjectOf(claimant), { severity, code: ADDRESS_CONFLICT, path: [], message }, undefined, effect);
+}
+
+function describeEffect(claim: Claim): string | undefined {
+  if (isGranted(claim)) return undefined;
+  const blocksPod = claim.claimant.update.key.type === "WorkloadEndpoint" && claim.outcome !== "deferred";
+  return blocksPod ? "the pod is blocked" : "it is ignored";
 }
 
 function causeOf(claim: Claim): string {
   const { allocatedTo, claimant, outcome, rival, use } = claim;
   if (isInvalid(claim)) return "is not a unicast address";
-  if ((outcome === "ignored" || outcome === "deferred") && (allocatedTo ?? claimant.node) === claimant.node)
+  const matchesNoRow = outcome === "ignored" || outcome === "deferred";
+  const isAllocatedElsewhere = allocatedTo !== undefined && allocatedTo !== claimant.node;
+  if (matchesNoRow && !isAllocatedElsewhere)
     return `is outside the node's pod CIDRs${use === "tunnel" ? " and IPAM allocations" : ""}`;
   if (rival === undefined) return `is allocated to node ${allocatedTo}`;
   const other = objectName(subjectOf(rival));

@@ -1,4 +1,7 @@
-/** The rules of docs/reference/address-ownership.md, as a table and pure functions. */
+/**
+ * Several objects can claim one address, by accident or to impersonate its owner. This module ranks the claims. It has
+ * the rules of docs/reference/address-ownership.md, as a table and pure functions.
+ */
 import { minOf } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { Use } from "./claims.ts";
@@ -7,7 +10,7 @@ export interface Row {
   readonly uses: readonly Use[];
   /** The nodes to which the address may be allocated: the claimant's own, none, or another. */
   readonly allocatedTo: readonly ("own" | "none" | "other")[];
-  readonly onlyIf?: keyof Surroundings;
+  readonly onlyIf?: keyof RowConditions;
   /** The rule that picks the owner if the strongest claims of several owners are in this row. */
   readonly tie: "all" | "oldest" | "neither";
 }
@@ -41,7 +44,7 @@ export const PRECEDENCE: readonly Row[] = [
 ];
 
 /** Facts about an address and its claimants that only some rows depend on. */
-export interface Surroundings {
+export interface RowConditions {
   /** Returns whether the address is in an IP pool without IPAM blocks. */
   isInUnmanagedPool(): boolean;
   /** Returns whether at least two nodes have their primary address in the address's /24 or /64. */
@@ -120,7 +123,8 @@ function isAddressOfNode({ use }: Claim): boolean {
 }
 
 function allocationOf({ allocatedTo, claimant }: Claim): Row["allocatedTo"][number] {
-  return allocatedTo === undefined ? "none" : allocatedTo === claimant.node ? "own" : "other";
+  if (allocatedTo === undefined) return "none";
+  return allocatedTo === claimant.node ? "own" : "other";
 }
 
 /** The unspecified, multicast and broadcast addresses, as canonical CIDRs. */
@@ -130,17 +134,20 @@ const NOT_UNICAST = /^(0\.0\.0\.0\/|22[4-9]\.|23\d\.|255\.255\.255\.255\/|::\/|f
 export function isInvalid(claim: Claim): boolean {
   if (claim.use !== "mac") return isAddressOfNode(claim) && NOT_UNICAST.test(claim.text);
   // In a VXLAN device's forwarding table, the zero address stands for every unknown destination.
-  return claim.text === "00:00:00:00:00:00" || Number.parseInt(claim.text.slice(0, 2), 16) % 2 === 1;
+  if (claim.text === "00:00:00:00:00:00") return true;
+  // The lowest bit of the first octet marks a multicast address.
+  const firstOctet = Number.parseInt(claim.text.slice(0, 2), 16);
+  return firstOctet % 2 === 1;
 }
 
 /** Returns the row of a claim whose `allocatedTo` is current. */
-export function rowOf(claim: Claim, surroundings: Surroundings): Row | undefined {
+export function rowOf(claim: Claim, conditions: RowConditions): Row | undefined {
   if (isInvalid(claim)) return undefined;
   return PRECEDENCE.find(
     ({ uses, allocatedTo, onlyIf }) =>
       uses.includes(claim.use) &&
       allocatedTo.includes(allocationOf(claim)) &&
-      (!onlyIf || surroundings[onlyIf](claim.claimant.node)),
+      (!onlyIf || conditions[onlyIf](claim.claimant.node)),
   );
 }
 
@@ -149,8 +156,11 @@ export function rowOf(claim: Claim, surroundings: Surroundings): Row | undefined
  * machine that is gone, while its objects remain for minutes.
  */
 function yieldsToLivePod({ allocatedTo, claimant: { node }, use }: Claim, nodes: Nodes): boolean {
-  // Where pods get allocated addresses, none has a node's by accident, and taking it would cut off that node's pods.
-  return allocatedTo === undefined && !nodes.liveNodes.has(node) && !(use === "node" && nodes.hasAllocations(node));
+  if (allocatedTo !== undefined || nodes.liveNodes.has(node)) return false;
+  // A pod with an allocated address never gets a node's address by accident. Taking the address from the node would
+  // cut off that node's pods.
+  const isProtectedNodeAddress = use === "node" && nodes.hasAllocations(node);
+  return !isProtectedNodeAddress;
 }
 
 /** Decides all the claims to one address, whose rows must be current. Takes linear time. */
@@ -163,15 +173,15 @@ export function contest(claims: readonly Claim[], nodes: Nodes, decide: Decide):
   const yields = (claim: Claim): boolean => hasLivePod && yieldsToLivePod(claim, nodes);
   // Some cloud providers list the addresses of a node's pods among its own.
   const podNodes = new Set(pods.map(({ claimant }) => claimant.node));
-  const earlyNodes = new Set(claims.flatMap(({ claimant, row, use }) => (use === "early" && row ? claimant.node : [])));
-  const standsAside = (claim: Claim): boolean =>
+  const earlyClaims = claims.filter(({ row, use }) => use === "early" && row !== undefined);
+  const earlyNodes = new Set(earlyClaims.map(({ claimant }) => claimant.node));
+  const defersToOwnPod = (claim: Claim): boolean =>
     (isAddressOfNode(claim) && podNodes.has(claim.claimant.node)) ||
     (claim.use === "node-secondary" && earlyNodes.has(claim.claimant.node));
 
-  const contenders = claims.filter((claim) => !yields(claim) && !standsAside(claim));
-  const top = PRECEDENCE.find((row) => contenders.some((claim) => claim.row === row));
-  const strongest = contenders.flatMap(({ claimant, row }) => (top !== undefined && row === top ? claimant : []));
-  const winners = top?.tie === "oldest" ? oldestOf(strongest) : strongest;
+  const contenders = claims.filter((claim) => !yields(claim) && !defersToOwnPod(claim));
+  const topRow = PRECEDENCE.find((row) => contenders.some((claim) => claim.row === row));
+  const winners = topRow === undefined ? [] : winnersIn(topRow, contenders);
   const winningOwners = new Set(winners.map(({ owner }) => owner));
   const winningNodes = new Set(winners.map(({ node }) => node));
   const [first] = winners;
@@ -183,16 +193,23 @@ export function contest(claims: readonly Claim[], nodes: Nodes, decide: Decide):
     if (claim.row === undefined) decide(claim, claim.use === "early" && isUnowned ? "deferred" : "ignored");
     else if (claim.use === "declared") decide(claim, "granted");
     else if (yields(claim)) decide(claim, "yielded", rival);
-    else if (standsAside(claim) && (first === undefined || winningNodes.has(node))) decide(claim, "granted");
+    else if (defersToOwnPod(claim) && (first === undefined || winningNodes.has(node))) decide(claim, "granted");
     else if (!winningOwners.has(owner)) decide(claim, "lost", rival);
-    else if (rival !== undefined) decide(claim, top?.tie === "all" ? "shared" : "tied", rival);
+    else if (rival !== undefined) decide(claim, topRow?.tie === "all" ? "shared" : "tied", rival);
     else decide(claim, allocationOf(claim) === "other" ? "tolerated" : "granted");
   }
+}
+
+/** Returns the claimants in a row, or only the oldest if the row breaks ties by age. */
+function winnersIn(row: Row, claims: readonly Claim[]): readonly Claimant[] {
+  const claimants = claims.filter((claim) => claim.row === row).map(({ claimant }) => claimant);
+  return row.tie === "oldest" ? oldestOf(claimants) : claimants;
 }
 
 /** Returns the oldest claimants, and the others on their nodes: the pods of a rebooted node exchange addresses. */
 function oldestOf(claimants: readonly Claimant[]): readonly Claimant[] {
   const oldestMs = minOf(claimants.map(({ createdAtMs }) => createdAtMs));
-  const nodes = new Set(claimants.flatMap(({ createdAtMs, node }) => (createdAtMs === oldestMs ? node : [])));
+  const oldest = claimants.filter(({ createdAtMs }) => createdAtMs === oldestMs);
+  const nodes = new Set(oldest.map(({ node }) => node));
   return claimants.filter(({ node }) => nodes.has(node));
 }

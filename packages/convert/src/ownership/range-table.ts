@@ -18,13 +18,17 @@ export class RangeTable {
 
   add(claim: Claim): void {
     const cidr = cidrOfClaim(claim);
-    this.#claims.set(cidr, (this.#claims.get(cidr) ?? new Set<Claim>()).add(claim));
+    const claims = this.#claims.get(cidr) ?? new Set<Claim>();
+    claims.add(claim);
+    this.#claims.set(cidr, claims);
   }
 
   delete(claim: Claim): void {
     const cidr = cidrOfClaim(claim);
     const claims = this.#claims.get(cidr);
-    if (claims?.delete(claim) && claims.size === 0) this.#claims.delete(cidr);
+    if (claims === undefined) return;
+    claims.delete(claim);
+    if (claims.size === 0) this.#claims.delete(cidr);
   }
 
   /**
@@ -32,16 +36,22 @@ export class RangeTable {
    * range does not make changes inside it expensive, because only a changed outcome spreads, and only to newer claims.
    */
   settle(changed: Claim, decide: Decide): void {
-    const affectedBy = (claim: Claim) => this.#overlapping(claim).filter((other) => compareRanges(other, claim) >= 0);
-    const pending = new Set(affectedBy(changed));
+    // This set is a work queue: the loop also visits the claims that it adds.
+    const pending = new Set(this.#affectedBy(changed));
     for (const claim of pending) {
-      const rival = this.#overlapping(claim).find(
-        (other) => isGranted(other) && other.claimant.node !== claim.claimant.node && compareRanges(other, claim) < 0,
-      );
-      if (isGranted(claim) !== (rival === undefined)) for (const other of affectedBy(claim)) pending.add(other);
+      const rival = this.#overlapping(claim).find((other) => displaces(other, claim));
+      const wins = rival === undefined;
+      if (isGranted(claim) !== wins) {
+        for (const other of this.#affectedBy(claim)) pending.add(other);
+      }
       pending.delete(claim);
-      decide(claim, rival === undefined ? "granted" : "lost", rival?.claimant);
+      decide(claim, wins ? "granted" : "lost", rival?.claimant);
     }
+  }
+
+  /** Returns the overlapping claims that do not take precedence over `claim`. */
+  #affectedBy(claim: Claim): Iterable<Claim> {
+    return this.#overlapping(claim).filter((other) => compareRanges(other, claim) >= 0);
   }
 
   *#overlapping(claim: Claim): Generator<Claim> {
@@ -64,6 +74,12 @@ export class RangeTable {
   }
 }
 
+/** Returns whether `rival` keeps an overlapping claim from being granted. */
+function displaces(rival: Claim, claim: Claim): boolean {
+  return isGranted(rival) && rival.claimant.node !== claim.claimant.node && compareRanges(rival, claim) < 0;
+}
+
+/** Sorts the claim that takes precedence first. */
 function compareRanges(a: Claim, b: Claim): number {
   const aMs = a.claimant.createdAtMs;
   const bMs = b.claimant.createdAtMs;

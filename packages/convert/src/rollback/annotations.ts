@@ -45,23 +45,33 @@ export function readRollback(resource: Resource): RecordedRollback | undefined {
   const rollback = readRollbackAnnotations(resource);
   const spec = rollback?.previous;
   // kubectl and GitOps controllers keep these annotations when they put the previous spec back.
-  return spec && sameValue(specOf(resource), specOf({ ...resource, spec })) ? undefined : rollback;
+  const isRestored = spec !== undefined && hasSameSpec(resource, { ...resource, spec });
+  return isRestored ? undefined : rollback;
 }
 
 /** Like {@link readRollback}, whatever the policy's spec is. */
 export function readRollbackAnnotations(resource: Resource): RecordedRollback | undefined {
-  const { [ROLLBACK_ANNOTATIONS.deadline]: deadline, [ROLLBACK_ANNOTATIONS.previous]: text } =
-    resource.metadata.annotations ?? {};
+  const deadline = deadlineAnnotationOf(resource);
+  const text = resource.metadata.annotations?.[ROLLBACK_ANNOTATIONS.previous];
   if (deadline === undefined || !canRollBack(resource)) return undefined;
   // oxlint-disable-next-line no-restricted-globals -- Parsing does not read the clock.
   const deadlineMs = RFC_3339.test(deadline) ? Date.parse(deadline) : Number.NaN;
   const parsed = text === undefined ? undefined : parseObject(text);
   const { metadata, ...previous } = parsed ?? {};
   const issues = [];
-  if (!(deadlineMs > 0)) issues.push(errorAt(DEADLINE_PATH, "Expected a time such as 2030-01-02T15:04:05Z"));
+  const isDeadlineValid = deadlineMs > 0;
+  if (!isDeadlineValid) issues.push(errorAt(DEADLINE_PATH, "Expected a time such as 2030-01-02T15:04:05Z"));
   if (text !== undefined && parsed === undefined) issues.push(errorAt(PREVIOUS_PATH, "Expected a spec as JSON"));
   const recorded = parsed && { previous, ...(isObject(metadata) && { metadata }) };
-  return { deadlineMs: deadlineMs > 0 ? deadlineMs : 0, ...recorded, issues };
+  return { deadlineMs: isDeadlineValid ? deadlineMs : 0, ...recorded, issues };
+}
+
+function deadlineAnnotationOf(resource: Resource | undefined): string | undefined {
+  return resource?.metadata.annotations?.[ROLLBACK_ANNOTATIONS.deadline];
+}
+
+function hasSameSpec(a: Resource | undefined, b: Resource | undefined): boolean {
+  return sameValue(specOf(a), specOf(b));
 }
 
 /** Returns a spec with its defaults, for comparison. */
@@ -79,13 +89,13 @@ export function parseObject(text: string): JsonObject | undefined {
 export function withRollback(resource: Resource, rollback: SpecRollback | undefined): Resource {
   const { annotations: old, ...metadata } = resource.metadata;
   const keys: readonly string[] = Object.values(ROLLBACK_ANNOTATIONS);
-  const previous = JSON.stringify({ ...rollback?.previous, metadata: rollback?.metadata });
-  const annotations = {
-    ...Object.fromEntries(Object.entries(old ?? {}).filter(([key]) => !keys.includes(key))),
-    ...(rollback && { [ROLLBACK_ANNOTATIONS.deadline]: formatTimestamp(rollback.deadlineMs) }),
-    ...(rollback?.previous && { [ROLLBACK_ANNOTATIONS.previous]: previous }),
-  };
-  return { ...resource, metadata: { ...metadata, ...(Object.keys(annotations).length > 0 && { annotations }) } };
+  const unrelated = Object.entries(old ?? {}).filter(([key]) => !keys.includes(key));
+  const annotations = Object.fromEntries(unrelated);
+  if (rollback) annotations[ROLLBACK_ANNOTATIONS.deadline] = formatTimestamp(rollback.deadlineMs);
+  if (rollback?.previous)
+    annotations[ROLLBACK_ANNOTATIONS.previous] = JSON.stringify({ ...rollback.previous, metadata: rollback.metadata });
+  if (Object.keys(annotations).length === 0) return { ...resource, metadata };
+  return { ...resource, metadata: { ...metadata, annotations } };
 }
 
 /** Applies `map` to a resource and to its previous spec, so that an omitted field means the same in both. */
@@ -107,7 +117,8 @@ export function confirmedVersion(resource: Resource): Resource | undefined {
 
 /** Returns the version of a resource that applies at Unix time `nowMs`, or undefined if its creation has been reverted. */
 export function resourceInEffect(resource: Resource, nowMs: number): Resource | undefined {
-  return nowMs < (readRollback(resource)?.deadlineMs ?? Infinity) ? resource : confirmedVersion(resource);
+  const deadlineMs = readRollback(resource)?.deadlineMs ?? Infinity;
+  return nowMs < deadlineMs ? resource : confirmedVersion(resource);
 }
 
 /**
@@ -118,30 +129,40 @@ export function resourceInEffect(resource: Resource, nowMs: number): Resource | 
 export function checkRollback(stored: Resource | undefined, written: Resource, nowMs: number): Issue[] {
   const before = stored && readRollback(stored);
   const after = readRollback(written);
-  const isSameSpec = sameValue(specOf(stored), specOf(written));
-  const [oldDeadline, deadline] = [stored, written].map(
-    (each) => each?.metadata.annotations?.[ROLLBACK_ANNOTATIONS.deadline],
-  );
-  if (after === undefined && deadline !== undefined && deadline !== oldDeadline) {
-    if (!policyKeyOf(written)) return [errorAt(DEADLINE_PATH, "Only changes to policies can revert themselves")];
-    if (stored && canRollBack(stored) && !sameValue(specOf(confirmedVersion(stored)), specOf(written)))
-      return [errorAt(PREVIOUS_PATH, "Equals the new spec, so nothing would be reverted; use the last confirmed spec")];
+  const isSameSpec = hasSameSpec(stored, written);
+  if (after === undefined) {
+    const issue = ineffectiveDeadlineIssue(stored, written);
+    if (issue !== undefined) return [issue];
+    const wasReverted = before !== undefined && before.deadlineMs <= nowMs;
+    if (!wasReverted || !isSameSpec) return [];
+    return [warningAt(DEADLINE_PATH, "The change had been reverted; it now takes effect again, without a deadline")];
   }
-  if (after === undefined)
-    return before && before.deadlineMs <= nowMs && isSameSpec
-      ? [warningAt(DEADLINE_PATH, "The change had been reverted; it now takes effect again, without a deadline")]
-      : [];
   if (after.issues.length > 0) return [];
   const isSameChange = isSameSpec && sameValue(before, after);
   if (after.deadlineMs <= nowMs) {
     const message = `The deadline ${formatTimestamp(after.deadlineMs)} has passed, so the spec would not take effect; remove the annotation or set a later time`;
     // A write of only labels or finalizers must succeed.
-    return [(isSameChange ? warningAt : errorAt)(DEADLINE_PATH, message)];
+    return [isSameChange ? warningAt(DEADLINE_PATH, message) : errorAt(DEADLINE_PATH, message)];
   }
-  if (isSameChange) return [];
+  return isSameChange ? [] : checkPreviousSpec(stored, written, nowMs);
+}
+
+/** For a write that has no rollback, returns an error if it sets a new deadline that would not revert it. */
+function ineffectiveDeadlineIssue(stored: Resource | undefined, written: Resource): Issue | undefined {
+  const deadline = deadlineAnnotationOf(written);
+  if (deadline === undefined || deadline === deadlineAnnotationOf(stored)) return undefined;
+  if (!policyKeyOf(written)) return errorAt(DEADLINE_PATH, "Only changes to policies can revert themselves");
+  if (!stored || !canRollBack(stored) || hasSameSpec(confirmedVersion(stored), written)) return undefined;
+  return errorAt(PREVIOUS_PATH, "Equals the new spec, so nothing would be reverted; use the last confirmed spec");
+}
+
+/** Checks that the previous spec in a write's annotation is the one that the write replaces. */
+function checkPreviousSpec(stored: Resource | undefined, written: Resource, nowMs: number): Issue[] {
+  const confirmed = stored && confirmedVersion(stored);
+  const inEffect = stored && resourceInEffect(stored, nowMs);
+  const recorded = confirmedVersion(written);
   // A second change before the deadline may return to the first change, or to the version before both.
-  const replaced = stored ? [confirmedVersion(stored), resourceInEffect(stored, nowMs)] : [undefined];
-  if (replaced.some((version) => sameValue(specOf(version), specOf(confirmedVersion(written))))) return [];
-  const expected = replaced[1] ? "Must equal the spec that this change replaces" : "Must be absent for a new policy";
+  if (hasSameSpec(confirmed, recorded) || hasSameSpec(inEffect, recorded)) return [];
+  const expected = inEffect ? "Must equal the spec that this change replaces" : "Must be absent for a new policy";
   return [errorAt(PREVIOUS_PATH, `${expected}; bulrushctl apply --confirm-within sets it`)];
 }

@@ -1,4 +1,4 @@
-import { compareStrings, setOrDelete } from "@bulrush/base";
+import { compareStrings } from "@bulrush/base";
 import { type ConversionOptions, toItem } from "../boundary/datastore.ts";
 import type { Budget } from "../budget/budget.ts";
 import { BudgetLedger } from "../budget/ledger.ts";
@@ -41,18 +41,24 @@ export function convertResources(
   const issues = new Map<string, readonly Issue[]>();
   const ledger = new BudgetLedger(options.budget);
   const onChange = (item: ItemKey, change: TrackedChange): void => {
-    // A smaller object can take the place of an earlier one in the budget.
-    for (const update of change.updates)
-      setOrDelete(updates, update.path, update.value === undefined ? undefined : { ...update, type: "new" });
+    // Deletions occur here too, because a smaller object can take the place of an earlier one in the budget.
+    for (const update of change.updates) {
+      if (update.value === undefined) updates.delete(update.path);
+      else updates.set(update.path, { ...update, type: "new" });
+    }
     issues.set(keyOf(item), change.issues);
   };
   for (const { item } of store.items) {
     const tracker = trackers.get(item.kind) ?? new KeyTracker(converterOf(item.kind, options), { ledger, onChange });
     trackers.set(item.kind, tracker);
-    onChange(item, tracker.set(item, "1"));
+    const change = tracker.set(item, "1");
+    onChange(item, change);
   }
-  for (const { item, source } of store.items)
-    for (const issue of issues.get(keyOf(item)) ?? []) problems.push(problemOf(item.subject ?? item, issue, source));
+
+  for (const { item, source } of store.items) {
+    const subject = item.subject ?? item;
+    for (const issue of issues.get(keyOf(item)) ?? []) problems.push(problemOf(subject, issue, source));
+  }
   const sorted = [...updates.values()].sort((a, b) => compareStrings(a.path, b.path));
   return { updates: sorted, items: store.items, problems, ledger };
 }

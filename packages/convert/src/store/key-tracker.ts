@@ -131,7 +131,8 @@ export class KeyTracker {
     const details = { ...lifetimeOf(item), ...rejectionOf(item, issues), ...hostEndpointInputsOf(item) };
     const updates = this.#replace(id, pairs, revision, details);
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
-    const keys = (pairs.length === 1 && pairs[0]?.key) || pairs.map(({ key }) => key);
+    const onlyKey = pairs.length === 1 ? pairs[0]?.key : undefined;
+    const keys = onlyKey ?? pairs.map(({ key }) => key);
     this.#entries.set(id, { revision, validity, keys, generation });
     return item.facts === undefined ? updates : updates.map((update) => ({ ...update, ...item.facts }));
   }
@@ -220,7 +221,8 @@ export class KeyTracker {
     };
     const pairs = attempt(item.value) ?? attempt(item.value && withoutRules(item.kind, item.value));
     if (pairs) return { pairs, bytes, validity: issues.some(isBlocking) ? "fallback" : "valid", issues };
-    return { pairs: attempt(unparsableFallback(item)) ?? [], bytes, validity: "unusable", issues };
+    const lastResort = attempt(unparsableFallback(item)) ?? [];
+    return { pairs: lastResort, bytes, validity: "unusable", issues };
   }
 
   /** Returns the updates that replace a resource's current v1 keys with `pairs`. */
@@ -230,7 +232,8 @@ export class KeyTracker {
     let updates = pairs.map(({ key, value }): Update => {
       // The copy is flat. The cache would otherwise keep a wrapper around every concatenated path.
       const path = copyString(formatKey(key));
-      return { key, path, value, revision, type: obsolete?.delete(path) ? "updated" : "new", ...details };
+      const existed = obsolete?.delete(path);
+      return { key, path, value, revision, type: existed ? "updated" : "new", ...details };
     });
     if (obsolete?.size) {
       const deletions = [...obsolete].map(
@@ -256,7 +259,8 @@ export class KeyTracker {
     const before = this.#claims.get(path) ?? [];
     const claims = before.filter((claim) => claim.id !== id);
     if (value !== undefined) claims.push({ id, update });
-    const [winner] = claims.sort((a, b) => createdAtOf(a) - createdAtOf(b) || compareStrings(a.id, b.id));
+    claims.sort((a, b) => createdAtOf(a) - createdAtOf(b) || compareStrings(a.id, b.id));
+    const [winner] = claims;
     if (winner === undefined) {
       this.#claims.delete(path);
       return [update];

@@ -39,6 +39,7 @@ type Side = "src" | "dst";
  * Returns the v1 field names for a rule's source or destination. They are precomputed because building them for each
  * rule doubles the conversion time.
  */
+// oxlint-disable-next-line bulrush/declared-return-type -- SideFields is derived from the result.
 function fieldsOf<S extends Side>(side: S) {
   return {
     selector: `${side}_selector`,

@@ -43,7 +43,7 @@ export function inspect<T>(visit: (value: T, report: Report) => void, openApi?: 
   return { ...action, openApi };
 }
 
-function issueInfo(message: string, path: FieldPath) {
+function issueInfo(message: string, path: FieldPath): { expected: string; path: [v.IssuePathItem] } {
   return { expected: message, path: path.map((key) => ({ key })) as [v.IssuePathItem] };
 }
 

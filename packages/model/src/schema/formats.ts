@@ -103,7 +103,7 @@ export const annotations = refine(
   ),
 );
 
-function formats(...names: string[]) {
+function formats(...names: string[]): { anyOf: { format: string }[] } {
   return { anyOf: names.map((format) => ({ format })) };
 }
 

@@ -1,12 +1,12 @@
 /** Domain name patterns: a name in which at most one label is `*`, which stands for one or more labels. */
 import { getOrInsert } from "@bulrush/base";
-import { expect } from "../schema/builders.ts";
+import { expect, type Format } from "../schema/builders.ts";
 
 const LABEL = "[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?";
 /** Maximum length of a name with its final dot (RFC 1035, section 2.3.4). */
 const MAX_LENGTH = 254;
 
-function format(expects: string, pattern: string) {
+function format(expects: string, pattern: string): Format {
   const regex = new RegExp(pattern);
   return expect<string>(expects, (text) => text.length <= MAX_LENGTH && regex.test(text), { pattern });
 }

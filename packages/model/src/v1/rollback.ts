@@ -43,9 +43,12 @@ export function formatTimestamp(deadlineMs: number): string {
 /** Describes an unconfirmed change at Unix time `nowMs`, in a phrase that follows the policy's name. */
 export function describeRollback(deadlineMs: number, hasPrevious: boolean, nowMs: number): string {
   const deadline = formatTimestamp(deadlineMs);
-  if (nowMs < deadlineMs)
-    return `${hasPrevious ? "returns to its previous version" : "stops applying"} at ${deadline} unless it is confirmed`;
-  return `was not confirmed by ${deadline}, so ${hasPrevious ? "its previous version is" : "it is not"} in effect`;
+  if (nowMs < deadlineMs) {
+    const action = hasPrevious ? "returns to its previous version" : "stops applying";
+    return `${action} at ${deadline} unless it is confirmed`;
+  }
+  const result = hasPrevious ? "its previous version is in effect" : "it is not in effect";
+  return `was not confirmed by ${deadline}, so ${result}`;
 }
 
 /**
@@ -56,11 +59,15 @@ export function describeChanges(
   policies: readonly { readonly policy: string; readonly deadlineMs: number; readonly hasPrevious: boolean }[],
   nowMs: number,
 ): { readonly subject: string; readonly message: string }[] {
-  return [...Map.groupBy(policies, ({ deadlineMs }) => deadlineMs)].map(([deadlineMs, change]) => {
+  const byDeadline = Map.groupBy(policies, ({ deadlineMs }) => deadlineMs);
+  return [...byDeadline].map(([deadlineMs, change]) => {
     const names = formatList(change.map(({ policy }) => policy).sort(), 3);
-    const isOne = change.length === 1;
-    const subject = isOne ? names : `${change.length} policies`;
-    const outcome = describeRollback(deadlineMs, isOne && change.every(({ hasPrevious }) => hasPrevious), nowMs);
-    return { subject, message: `${isOne ? names : `The change to ${subject} (${names})`} ${outcome}` };
+    if (change.length === 1) {
+      const hasPrevious = change.every((policy) => policy.hasPrevious);
+      return { subject: names, message: `${names} ${describeRollback(deadlineMs, hasPrevious, nowMs)}` };
+    }
+    const subject = `${change.length} policies`;
+    const outcome = describeRollback(deadlineMs, false, nowMs);
+    return { subject, message: `The change to ${subject} (${names}) ${outcome}` };
   });
 }

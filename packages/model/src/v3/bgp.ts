@@ -83,7 +83,7 @@ function needs(...fields: string[]): Check<JsonObject> {
   });
 }
 
-function durationUpTo(seconds: number) {
+function durationUpTo(seconds: number): typeof duration {
   const fits = (text: string) => (parseDurationNs(text || "0") ?? Infinity) <= seconds * 1e9;
   return refine(duration, expect(`at most ${seconds}s`, fits));
 }
@@ -224,6 +224,7 @@ const filterOperation = tolerantObject(
   }),
 );
 
+// oxlint-disable-next-line bulrush/declared-return-type -- The rule's type is derived from this schema.
 function filterRule(family: 4 | 6) {
   const bits = family === 4 ? 32 : 128;
   return tolerantObject(

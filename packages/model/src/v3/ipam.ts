@@ -43,7 +43,7 @@ export const IP_POOL_DEFAULTS = {
 const defaultOf = (field: keyof typeof IP_POOL_DEFAULTS) => openApi({ default: IP_POOL_DEFAULTS[field] });
 
 /** Returns the allowed range and the default of an IP pool's block size, as prefix lengths. */
-export function blockSizesOf(poolCidr: string) {
+export function blockSizesOf(poolCidr: string): { min: number; max: number; default: number } {
   return poolCidr.includes(":") ? { min: 116, max: 128, default: 122 } : { min: 20, max: 32, default: 26 };
 }
 

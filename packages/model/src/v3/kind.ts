@@ -101,7 +101,7 @@ interface Declaration {
   readonly crd?: {
     readonly description: string;
     readonly shortNames: readonly string[];
-    readonly columns?: readonly ReturnType<typeof column>[];
+    readonly columns?: readonly PrinterColumn[];
     /** Restricts a Calico kind to one of the two API groups. */
     readonly only?: string;
     /** The spec schema for {@link CALICO_CRD_V1}, if it differs from the v3 schema. */
@@ -109,8 +109,14 @@ interface Declaration {
   };
 }
 
+type PrinterColumn = {
+  readonly name: string;
+  readonly type: "string" | "integer" | "number" | "boolean";
+  readonly jsonPath: string;
+};
+
 /** Defines a `kubectl get` column that shows a field of the spec. */
-function column(name: string, field: string, type: "string" | "integer" | "number" | "boolean" = "string") {
+function column(name: string, field: string, type: PrinterColumn["type"] = "string"): PrinterColumn {
   return { name, type, jsonPath: `.spec.${field}` };
 }
 
@@ -118,9 +124,11 @@ const POLICY_COLUMNS = [column("Tier", "tier"), column("Order", "order", "number
 const STAGED_ACTION = column("Action", "stagedAction");
 const CONTROLLER_STATUS = passThrough(object({}));
 
+type KindTable<T> = { [Name in keyof T]: Declaration & Pick<T[Name], keyof T[Name] & "listedAs"> };
+
 /** Returns the kind table unchanged, with a type that keeps only the kind names and `listedAs` as literals. */
-function declare<const T extends Record<string, Declaration>>(table: T) {
-  return table as { [Name in keyof T]: Declaration & Pick<T[Name], keyof T[Name] & "listedAs"> };
+function declare<const T extends Record<string, Declaration>>(table: T): KindTable<T> {
+  return table as KindTable<T>;
 }
 
 /**

@@ -1,6 +1,7 @@
 /** NetworkPolicy of networking.k8s.io and the cluster-scoped policies of policy.networking.k8s.io. */
 import { type Cidr, containsCidr, parseCidr } from "@bulrush/ip";
 import {
+  type Check,
   constraint,
   describe,
   enforceable,
@@ -79,9 +80,11 @@ const policyPort = strictObject(
 );
 export type KubernetesPolicyPort = Infer<typeof policyPort>;
 
+type IpBlock = { readonly cidr: string; readonly except?: readonly string[] };
+
 /** Reports each `except` entry for which `isWrong` holds. */
-function exceptions(isWrong: (block: Cidr, except: Cidr) => boolean) {
-  return inspect<{ readonly cidr: string; readonly except?: readonly string[] }>((block, report) => {
+function exceptions(isWrong: (block: Cidr, except: Cidr) => boolean): Check<IpBlock> {
+  return inspect<IpBlock>((block, report) => {
     const outer = parseCidr(block.cidr);
     for (const [index, text] of block.except?.entries() ?? []) {
       const inner = parseCidr(text);
@@ -170,6 +173,7 @@ const hasEntries = expect<readonly unknown[]>("at least one entry", (items) => i
 /**
  * Returns the schema of a ClusterNetworkPolicy peer. Unknown peer types are blocking errors.
  */
+// oxlint-disable-next-line bulrush/declared-return-type -- The peer types are derived from this schema.
 function clusterPeer<F extends Fields>(kinds: F) {
   const supported = inspect<object>((peer, report) => {
     for (const kind of Object.keys(peer))
@@ -190,8 +194,10 @@ export type ClusterPolicyPeer = Infer<typeof egressPeer> & Infer<typeof ingressP
 /**
  * Rejects domain names in a rule with another action. Nothing obliges a pod to look a name up, so a name cannot deny.
  */
-function domainNamesOnlyIn(allowing: "Accept" | "Allow") {
-  return constraint<{ readonly action: string; readonly to: readonly ClusterPolicyPeer[] }>({
+function domainNamesOnlyIn(
+  allowing: "Accept" | "Allow",
+): Check<{ readonly action: string; readonly to: readonly ClusterPolicyPeer[] }> {
+  return constraint({
     message: `domainNames peers are supported only in ${allowing} rules`,
     violated: ({ action, to }) =>
       action !== allowing && to.flatMap((peer, i) => (isPresent(peer.domainNames) ? [["to", i, "domainNames"]] : [])),
@@ -232,6 +238,7 @@ const adminPort = strictObject(
 export type AdminPolicyPort = Infer<typeof adminPort>;
 
 /** Returns the fields that AdminNetworkPolicy and BaselineAdminNetworkPolicy share. Their rules differ in actions. */
+// oxlint-disable-next-line bulrush/declared-return-type -- The spec types are derived from these schemas.
 function adminPolicyFields(...actions: ("Allow" | "Deny" | "Pass")[]) {
   const rule = {
     name: clusterRuleFields.name,

@@ -3,6 +3,7 @@ import { parseCidr } from "@bulrush/ip";
 import {
   anyCaseOf,
   type Check,
+  type Constraint,
   constraint,
   describe,
   enforceable,
@@ -182,8 +183,15 @@ const ruleFields = strictObject({
 });
 export type RuleSpec = Infer<typeof ruleFields>;
 
+interface ProtocolSet {
+  /** A CEL expression that is true if the rule's protocol is in the set. */
+  readonly cel: string;
+  /** Returns whether the rule has a valid protocol that is not in the set. */
+  excludes(rule: RuleSpec): boolean;
+}
+
 /** Builds TypeScript and CEL tests for whether a rule's protocol is in a set. */
-function protocols(...names: string[]) {
+function protocols(...names: string[]): ProtocolSet {
   const numberOf = (value: unknown) => protocolNumber(parseProtocol(value));
   const numbers = names.map(numberOf);
   // List each spelling of the protocol, because lowerAscii() on an unbounded string would exceed the API server's CEL
@@ -194,7 +202,6 @@ function protocols(...names: string[]) {
   });
   return {
     cel: literals.map((literal) => `self.protocol == ${literal}`).join(" || "),
-    /** Returns whether the rule has a valid protocol that is not one of `names`. */
     excludes(rule: RuleSpec): boolean {
       const actual = numberOf(rule.protocol);
       return actual !== undefined && !numbers.includes(actual);
@@ -254,7 +261,7 @@ const singleFamily = inspect<RuleSpec>((rule, report) => {
 /**
  * Returns a constraint that requires an ICMP protocol for each `icmp` or `notICMP` field for which `applies` is true.
  */
-function icmpNeedsProtocol(applies: (match: RuleSpec["icmp"]) => boolean) {
+function icmpNeedsProtocol(applies: (match: RuleSpec["icmp"]) => boolean): Constraint<RuleSpec> {
   return {
     message: "ICMP fields need protocol ICMP or ICMPv6",
     violated(rule: RuleSpec) {
@@ -344,6 +351,7 @@ const MAX_RULES = 10_000;
  * Returns the schemas of the ingress and egress rule lists. Outside a namespace, a service match must specify
  * its namespace.
  */
+// oxlint-disable-next-line bulrush/declared-return-type -- The spec types are derived from these schemas.
 export function ruleFieldsFor(scope: "namespaced" | "global" | "profile") {
   const rule = scope === "namespaced" ? anyRule : refine(anyRule, servicesHaveNamespace);
   const rules = (...checks: Check<RuleSpec>[]) =>

@@ -42,16 +42,20 @@ export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainD
   const resolved = resolveFlow(state, flow);
   const { packet, source, destination } = resolved;
   const veth = secondVeth(state, resolved);
-  const from = (address = packet.source): FlowVerdict =>
-    evaluateFlow(state, { ...resolved, packet: { ...packet, ...veth?.packet, source: address } }, details);
+  const evaluateFrom = (address = packet.source): FlowVerdict => {
+    const sent = { ...packet, ...veth?.packet, source: address };
+    return evaluateFlow(state, { ...resolved, packet: sent }, details);
+  };
   const { address = packet.source, role, alternative } = veth?.source ?? nodeSource(state, resolved, details);
-  const result = from(address);
+  const result = evaluateFrom(address);
   const notes = [...(result.notes ?? []), ...localAddressNotes(state, resolved, result, details)];
   if (dependsOnLookup(state, resolved, result, details))
     notes.push("egress is allowed if the source has resolved this address for a name that its rules allow");
-  const other = alternative && from(alternative.address).verdict;
-  if (alternative !== undefined && other !== result.verdict)
-    notes.push(`the source address is not known for certain: the verdict is ${other} if ${alternative.condition}`);
+  if (alternative !== undefined) {
+    const { verdict } = evaluateFrom(alternative.address);
+    if (verdict !== result.verdict)
+      notes.push(`the source address is not known for certain: the verdict is ${verdict} if ${alternative.condition}`);
+  }
   return {
     ...result,
     ...(source.host && { sourceNode: nodeEnd(source.host.name, address, role) }),
@@ -88,6 +92,7 @@ function secondVeth(
   const primary = endAddresses(state, source)[packet.ipVersion === 4 ? 6 : 4];
   const address = parseCidr(SECOND_VETH_CIDRS[packet.ipVersion]);
   if (primary === undefined || address === undefined) return undefined;
+  // The second veth's address is in the same IP sets as the pod's published address.
   const isMember: Packet["isMember"] = (id, member) =>
     member === address
       ? state.ipSets.get(id)?.findAddress(primary) !== undefined
@@ -144,7 +149,7 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const itemsAt = details.itemsAt && cached(details.itemsAt);
   const context = { state, originalPort: original?.port, describeIpSet, itemsAt, isScoped, isResolved };
   const contextOf = (hop?: Hop): MatchContext => ({ ...context, packet: hop?.packet ?? packet });
-  const lookup = { ...details, settingsOf: details.settingsOf ?? (() => (defaultSettings ??= nodeSettings())) };
+  const lookup = { ...details, settingsOf: details.settingsOf ?? defaultNodeSettings };
   const hops = hopsOf(state, resolved, lookup);
   // A packet to the workload's own address does not leave the workload.
   const isInternal = source.workload !== undefined && source.workload === destination.workload && !original;
@@ -166,6 +171,7 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const { verdicts: hosts, notes } = path;
   const workloads = [egress, ingress].filter((side) => side !== undefined);
   const verdicts = [...workloads, ...hosts].map(({ verdict }) => verdict);
+  const hasStaged = path.staged !== undefined || workloads.some(({ staged }) => staged !== undefined);
   const allNotes = [...domainNotes(packet), ...masqueradeNotes(hops), ...notes];
   if (fixed.note !== undefined) allNotes.push(fixed.note);
   return {
@@ -175,13 +181,18 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
     ...(ingress && { ingress }),
     ...(hosts.length > 0 && { hosts }),
     ...(allNotes.length > 0 && { notes: allNotes }),
-    ...((path.staged !== undefined || workloads.some(({ staged }) => staged !== undefined)) && {
+    ...(hasStaged && {
       staged: combineVerdicts([
         ...workloads.map(({ verdict, staged }) => staged?.verdict ?? verdict),
         path.staged ?? combineVerdicts(hosts.map(({ verdict }) => verdict)),
       ]),
     }),
   };
+}
+
+function defaultNodeSettings(): NodeSettings {
+  defaultSettings ??= nodeSettings();
+  return defaultSettings;
 }
 
 /** Caches a lookup, because it scans all endpoints and every rule asks about the same two addresses. */
@@ -213,13 +224,9 @@ export function evaluateWorkload(
   const { endpoint } = workload;
   const { packet } = context;
   const address = direction === "egress" ? packet.source : packet.destination;
-  if (endpoint.state !== "active" || address === undefined) {
-    const why =
-      endpoint.state === "active"
-        ? `the endpoint has no IPv${packet.ipVersion} address`
-        : `the endpoint is ${endpoint.state}, so all traffic is denied`;
-    return builtIn("deny", why);
-  }
+  if (endpoint.state !== "active")
+    return builtIn("deny", `the endpoint is ${endpoint.state}, so all traffic is denied`);
+  if (address === undefined) return builtIn("deny", `the endpoint has no IPv${packet.ipVersion} address`);
   const lists = workloadLists(workload, direction);
   const result = evaluatePolicies(context, lists);
   assert(result.verdict !== "none", "profile evaluation must produce a verdict");

@@ -3,6 +3,8 @@ import type { ServiceResource, ServiceUse } from "@bulrush/model";
 import type { OriginalDestination } from "../flow/flow.ts";
 import type { ResolvedEnd } from "../flow/host-endpoints.ts";
 
+type Translation = Pick<OriginalDestination, "node" | "masquerade" | "untracked">;
+
 /**
  * Returns the ways in which a client's connection can reach a backend; none if a traffic policy rules the backend out.
  * A load balancer can choose any node, so the result then has the backend's node and one of the other `nodes`.
@@ -15,27 +17,35 @@ export function translations(
   client: ResolvedEnd | undefined,
   backend: ResolvedEnd,
   nodes: readonly string[],
-): Pick<OriginalDestination, "node" | "masquerade" | "untracked">[] {
-  const own = nodeOf(client);
+): Translation[] {
+  const clientNode = nodeOf(client);
   const backendNode = nodeOf(backend);
   const isPod = client?.workload !== undefined;
-  const known = addressed.use === "nodePorts" ? addressed.node : (own ?? addressed.node);
-  const node = known ?? backendNode;
-  if (addressed.use === "clusterIps")
-    return spec?.internalTrafficPolicy === "Local" && node !== backendNode ? [] : [{ node, masquerade: !isPod }];
-  const isLocal = spec?.externalTrafficPolicy === "Local";
-  if (own !== undefined && own === node && !isPod && addressed.use !== "nodePorts") {
-    const other = isLocal ? backendNode : (addressed.node ?? nodes.find((name) => name !== own));
-    const hasOther = other !== undefined && other !== own;
-    return [{ node, masquerade: true, ...(hasOther && { untracked: { node: other, masquerade: !isLocal } }) }];
+  // The client's own node translates every Service address except the node port of another node.
+  const knownNode = addressed.use === "nodePorts" ? addressed.node : (clientNode ?? addressed.node);
+  const node = knownNode ?? backendNode;
+  if (addressed.use === "clusterIps") {
+    if (spec?.internalTrafficPolicy === "Local" && node !== backendNode) return [];
+    return [{ node, masquerade: !isPod }];
   }
-  if (isLocal) {
-    // The policy does not restrict pods or the translating node itself.
-    if (isPod || (own !== undefined && own === node)) return [{ node, masquerade: !isPod }];
+
+  const isLocalOnly = spec?.externalTrafficPolicy === "Local";
+  const clientNodeTranslates = clientNode !== undefined && clientNode === node;
+  if (clientNodeTranslates && !isPod && addressed.use !== "nodePorts") {
+    // If doNotTrack policy keeps the client's node from translating, the network delivers the packet to another node.
+    const receiver = isLocalOnly ? backendNode : (addressed.node ?? nodes.find((name) => name !== clientNode));
+    if (receiver === undefined || receiver === clientNode) return [{ node, masquerade: true }];
+    return [{ node, masquerade: true, untracked: { node: receiver, masquerade: !isLocalOnly } }];
+  }
+  if (isLocalOnly) {
+    // externalTrafficPolicy does not restrict pods or the translating node itself.
+    if (isPod || clientNodeTranslates) return [{ node, masquerade: !isPod }];
     return node === backendNode ? [{ node, masquerade: false }] : [];
   }
-  const other = known === undefined ? nodes.find((name) => name !== backendNode) : undefined;
-  return [node, ...(other === undefined ? [] : [other])].map((name) => ({ node: name, masquerade: true }));
+
+  const otherNode = knownNode === undefined ? nodes.find((name) => name !== backendNode) : undefined;
+  const entryNodes = otherNode === undefined ? [node] : [node, otherNode];
+  return entryNodes.map((name) => ({ node: name, masquerade: true }));
 }
 
 function nodeOf(end: ResolvedEnd | undefined): string | undefined {

@@ -69,24 +69,31 @@ export class StoredServices {
   #pods: ReadonlyMap<string, readonly SelectablePod[]> | undefined;
 
   constructor(updates: readonly Update[]) {
-    const values = <T>(kind: string): T[] =>
-      updates.flatMap(({ key, value }) => (key.type === "Resource" && key.kind === kind && value ? [value as T] : []));
-    const services = values<ServiceResource>("KubernetesService");
+    const services = resourcesOfKind<ServiceResource>(updates, "KubernetesService");
+    const slices = resourcesOfKind<EndpointSliceResource>(updates, "KubernetesEndpointSlice");
     this.services = new Map(services.map((each) => [`${each.metadata.namespace}/${each.metadata.name}`, each]));
-    this.slices = Map.groupBy(values<EndpointSliceResource>("KubernetesEndpointSlice"), serviceOfSlice);
+    this.slices = Map.groupBy(slices, serviceOfSlice);
     this.#updates = updates;
   }
 
   /** The pods, by namespace. They are indexed on first use. */
   get pods(): ReadonlyMap<string, readonly SelectablePod[]> {
-    return (this.#pods ??= selectablePods(this.#updates));
+    this.#pods ??= selectablePods(this.#updates);
+    return this.#pods;
   }
 
   /** Returns the {@link selectedSlices} of a Service, or none if it does not exist. */
   selectedBy(name: string): EndpointSliceResource[] {
     const service = this.services.get(name);
-    return service ? selectedSlices(service, this.pods.get(service.metadata.namespace ?? "") ?? []) : [];
+    if (service === undefined) return [];
+    const pods = this.pods.get(service.metadata.namespace ?? "") ?? [];
+    return selectedSlices(service, pods);
   }
+}
+
+function resourcesOfKind<T>(updates: readonly Update[], kind: string): T[] {
+  const matching = updates.filter(({ key, value }) => key.type === "Resource" && key.kind === kind && value);
+  return matching.map(({ value }) => value as T);
 }
 
 function selectablePods(updates: readonly Update[]): ReadonlyMap<string, readonly SelectablePod[]> {
@@ -105,14 +112,16 @@ function servesFamilyOf(service: ServiceResource, address: string): boolean {
   return clusterIPs.length === 0 || clusterIPs.some((ip) => ip.includes(":") === address.includes(":"));
 }
 
-function targetPorts({ spec }: ServiceResource, pod: SelectablePod) {
+/** Returns the pod's port for each port of a Service, except for the named ports that the pod lacks. */
+function targetPorts({ spec }: ServiceResource, pod: SelectablePod): NonNullable<EndpointSliceResource["ports"]> {
   return (spec?.ports ?? []).flatMap((servicePort) => {
     const protocol = servicePort.protocol || "TCP";
     const target = servicePort.targetPort || servicePort.port;
-    const port =
-      typeof target === "number"
-        ? target
-        : pod.ports.find((each) => each.name === target && String(each.protocol).toUpperCase() === protocol)?.port;
+    const port = typeof target === "number" ? target : namedPortOf(pod, target, protocol);
     return port === undefined ? [] : [{ name: servicePort.name ?? "", protocol, port }];
   });
+}
+
+function namedPortOf({ ports }: SelectablePod, name: string, protocol: string): number | undefined {
+  return ports.find((port) => port.name === name && String(port.protocol).toUpperCase() === protocol)?.port;
 }

@@ -1,4 +1,4 @@
-import { type FieldPath, isObject } from "@bulrush/model";
+import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
 import { type Cidr, containsCidr, formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
 import type { ManifestResource } from "@bulrush/convert";
 import { objectAt } from "../../repository/object-at.ts";
@@ -64,14 +64,25 @@ function isSuspiciousZeroCidr({ family, words, prefixLength }: Cidr): boolean {
 function* exceptWarnings(entry: ManifestResource): Iterable<Warning> {
   for (const direction of DIRECTIONS)
     for (const [i, rule] of listOf(entry.resource.spec, direction).entries())
-      for (const side of ["source", "destination"]) {
-        const listed = (name: string) => listOf(objectAt(rule, side), name).map(String);
-        const nets = listed("nets").flatMap((text) => parseCidr(text) ?? []);
-        for (const [index, text] of nets.length === 0 ? [] : listed("notNets").entries()) {
-          const cidr = parseCidr(text);
-          if (cidr === undefined || nets.some((net) => containsCidr(net, cidr) || containsCidr(cidr, net))) continue;
-          const message = `"${text}" does not overlap any entry in nets, so it excludes nothing`;
-          yield { code: "except-outside", entry, path: ["spec", direction, i, side, "notNets", index], message };
-        }
-      }
+      for (const side of ["source", "destination"])
+        yield* exceptWarningsOfSide(entry, objectAt(rule, side), ["spec", direction, i, side]);
+}
+
+/** Checks the source or destination of one rule, which is at `path`. */
+function* exceptWarningsOfSide(
+  entry: ManifestResource,
+  side: JsonObject | undefined,
+  path: FieldPath,
+): Iterable<Warning> {
+  const nets = listOf(side, "nets").flatMap((text) => parseCidr(String(text)) ?? []);
+  if (nets.length === 0) return;
+  const notNets = listOf(side, "notNets").map(String);
+  for (const [index, text] of notNets.entries()) {
+    const excluded = parseCidr(text);
+    if (excluded === undefined) continue;
+    const overlaps = nets.some((net) => containsCidr(net, excluded) || containsCidr(excluded, net));
+    if (overlaps) continue;
+    const message = `"${text}" does not overlap any entry in nets, so it excludes nothing`;
+    yield { code: "except-outside", entry, path: [...path, "notNets", index], message };
+  }
 }
