@@ -6,7 +6,7 @@ import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
-import { TyphaProcesses } from "../../harness/fleet/typha-processes.ts";
+import { TyphaProcesses } from "./typha-processes.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { helmBinary } from "../../harness/real-cluster/tools.ts";

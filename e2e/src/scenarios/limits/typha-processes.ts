@@ -2,10 +2,10 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import type { ServerAddress, TLSParameters } from "@bulrush/sync-client";
 import { waitFor } from "@bulrush/testkit";
-import { fetchReadiness } from "../endpoints.ts";
-import { FABRIC_ADDRESS } from "../lab/network.ts";
-import { type Env, Program } from "../program.ts";
-import { clientTlsParameters, issueSyncTls, typhaTlsEnv } from "../tls.ts";
+import { fetchReadiness } from "../../harness/endpoints.ts";
+import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
+import { type Env, Program } from "../../harness/program.ts";
+import { clientTlsParameters, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 
 const FIRST_SYNC_PORT = 5473;
 const FIRST_ADMIN_PORT = 9097;
