@@ -19,13 +19,15 @@ export function assertPage(name: string, { source, blocks }: Page, command: stri
 
 export const read = (path: string): string => readFileSync(join(REPOSITORY, path), "utf8");
 
+/** Returns the source files of the shipped programs, relative to the repository. */
+export function shippedFiles(): string[] {
+  const files = globSync("{proto,packages/*}/{src,bin}/**/*.ts", { cwd: REPOSITORY });
+  return files.filter((file) => !/\.test\.|\/test(?:ing|kit)\//.test(file));
+}
+
 /** Returns the concatenated source code of the shipped programs. */
 export function readShippedSource(): string {
-  const files = globSync("{proto,packages/*}/{src,bin}/**/*.ts", { cwd: REPOSITORY });
-  return files
-    .filter((file) => !/\.test\.|\/test(?:ing|kit)\//.test(file))
-    .map(read)
-    .join("\n");
+  return shippedFiles().map(read).join("\n");
 }
 
 export const code = (text: string): string => `\`${text}\``;
