@@ -24,7 +24,10 @@ export const REVIEW_CACHE_MS = 10_000;
 const MAX_REVIEWS = 64;
 const MAX_CACHED = 4096;
 
-/** Returns the owner of a user's share of a limit. A tenant can create any number of ServiceAccounts. */
+/**
+ * Returns the tenant that a user's requests count against. All ServiceAccounts of a namespace are one tenant, because
+ * the namespace's owner can create any number of them.
+ */
 export function tenantOf(username: string): string {
   return /^system:serviceaccount:[^:]*/.exec(username)?.[0] ?? username;
 }
@@ -70,7 +73,9 @@ export class AccessReviewer {
 
   async #review(user: string, spec: V1SubjectAccessReviewSpec): Promise<boolean> {
     const review = new AbortController();
-    this.#reviews.offer(tenantOf(user), review)?.abort(new Error("too many reviews are pending"));
+    // A full pool evicts another review or refuses this one.
+    const dropped = this.#reviews.offer(tenantOf(user), review);
+    dropped?.abort(new Error("too many reviews are pending"));
     try {
       const api = await typedApi(this.#fetch, "AuthorizationV1Api", {
         op: "Create SubjectAccessReview",

@@ -74,7 +74,7 @@ export function trackStatus(
     remedy: `Check ${source}, and read the manager's log`,
   });
   return () => {
-    const isOutOfSync = clock.monotonicMs() - (lostAtMs ?? Infinity) > RESYNC_MS;
+    const isOutOfSync = lostAtMs !== undefined && clock.monotonicMs() - lostAtMs > RESYNC_MS;
     const warnings = [
       ...(isOutOfSync ? [notInSync()] : []),
       ...components.problems(),

@@ -95,6 +95,7 @@ class Client implements SyncClient {
   #leaveReason: LeaveReason | undefined;
   /** The monotonic time from which a ping of the stale server starts a search for another. */
   #leaveStaleAtMs: number | undefined;
+  /** The monotonic time until which a refused connection is expected, and is logged at info level. */
   readonly #patientUntilMs: number;
   #badKeyWarnedMs: number | undefined;
   #loop: Promise<void> | undefined;
@@ -199,14 +200,18 @@ class Client implements SyncClient {
     while (!this.#abort.signal.aborted) {
       const upstream = this.#upstream;
       switch (upstream.type) {
-        case "none":
+        case "none": {
           this.#enter({ type: "none", delayMs: 0 });
-          await this.#wait(upstream.delayMs > 0 ? upstream.delayMs : await this.#dial());
+          let { delayMs } = upstream;
+          if (delayMs <= 0) delayMs = await this.#dial();
+          await this.#wait(delayMs);
           break;
+        }
         case "following":
           await upstream.ended.promise;
           break;
         case "leaving":
+          // Keep following the old server during the search, and afterward if no other accepts the client.
           this.#enter({ type: "following", link: upstream.link, ended: Promise.withResolvers() });
           await this.#move();
           break;

@@ -186,8 +186,10 @@ export class Session {
    */
   #finished(kvs: readonly KV[]): KV[] {
     const all = this.#unfinished.concat(kvs);
-    const last = all.findLastIndex(({ path }) => path === REGROUPING_PATH);
-    this.#unfinished = all[last]?.value === undefined ? [] : all.splice(last);
+    // Setting the Regrouping key starts a regrouping, and deleting the key ends it.
+    const lastMarker = all.findLastIndex(({ path }) => path === REGROUPING_PATH);
+    const isRegrouping = lastMarker >= 0 && all[lastMarker]?.value !== undefined;
+    this.#unfinished = isRegrouping ? all.splice(lastMarker) : [];
     if (this.#unfinished.length > MAX_REGROUPING_KVS)
       throw protocolError(`Server sent a regrouping of more than ${MAX_REGROUPING_KVS} KVs`);
     return all;
@@ -209,7 +211,10 @@ export class Session {
     const { fromSequence, sequence, kvs, addresses = [] } = delta;
     const { buffer, sequence: current = 0 } = this.#stream;
     const isScoped = this.#sentScope !== undefined;
-    if (fromSequence < current || (fromSequence > current && !isScoped) || sequence < fromSequence)
+    const goesBackward = fromSequence < current || sequence < fromSequence;
+    // Only a scoped stream skips breadcrumbs: those that have nothing for this node.
+    const hasIllegalGap = fromSequence > current && !isScoped;
+    if (goesBackward || hasIllegalGap)
       throw protocolError(
         `Server sent a delta from sequence ${fromSequence} to ${sequence}, but the client is at ${current}`,
       );

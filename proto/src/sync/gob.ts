@@ -21,7 +21,12 @@ export function envelopeType(id: number, name: string): number[] {
 export function structType(id: number, name: string, fields: Readonly<Record<string, number>>): number[] {
   const named = (label: string, type: number): number[] => [NEXT, ...text(label), NEXT, ...int(type), END];
   const list = Object.entries(fields).map(([label, type]) => named(label, type));
-  return sized([...int(-id), 3, NEXT, ...named(name, id), NEXT, ...uint(list.length), ...list.flat(), END, END]);
+  const structField = 3;
+  const commonType = named(name, id);
+  const fieldList = [...uint(list.length), ...list.flat()];
+  const definition = [NEXT, ...commonType, NEXT, ...fieldList, END];
+  // A negative ID marks the message as a type definition.
+  return sized([...int(-id), structField, ...definition, END]);
 }
 
 export function text(value: string): number[] {
@@ -32,6 +37,7 @@ export function sized(bytes: readonly number[]): number[] {
   return [...uint(bytes.length), ...bytes];
 }
 
+/** Encodes a signed integer. Bit 0 is the sign, and the other bits are complemented if it is set. */
 export function int(value: number): number[] {
   return uint(value < 0 ? (~value << 1) | 1 : value << 1);
 }

@@ -1,6 +1,6 @@
 /** Chooses one definition of each object that a repository defines several times. */
 import { dirname } from "node:path";
-import { pluralize } from "@bulrush/base";
+import { must, pluralize } from "@bulrush/base";
 import { type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { replacedProblem } from "@bulrush/datastore/manifests";
 import { sameValue, validateResource } from "@bulrush/model";
@@ -21,7 +21,7 @@ export function chooseDefinitions(
   const problems: Problem[] = [];
   const conflicting = new Set<RepositoryResource>();
   for (const group of groups.values()) {
-    const chosen = group.reduce((_, next) => next);
+    const chosen = must(group.at(-1), "the last definition");
     resources.push(chosen.entry);
     for (const { entry, input } of group.slice(0, -1)) {
       const { resource, source, workload } = entry;

@@ -61,6 +61,7 @@ function collectGitPaths(value: unknown): readonly string[] {
   if (!sourceKind.startsWith("Git")) return [];
   const chartPath = value["sourceRef"] ? stringAt(value, "chart") : undefined;
   const path = stringAt(value, "path") ?? chartPath;
+  // Joining with "." removes leading and trailing slashes.
   if (path !== undefined) return [join(".", path, ".")];
   return Object.entries(value)
     .filter(([field]) => !UNRELATED_FIELD.test(field))

@@ -165,25 +165,28 @@ export class CalcGraph {
     this.#services = new ServiceIndex(config.limits.serviceMembers);
     const indexes = { members: this.#members, local: this.#local, nodes: this.#nodes, services: this.#services };
     this.#sets = new IpSetRegistry(this.#sequencer.ipSets, indexes);
-    this.#resolver = new PolicyResolver(this.#sequencer, options.hostname === "*");
+    const coversAllHosts = options.hostname === "*";
+    this.#resolver = new PolicyResolver(this.#sequencer, coversAllHosts);
+    // The limits protect one node, so they do not apply to a graph of all hosts.
+    const setDomains = new SetDomains(this.#sets, this.#members, coversAllHosts ? Infinity : config.limits.setDomains);
+    const guard = coversAllHosts ? undefined : { limits: config.limits, indexes };
+    const localEnds = coversAllHosts ? NO_LOCAL_ENDS : { ingress: true, egress: !config.allowSpoofedSources };
     this.#rules = new ActiveRules(
       this.#profileLabels,
       this.#services,
       this.#sets,
-      new SetDomains(this.#sets, this.#members, options.hostname === "*" ? Infinity : config.limits.setDomains),
+      setDomains,
       this.#sequencer,
       this.#resolver,
-      // The guard protects one node, so skip it when the graph covers all hosts ("*").
-      options.hostname === "*" ? undefined : { limits: config.limits, indexes },
-      options.hostname === "*" ? NO_LOCAL_ENDS : { ingress: true, egress: !config.allowSpoofedSources },
+      guard,
+      localEnds,
     );
     const servers = config.dnsTrustedServers;
     this.#domains = new DomainTargets(this.#sequencer, { ...indexes, servers });
     this.#passthrough = new Passthrough(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(config);
     this.#config = new ConfigBatcher(this.#sequencer, options.parametersOf ?? felixParametersOf);
-    if (options.hostname !== "*" && needsRoutes(config))
-      this.#routes = new L3RouteResolver(this.#sequencer, options.hostname);
+    if (!coversAllHosts && needsRoutes(config)) this.#routes = new L3RouteResolver(this.#sequencer, options.hostname);
     if (config.vxlanEnabled || config.vxlanEnabledV6) this.#vteps = new VxlanResolver(this.#sequencer);
     this.#pools = new PodCidrPools(config.podCidrPools, (cidr, pool) => {
       this.#passthrough.setPool(cidr, pool);
@@ -240,7 +243,7 @@ export class CalcGraph {
     if (status === "in-sync") this.#inSync = true;
   }
 
-  /** Whether the last flush left policies shed that fit again. The next flush restores more of them. */
+  /** Whether some shed policies are within the limits again, but not yet restored. Each flush restores more of them. */
   get isRestoring(): boolean {
     return this.#rules.isRestoring;
   }
@@ -327,8 +330,8 @@ export class CalcGraph {
   }
 
   /**
-   * Runs the last guard before the next `flush` if many selector matches have changed. Dataplane
-   * messages are still sent only by `flush`.
+   * Bounds memory use between flushes. If many IP set changes are pending, sheds the policies that exceed their limits
+   * and passes the changes to the sequencer. Only `flush` sends dataplane messages.
    */
   #limitPending(): void {
     if (!this.#members.isFull && !this.#local.isFull && !this.#nodes.isFull) return;
@@ -369,7 +372,8 @@ export class CalcGraph {
       if (isLocal) this.#rules.setEndpoint(path, key, value, member?.labels ?? NO_LABELS);
       this.#releases.onChange(holder, key.hostname);
       this.#domains.onWorkloadChanged(path, value !== undefined && hasUnconfirmedAddresses(value));
-      if (this.#setMember(path, member, !isLocal)) this.#stats.onWorkload(key.hostname, value ? 1 : -1);
+      const isAddedOrRemoved = this.#setMember(path, member, !isLocal);
+      if (isAddedOrRemoved) this.#stats.onWorkload(key.hostname, value ? 1 : -1);
     });
     this.#dispatcher.on("PeerGroup", (_key, value, path) => {
       const member = value && memberOf("workloads", value, remoteNets(value, this.#hostname));
@@ -380,7 +384,8 @@ export class CalcGraph {
       const nets = hostNets(value?.expected_ipv4_addrs ?? NO_NETS, value?.expected_ipv6_addrs ?? NO_NETS);
       const member = value && memberOf("host", value, nets);
       if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, member?.labels ?? NO_LABELS);
-      if (this.#setMember(path, member)) this.#stats.onHostEndpoint(key.hostname, value ? 1 : -1);
+      const isAddedOrRemoved = this.#setMember(path, member);
+      if (isAddedOrRemoved) this.#stats.onHostEndpoint(key.hostname, value ? 1 : -1);
     });
     this.#dispatcher.on("NetworkSet", (key, value, path) => {
       this.#setMember(path, value && memberOf("network-set", value, maskedNets(value.nets ?? NO_NETS)));

@@ -25,15 +25,20 @@ export function withRunningPods(change: Repository, baseline: ClusterState): Rep
   const resources = change.resources.flatMap((entry): readonly RepositoryResource[] => {
     const { hasAssumedAddress, ...rest } = entry;
     const pod = entry.resource as PodResource;
-    const own = (isHostPod(entry) ? onHosts : []).filter(
-      ({ resource: { metadata } }) =>
-        metadata.namespace === pod.metadata.namespace && standsFor(entry, { metadata, workload: undefined }),
-    );
-    if (!hasAssumedAddress) return own.length > 0 ? own : [entry];
+    if (!hasAssumedAddress) {
+      if (!isHostPod(entry)) return [entry];
+      const hostPods = onHosts.filter(
+        ({ resource: { metadata } }) =>
+          metadata.namespace === pod.metadata.namespace && standsFor(entry, { metadata, workload: undefined }),
+      );
+      return hostPods.length > 0 ? hostPods : [entry];
+    }
     const candidates = running.get(pod.metadata.namespace) ?? [];
     const matches = candidates.filter((candidate) => standsFor(entry, candidate));
     if (matches.length > 0) return matches.map((match) => ({ ...rest, resource: inPlaceOf(match, pod) }));
-    if (!candidates.some(({ metadata }) => metadata.name === pod.metadata.name)) return [entry];
+    const isNameTaken = candidates.some(({ metadata }) => metadata.name === pod.metadata.name);
+    if (!isNameTaken) return [entry];
+    // Rename the stand-in, so that it does not replace an unrelated pod of the same name.
     const name = `${pod.metadata.name}-${(entry.workload ?? pod).kind.toLowerCase()}`;
     return [{ ...entry, resource: { ...pod, metadata: { ...pod.metadata, name } } }];
   });
@@ -49,7 +54,9 @@ function standsFor(
 }
 
 function inPlaceOf({ metadata, workload, nodeName, addresses }: RunningPod, pod: PodResource): PodResource {
-  const kept = Object.entries(workload ? {} : (metadata.labels ?? {})).filter(([name]) => CONTROLLER_LABEL.test(name));
+  const isStandIn = workload !== undefined;
+  const runningLabels = isStandIn ? {} : (metadata.labels ?? {});
+  const kept = Object.entries(runningLabels).filter(([name]) => CONTROLLER_LABEL.test(name));
   return {
     ...pod,
     metadata: { ...pod.metadata, name: metadata.name, labels: { ...pod.metadata.labels, ...Object.fromEntries(kept) } },

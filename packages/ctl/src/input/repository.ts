@@ -103,9 +103,10 @@ export async function readAnalysisState(
   paths: readonly string[],
   args: Arguments,
   io: CommandIo,
-  extend = (repository: Repository): Repository => repository,
+  extend = (loaded: Repository): Repository => loaded,
 ): Promise<ConvertedRepository> {
-  const state = convertRepository(extend(await loadRepository(paths, repositoryOptions(args, io))), io);
+  const repository = await loadRepository(paths, repositoryOptions(args, io));
+  const state = convertRepository(extend(repository), io);
   await reportNotes(state.notes, io);
   await failUnlessUsable(state.problems, io);
   requireContent(state, "the input");

@@ -234,9 +234,9 @@ class DataplaneLoop implements LocalDataplane {
     pipeline.start();
   }
 
-  #canEnforce({ canPoliceIpv4, required }: KernelSupport): boolean {
-    if (required.length === 0) return true;
-    // A host that relies on policy keeps as much of it as it can.
+  #canEnforce({ canPoliceIpv4, required: missingFeatures }: KernelSupport): boolean {
+    if (missingFeatures.length === 0) return true;
+    // A host that has enforced policy before continues to enforce it for IPv4, if the kernel can.
     return canPoliceIpv4 && !this.#options.isReportOnly && hasEnforcedPolicy(this.#options);
   }
 
@@ -310,13 +310,19 @@ class DataplaneLoop implements LocalDataplane {
     if (fatalError !== undefined) this.#options.events.onFatal?.(fatalError);
   }
 
+  #protection(): DataplaneStatus["protection"] {
+    const state = this.#state;
+    if (state.kind === "ready") return state.lastApply.protection;
+    if (state.kind === "unsupported") return { workloads: 0, problems: [state.problem] };
+    return this.#lastStatus?.protection ?? NOT_ASSESSED;
+  }
+
   #publishStatus({ force = false } = {}): void {
     const state = this.#state;
     const status: DataplaneStatus = {
       ...describeState(state),
       ready: state.kind === "ready",
-      protection: state.kind === "ready" ? state.lastApply.protection : (this.#lastStatus?.protection ?? NOT_ASSESSED),
-      ...(state.kind === "unsupported" && { protection: { workloads: 0, problems: [state.problem] } }),
+      protection: this.#protection(),
       ...(state.kind === "ready" && {
         rejectedPolicies: state.lastApply.rejectedPolicies,
         notices: state.lastApply.notices,

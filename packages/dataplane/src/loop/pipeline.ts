@@ -62,7 +62,10 @@ export class Pipeline {
   readonly #repairs: DriftRepair[] = [];
   /** The last outcome of each step, in the order of the steps. */
   readonly #outcomes = new Map<Step, ApplyContext>();
-  /** Monotonic time from which an apply must run every step. */
+  /**
+   * Monotonic time from which an apply must run every step. `-Infinity` makes the next apply a full one, and `Infinity`
+   * means that no full apply is scheduled.
+   */
   #fullAtMs = -Infinity;
 
   constructor(options: PipelineOptions) {
@@ -119,16 +122,15 @@ export class Pipeline {
     const { interfaceRefreshMs, ipsetsRefreshMs, nftablesRefreshMs, routeRefreshMs } = this.#host.config;
     // A single nftables dump reads chains and IP sets together, so use the shorter of their refresh intervals. An
     // interval of 0 (disabled) is ignored.
-    this.#refreshEvery(
-      "nftables",
-      Math.min(nftablesRefreshMs || ipsetsRefreshMs, ipsetsRefreshMs || nftablesRefreshMs),
-    );
+    const enabledIntervalsMs = [nftablesRefreshMs, ipsetsRefreshMs].filter((intervalMs) => intervalMs !== 0);
+    if (enabledIntervalsMs.length > 0) this.#refreshEvery("nftables", minOf(enabledIntervalsMs));
     this.#refreshEvery("routes", routeRefreshMs);
     this.#refreshEvery("interfaces", interfaceRefreshMs);
   }
 
   onUpdate(message: ToDataplane): void {
-    if (message.msg !== "IPSetDeltaUpdate" && message.msg !== "AddressesReleased") this.#fullAtMs = -Infinity;
+    const concernsOnlyPeers = message.msg === "IPSetDeltaUpdate" || message.msg === "AddressesReleased";
+    if (!concernsOnlyPeers) this.#fullAtMs = -Infinity;
     this.#controlPath.filter(message);
   }
 

@@ -22,9 +22,13 @@ export class RetryPolicy {
   /** Records the failures of one apply. Returns the monotonic time of the retry, or `Infinity` if nothing failed. */
   retryAtMs(failures: readonly ApplyFailure[], nowMs: number): number {
     for (const [key, seenMs] of this.#lastSeenMs) if (nowMs - seenMs > FORGET_MS) this.#lastSeenMs.delete(key);
-    const known = this.#lastSeenMs.size;
-    for (const { operation, cause } of failures) this.#lastSeenMs.set(`${operation} ${cause}`, nowMs);
-    if (failures.length === 0 || this.#lastSeenMs.size > known) this.#backoff.reset();
+    let hasNewFailure = false;
+    for (const { operation, cause } of failures) {
+      const key = `${operation} ${cause}`;
+      hasNewFailure ||= !this.#lastSeenMs.has(key);
+      this.#lastSeenMs.set(key, nowMs);
+    }
+    if (failures.length === 0 || hasNewFailure) this.#backoff.reset();
     return failures.length === 0 ? Infinity : nowMs + this.#backoff.nextMs();
   }
 }

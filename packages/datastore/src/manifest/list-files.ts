@@ -93,7 +93,8 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
     throw asDatastoreError(root, error);
   }
   files.sort((a, b) => compareCodePoints(a.path, b.path));
-  for (const { path } of files.splice(maxFiles)) report(path, `More than ${maxFiles} files`, "ignored");
+  const excess = files.splice(maxFiles);
+  for (const { path } of excess) report(path, `More than ${maxFiles} files`, "ignored");
   return { files, directories, inaccessible, problems };
 }
 

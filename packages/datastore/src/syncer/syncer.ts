@@ -88,11 +88,11 @@ export interface Syncer {
   backlogs(): readonly Backlog[];
   /** Returns the paths of the emitted keys that a held event will update or delete. */
   heldPaths(): ReadonlySet<string>;
-  /** Applies the deadline to all held events for one batch. Call repeatedly while a client waits for them. */
+  /** Speeds up the next batch of held events ({@link FairQueue.hurry}). Call repeatedly while a client waits for them. */
   hurry(): void;
   /** Returns the current validation problems and address conflicts of stored resources. */
   problems(): readonly Problem[];
-  /** Returns up to 1,000 claims to an address that is not the claimant's, or not only its own. */
+  /** Returns up to 1,000 problems about objects that claim an address that they do not own, or that they share. */
   addressConflicts(): readonly Problem[];
   /** Returns the settings of the automatic host endpoints, if `autoCreate` is enabled. They are not in the stream. */
   hostEndpointSettings(): HostEndpointSettings | undefined;
@@ -128,6 +128,12 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
   return syncers;
 }
 
+/**
+ * One syncer's pipeline. Only the felix syncer has the stages in brackets.
+ *
+ *     WatcherCache --> KindOutput --> results queue --> Aggregator --> [OwnedAddresses --> DerivedEndpoints] --> callbacks
+ *     (shared)         (per kind)
+ */
 class WatcherSyncer implements Syncer {
   readonly type: SyncerType;
   readonly ledger: BudgetLedger;

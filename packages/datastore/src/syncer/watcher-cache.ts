@@ -27,7 +27,7 @@ interface WatcherCacheOptions {
   readonly kind: DatastoreKind;
   /** Restricts the watch to the item with this name. */
   readonly name: string | undefined;
-  /** Whether the kind is in sync, with the items that it last had, while it may not be listed. */
+  /** If true and listing the kind is forbidden, the kind keeps its last items and counts as in sync. */
   readonly isDispensable: boolean;
   readonly driver: DatastoreDriver;
   readonly queue: FairQueue;
@@ -93,7 +93,7 @@ function watchFrom(revision: string): WatchState {
  * | list | At startup, or a watch expired or keeps failing | List |
  * | verify | The connection was lost, the watch is stale, or the server's revision decreased | List, staying in sync |
  * | retry | A list failed | List after 1 s |
- * | poll | The kind cannot be watched, or is dispensable and may not be listed | List after 5 s, staying in sync |
+ * | poll | The kind cannot be watched, or is dispensable and forbidden | List after 5 s, staying in sync |
  * | api-missing | The server does not have the kind | List once a probe finds it or after 30 min, staying in sync |
  * | watch | A list succeeded, or a watch ended and can resume | Watch |
  *
@@ -124,8 +124,8 @@ export class WatcherCache {
   #probed: { readonly atMs: number; readonly revision: Revision } | undefined;
   #nextProbeMs = -Infinity;
   /**
-   * The state of a list that a client's position has caused. Positions are untrusted, so after a list that found nothing, they cause no other
-   * until the connection is lost.
+   * Tracks the list that runs when a client is ahead of a silent watch. If that list finds no change, the client's
+   * claim was `unfounded`. Clients are untrusted, so none can trigger another list until the datastore connection is lost.
    */
   #doubt: "none" | "listing" | "unfounded" = "none";
   /** Cancels the request for a watch that has not been established. */
@@ -153,14 +153,14 @@ export class WatcherCache {
       count: () => this.#outputs.values().next().value?.items ?? 0,
       held: () => options.queue.backlogs().flatMap((backlog) => (backlog.kind === kind ? backlog.revision : [])),
     });
-    // Each output has its own clients, so their costs do not add up.
-    const costOf = (revision: string, apply: (output: KindOutput) => number): number => {
+    // Returns the highest cost among the outputs. Each has its own clients, so their costs do not add up.
+    const applyToOutputs = (revision: string, apply: (output: KindOutput) => number): number => {
       this.progress.onApplied(revision);
       return this.#outputs.values().reduce((cost, output) => Math.max(cost, apply(output)), 0);
     };
     this.#queue = new KindQueue(kind, options.queue, {
-      set: (item, revision) => costOf(revision, (output) => output.set(item)),
-      delete: (key, revision) => costOf(revision, (output) => output.delete(key, revision)),
+      set: (item, revision) => applyToOutputs(revision, (output) => output.set(item)),
+      delete: (key, revision) => applyToOutputs(revision, (output) => output.delete(key, revision)),
       supersede: (key) => this.#outputs.forEach((output) => output.supersede(key)),
       flush: () => this.#outputs.forEach((output) => output.flush(this.#status)),
     });
@@ -261,8 +261,8 @@ export class WatcherCache {
   }
 
   /**
-   * Probes the datastore periodically where a watch says too little: for a kind that has none, for a directory, whose
-   * watches are silent, and to notice a restore behind open watches.
+   * Probes the datastore periodically in three cases: the kind has no watch; the datastore is a directory, whose watches
+   * are silent; or this watch has the highest revision, and so checks for a restore on behalf of all kinds.
    */
   async #keepProbing(): Promise<void> {
     const { clock, driver, peers } = this.#options;
@@ -281,6 +281,7 @@ export class WatcherCache {
     const atMs = clock.monotonicMs();
     const seen = this.progress.read;
     if (atMs < this.#nextProbeMs) return;
+    // Block other probes until this one ends.
     this.#nextProbeMs = Infinity;
     try {
       const current = await withTimeout(clock, PROBE_TIMEOUT_MS, (timeout) =>
@@ -298,7 +299,8 @@ export class WatcherCache {
     } catch (error) {
       const code = datastoreCodeOf(error);
       const isForbidden = code === "DATASTORE_UNAUTHORIZED" && this.#options.isDispensable;
-      if ((code !== "DATASTORE_NOT_FOUND" && !isForbidden) || this.#state.type === "watch") return;
+      const isKindUnavailable = code === "DATASTORE_NOT_FOUND" || isForbidden;
+      if (!isKindUnavailable || this.#state.type === "watch") return;
       this.#probed = { atMs, revision: [] };
       this.#onResponse();
     } finally {
@@ -323,7 +325,7 @@ export class WatcherCache {
       await this.#setStatus(this.#isConnected ? "resync" : "wait-for-ready");
     let lastPage: ListPage | undefined;
     let itemCount = 0;
-    // A refusal concerns this kind alone, and not the credentials, only if they already worked for another.
+    // If another kind is being watched, the credentials are valid, so a refusal concerns only this kind.
     const mayGoWithout = this.#options.isDispensable && this.#options.peers.some(({ isWatching }) => isWatching);
     this.progress.onListRequested();
     try {
@@ -391,19 +393,23 @@ export class WatcherCache {
    */
   async #finishResync(state: ListState, revision: string, missing: string | undefined): Promise<void> {
     this.#isUnverified = false;
-    let hadItems = false;
-    for (const output of this.#outputs) hadItems = output.finishResync(revision) || hadItems;
+    let hasDeletedKeys = false;
+    for (const output of this.#outputs) {
+      const hasDeleted = output.finishResync(revision);
+      hasDeletedKeys ||= hasDeleted;
+    }
     const hasChanged = this.progress.onListFinished(missing === undefined ? revision : undefined);
     if (this.#doubt === "listing") {
-      this.#doubt = hasChanged || hadItems ? "none" : "unfounded";
-      if (this.#doubt === "none")
+      const hasMissedChanges = hasChanged || hasDeletedKeys;
+      this.#doubt = hasMissedChanges ? "none" : "unfounded";
+      if (hasMissedChanges)
         this.#onWatchError(new DatastoreError("the watch has missed changes", { code: "DATASTORE_TIMEOUT" }));
     }
     // A kind that cannot be watched has no stale watch.
     if (revision === "") this.health.isStale = false;
     await this.#flush();
     if (missing === undefined) this.health.recover();
-    else if ((KIND_BY_KEY[this.kind].optional || this.#options.isDispensable) && !hadItems) {
+    else if ((KIND_BY_KEY[this.kind].optional || this.#options.isDispensable) && !hasDeletedKeys) {
       // A missing optional resource kind is healthy, unless its API disappeared while objects of that kind existed.
       if (state.type === "list" || state.type === "retry")
         this.#options.logger?.info("Optional API is not installed", { kind: this.kind });
@@ -415,7 +421,8 @@ export class WatcherCache {
   async #watch(state: WatchState): Promise<State> {
     const { signal } = this.#abort;
     if (this.#doubt === "listing") return VERIFY;
-    const opening = (this.#opening = new AbortController());
+    const opening = new AbortController();
+    this.#opening = opening;
     const request = this.#request(AbortSignal.any([signal, opening.signal]));
     let stream: WatchStream;
     try {
@@ -563,9 +570,11 @@ export class WatcherCache {
    * still connected.
    */
   #checkConnection(): boolean {
-    if (!this.#isConnected || (this.ageMs ?? 0) <= CONNECTION_TIMEOUT_MS) return this.#isConnected;
+    if (!this.#isConnected) return false;
+    if ((this.ageMs ?? 0) <= CONNECTION_TIMEOUT_MS) return true;
     this.#options.logger?.error("Lost connection to the datastore", { kind: this.kind });
-    return (this.#isConnected = false);
+    this.#isConnected = false;
+    return false;
   }
 
   async #sendItems({ items, part }: ListPage): Promise<void> {

@@ -34,9 +34,9 @@ export function connectionLimit(inputs: LimitInputs): ConnectionLimit {
   if (typhas === undefined || nodes === undefined) return { limit: upper, reason: "error" };
   if (typhas <= 1) return { limit: upper, reason: "lone typha" };
   const candidate = unclampedLimit(syncerTypes, nodes, typhas - 1);
-  const [limit, reason]: readonly [number, ConnectionLimit["reason"]] =
-    candidate > lower ? [candidate, "fraction+20%"] : [lower, "configured lower limit"];
-  return limit > upper ? { limit: upper, reason: "configured upper limit" } : { limit, reason };
+  if (Math.max(candidate, lower) > upper) return { limit: upper, reason: "configured upper limit" };
+  if (candidate > lower) return { limit: candidate, reason: "fraction+20%" };
+  return { limit: lower, reason: "configured lower limit" };
 }
 
 /** Returns the unclamped limit for `otherReplicas` replicas that remain after one has failed. */

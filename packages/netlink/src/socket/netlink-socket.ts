@@ -134,8 +134,9 @@ export class NetlinkSocket {
       this.#failures = 0;
       return result;
     } catch (error) {
-      if (hasCode(error, NETLINK_ERROR_CODES.refused) && !hasErrno(error, "EBUSY")) this.#failures = 0;
-      else if (++this.#failures >= MAX_FAILURES) this.#disconnect();
+      const isSocketWorking = hasCode(error, NETLINK_ERROR_CODES.refused) && !hasErrno(error, "EBUSY");
+      this.#failures = isSocketWorking ? 0 : this.#failures + 1;
+      if (this.#failures >= MAX_FAILURES) this.#disconnect();
       throw error;
     }
   }
@@ -308,10 +309,13 @@ export class NetlinkSocket {
       const part: T[] = [];
       this.#receiveUntil(op, (message) => {
         isDone = message.type === NLMSG.ERROR || message.type === NLMSG.DONE;
-        const ack = isDone ? decodeDumpEnd(message) : undefined;
-        if (ack !== undefined && ack.errno !== 0) throw errorFromAck(op, ack);
-        const item = isDone ? undefined : decode(message);
-        if (item !== undefined) part.push(item);
+        if (isDone) {
+          const ack = decodeDumpEnd(message);
+          if (ack.errno !== 0) throw errorFromAck(op, ack);
+        } else {
+          const item = decode(message);
+          if (item !== undefined) part.push(item);
+        }
         return true;
       });
       yield part;
@@ -365,12 +369,13 @@ export class NetlinkSocket {
       }
       return false;
     });
+    // Closing the kernel socket discards the unread rest of the dump.
     if (list.length >= limit) this.#disconnect();
     if (firstError !== undefined) throw firstError as Error;
     return { items: list, isInterrupted: interrupted };
   }
 
-  /** Passes received messages to `onMessage` until it returns true. */
+  /** Passes received messages to `onMessage`. Stops at the end of the first datagram in which it returns true. */
   #receiveUntil(op: string, onMessage: (message: MessageReader) => boolean): void {
     let overrun: NetlinkError | undefined;
     for (;;) {

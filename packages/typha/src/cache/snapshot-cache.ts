@@ -144,6 +144,7 @@ export class SnapshotCache {
       const middle = Math.ceil(updates.length / 2);
       if (updates.length === 1) this.#options.onUnsendable?.(updates[0].path, error.message);
       else this.#appendBatch({ ...input, updates: updates.slice(0, middle), status: undefined });
+      // The second half carries the status, so it is appended even if it is empty.
       this.#appendBatch({ ...input, updates: updates.slice(middle) });
     }
   }
@@ -162,7 +163,8 @@ export class SnapshotCache {
     const encode = (): Buffer =>
       encodeFrame({ type: "delta", fromSequence: sequence - 1, sequence, kvs: deltas.map(withLifetime), seenAtMs });
     // Encoding also proves that clients can decode the values, which must be known before they enter the cache.
-    let encoded = bytes <= MAX_FRAME_BYTES && updates.every(hasFixedShape) ? undefined : encode();
+    const isSureToEncode = bytes <= MAX_FRAME_BYTES && updates.every(hasFixedShape);
+    let encoded = isSureToEncode ? undefined : encode();
     const frame = (): Buffer => (encoded ??= encode());
 
     // A frame has about half the size of its values in memory.

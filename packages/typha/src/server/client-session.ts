@@ -105,7 +105,7 @@ const REJECT_FOR: Partial<Record<GoodbyeCode, RejectCode>> = {
  * The state machine of one client connection, from the WebSocket upgrade to the close.
  *
  * ```
- *  hello --admitted--> waiting --cache is as new---> opening --welcome--> streaming
+ *  hello --admitted--> waiting --cache caught up---> opening --welcome--> streaming
  *    |                    |                             |                     | goodbye
  *    +--------------------+---------- reject -----------+-----------------> closing --> closed
  * ```
@@ -229,7 +229,9 @@ export class ClientSession {
         // if the queue stops moving, so that a replica whose pipeline is stuck loses the client to another one.
         const { pingIntervalMs, writeTimeoutMs } = this.#context.settings;
         const movedAtMs = Math.max(state.sinceMs, this.#context.lastOpenedAtMs(state.syncer));
-        if (nowMs - state.silentSinceMs < pingIntervalMs || nowMs - movedAtMs > writeTimeoutMs) return;
+        const isPingDue = nowMs - state.silentSinceMs >= pingIntervalMs;
+        const isQueueStuck = nowMs - movedAtMs > writeTimeoutMs;
+        if (!isPingDue || isQueueStuck) return;
         state.silentSinceMs = nowMs;
         this.transport.ping?.();
         return;
@@ -320,18 +322,25 @@ export class ClientSession {
     });
     context.onStreaming(this);
     context.logger.info("Client accepted", this.describe());
-    const deadlineMs = context.clock.monotonicMs() + context.settings.inSyncWaitMs;
+    this.#openWhenCaughtUp(hello, cache, position);
+  }
+
+  /** Opens the stream once the cache is at least as new as the client's state. Rejects the client on timeout. */
+  #openWhenCaughtUp(hello: Hello, cache: SnapshotCache, position: ClientPosition): void {
+    const { clock, settings } = this.#context;
+    const deadlineMs = clock.monotonicMs() + settings.inSyncWaitMs;
+    // A client of a full stream that has no state can follow the initial sync, because it has no keys to lose.
+    const needsCompleteState = hello.position !== undefined || hello.scope !== undefined;
+    const retryOrReject = (describeProblem: () => string): void => {
+      if (clock.monotonicMs() < deadlineMs) clock.after(ADMISSION_POLL_MS, poll);
+      else this.reject("not-in-sync", `This server ${describeProblem()}; retry or use another replica`);
+    };
     const poll = (): void => {
       if (this.state !== "waiting") return;
-      // A full stream without state can follow the initial sync, because it has nothing to lose by it.
-      const isEarly = !cache.wasInSync && (hello.position ?? hello.scope) !== undefined;
-      const behind = isEarly ? [] : position.admit();
-      if (!isEarly && behind.length === 0) void this.#open(hello, cache, position);
-      else if (context.clock.monotonicMs() < deadlineMs) context.clock.after(ADMISSION_POLL_MS, poll);
-      else {
-        const problem = isEarly ? "has not listed every kind yet" : `is behind the client in ${formatList(behind, 5)}`;
-        this.reject("not-in-sync", `This server ${problem}; retry or use another replica`);
-      }
+      if (needsCompleteState && !cache.wasInSync) return retryOrReject(() => "has not listed every kind yet");
+      const laggingKinds = position.admit();
+      if (laggingKinds.length > 0) return retryOrReject(() => `is behind the client in ${formatList(laggingKinds, 5)}`);
+      void this.#open(hello, cache, position);
     };
     poll();
   }

@@ -7,7 +7,7 @@ import type { Warning } from "../warning.ts";
 interface UnusedField {
   /** Completes "This setting has no effect in Bulrush: ". */
   readonly reason: string;
-  /** The values that ask for nothing, such as Calico's default. So do empty values. */
+  /** The values that cause no warning, such as Calico's default. An empty value never causes one. */
   readonly neutral?: readonly (string | number)[];
 }
 

@@ -10,7 +10,7 @@ const MAX_ANSWERED = 2000;
 const MAX_UNANSWERED = 500;
 /** The part of a quota for unanswered or denied flows that one peer address can use. */
 const MAX_PER_PEER = 100;
-/** Once a window has as many flows as this many quotas, a quota shrinks to `RESERVED_FLOWS`. */
+/** When a window's total flows reach this multiple of a quota's limit, that limit drops to `RESERVED_FLOWS`. */
 const CROWDED_QUOTAS = 5;
 const RESERVED_FLOWS = 150;
 /** Flows per window that are remembered as having no local end, which saves decoding their events. */
@@ -96,7 +96,8 @@ export class FlowWindow {
       const ingress = this.#open(key, flow, origin, "ingress", answered);
       entry = { flow, egress, ingress };
       const hasTally = typeof egress === "object" || typeof ingress === "object";
-      if (hasTally || this.#ignored++ < MAX_IGNORED) this.#entries.set(key, entry);
+      if (!hasTally) this.#ignored++;
+      if (hasTally || this.#ignored <= MAX_IGNORED) this.#entries.set(key, entry);
     } else if (answered > 0) {
       if (entry.egress === "over-limit") entry.egress = this.#open(key, entry.flow, origin, "egress", answered);
       if (entry.ingress === "over-limit") entry.ingress = this.#open(key, entry.flow, origin, "ingress", answered);
@@ -123,8 +124,10 @@ export class FlowWindow {
     if (origin === "event" && answered > 0 && tally.answered === 0) {
       const unanswered = this.#quota(tally, false);
       const peer = addressAt(tally.flow, OPPOSITE[tally.direction]);
-      if (tally.count > 0 && this.#quota(tally, true).take(peer, this.size)) unanswered.release(peer);
-      // The start of this connection did not fit.
+      // The first answer moves the flow from the unanswered quota to the answered one, if that has room.
+      const hasMoved = tally.count > 0 && this.#quota(tally, true).take(peer, this.size);
+      if (hasMoved) unanswered.release(peer);
+      // The full quota dropped the event that started this connection, so count the connection now.
       if (tally.count + count === 0 && unanswered.isExceeded) tally.count = 1;
     }
     tally.count = origin === "dump" ? 1 : tally.count + count;
@@ -138,10 +141,14 @@ export class FlowWindow {
     const isLogged = typeof origin === "object";
     if (isLogged && origin.direction !== direction) return "remote";
     const address = addressAt(flow, direction);
-    const pod = pods.at((isLogged && origin.builtIn?.sender) || address);
+    const sender = isLogged ? origin.builtIn?.sender : undefined;
+    const pod = pods.at(sender || address);
     const peerAddress = addressAt(flow, OPPOSITE[direction]);
     const peer = pods.at(peerAddress);
-    const isWaiting = pod === undefined && !isLogged && (peer !== undefined || this.#hostEnd(flow) !== direction);
+    const isUnattributed = pod === undefined && !isLogged;
+    const isHostEnd = isUnattributed && peer === undefined && this.#hostEnd(flow) === direction;
+    // An end that is neither a known pod nor the host may be a pod that is still starting.
+    const isWaiting = isUnattributed && !isHostEnd;
     if (isWaiting && (origin === "dump" || !this.#mayBePod(address))) return "remote";
 
     const quota = this.#quota({ direction, isWaiting, origin, pod }, answered > 0);
@@ -188,7 +195,8 @@ export class FlowWindow {
   /** Returns true if an address is on a bridge, or has a route of its own to a veth. */
   #mayBePod(destination: string): boolean {
     const known = this.#attached.get(destination);
-    if (known !== undefined || this.#attached.size >= MAX_LOOKUPS) return known === true;
+    if (known !== undefined) return known;
+    if (this.#attached.size >= MAX_LOOKUPS) return false;
     const route = this.#options.routes.lookupRoute({ destination });
     const isDirect = route?.device !== undefined && route.via === undefined && route.type !== "local";
     const kind = isDirect ? this.#kindOf(route.device) : "";
