@@ -640,3 +640,24 @@ test("a pool's addresses are ranked again when it is created or deleted, but not
   const deleted = created.map((update): Update => ({ ...update, type: "deleted", value: undefined }));
   assert.deepEqual([created, created, edited, deleted, deleted].map(ranksAgain), [true, false, false, true, false]);
 });
+
+test("a node with a refused claim gets another address only after its owner has released it", () => {
+  const addresses = ["10.0.1.5", "10.0.1.6"];
+  const claimant = node("x", { addresses: ["192.0.2.9", ...addresses, "224.0.0.1"] });
+  const deleted = updatesOf([WEB]).map((update): Update => ({ ...update, type: "deleted", value: undefined }));
+  const moved = updatesOf([pod("web", "a", { ips: ["10.0.1.6"], day: 2 })]);
+  for (const change of [deleted, moved]) {
+    const ownership = new AddressOwnership();
+    const output = new Map(ownership.filter(updatesOf([claimant, WEB])).map((update) => [update.path, update]));
+    const holdersOf = (address: string): string[] =>
+      [...output.values()]
+        .filter(({ value }) => JSON.stringify(value ?? "").includes(address))
+        .map(({ key }) => key.type);
+    assert.deepEqual(holdersOf("10.0.1.5"), ["WorkloadEndpoint"]);
+    for (const update of ownership.filter(change)) {
+      output.set(update.path, update);
+      for (const address of addresses) assert.ok(holdersOf(address).length <= 1, `${address} has two owners`);
+    }
+    assert.deepEqual(holdersOf("10.0.1.5"), ["Resource"]);
+  }
+});

@@ -43,9 +43,11 @@ export class AddressOwnership {
   /** Set if a node's liveness, or the blocks of a node that is not live, changed during this batch. */
   #haveNodesChanged = false;
   #conflictChanges = 0;
-  /** Both sets are replaced, because `clear` allocates in the old generation once a set has been promoted. */
+  /** These sets are replaced, because `clear` allocates in the old generation once a set has been promoted. */
   #staleAddresses = new Set<string>();
   #staleClaimants = new Set<Claimant>();
+  /** The claims that went from granted to refused, or the reverse, and have not been passed on yet. */
+  #staleClaims = new Set<Claim>();
   /** Set while the decisions wait for the end of the batch. */
   #isDeferring = false;
 
@@ -109,6 +111,8 @@ export class AddressOwnership {
     }
     setOrDelete(this.#claimants, path, next);
     this.#replaceClaims(old?.claims ?? [], next?.claims ?? []);
+    // The initial outcome of a new claim was never passed on, so leaving it is no gain.
+    for (const claim of next?.claims ?? []) this.#staleClaims.delete(claim);
     if (!this.#isDeferring) this.#settle(next ?? update, out);
     else if (next === undefined) out.push(update);
     else this.#staleClaimants.add(next);
@@ -163,8 +167,8 @@ export class AddressOwnership {
   }
 
   /**
-   * Decides the stale addresses and appends the resulting updates: first the claimants with a refused claim, then
-   * `cause`, then the claimants whose claims are all granted.
+   * Decides the stale addresses and appends the resulting updates: first the losses, then `cause`, then the gains. A
+   * claimant that both loses and gains gets an update for each.
    */
   #settle(cause: Claimant | Update | undefined, out: Update[]): void {
     this.#decideStaleAddresses();
@@ -172,9 +176,14 @@ export class AddressOwnership {
     for (const claimant of this.#staleClaimants) {
       if (claimant === cause) continue;
       const update = withGrantedClaims(claimant);
-      if (claimant.claims.every(isGranted)) gains.push(update);
+      const changed = claimant.claims.filter((claim) => this.#staleClaims.has(claim));
+      const gained = changed.filter(isGranted);
+      const losesAndGains = gained.length > 0 && gained.length < changed.length;
+      if (losesAndGains) out.push(withGrantedClaims(claimant, gained));
+      if (gained.length > 0 || claimant.claims.every(isGranted)) gains.push(update);
       else out.push(update);
     }
+    if (this.#staleClaims.size > 0) this.#staleClaims = new Set();
     if (this.#staleClaimants.size > 0) this.#staleClaimants = new Set();
     if (cause !== undefined) out.push("claims" in cause ? withGrantedClaims(cause) : cause);
     for (const gain of gains) out.push(gain);
@@ -198,8 +207,14 @@ export class AddressOwnership {
     // Any other outcome may need a new description, which also depends on `allocatedTo`.
     if (outcome === "granted" && claim.outcome === "granted") return;
     const previousEffect = effectOf(claim);
+    const wasGranted = isGranted(claim);
     claim.outcome = outcome;
     claim.rival = rival;
+    if (isGranted(claim) !== wasGranted) {
+      // A range can be decided several times, and a second change undoes the first.
+      if (this.#staleClaims.has(claim)) this.#staleClaims.delete(claim);
+      else this.#staleClaims.add(claim);
+    }
     if (effectOf(claim) !== previousEffect) this.#staleClaimants.add(claim.claimant);
     if (outcome === "granted") this.#conflicts.delete(claim);
     else this.#conflicts.add(claim);
@@ -294,9 +309,10 @@ function effectOf(claim: Claim): "kept" | "removed" | "contested" | "disputed" {
   return use === "pod" && rival?.node !== claimant.node ? "disputed" : "contested";
 }
 
-function withGrantedClaims({ claims, update }: Claimant): Update {
-  if (claims.every(isGranted)) return update;
-  const refused = claims.filter((claim) => !isGranted(claim));
+/** Returns a claimant's update without its refused claims, and without the `withheld` ones. */
+function withGrantedClaims({ claims, update }: Claimant, withheld: readonly Claim[] = []): Update {
+  if (withheld.length === 0 && claims.every(isGranted)) return update;
+  const refused = claims.filter((claim) => !isGranted(claim)).concat(withheld);
   const refusedKeys = new Set(refused.map(({ use, text }) => claimKey(use, text)));
   const value = filterClaims(update, (use, text) => !refusedKeys.has(claimKey(use, text)));
   const effects = new Set(claims.map(effectOf));
