@@ -349,3 +349,11 @@ void test("the metadata that a datastore adds does not push a policy over the li
   const stored = { ...policy, metadata: { ...metadata, annotations: labels(30) } };
   assert.deepEqual([itemOf(policy).issues, itemOf(stored).issues], [[], []]);
 });
+
+void test("reviews a ServiceAccount against the use of its own namespace", () => {
+  const demand = (count: number) => demandOf(itemOf(account(count))) ?? assert.fail();
+  const { memory } = convert([account(500)]).ledger.usageOf("guest");
+  const { ledger } = convert([account(500), named("other", account(500))], { memory: Math.ceil(1.5 * memory) });
+  assert.deepEqual(ledger.review(demand(499)), []);
+  assert.match(ledger.review(demand(501))[0]?.message ?? "", /amespace guest /);
+});

@@ -129,15 +129,16 @@ export class BudgetLedger {
    * error for each count that the write increases beyond its limit, and a warning for each that ends at 80% or more.
    */
   review(item: Demand): Issue[] {
-    const { entries, quotas } = this.#accountOf(namespaceOf(item));
+    const namespace = namespaceOf(item);
+    const { entries, quotas } = this.#accountOf(namespace);
     const stored = entries.get(idOf(item))?.versions ?? [];
     const written = this.#versionsOf(item);
-    const before = this.usageOf(item.namespace);
+    const before = this.usageOf(namespace);
     const after = perCount((_, i) => must(quotas[i], "a quota").totalWith(stored, written));
     // A write that adds nothing is accepted, so that a namespace can shrink, unless the object itself can never fit.
     const tolerated = perCount((count) => (written.some(({ exceeds }) => exceeds === count) ? 0 : before[count]));
-    const errors = excessIssues(item.namespace, tolerated, after, this.budget);
-    return [...errors, ...nearBudgetIssues(item.namespace, after, this.budget)];
+    const errors = excessIssues(namespace, tolerated, after, this.budget);
+    return [...errors, ...nearBudgetIssues(namespace, after, this.budget)];
   }
 
   /** Charges an added or modified item. Returns it, or its placeholder if it does not fit. */
