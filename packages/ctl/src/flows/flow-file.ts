@@ -51,11 +51,14 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
   let origin: Pick<FlowRecord, "recordStartMs" | "lostFromMs"> = {};
   let fromMs = Infinity;
   let toMs = 0;
+  let completeMs = 0;
   let nodes = 0;
   for (const path of paths)
     for await (const part of readParts(path, io, (message) => losses.set(message, "storage"))) {
       fromMs = Math.min(fromMs, part.fromMs);
       toMs = Math.max(toMs, part.toMs);
+      // The latest part counts. Otherwise, the last minutes of the first daily file would discredit all later days.
+      completeMs = Math.max(completeMs, part.completeMs ?? part.toMs);
       nodes = Math.max(nodes, part.nodes);
       namespaces = mergeScopes(namespaces, part.namespaces);
       const { recordStartMs = Infinity, lostFromMs } = part;
@@ -80,6 +83,7 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
   return {
     fromMs,
     toMs,
+    ...(completeMs < toMs && { completeMs: Math.max(completeMs, fromMs) }),
     ...origin,
     nodes: Math.max(nodes, nodeNames.size),
     ...(namespaces && { namespaces }),

@@ -91,3 +91,16 @@ test("reports a rule that the record cannot judge as unknown", async () => {
   assert.equal((await listed(policies, [], JSON.parse(saved.out) as object))[3], "main spec.ingress[2] unknown");
   assert.doesNotMatch((await listed(policies, [])).join(), /unused/);
 });
+
+test("a saved record proves no rule unused while the agents held most of its period", async () => {
+  const policy = {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: "db", namespace: "shop" },
+    spec: { podSelector: {}, ingress: [{ ports: [{ port: 80 }] }, { ports: [{ port: 81 }] }] },
+  };
+  const completeUntil = (completeMs: number) =>
+    listed([policy], [ingress(CLIENT, "db", 80)], { recordStartMs: 1, completeMs });
+  assert.deepEqual(await completeUntil(1900), ["db spec.ingress[1] unused"]);
+  assert.deepEqual(await completeUntil(1100), ["db spec.ingress[1] unknown"]);
+});
