@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:https";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
@@ -110,4 +110,15 @@ test("a failure names the address and the port, and an invalid setting fails onl
   );
   assert.match(await upload({ FELIX_TYPHAADDR: "127.0.57.1:5473" }), / at 127\.0\.57\.1:5474: /);
   assert.match(await upload({ FELIX_MANAGERADDR: "127.0.0.1:1", FELIX_MANAGERTOKENFILE: "/t" }), /Incomplete TLS/);
+});
+
+test("a closed connection suggests a restart first, and then TLS, which can look the same", async (t) => {
+  const restarting = createTcpServer((socket) => socket.once("data", () => socket.resetAndDestroy()));
+  const tlsOnly = createServer(new CertificateAuthority().issue({ commonName: "manager" }));
+  for (const server of [restarting, tlsOnly]) {
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close());
+    const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    assert.match(await upload({ FELIX_MANAGERADDR: address }), /^retry: .*restarted.*TLS/);
+  }
 });

@@ -30,6 +30,9 @@ const REMEDIES = {
   settings: "Check that bulrush-manager is running, and the agent's ManagerAddr or ManagerK8sServiceName",
   network: "Check that bulrush-manager is running, and that firewalls and the failsafe ports allow this TCP port",
   tls: "Check the manager's certificate against ManagerCN and ManagerCAFile, and that both sides use TLS or neither does",
+  // A server that expects TLS, or a TLS 1.3 server that rejects the client, can also just close the connection.
+  closed:
+    "Check whether bulrush-manager restarted. If not, check that both sides use TLS or neither does, and the agent's certificate",
   token: "Check the agent's ManagerTokenFile, and the manager's AgentServiceAccount",
   manager: "Check the manager's log and storage",
 };
@@ -103,9 +106,7 @@ export class ManagerClient {
     } catch (error) {
       this.#turn++;
       const { code, syscall } = error as NodeJS.ErrnoException;
-      const isNetwork = syscall === "connect" || code === undefined;
-      const connectionRemedy = isNetwork ? REMEDIES.network : REMEDIES.tls;
-      const remedy = servers.length === 0 ? REMEDIES.settings : connectionRemedy;
+      const remedy = servers.length === 0 ? REMEDIES.settings : connectionRemedy(code, syscall);
       const cause = syscall === "connect" ? `${code}` : messageOf(error);
       return { status: "retry", problem: problem(cause, remedy) };
     }
@@ -182,6 +183,11 @@ export class ManagerClient {
     const bytes = await readAtMost(response, MAX_RESPONSE_BYTES);
     return { status: response.statusCode ?? 0, text: String(bytes ?? "") };
   }
+}
+
+function connectionRemedy(code: string | undefined, syscall: string | undefined): string {
+  if (syscall === "connect" || code === undefined) return REMEDIES.network;
+  return code === "ECONNRESET" || code === "EPIPE" ? REMEDIES.closed : REMEDIES.tls;
 }
 
 /** Returns undefined for any other text, such as the page of a server that is not a manager. */
