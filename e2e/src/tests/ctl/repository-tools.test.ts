@@ -62,6 +62,27 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     );
   }
 
+  test("a disabled template is reported although another input enables one at the same relative path", async () => {
+    const chart = (isEnabled: boolean, ingress: string, tag: string): string =>
+      writeFiles(tempDirectory(), {
+        "Chart.yaml": "{apiVersion: v2, name: c, version: 1.0.0}",
+        "values.yaml": `{enabled: ${isEnabled}, tag: ${tag}}`,
+        "templates/policy.yaml": [
+          "{{- if .Values.enabled }}",
+          "apiVersion: networking.k8s.io/v1",
+          "kind: NetworkPolicy",
+          "metadata: {name: p}",
+          `spec: {podSelector: {}, ingress: ${ingress} }`,
+          "{{- end }}",
+        ].join("\n"),
+      });
+    const disabled = ["--against", chart(false, "[]", "a"), "-f", chart(false, "[{}]", "a")];
+    const enabled = ["--against", chart(true, "[]", "a"), "-f", chart(true, "[]", "b")];
+    const { code, out, err } = await runCli(["diff", "--prune", ...disabled, ...enabled], "", env);
+    assert.equal(code, 2, out + err);
+    assert.match(out, /no values file enables/);
+  });
+
   test("kubectl finds the expected objects in a directory of unusual files", async () => {
     const directory = writeKubectlDirectory();
     const format = 'jsonpath={.metadata.name} {.metadata.labels.from}{"\\n"}';

@@ -242,11 +242,17 @@ function failureNotes(pairs: readonly RenderedPair[]): readonly string[] {
 
 /** Describes the policy templates that a deployer's values may enable. The values of a declared root are known. */
 function disabledNotes(pairs: readonly RenderedPair[]): readonly string[] {
-  const skipped = pairs.flatMap(({ part, results }) => (part.root ? [] : (results[1].skipped ?? [])));
-  const templates = new Map(skipped.filter(({ reason }) => reason === "disabled").map(({ id, path }) => [id, path]));
+  const templates = new Map<string, { input: number; id: string }>();
+  for (const { input, part, results } of pairs) {
+    if (part.root) continue;
+    for (const { reason, id, path } of results[1].skipped ?? [])
+      if (reason === "disabled") templates.set(path, { input, id });
+  }
   return note(
     "the change may affect policies or rules that no values file enables, in",
-    [...templates].flatMap(([id, path]) => (isDisabled(pairs, id, 0) && isDisabled(pairs, id, 1) ? path : [])),
+    [...templates].flatMap(([path, { input, id }]) =>
+      isDisabled(pairs, input, id, 0) && isDisabled(pairs, input, id, 1) ? path : [],
+    ),
     `Declare the deployed values in ${DECLARATION_FILE}`,
   );
 }

@@ -94,7 +94,7 @@ function readLayer(tree: Tree, file: string): Layer {
 
     if (PLUGIN_FIELD.test(field) && !isDirectory) {
       const plugins = tree.documents(real ? tree.text(real) : entry);
-      if (field === "generators" && plugins.some(isExternalGenerator)) {
+      if (/^generators$/iu.test(field) && plugins.some(isExternalGenerator)) {
         omitted.push(plugins);
         return undefined;
       }

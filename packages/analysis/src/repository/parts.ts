@@ -207,7 +207,7 @@ export function scan(tree: Tree): Scan {
 function referencesIn(text: string): string {
   const objectLists = text.match(/\b(?:valuesFrom|substituteFrom)\b[^]{0,400}/g)?.join() ?? "";
   const fileLists = text.match(/\bvalues?Files\b[^]{0,400}/g)?.join() ?? "";
-  const fileNames = fileLists.match(/[\w-]+\.ya?ml/g) ?? [];
+  const fileNames = fileLists.match(/[\w.-]+\.ya?ml/g) ?? [];
   return objectLists + fileNames.map((name) => `/${name},`).join("");
 }
 

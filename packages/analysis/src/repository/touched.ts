@@ -64,7 +64,7 @@ function scopedPartOf(context: ChangeContext, pair: RenderedPair, side: Side): S
 
 /** Returns whether a change may affect the disabled text of a template without showing in its rendered policies. */
 function mayHideChange(context: ChangeContext, pair: RenderedPair, template: string, side: Side): boolean {
-  if (!isDisabled(context.touched, template, side)) return false;
+  if (!isDisabled(context.touched, pair.input, template, side)) return false;
   const outputs = both((copy) => {
     const file = fileNameOf(context, pair, template, copy);
     return context.policiesByFile[copy].get(file) ?? [];
@@ -95,12 +95,15 @@ function treeOf({ listings }: ChangeContext, { input }: Pair, side: Side): Tree 
   return listing?.parts[0]?.tree;
 }
 
-/** Returns whether no part renders a template in full, given the template's relative path. */
-export function isDisabled(pairs: readonly RenderedPair[], template: string, side: Side): boolean {
+/** Returns whether no part renders a template in full, given the template's path relative to an input. */
+export function isDisabled(pairs: readonly RenderedPair[], input: number, template: string, side: Side): boolean {
+  const tree = pairs.find((pair) => pair.input === input && pair.parts[side])?.parts[side]?.tree;
+  if (tree === undefined) return true;
+  const file = join(tree.root, template);
   return !pairs.some(({ parts, results }) => {
     const part = parts[side];
     const { built, skipped = [] } = results[side];
     if (part === undefined || built === undefined) return false;
-    return part.files.includes(join(part.tree.root, template)) && !skipped.some(({ id }) => id === template);
+    return part.files.includes(file) && !skipped.some(({ id }) => id === part.tree.id(file));
   });
 }
