@@ -92,7 +92,7 @@ function summary(comparison: Comparison, rows: readonly Row[], open: OpenClasses
 function headline({ changes, added, removed, incomplete }: Comparison, rows: readonly Row[]): string {
   if (rows.length > 0) return totals(rows);
   if (changes.length > 0) return `${pluralize(added.length, "workload")} added, ${removed.length} removed`;
-  return incomplete.length === 0 ? "no changes" : "no changes found";
+  return incomplete.length === 0 ? "no changes" : "incomplete";
 }
 
 /** Lists the added workloads, on one line for each combination of directions in which they are not isolated. */

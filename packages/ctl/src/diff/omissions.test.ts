@@ -230,6 +230,20 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
     0,
     /not rendered.*prod\.yaml/,
   ],
+  [
+    "an image in a values file with several dots in its name",
+    { "a.yaml": argo("a", { helm: { valueFiles: ["../eu.prod.yaml"] } }), "eu.prod.yaml": "tag: a" },
+    { "eu.prod.yaml": "tag: b" },
+    0,
+    /not rendered.*eu\.prod\.yaml/,
+  ],
+  [
+    "a file whose name is only the end of a values file's name",
+    { "a.yaml": argo("a", { helm: { valueFiles: ["../values.prod.yaml"] } }), "prod.yaml": "tag: a" },
+    { "prod.yaml": "tag: b" },
+    0,
+    /^(?![^]*not rendered)/,
+  ],
   ["a policy next to a chart's templates", CHART, { "c/open.yaml": OPEN }, 1],
   [
     "a policy that becomes a chart's template",
@@ -548,4 +562,20 @@ test("a deployer reads nothing outside the repository", async () => {
   );
   symlinkSync("../secret", join(root, "link"));
   assert.deepEqual((await read(root)).names, ["default/own"]);
+});
+
+test("a comment is headed as incomplete, and names a deleted file by its place in the repository", async () => {
+  const before = write({ ...APP, "c.yaml": cilium, "r.yaml": release({}) });
+  const after = write(APP);
+  const { out } = await diff(before, after, "-o", "markdown");
+  const text = out.replaceAll(/&#(\d+);/g, (_, code: string) => String.fromCodePoint(Number(code)));
+  for (const name of ["c.yaml", "r.yaml"]) assert.ok(text.includes(join(after, name)), text);
+  assert.match(text, /^### Network connectivity: incomplete\n/);
+});
+
+test("names a deleted directory of one cluster by its place in the repository", async () => {
+  const before = write(CLUSTERS);
+  const after = write({ ...CLUSTERS, "prod/policies/p.yaml": undefined });
+  const { out } = await diff(before, after);
+  assert.ok(out.includes(join(after, "prod/policies")), out);
 });

@@ -1,5 +1,5 @@
 /** Reads the inputs of `diff`, and finds what the change touches that cannot be evaluated. */
-import { join } from "node:path";
+import { isAbsolute, join, relative } from "node:path";
 import {
   commonIgnoreRules,
   DECLARATION_FILE,
@@ -134,11 +134,16 @@ async function readRepositoryChange(
   if (args.all("against").join() === "-") requireContent(baseline, "--against");
   if (args.all("file").join() === "-" || change.isEmpty) requireContent(applied, "-f");
   return {
-    incomplete: [...declared.incomplete, ...change.incomplete, ...incomplete],
-    notRendered: [...declared.notes, ...notRendered, ...change.notRendered],
+    incomplete: [...declared.incomplete, ...change.incomplete, ...incomplete].map((text) =>
+      withProposedPaths(text, args),
+    ),
+    notRendered: [...declared.notes, ...notRendered, ...change.notRendered].map((text) =>
+      withProposedPaths(text, args),
+    ),
     unevaluated: change.foreignPolicies,
     deployments: Iterator.from(change.deployments).map((deployment) => ({
       ...deployment,
+      names: deployment.names.map((name) => withProposedPaths(name, args)),
       async read(): Promise<States> {
         const [before, after] = deployment.read();
         const statesFrom = (start: Repository): Promise<States> =>
@@ -152,6 +157,24 @@ async function readRepositoryChange(
       },
     })),
   };
+}
+
+/**
+ * Replaces the absolute paths of the baseline in a message with those that the files would have in -f. Only the
+ * baseline has a deleted file, and in a CI job it is a temporary directory that means nothing to the reader.
+ */
+function withProposedPaths(message: string, args: Arguments): string {
+  const baselines = args.all("against");
+  const proposals = args.all("file");
+  if (baselines.length !== proposals.length || proposals.includes("-")) return message;
+  return message.replaceAll(/(?<!\S)\/[^\s,]+/g, (path) => {
+    const containsPath = (root: string): boolean => isAbsolute(root) && relative(root, path).split("/")[0] !== "..";
+    const index = baselines.findIndex(containsPath);
+    const baseline = baselines[index];
+    const proposal = proposals[index];
+    if (baseline === undefined || proposal === undefined || proposals.some(containsPath)) return path;
+    return join(proposal, relative(baseline, path));
+  });
 }
 
 function checkUsage(args: Arguments): void {
