@@ -7,7 +7,7 @@ import { withAssumedBackends } from "@bulrush/analysis/repository";
 import { type Random, seededRandom } from "@bulrush/base";
 import { convertResources, withOwnedAddresses } from "@bulrush/convert";
 import type { Resource, ServiceResource, Update } from "@bulrush/model";
-import { IS_LONG, SEED, tempDirectory } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED, tempDirectory } from "@bulrush/testkit";
 import { Explainer, type Flow, type FlowEnd, type FlowText, knownEnds, parseFlow, Services } from "@bulrush/verdict";
 import { clusterGenerators, NODES, PEER_KINDS, withOnePartOf } from "../testing/random-cluster.ts";
 import { runCli } from "../testing/run-cli.ts";
@@ -104,6 +104,16 @@ function changedServiceFlow(states: readonly State[], versions: readonly (Servic
   return undefined;
 }
 
+/** Runs `diff` between two inputs. Each has the `common` resources and one of the two `versions`. */
+function diff(common: readonly Resource[], versions: readonly Resource[][]): ReturnType<typeof runCli> {
+  const [old = "", next = ""] = versions.map((version, i) => {
+    const path = join(root, `${i}.json`);
+    writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items: [...common, ...version] }));
+    return path;
+  });
+  return runCli(["diff", "--against", old, "--prune", "-f", next, "-o", "json"]);
+}
+
 test("diff never reports no changes if a flow changes in the complete cluster", { timeout: 3_600_000 }, async (t) => {
   const changedKinds = new Set<string>();
   const counts = { changed: 0, seenOnlyByMissingPeers: 0 };
@@ -148,12 +158,7 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
     const kept = others.filter(
       (resource) => !PEER_KINDS.includes(resource.kind) || random() < share || isOnPath(resource),
     );
-    const [old = "", next = ""] = versions.map((version, i) => {
-      const path = join(root, `${i}.json`);
-      writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items: [...kept, ...version] }));
-      return path;
-    });
-    const { code, out, err } = await runCli(["diff", "--against", old, "--prune", "-f", next, "-o", "json"]);
+    const { code, out, err } = await diff(kept, versions);
     const context = JSON.stringify({
       flow,
       verdicts: direct && [before, after].map((it) => it.explain(direct).verdict),
@@ -176,3 +181,64 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
       "the generator covers too little",
     );
 });
+
+/** Each pair of peers differs in a label that the pods of a random cluster have, and {@link SUBJECT} has not. */
+const PEER_CHANGES: Readonly<Record<string, readonly object[]>> = {
+  "pod labels": ["web", "db"].map((app) => ({ selector: `app == '${app}'` })),
+  "namespace labels": ["ops", "dev"].map((team) => ({ namespaceSelector: `team == '${team}'` })),
+  "service account labels": ["ops", "dev"].map((team) => ({ serviceAccounts: { selector: `team == '${team}'` } })),
+};
+const SUBJECT = {
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { namespace: "own", name: "subject", labels: { subject: "" } },
+  spec: { nodeName: "n0", containers: [{ name: "c" }] },
+  status: { podIP: "10.0.2.1" },
+};
+const SUBJECT_NAMESPACE: Resource = { apiVersion: "v1", kind: "Namespace", metadata: { name: "own" } };
+const COMPARISONS_PER_PEER_CHANGE = IS_LONG ? 100 : 1;
+
+/** Returns a policy that allows {@link SUBJECT} only one peer in a direction. */
+function policyAllowing(peer: object, direction: "Ingress" | "Egress"): Resource {
+  const rules =
+    direction === "Ingress"
+      ? { ingress: [{ action: "Allow", source: peer }] }
+      : { egress: [{ action: "Allow", destination: peer }] };
+  const spec = { selector: "has(subject)", types: [direction], ...rules };
+  return { apiVersion: "projectcalico.org/v3", kind: "GlobalNetworkPolicy", metadata: { name: "subject" }, spec };
+}
+
+/** Returns whether a flow between {@link SUBJECT} and the pod has another verdict in the second state. */
+function isAffected({ metadata }: Resource, before: Explainer, after: Explainer): boolean {
+  const subject = { workload: "own/subject" };
+  const peer = { workload: `${metadata.namespace}/${metadata.name}` };
+  const flows = [
+    { source: peer, destination: subject, protocol: "tcp", port: 80 },
+    { source: subject, destination: peer, protocol: "tcp", port: 80 },
+  ];
+  return flows.some((flow) => before.explain(flow).verdict !== after.explain(flow).verdict);
+}
+
+// Most of the changes above also affect an address or a pod of the input. These affect only pods that it lacks.
+for (const [name, peers] of Object.entries(PEER_CHANGES))
+  for (const direction of ["Ingress", "Egress"] as const)
+    test(`diff reports a change of ${name} in an ${direction} rule if the input lacks every affected peer`, async () => {
+      const versions = peers.map((peer) => [SUBJECT_NAMESPACE, SUBJECT, policyAllowing(peer, direction)]);
+      let comparisons = 0;
+      for (let seed = SEED; comparisons < COMPARISONS_PER_PEER_CHANGE; seed++) {
+        assert.ok(comparisons > 0 || seed < SEED + 200, "the generator changes no flow");
+        const random = seededRandom(seed);
+        const generated = clusterGenerators(random).map((make) => make());
+        const cluster = generated.filter(({ kind }) => ["Namespace", "ServiceAccount", "Pod"].includes(kind));
+        const [before, after] = versions.map((version) => explainerOf([...cluster, ...version]));
+        assert.ok(before !== undefined && after !== undefined, "a resource is invalid");
+        const affected = cluster.filter((resource) => resource.kind === "Pod" && isAffected(resource, before, after));
+        if (affected.length === 0) continue;
+        const unaffected = cluster.filter((resource) => !affected.includes(resource));
+        for (const kept of [[], new Choices(random).subset(unaffected)]) {
+          const { code, out, err } = await diff(kept, versions);
+          assert.equal(code, 1, `BULRUSH_SEED=${seed}: ${out}${err}`);
+        }
+        comparisons++;
+      }
+    });
