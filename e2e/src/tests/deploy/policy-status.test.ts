@@ -30,8 +30,6 @@ import { LoadRecord } from "../../load/load-record.ts";
 import { containerOf, DEPLOY, envOf, find, render } from "./chart.ts";
 
 const SIMULATED_NODES = IS_LONG ? 1000 : 50;
-/** A busy API server cannot annotate a policy as large as the default budget within the writer's timeout. */
-const BUDGET_RULES = 100;
 const WAIT = { timeoutMs: 90_000, intervalMs: 100 };
 const CALICO = "crd.projectcalico.org/v1";
 const ADMIN = "policy.networking.k8s.io";
@@ -107,7 +105,6 @@ async function startTypha(port: number): Promise<void> {
     TYPHA_SERVERPORT: String(port),
     TYPHA_ADMINPORT: "0",
     TYPHA_ADMINAUTHENTICATION: "kubernetes",
-    BULRUSH_BUDGET: `rules=${BUDGET_RULES}`,
   };
   const program = Program.start({ name: "bulrush-typha", logFile: join(tempDirectory(), "typha.log"), env });
   programs.push(program);
@@ -240,7 +237,7 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
   });
 
   test("reports a policy that exceeds its namespace's budget", async () => {
-    const ingress = Array.from({ length: BUDGET_RULES + 1 }, (_, i) => ({ ports: [{ port: 1 + i }] }));
+    const ingress = Array.from({ length: 10_001 }, (_, i) => ({ ports: [{ port: 1 + i }] }));
     const large = await kube.admin.create({ ...native("large"), spec: { podSelector: {}, ingress } });
     const annotations = async (): Promise<string> =>
       JSON.stringify((await kube.admin.get(large)).metadata["annotations"]);

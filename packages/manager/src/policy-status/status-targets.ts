@@ -19,7 +19,6 @@ export const CONDITION = "bulrush.io/Enforced";
 /** The label of a status Event. Its value is the policy's kind. */
 export const KIND_LABEL = "bulrush.io/status-of";
 const COMPONENT = "bulrush-status";
-const WRITE_TIMEOUT_MS = 5000;
 const MERGE_PATCH = { "content-type": "application/merge-patch+json" };
 
 interface Reference extends Pick<PolicyObject, "kind" | "namespace" | "name" | "uid" | "generation" | "revision"> {
@@ -29,7 +28,7 @@ interface Reference extends Pick<PolicyObject, "kind" | "namespace" | "name" | "
 
 interface Write {
   readonly fetch: KubeFetch;
-  readonly options: Pick<KubeRequest, "op" | "signal" | "timeoutMs">;
+  readonly options: Pick<KubeRequest, "op" | "signal">;
   readonly policy: Reference;
   readonly nowMs: number;
 }
@@ -44,7 +43,8 @@ export function writerOf(access: ClusterAccess, target: StatusTarget, policy: Re
   return (status) => {
     const { transport, clock, signal } = access;
     const fetch: KubeFetch = (request) => transport.fetch(request);
-    const options = { op: `Write the status of ${objectName(policy)}`, signal, timeoutMs: WRITE_TIMEOUT_MS };
+    // The default timeout is as long as the API server's own. A busy server needs many seconds to patch a large policy.
+    const options = { op: `Write the status of ${objectName(policy)}`, signal };
     return WRITERS[target]({ fetch, options, policy, nowMs: clock.nowMs() }, status);
   };
 }

@@ -303,3 +303,12 @@ test("does not report an object that refuses its write or is gone", async () => 
     assert.ok(warnings.length > 0);
   }
 });
+
+test("a namespace whose writes are slow does not delay the status of another", async () => {
+  const cluster = new Cluster(1);
+  const write = (): Promise<void> => new Promise(() => {});
+  for (let i = 0; i < 100; i++) cluster.apply(`slow/large-${i}`, {}, { write });
+  await cluster.run(5000);
+  cluster.apply("other/web");
+  assert.deepEqual(await cluster.run(TICK_MS), ["Enforced on 1 of 1 node (generation 1)"]);
+});

@@ -90,7 +90,7 @@ export class StatusWriter {
   /** These three collections are keyed by the policy's `name`. `#writing` has the writes in flight. */
   readonly #entries = new Map<string, Entry>();
   readonly #active = new Map<string, Entry>();
-  readonly #writing = new Set<string>();
+  readonly #writing = new Map<string, Entry>();
   readonly #servedAtMs = new Map<string, number>();
   #previous: RolloutAssessment | undefined;
   #observedAtMs = 0;
@@ -173,9 +173,15 @@ export class StatusWriter {
       else entry.denial = undefined;
     }
     const selected = fairShare([...statuses.keys()], MAX_WRITES, this.#servedAtMs);
-    for (const entry of selected.slice(0, MAX_WRITES - this.#writing.size))
-      void this.#write(entry, must(statuses.get(entry), "the status"));
+    for (const entry of selected)
+      if (this.#hasWriteSlot(entry.policy.namespace)) void this.#write(entry, must(statuses.get(entry), "the status"));
     this.#wake(replicas, assessment);
+  }
+
+  /** A write to a large policy can last for many ticks, so one namespace gets at most half of the writes in flight. */
+  #hasWriteSlot(namespace: string): boolean {
+    const ownWrites = [...this.#writing.values()].filter(({ policy }) => policy.namespace === namespace);
+    return this.#writing.size < MAX_WRITES && ownWrites.length < MAX_WRITES / 2;
   }
 
   /** Returns whether to write `status` now. If not, schedules the next check. */
@@ -198,7 +204,7 @@ export class StatusWriter {
   async #write(entry: Entry, status: PolicyStatus): Promise<void> {
     const { clock, warn } = this.#options;
     const { name, namespace, uid } = entry.policy;
-    this.#writing.add(name);
+    this.#writing.set(name, entry);
     putRecent(this.#servedAtMs, namespace, clock.nowMs(), MAX_NAMESPACES);
     try {
       await entry.policy.write(status);
