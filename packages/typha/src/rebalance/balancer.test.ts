@@ -37,7 +37,7 @@ function makeFleet({ seed = 1, settings, ...rest }: Case): SimulatedFleet {
  * Asserts the rebalancing guarantees:
  * - The replicas' connection counts differ by at most 10% of the mean.
  * - Fewer than 1% of the clients, or only one client, moved twice.
- * - No client was told to move while all other replicas were full.
+ * - No client was told to move while all other replicas were full, or before its target had reserved a slot.
  */
 function assertBalanced(
   fleet: SimulatedFleet,
@@ -58,6 +58,7 @@ function assertBalanced(
   assert.ok(most - least <= Math.max(1, 0.1 * mean), `${label}: ${counts.join(" ")}`);
   assert.ok(fleet.movedTwice < Math.max(2, 0.01 * connections), `${label}: ${fleet.movedTwice} moved twice`);
   assert.equal(fleet.shedsWithoutCapacity, 0, `${label}: streams shed without capacity elsewhere`);
+  assert.equal(fleet.shedsWithoutReservation, 0, `${label}: streams shed without a reservation`);
 }
 
 const fleets: readonly Case[] = [

@@ -27,6 +27,7 @@ const rows: readonly [title: string, inputs: Partial<ShedInputs>, want: "idle" |
     { own: 412, limit: 408, peers: [peer("a", 410, 408), peer("b", 400, 408)] },
     "limit",
   ],
+  ["excess streams and a peer exactly at its limit", { own: 500, peers: [peer("a", 400)] }, "stuck"],
   ["excess streams and a peer with only one stream fewer", { own: 401, peers: [peer("a", 400, 500)] }, "stuck"],
   [
     "excess streams and rebalanceBelowLimit off",

@@ -20,6 +20,8 @@ class SimServer {
   readonly balancer: Balancer;
   isReady = true;
   isStopped = false;
+  /** The address of the replica that last reserved a slot for this one, until a client is shed. */
+  reservedAt: string | undefined;
 
   constructor(fleet: SimulatedFleet, address: string, settings: BalancerSettings) {
     this.address = address;
@@ -32,7 +34,15 @@ class SimServer {
       instance: `instance of ${address}`,
       listTyphas: () => Promise.resolve(fleet.endpoints()),
       countNodes: () => fleet.nodes,
-      fetchLoad: (other, reserve) => fleet.handleLoadRequest(other, reserve),
+      fetchLoad: async (other, reserve) => {
+        // A replica answers with its load before the reservation. No other request runs between these two.
+        const [load, after] = await Promise.all([
+          fleet.handleLoadRequest(other, reserve),
+          fleet.handleLoadRequest(other, undefined),
+        ]);
+        if (after.streams > load.streams) this.reservedAt = other;
+        return load;
+      },
       streams: () => [...this.clients].map((client) => fleet.streamOf(client, this)),
       acceptsClients: () => this.isReady,
     });
@@ -57,6 +67,8 @@ export class SimulatedFleet {
   sheds = 0;
   /** Number of connections shed while no other replica had capacity. */
   shedsWithoutCapacity = 0;
+  /** Number of connections shed to a replica that had not reserved a slot. */
+  shedsWithoutReservation = 0;
 
   constructor(options: {
     readonly clock: ManualClock;
@@ -144,6 +156,7 @@ export class SimulatedFleet {
     for (const client of this.#clients) client.shed = 0;
     this.sheds = 0;
     this.shedsWithoutCapacity = 0;
+    this.shedsWithoutReservation = 0;
   }
 
   get movedTwice(): number {
@@ -174,6 +187,9 @@ export class SimulatedFleet {
         const hasCapacity = (other: SimServer): boolean =>
           other !== server && other.isReady && other.clients.size < limitOf(other);
         if (!this.#servers.some(hasCapacity)) this.shedsWithoutCapacity++;
+        const isReserved = server.reservedAt !== undefined && server.reservedAt === peers[0];
+        if (!isReserved) this.shedsWithoutReservation++;
+        server.reservedAt = undefined;
         client.shed++;
         this.#leave(client, peers);
       },
