@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
 import { CniLab, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
-import { assertPaths, cniPod, startCniDataplane } from "./cni-suite.ts";
+import { assertPaths, BASE, cniPod, startCniDataplane } from "./cni-suite.ts";
 import type { KernelDataplane } from "./kernel-dataplane.ts";
 import type { DatagramSocket } from "./kernel-lab.ts";
 
@@ -97,12 +97,31 @@ export function noPolicySuite(plugin: "ptp" | "bridge"): void {
     });
 
     void test("is blocked by the time that the first policy is acknowledged", async () => {
+      // Other rules also block these pods, so their packets would not reveal an exemption that was left behind.
+      const exemption = /Unknown pod in a cluster without policy/;
+      assert.match(lab.run("nft list ruleset"), exemption);
       await dataplane.send(FIRST_POLICY);
+      assert.doesNotMatch(lab.run("nft list ruleset"), exemption);
       await assertPaths(lab, {
         open: [["known", [OUTSIDE]]],
         closed: [
           ["late", [OUTSIDE, OUTSIDE_V6]],
           ["ext", 4],
+        ],
+      });
+    });
+
+    void test("is blocked if it starts after the first policy, while the agent is down", async () => {
+      // Without the agent, the kernel recognizes a new pod by the node's pod CIDRs.
+      await dataplane.send(...BASE);
+      await dataplane.stop();
+      lab.attach(plugin, "last", 6);
+      await lab.serve("last", 80);
+      await assertPaths(lab, {
+        open: [["known", [OUTSIDE]]],
+        closed: [
+          ["last", [OUTSIDE, OUTSIDE_V6]],
+          ["ext", 6],
         ],
       });
     });
