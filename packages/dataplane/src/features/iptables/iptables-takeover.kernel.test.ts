@@ -44,12 +44,13 @@ kernelTests(import.meta.filename, () => {
       .map(([family = "", name = ""]) => nft("list", "table", family, name))
       .join("");
 
-  it("removes the iptables rules of an earlier Felix and leaves other programs' rules unchanged", async () => {
+  it("removes the iptables rules of an earlier Felix and leaves other programs' rules unchanged", async (t) => {
     load(FOREIGN);
     const before = foreign();
     load(FELIX);
     assert.notEqual(foreign(), before);
     const dataplane = startKernelDataplane();
+    t.after(() => dataplane.stop());
     await dataplane.send(IN_SYNC);
     assert.equal(foreign(), before);
     await dataplane.stop();
