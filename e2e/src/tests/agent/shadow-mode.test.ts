@@ -126,7 +126,8 @@ labTests(import.meta.filename, () => {
     onHost(
       "cd /proc/sys/net/netfilter; echo 900 | tee nf_conntrack_tcp_timeout_close nf_conntrack_tcp_timeout_time_wait",
     );
-    untouched = hostState();
+    // The previous test has run a shadow agent, whose files must not become part of the baseline.
+    untouched = { ...hostState(), files: [] };
     await startShadow();
     assert.match((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text, /Shadow mode: .* enforces nothing/);
     await waitFor("metrics are served", () => getInside(host(), SHADOW_METRICS_PORT, "/metrics"));
