@@ -159,7 +159,7 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     resumed.close();
   });
 
-  test("delivers a large watch response in batches without splitting a revision", async (t) => {
+  test("delivers a large watch response in batches without splitting a revision", async () => {
     const driver = await open();
     const { revision } = await listAll(driver, "IPReservation");
     // Each transaction writes three 0.4 MB values, so etcd's 2 MB fragments end in the middle of a transaction.
@@ -173,21 +173,27 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
       return `\n${put(1)}\n${put(2)}\n${put(3)}\n\n\n`;
     };
     for (let i = 0; i < 8; i++) await etcd.transaction(script(`t${i}`));
-    const stream = await watchFrom(driver, "IPReservation", revision);
-    let count = 0;
-    let batches = 0;
-    while (count < 24) {
-      const events = await stream.next();
-      assert.ok(events !== undefined);
-      assert.ok(events.every((event) => event.type === "added" && event.item.value !== undefined));
-      assert.equal(events.length % 3, 0);
-      count += events.length;
-      batches++;
-    }
-    assert.equal(count, 24);
-    // etcd does not fragment the events that it finds before it has confirmed the watch.
-    if (batches === 1) t.skip("etcd sent the events in one message");
-    stream.close();
+    const countBatches = async (): Promise<number> => {
+      const stream = await watchFrom(driver, "IPReservation", revision);
+      let count = 0;
+      let batches = 0;
+      while (count < 24) {
+        const events = await stream.next();
+        assert.ok(events !== undefined);
+        assert.ok(events.every((event) => event.type === "added" && event.item.value !== undefined));
+        assert.equal(events.length % 3, 0);
+        count += events.length;
+        batches++;
+      }
+      assert.equal(count, 24);
+      stream.close();
+      return batches;
+    };
+    // etcd looks for past events every 100 ms, and does not fragment those that it finds before it has confirmed the
+    // watch. So every watch must deliver whole revisions, but an occasional one has a single batch.
+    const batchCounts: number[] = [];
+    for (let i = 0; i < 5; i++) batchCounts.push(await countBatches());
+    assert.ok(Math.max(...batchCounts) > 1, "no watch response was fragmented");
   });
 
   test("a watch times out while etcd is paused and can resume afterward", async () => {
