@@ -48,8 +48,7 @@ async function run(options: ScenarioOptions): Promise<ScenarioFigures> {
   let growth: ScenarioFigures;
   let tuning: ScenarioFigures;
   try {
-    // The chart sizes its requests from the Nodes, so the install must see as many as the later upgrades.
-    await fixture.setNodes(TUNED_NODES);
+    // The install sees no Nodes. The upgrades see some, and must still not resize the pods while they change a limit.
     // The processes start, and their connections get old enough to be shed, while the steps run on a simulated clock.
     await tuned.start();
     tuned.addClients(TUNED_NODES, true);
