@@ -187,9 +187,7 @@ kernelTests(import.meta.filename, () => {
       const table = await guest.shell("cat /proc/net/tcp /proc/net/tcp6");
       for (const port of [5474, 9087])
         assert.deepEqual(table.match(new RegExp(`\\w+(?=:${port.toString(16)} \\S+ 0A )`, "gi")), ["0100007F"]);
-      // Under emulation, the first requests can time out while the workers load. That says nothing about the sandbox.
-      const journal = await guest.shell(`journalctl -u ${MANAGER} | grep -v -e 'timed out after' -e AbortError`);
-      assert.doesNotMatch(journal, /Failed|EPERM|EACCES|EROFS/);
+      assert.doesNotMatch(await guest.shell(`journalctl -u ${MANAGER}`), /Failed|EPERM|EACCES|EROFS/);
       assert.equal(await guest.shell(`systemd-analyze verify ${MANAGER}`), "");
       await guest.shell(`systemd-analyze security --threshold=30 ${MANAGER}`);
     });
