@@ -16,7 +16,7 @@ export function withKnownDomains(flows: readonly RecordedFlow[]): RecordedFlow[]
     if (byName === undefined) return flow;
     // Such a client has stopped resolving the name, so a rule for the name would deny it.
     const keepsAddress = byName.every(({ lastMs, count }) => flow.firstMs > lastMs && flow.count > count);
-    const [domain = ""] = byName.map((each) => each.domain).sort();
+    const [domain = ""] = byName.flatMap((each) => each.domain ?? []).sort();
     return keepsAddress ? flow : { ...flow, domain };
   });
 }
