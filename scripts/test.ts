@@ -1,9 +1,9 @@
 /**
  * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm|boot] [--long] [--concurrency N]
- * [--shard INDEX/COUNT] [--changed [--base COMMIT]] [PATTERN...]
+ * [--all] [--shard INDEX/COUNT] [--changed [--base COMMIT]] [PATTERN...]
  *
  * Test files are found below the working directory. A pattern selects the files whose path contains it, and
- * `--changed` those that a change since COMMIT can affect.
+ * `--changed` those that a change since COMMIT can affect. With neither, the unit suite needs `--all` for its deferred files.
  */
 import { execFileSync } from "node:child_process";
 import { globSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
 import { parseArgs } from "node:util";
+import { DEFERRED_TESTS } from "./deferred-tests.ts";
 import { report } from "./test-reporter.ts";
 import { affectedTests, changedFiles, defaultBase, packageOf } from "./test-selection.ts";
 
@@ -82,6 +83,7 @@ const { values, positionals: patterns } = parseArgs({
   allowPositionals: true,
   options: {
     suite: { type: "string", default: "unit" },
+    all: { type: "boolean", default: false },
     long: { type: "boolean", default: false },
     concurrency: { type: "string" },
     changed: { type: "boolean", default: false },
@@ -101,7 +103,14 @@ const matching = globSync(["{packages/*,proto,e2e}/src/**/*.test.ts", "scripts/*
   .filter((file) => patterns.length === 0 || patterns.some((part) => file.includes(part)))
   .sort();
 const selected = values.changed ? await selectChanged(matching) : matching;
-const files = selected.filter(suite.includes).filter((_, index) => index % shardCount === shard - 1);
+const defers = values.suite === "unit" && !values.all && !values.changed && patterns.length === 0;
+const inSuite = selected.filter(suite.includes);
+const due = inSuite.filter((file) => !(defers && DEFERRED_TESTS.has(file)));
+if (due.length < inSuite.length)
+  process.stdout.write(
+    `Leaving out ${inSuite.length - due.length} slower files, which "npm test -- --all" also runs\n`,
+  );
+const files = due.filter((_, index) => index % shardCount === shard - 1);
 const others = selected.filter((file) => !suite.includes(file));
 if (others.length > 0 && (values.changed || patterns.length > 0)) {
   const shown = others.slice(0, 5).map((file) => `  ${file}\n`);
