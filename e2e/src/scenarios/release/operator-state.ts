@@ -11,7 +11,8 @@ import { quote } from "../../harness/real-cluster/sandbox.ts";
 import { bulrushctl } from "../mistakes/clients.ts";
 import { expectChangesToApply } from "./changes.ts";
 
-const LOWER_LIMIT = 123;
+/** Both bounds, so that it is the limit of any number of replicas. */
+const LIMIT = 123;
 
 /** Runs the earlier release's bulrushctl, which must also work with the next release. */
 async function earlierCtl({ controlPlane }: Cluster, args: string): Promise<string> {
@@ -20,17 +21,19 @@ async function earlierCtl({ controlPlane }: Cluster, args: string): Promise<stri
 }
 
 export async function tuneLimit(cluster: Cluster): Promise<void> {
-  await earlierCtl(cluster, `limits set --lower ${LOWER_LIMIT}`);
+  await earlierCtl(cluster, `limits set --lower ${LIMIT} --upper ${LIMIT}`);
   await expectTunedLimit(cluster);
 }
 
-/** Waits until both Typha replicas have the tuned limit, according to the bulrushctl of each release. */
+/** Waits until every Typha replica has the tuned limit, according to the bulrushctl of each release. */
 export async function expectTunedLimit(cluster: Cluster): Promise<void> {
-  const replicaRow = RegExp(`^\\S+ +ready +\\d+ +${LOWER_LIMIT} `, "gm");
   const check = async (): Promise<void> => {
     const { stdout: current } = await bulrushctl(cluster, "status");
     const earlier = await earlierCtl(cluster, "status");
-    for (const status of [current, earlier]) assert.equal(status.match(replicaRow)?.length, 2, status);
+    for (const status of [current, earlier]) {
+      const limits = Array.from(status.matchAll(/^\S+ +ready +\d+ +(\d+) /gm), ([, limit]) => Number(limit));
+      assert.deepEqual(new Set(limits), new Set([LIMIT]), status);
+    }
   };
   await waitFor("the tuned limit", check, CLUSTER_WAIT);
 }
