@@ -7,6 +7,7 @@ import { earlierBundle } from "../../harness/earlier-release.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { followGuide, USE_CTL } from "../../harness/real-cluster/guide.ts";
+import { withoutDisruption } from "../../harness/real-cluster/lifecycle.ts";
 import { quote } from "../../harness/real-cluster/sandbox.ts";
 import { bulrushctl } from "../mistakes/clients.ts";
 import { expectChangesToApply } from "./changes.ts";
@@ -40,7 +41,7 @@ export async function expectTunedLimit(cluster: Cluster): Promise<void> {
 
 /** Makes allowed and denied connections between pods that are then deleted, and returns the record. */
 export async function fillRecord(cluster: Cluster, image: string): Promise<readonly RecordedFlow[]> {
-  await expectChangesToApply(cluster, image);
+  await withoutDisruption(cluster, () => expectChangesToApply(cluster, image));
   const read = async (): Promise<readonly RecordedFlow[]> => {
     const { flows } = JSON.parse(await earlierCtl(cluster, "flows -n default -o json")) as FlowRecord;
     const toCanaries = flows.filter(({ destination }) => destination.name.startsWith("canary"));
