@@ -333,9 +333,9 @@ test("grants access to pods/status only to the agent, and only with the policy t
 
 test("the manager writes no status if it is turned off or migrating, and patches only when confined", async () => {
   for (const [args, mode, grants] of [
-    [[], "annotations", ["bulrush-manager", "bulrush-status-annotation"]],
+    [[], "annotations", ["bulrush-manager", "bulrush-restore", "bulrush-status-annotation"]],
     [["--set=admissionPolicies.enabled=false"], "events", ["bulrush-manager"]],
-    [["--set=policyStatus.enabled=false"], undefined, []],
+    [["--set=policyStatus.enabled=false"], undefined, ["bulrush-restore"]],
     [[...MIGRATION, "--set=admissionPolicies.enabled=true"], undefined, []],
   ] as const) {
     const objects = await render(args);
@@ -346,6 +346,9 @@ test("the manager writes no status if it is turned off or migrating, and patches
         (metadata.name === "bulrush-status-annotation" || JSON.stringify(rules).includes('"events"')),
     );
     assert.deepEqual(roles.map(({ metadata }) => String(metadata.name)).sort(), grants);
+    // A revert is an Event even without status, so its role needs the policy that confines Events.
+    if (roles.some(({ metadata }) => metadata.name === "bulrush-restore"))
+      assert.ok(find(objects, "ValidatingAdmissionPolicy", "bulrush-status-events"));
   }
 });
 
