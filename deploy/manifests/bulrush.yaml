@@ -11,7 +11,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   # Typha removes a replica that no node can run, so this blocks no drain.
   maxUnavailable: 1
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -41,7 +41,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
   namespace: kube-system
@@ -58,7 +58,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 data:
   connectionsPerNode: "0"
   dropIntervalSeconds: "1"
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: calico-typha
   name: bulrush-typha
 rules:
@@ -191,7 +191,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
 rules:
@@ -207,7 +207,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: calico-typha
   name: bulrush-typha
 roleRef:
@@ -227,7 +227,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
 roleRef:
@@ -247,7 +247,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -269,7 +269,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -294,7 +294,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   selector:
     k8s-app: calico-typha
@@ -319,7 +319,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
   annotations:
     bulrush.io/replicas-omitted: "true"
 spec:
@@ -377,7 +377,7 @@ spec:
               k8s-app: calico-typha
       containers:
         - name: calico-typha
-          image: "bulrush-typha:0.1.0"
+          image: "bulrush-typha:0.2.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -517,7 +517,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -530,7 +530,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -547,7 +547,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -571,7 +571,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-agent
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   revisionHistoryLimit: 2
   selector:
@@ -610,7 +610,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: bulrush-agent
-          image: "bulrush-agent:0.1.0"
+          image: "bulrush-agent:0.2.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -761,7 +761,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -774,7 +774,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-manager
   name: bulrush-manager
 rules:
@@ -819,7 +819,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-manager
   name: bulrush-manager
 roleRef:
@@ -839,7 +839,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -869,7 +869,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - apiGroups: [""]
     resources: [services/proxy]
@@ -884,7 +884,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -909,7 +909,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   selector:
     k8s-app: bulrush-manager
@@ -928,7 +928,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
   annotations:
     bulrush.io/storage: ephemeral
     bulrush.io/claim-owner: hook
@@ -986,7 +986,7 @@ spec:
           operator: Exists
       containers:
         - name: bulrush-manager
-          image: "bulrush-typha:0.1.0"
+          image: "bulrush-typha:0.2.0"
           command: [bulrush-manager]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
@@ -1145,7 +1145,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-users
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
@@ -1164,7 +1164,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-users
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [networkpolicies, stagednetworkpolicies, stagedkubernetesnetworkpolicies]

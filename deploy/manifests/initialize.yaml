@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
   namespace: kube-system
@@ -21,7 +21,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
 rules:
@@ -118,7 +118,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
 roleRef:
@@ -138,7 +138,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
   namespace: kube-system
@@ -160,7 +160,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
   namespace: kube-system
@@ -184,7 +184,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-initialize
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   backoffLimit: 3
   activeDeadlineSeconds: 900
@@ -236,7 +236,7 @@ spec:
           operator: Exists
       containers:
         - name: bulrushctl
-          image: "bulrush-typha:0.1.0"
+          image: "bulrush-typha:0.2.0"
           command: [bulrushctl]
           args: ["initialize","--preflight","--install-crds","--namespace=kube-system","--generate=manager-certificate"]
           imagePullPolicy: IfNotPresent
