@@ -38,7 +38,7 @@ export {
   protocolNumber,
 } from "./v1/protocol.ts";
 export { readKV } from "./v1/read-kv.ts";
-export type { HTTPMatch, LabelMap, Rule } from "./v1/rule.ts";
+export type { Direction, HTTPMatch, LabelMap, Rule } from "./v1/rule.ts";
 export { sameValue } from "./v1/same-value.ts";
 export { SYNCER_TYPES, type SyncerType } from "./v1/syncer-type.ts";
 export { derivedVtepMac } from "./v1/vtep-mac.ts";

@@ -1,13 +1,7 @@
 import { type DataplaneState, policyIdText } from "@bulrush/calc";
+import type { Direction } from "@bulrush/model";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
-import {
-  builtInMatches,
-  type Direction,
-  type Explainer,
-  hostEndpointNode,
-  hostEndpointsOf,
-  ruleListOf,
-} from "@bulrush/verdict";
+import { builtInMatches, type Explainer, hostEndpointNode, hostEndpointsOf, ruleListOf } from "@bulrush/verdict";
 
 /** The tiers and profiles that apply to one endpoint, in evaluation order. */
 export interface PolicyChain {

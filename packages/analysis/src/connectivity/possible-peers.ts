@@ -1,6 +1,7 @@
 import { getOrInsert } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import { type Direction, ruleListOf } from "@bulrush/verdict";
+import type { Direction } from "@bulrush/model";
+import { ruleListOf } from "@bulrush/verdict";
 import { type Traffic, unionOf } from "../classes/traffic-set.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Distinctions } from "../peers/distinctions.ts";

@@ -1,5 +1,6 @@
 import { getOrInsert } from "@bulrush/base";
 import { type Address, type Family, formatAddress } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { AddressMemberships, Membership } from "../classes/address-memberships.ts";
 import { chainRules } from "../classes/policy-chain.ts";
@@ -15,7 +16,6 @@ import {
 import {
   builtInDrop,
   builtInMatches,
-  type Direction,
   dropSettingsKey,
   evaluateHosts,
   evaluateWorkload,

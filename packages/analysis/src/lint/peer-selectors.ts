@@ -1,7 +1,7 @@
-import { type FieldPath, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
+import { type Direction, type FieldPath, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { convertResources, singleRulePolicy } from "@bulrush/convert";
 import { objectAt } from "../repository/object-at.ts";
-import { type Direction, listOf, type PolicyView } from "./policy-view.ts";
+import { listOf, type PolicyView } from "./policy-view.ts";
 
 /** A rule's source or destination selector and its field path in the manifest. */
 export interface PeerSelector {

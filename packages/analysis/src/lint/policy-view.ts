@@ -1,4 +1,5 @@
 import {
+  type Direction,
   type FieldPath,
   formatKey,
   isCalicoKind,
@@ -12,7 +13,6 @@ import {
 } from "@bulrush/model";
 import type { ManifestResource } from "@bulrush/convert";
 
-export type Direction = "ingress" | "egress";
 export const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
 /** A rule in manifest form and in converted v1 form. */

@@ -1,7 +1,8 @@
 /** Splits the unknown labels of a flow's ends into cases, within each of which the same rules decide the flow. */
 import { policyIdText } from "@bulrush/calc";
+import type { Direction } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { type Direction, matchRule, type Packet, ruleListOf } from "@bulrush/verdict";
+import { matchRule, type Packet, ruleListOf } from "@bulrush/verdict";
 import { and, type Condition, not, or } from "./conditions.ts";
 import type { Chain } from "./ends.ts";
 import type { OpenState } from "./open-state.ts";

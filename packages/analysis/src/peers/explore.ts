@@ -1,7 +1,7 @@
 import { getOrInsert, must } from "@bulrush/base";
 import { type Address, type Family, parseAddress } from "@bulrush/ip";
-import { allNodeAddresses, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
-import { type Direction, isNodeAddress } from "@bulrush/verdict";
+import { allNodeAddresses, type Direction, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
+import { isNodeAddress } from "@bulrush/verdict";
 import type { Membership } from "../classes/address-memberships.ts";
 import type { Cluster } from "./cluster.ts";
 import { WILDCARD } from "./conditions.ts";

@@ -1,9 +1,9 @@
 import { getOrInsert, must } from "@bulrush/base";
 import { type Address, type Family, parseAddress, parseCidr } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
 import {
   builtInMatches,
-  type Direction,
   type Flow,
   type FlowVerdict,
   inNets,

@@ -1,7 +1,6 @@
 /** Builds flows that were never recorded, so that a replay can judge the traffic of future or unreadable peers. */
-import type { StringMap } from "@bulrush/model";
+import type { Direction, StringMap } from "@bulrush/model";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
-import type { Direction } from "@bulrush/verdict";
 import { CLUSTER_DNS } from "../peers/cluster-dns.ts";
 
 /** Addresses that are reserved for documentation, which no real rule names. */

@@ -1,13 +1,12 @@
 import { getOrInsert } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { type Cidr, containsCidr, formatCidr, parseAddress, parseCidr, subtractCidrs } from "@bulrush/ip";
-import { matchesDomain, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL } from "@bulrush/model";
+import { type Direction, matchesDomain, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
 import { type FlowPeer, localEnd, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { parseSelector, type Selector } from "@bulrush/selector";
 import {
   decidedBy,
-  type Direction,
   type Evidence,
   FlowError,
   hostEndpointNode,

@@ -10,8 +10,8 @@
  */
 import { formatList } from "@bulrush/base";
 import { formatAddress, outermostCidrs } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import { type FlowPeer, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
-import type { Direction } from "@bulrush/verdict";
 import { exampleDnsServer, exampleFlow } from "../replay/example-flows.ts";
 import type { Registration } from "../repository/registrations.ts";
 import type { Subject } from "./blind-spots.ts";

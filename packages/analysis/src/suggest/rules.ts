@@ -5,8 +5,9 @@
  */
 import { compareStrings, formatList } from "@bulrush/base";
 import { formatCidr, isHostCidr } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import { type FlowPeer, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
-import { type Direction, isDomainName } from "@bulrush/verdict";
+import { isDomainName } from "@bulrush/verdict";
 import { type Block, blockContains, isWithin, MAX_LISTED, parseNetworks } from "./networks.ts";
 import { isLinkLocal, isLookupAtNode, type Surroundings } from "./surroundings.ts";
 import { isStableTerm, selects, type Term, termsOf } from "./workloads.ts";

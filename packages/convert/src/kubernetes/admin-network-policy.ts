@@ -3,12 +3,12 @@ import {
   type AdminNetworkPolicySpec,
   type AdminPolicyPort,
   type ClusterPolicyProtocol,
+  type Direction,
   type GlobalNetworkPolicyResource,
   type Resource,
   UNKNOWN_ORDER,
 } from "@bulrush/model";
 import { convertClusterNetworkPolicy } from "./cluster-network-policy.ts";
-import type { Direction } from "./expand-rule.ts";
 
 /** A BaselineAdminNetworkPolicy has no priority. It follows all ClusterNetworkPolicies, whose maximum is 1000. */
 const BASELINE_PRIORITY = 1001;

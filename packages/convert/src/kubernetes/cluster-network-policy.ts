@@ -6,6 +6,7 @@ import {
   type ClusterPolicyProtocol,
   type ClusterPolicyRule,
   type ClusterPolicySubject,
+  type Direction,
   type GlobalNetworkPolicyResource,
   type Resource,
   type RuleSpec,
@@ -13,7 +14,7 @@ import {
 import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
-import { type Direction, expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
+import { expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
 import type { Peer } from "./merge-peers.ts";
 
 const TIERS = { Admin: "kube-admin", Baseline: "kube-baseline" } as const;

@@ -1,10 +1,8 @@
-import { type Port, RULE_COUNT_ANNOTATIONS, type RuleSpec } from "@bulrush/model";
+import { type Direction, type Port, RULE_COUNT_ANNOTATIONS, type RuleSpec } from "@bulrush/model";
 import { mergePeers, type Peer } from "./merge-peers.ts";
 
 /** A numeric port range, both ends included, or the name of a port. */
 export type KubernetesPort = readonly [low: number, high: number] | string;
-
-export type Direction = "ingress" | "egress";
 
 export interface PortMatch {
   /** The protocol name, or empty to match any protocol. */

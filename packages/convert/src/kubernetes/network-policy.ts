@@ -2,6 +2,7 @@ import type { Exhaustive } from "@bulrush/base";
 import { areWithin } from "@bulrush/ip";
 import {
   CALICO_V3,
+  type Direction,
   type KubernetesNetworkPolicySpec,
   type KubernetesPolicyPeer,
   type KubernetesPolicyPort,
@@ -13,7 +14,7 @@ import {
 import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
-import { type Direction, expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
+import { expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
 import type { Peer } from "./merge-peers.ts";
 
 type Spec = Exhaustive<

@@ -1,8 +1,8 @@
 import { compareStrings, pluralize, printable, truncate } from "@bulrush/base";
 import { networkPeer } from "@bulrush/analysis";
 import type { Comparison, FlowChange, Member } from "@bulrush/analysis/diff";
-import { formatTimestamp } from "@bulrush/model";
-import { type Direction, foldOpenWorkloads } from "./open-workloads.ts";
+import { type Direction, formatTimestamp } from "@bulrush/model";
+import { foldOpenWorkloads } from "./open-workloads.ts";
 import { changedTrafficText, DNS_ADVICE } from "./print.ts";
 import { type Replay, replayReport } from "./replay.ts";
 

@@ -4,8 +4,7 @@
  */
 import type { Comparison, FlowChange, SideChange } from "@bulrush/analysis/diff";
 import { getOrInsert } from "@bulrush/base";
-
-export type Direction = "ingress" | "egress";
+import type { Direction } from "@bulrush/model";
 
 interface Folded {
   /** The changes that still need a row. */

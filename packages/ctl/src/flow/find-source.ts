@@ -1,8 +1,8 @@
 import { getOrInsert } from "@bulrush/base";
 import type { SourcedResource } from "@bulrush/convert";
-import type { Direction, FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
+import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
 import { DatastoreError } from "@bulrush/datastore";
-import { isPolicyKind, KIND_BY_KEY } from "@bulrush/model";
+import { type Direction, isPolicyKind, KIND_BY_KEY } from "@bulrush/model";
 import type { NodeProblem } from "@bulrush/proto";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";

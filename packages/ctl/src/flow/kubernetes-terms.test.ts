@@ -4,14 +4,12 @@ import { seededRandom } from "@bulrush/base";
 import { CalcGraph, DataplaneState } from "@bulrush/calc";
 import { convertResources } from "@bulrush/convert";
 import { readYamlDocument } from "@bulrush/kube/yaml";
-import type { Resource, Update } from "@bulrush/model";
+import type { Direction, Resource, Update } from "@bulrush/model";
 import { randomRule, type Vocabulary } from "@bulrush/model/testing";
 import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { Explainer, explainFlow, type Flow, type FlowEnd, type FlowVerdict, type SideVerdict } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
 import { verdictText } from "./print-verdict.ts";
-
-type Direction = "ingress" | "egress";
 
 const PODS = [
   ["shop", "db", { app: "db" }, "node-1"],

@@ -7,6 +7,7 @@ import {
   type SourcePosition,
 } from "@bulrush/convert";
 import {
+  type Direction,
   formatKey,
   isCalicoKind,
   isObject,
@@ -15,7 +16,6 @@ import {
   policyKeyOf,
   type Resource,
 } from "@bulrush/model";
-import type { Direction } from "@bulrush/verdict";
 
 /** The location in a manifest that defines a rule. */
 export interface RuleSource {

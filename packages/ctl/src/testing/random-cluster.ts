@@ -1,6 +1,6 @@
 /** Small random clusters with every kind that can affect a verdict. The value pools are small, so that rules overlap. */
 import type { Random } from "@bulrush/base";
-import { isObject, type PolicyKind, type Resource } from "@bulrush/model";
+import { type Direction, isObject, type PolicyKind, type Resource } from "@bulrush/model";
 import { randomRule } from "@bulrush/model/testing";
 import { Choices } from "@bulrush/testkit";
 
@@ -27,8 +27,6 @@ const PEER_CHANCES = {
   serviceAccounts: 0.15,
   services: 0.15,
 };
-
-type Direction = "ingress" | "egress";
 
 /** The kinds that a repository may lack although the cluster has them. */
 export const PEER_KINDS: readonly string[] = [

@@ -9,6 +9,7 @@ import { compareStrings, getOrInsert, must } from "@bulrush/base";
 import { Dispatcher, isNormal, isStaged, orderTiers, PolicyState, UnorderedTiers } from "@bulrush/calc";
 import { type Address, parseAddress, parseCidr } from "@bulrush/ip";
 import {
+  type Direction,
   NAME_LABEL,
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,
@@ -26,7 +27,7 @@ import {
 } from "@bulrush/model";
 import type { NamespaceIsolation } from "@bulrush/proto/admin";
 import { type LabelReader, type Selector, tryParseSelector } from "@bulrush/selector";
-import { type Direction, podOwner, ruleListOf } from "@bulrush/verdict";
+import { podOwner, ruleListOf } from "@bulrush/verdict";
 import { matchesProbe, type Probe, type ProbeEnd, type Selects } from "./probe.ts";
 
 /** Work that yields after each small step, so that the caller can pause it. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labelMap, policy, profileLabels, profileRules, tier, update } from "@bulrush/calc/testing";
-import { type Policy, type Rule, UNKNOWN_ORDER, type Update } from "@bulrush/model";
+import { type Direction, type Policy, type Rule, UNKNOWN_ORDER, type Update } from "@bulrush/model";
 import type { IsolationView } from "@bulrush/proto/admin";
 import { ManualClock, SEED } from "@bulrush/testkit";
-import { type Direction, Explainer, type FlowEnd } from "@bulrush/verdict";
+import { Explainer, type FlowEnd } from "@bulrush/verdict";
 import fc from "fast-check";
 import { ClusterStore } from "../cluster-state.ts";
 import { isolationReader } from "./isolation-reader.ts";

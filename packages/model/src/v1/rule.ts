@@ -137,3 +137,6 @@ export const rule = strictObject(
  * A v1 rule. All conditions must match; a list matches if any entry does. An absent field or empty list matches all.
  */
 export type Rule = Infer<typeof rule>;
+
+/** The traffic that a list of rules applies to: into an endpoint (`ingress`) or out of it (`egress`). */
+export type Direction = "ingress" | "egress";

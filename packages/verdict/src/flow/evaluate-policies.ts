@@ -1,8 +1,9 @@
 import { formatList } from "@bulrush/base";
 import type { StateWorkload } from "@bulrush/calc";
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
+import type { Direction } from "@bulrush/model";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
-import { type Direction, type ExplainStep, type Outcome, ruleListOf, type SideVerdict } from "./flow.ts";
+import { type ExplainStep, type Outcome, ruleListOf, type SideVerdict } from "./flow.ts";
 import { kubernetesCause, ruleIndex } from "./kubernetes-cause.ts";
 import { type RuleContext, matchRule } from "./match-rule.ts";
 

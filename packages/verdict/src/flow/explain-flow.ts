@@ -1,10 +1,10 @@
 import { assert, getOrInsert } from "@bulrush/base";
 import type { DataplaneState, LabeledItem, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
-import { SECOND_VETH_CIDRS } from "@bulrush/model";
+import { type Direction, SECOND_VETH_CIDRS } from "@bulrush/model";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
 import { builtIn, builtInVerdicts } from "./built-in.ts";
-import type { Decision, Direction, Flow, FlowVerdict, NodeEnd, SideVerdict } from "./flow.ts";
+import type { Decision, Flow, FlowVerdict, NodeEnd, SideVerdict } from "./flow.ts";
 import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
 import { addressOfHost } from "./host-endpoints.ts";
 import { evaluateHops } from "./host-path.ts";

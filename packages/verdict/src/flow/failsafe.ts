@@ -1,6 +1,6 @@
 import { CONTROL_PLANE_PORTS, type FailsafePort } from "@bulrush/config";
-import { LINK_LOCAL_TYPES } from "@bulrush/model";
-import type { Direction, HostVerdict } from "./flow.ts";
+import { type Direction, LINK_LOCAL_TYPES } from "@bulrush/model";
+import type { HostVerdict } from "./flow.ts";
 import { inNets } from "./net-list.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { type Packet, protocolText } from "./packet.ts";

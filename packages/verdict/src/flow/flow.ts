@@ -1,8 +1,7 @@
 import type { Address } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { ResolvedEnd } from "./host-endpoints.ts";
-
-export type Direction = "egress" | "ingress";
 
 /** Returns the field of a policy or profile that has the rules of a direction. */
 export function ruleListOf(direction: Direction): "inbound_rules" | "outbound_rules" {

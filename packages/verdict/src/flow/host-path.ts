@@ -1,8 +1,9 @@
 import { assert, pushAll } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
-import type { Decision, Direction, HostVerdict } from "./flow.ts";
+import type { Decision, HostVerdict } from "./flow.ts";
 import {
   findHostEndpoint,
   type HostEndpointMatch,

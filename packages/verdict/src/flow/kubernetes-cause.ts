@@ -1,7 +1,7 @@
 import { formatList } from "@bulrush/base";
-import { NAMESPACE_PROFILE_PREFIX, ruleCounts } from "@bulrush/model";
+import { type Direction, NAMESPACE_PROFILE_PREFIX, ruleCounts } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
-import { type Direction, type ExplainStep, ruleListOf, type SideVerdict } from "./flow.ts";
+import { type ExplainStep, ruleListOf, type SideVerdict } from "./flow.ts";
 import type { PolicyState } from "./match-rule.ts";
 
 type RuleId = Pick<ExplainStep, "policy" | "rule">;

@@ -1,10 +1,10 @@
 import { formatList } from "@bulrush/base";
 import type { IpSetDescription, LabeledItem } from "@bulrush/calc";
 import { type Address, formatAddress } from "@bulrush/ip";
-import { ORCHESTRATOR_LABEL } from "@bulrush/model";
+import { type Direction, ORCHESTRATOR_LABEL } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { ListVerdict, PolicyLists } from "./evaluate-policies.ts";
-import { type Direction, type ExplainStep, ruleListOf, type SideVerdict } from "./flow.ts";
+import { type ExplainStep, ruleListOf, type SideVerdict } from "./flow.ts";
 import { isKubernetesPolicy, policyName, ruleIndex, ruleName } from "./kubernetes-cause.ts";
 import { type MatchContext, matchRule, protocolName, rangeText } from "./match-rule.ts";
 import { missingRule } from "./missing-rule.ts";

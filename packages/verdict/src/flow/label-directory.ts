@@ -1,6 +1,7 @@
 import { compareStrings, setOrDelete } from "@bulrush/base";
 import { compareOrders, Dispatcher, isStaged, policyIdText, type StateWorkload, workloadIdText } from "@bulrush/calc";
 import {
+  type Direction,
   NAMESPACE_LABEL,
   type NodeResource,
   type Policy,
@@ -14,7 +15,7 @@ import type { LabelReader } from "@bulrush/selector";
 import { isKubernetesPolicy } from "./kubernetes-cause.ts";
 import { labelFacts, mismatchText, podsText } from "./selector-text.ts";
 import { podOwner } from "./pod-owner.ts";
-import type { Direction, UnselectedPolicy } from "./flow.ts";
+import type { UnselectedPolicy } from "./flow.ts";
 
 /** Maximum number of policies that an explanation lists as not selecting the workload. */
 const MAX_UNSELECTED = 50;

@@ -1,9 +1,8 @@
 import { printable } from "@bulrush/base";
 import type { LabeledItem } from "@bulrush/calc";
 import { type Cidr, cidrOf, formatCidr, parseCidr } from "@bulrush/ip";
-import { hasPorts, NAMESPACE_LABEL } from "@bulrush/model";
+import { type Direction, hasPorts, NAMESPACE_LABEL } from "@bulrush/model";
 import { identifyingLabels, lastingLabels, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
-import type { Direction } from "./flow.ts";
 import { type Packet, protocolText } from "./packet.ts";
 import { itemName, NAMESPACE_NAME_LABEL, scopeOf } from "./selector-text.ts";
 

@@ -1,10 +1,11 @@
 /** The entry point `@bulrush/verdict/node`. The dataplane thread loads it, so it must not load the calculation graph. */
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import { type DataplaneProfile, LOCAL_NODE_EXEMPT_PORT, LOCAL_NODE_MEMBER, type TierInfo } from "@bulrush/proto";
 import { builtIn, hostService, routingDrop } from "../flow/built-in.ts";
 import { enforcedPolicies, evaluatePolicies, type PolicyLists, workloadLists } from "../flow/evaluate-policies.ts";
-import type { Decision, Direction, HostVerdict, Outcome } from "../flow/flow.ts";
+import type { Decision, HostVerdict, Outcome } from "../flow/flow.ts";
 import type { Hop } from "../flow/hops.ts";
 import { nodeAddresses } from "../flow/host-endpoints.ts";
 import { evaluateStage, listsOf } from "../flow/host-path.ts";

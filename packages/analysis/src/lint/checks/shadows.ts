@@ -1,15 +1,8 @@
 import { compareStrings } from "@bulrush/base";
 import { compareOrders } from "@bulrush/calc";
-import { KIND_BY_KEY, objectName } from "@bulrush/model";
+import { type Direction, KIND_BY_KEY, objectName } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
-import {
-  actionOf,
-  activeRules,
-  type Direction,
-  DIRECTIONS,
-  isUnconditional,
-  type KnownPolicy,
-} from "../policy-view.ts";
+import { actionOf, activeRules, DIRECTIONS, isUnconditional, type KnownPolicy } from "../policy-view.ts";
 import { type LintInventory, selectEndpoints } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
 

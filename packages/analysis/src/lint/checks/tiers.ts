@@ -1,8 +1,8 @@
+import type { Direction } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import {
   actionOf,
   activeRules,
-  type Direction,
   type DirectionView,
   isUnconditional,
   type KnownPolicy,

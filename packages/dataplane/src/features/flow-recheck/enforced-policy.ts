@@ -1,5 +1,6 @@
 import { policyIdText } from "@bulrush/calc/id-text";
 import { areWithin, type Family } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import type {
   DataplaneHostEndpoint,
   DataplaneProfile,
@@ -16,7 +17,7 @@ import { addressesOf, linkLocalOf, type LocalWorkload } from "../../core/workloa
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { layered } from "../policy/render/layer.ts";
-import { type Direction, policyChain, profileChain } from "../policy/render/names.ts";
+import { policyChain, profileChain } from "../policy/render/names.ts";
 import { onlyAllows } from "../policy/managers/render-guard.ts";
 import type { FlowInputs } from "./flow-evaluator.ts";
 

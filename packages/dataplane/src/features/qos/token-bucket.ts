@@ -1,6 +1,6 @@
+import type { Direction } from "@bulrush/model";
 import type { TokenBucket } from "@bulrush/netlink";
 import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
-import type { Direction } from "../policy/render/names.ts";
 
 const BITS_PER_BYTE = 8;
 /** Maximum burst and queue size. The kernel stores them in 32 bits. */

@@ -1,3 +1,4 @@
+import type { Direction } from "@bulrush/model";
 import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { Interfaces } from "../../../kernel/interfaces.ts";
@@ -5,7 +6,7 @@ import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { hostDispatch } from "../render/dispatch.ts";
 import { type EndpointChainInput, renderEndpointChain } from "../render/endpoint-chain.ts";
 import { type Layer, layered } from "../render/layer.ts";
-import { type Direction, endpointChain } from "../render/names.ts";
+import { endpointChain } from "../render/names.ts";
 import { CHAIN } from "../render/topology.ts";
 import { workloadMatches } from "../render/workload-match.ts";
 import { type HostEndpointMatch, matchHostEndpoints } from "./host-endpoint-match.ts";

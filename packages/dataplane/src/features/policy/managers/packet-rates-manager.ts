@@ -1,8 +1,9 @@
 import { compareStrings } from "@bulrush/base";
+import type { Direction } from "@bulrush/model";
 import { describeWorkload, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { layered } from "../render/layer.ts";
-import { type Direction, DIRECTIONS, packetRateChain } from "../render/names.ts";
+import { DIRECTIONS, packetRateChain } from "../render/names.ts";
 import { packetRateDispatch, renderPacketRate } from "../render/packet-rates.ts";
 import { qosLimits } from "../render/qos-rules.ts";
 import type { Manager } from "./manager.ts";

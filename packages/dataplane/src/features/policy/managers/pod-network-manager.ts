@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { isStaged } from "@bulrush/calc/id-text";
+import type { Direction } from "@bulrush/model";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneProfile, ToDataplane } from "@bulrush/proto";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
@@ -12,7 +13,6 @@ import {
   renderPortIndex,
   renderSharedChains,
 } from "../render/bridge-chains.ts";
-import type { Direction } from "../render/names.ts";
 import { addressKey, setElements } from "../render/statements.ts";
 import type { Topology } from "../render/topology.ts";
 import { isWithin, withoutOverlaps } from "../render/without-overlaps.ts";

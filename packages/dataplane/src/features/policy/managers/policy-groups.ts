@@ -1,10 +1,11 @@
 import { isStaged } from "@bulrush/calc/id-text";
+import type { Direction } from "@bulrush/model";
 import type { PolicyID, TierInfo, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { type Layer, layered } from "../render/layer.ts";
-import { type Direction, shortPolicyId } from "../render/names.ts";
+import { shortPolicyId } from "../render/names.ts";
 import {
   groupChain,
   type GroupedTier,

@@ -17,6 +17,7 @@
  * so they must be dropped here.
  */
 import { pushAll } from "@bulrush/base";
+import type { Direction } from "@bulrush/model";
 import type {
   BaseChain,
   ChainState,
@@ -30,7 +31,7 @@ import { addressesOf, type BridgedWorkload, linkLocalOf } from "../../../core/wo
 import { gotoVerdict } from "./dispatch.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
-import { type Direction, endpointChain } from "./names.ts";
+import { endpointChain } from "./names.ts";
 import { renderPacketRate } from "./packet-rates.ts";
 import { qosLimits } from "./qos-rules.ts";
 import {

@@ -1,11 +1,12 @@
 import { getOrInsert, memoize, pushAll } from "@bulrush/base";
+import type { Direction } from "@bulrush/model";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decide } from "./decision-chains.ts";
 import { flowLogRules } from "./flow-log-rule.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
-import { type Direction, profileChain } from "./names.ts";
+import { profileChain } from "./names.ts";
 import { groupChain, type GroupedTier, RETURN_STRIDE } from "./policy-groups.ts";
 import { sanitizeComment } from "./rule/comment.ts";
 import {

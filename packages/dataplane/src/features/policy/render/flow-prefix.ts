@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { memoize } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc/id-text";
+import type { Direction } from "@bulrush/model";
 import type { PolicyID } from "@bulrush/proto";
 import type { FlowSource } from "../../../api/flow-record.ts";
-import { type Direction, SHORT_KINDS, shortPolicyId } from "./names.ts";
+import { SHORT_KINDS, shortPolicyId } from "./names.ts";
 
 /** NFLOG group numbers for endpoint ingress and egress. They are the same as Calico's. */
 export const FLOW_LOG_GROUPS: Readonly<Record<Direction, number>> = { ingress: 1, egress: 2 };

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { PolicyKind } from "@bulrush/model";
+import type { Direction, PolicyKind } from "@bulrush/model";
 import { memoize } from "@bulrush/base";
 import type { PolicyID } from "@bulrush/proto";
 
@@ -45,7 +45,6 @@ export const shortPolicyId: (id: PolicyID) => string = memoize(4096, ({ kind, na
   (namespace === "" ? [SHORT_KINDS[kind], name] : [SHORT_KINDS[kind], namespace, name]).join("/"),
 );
 
-export type Direction = "ingress" | "egress";
 export const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
 export function policyChain(direction: Direction, id: PolicyID): string {

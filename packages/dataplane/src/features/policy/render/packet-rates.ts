@@ -1,7 +1,8 @@
+import type { Direction } from "@bulrush/model";
 import type { ChainState, Verdict, VerdictMapState } from "@bulrush/nftables";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
-import { type Direction, packetRateChain } from "./names.ts";
+import { packetRateChain } from "./names.ts";
 import type { PacketRate } from "./qos-rules.ts";
 import { meta } from "./statements.ts";
 import { CHAIN } from "./topology.ts";

@@ -1,10 +1,11 @@
 import { isStaged } from "@bulrush/calc/id-text";
 import type { Family } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplanePolicy, DataplaneProfile, DataplaneRule, PolicyID } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, type Layer } from "./layer.ts";
-import { type Direction, DIRECTIONS, policyChain, profileChain } from "./names.ts";
+import { DIRECTIONS, policyChain, profileChain } from "./names.ts";
 import type { RuleOwner } from "./rule/log-prefix.ts";
 import { renderRules } from "./rule/render-rule.ts";
 import type { SetLookup } from "./set-shape.ts";

@@ -1,11 +1,12 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { memoize } from "@bulrush/base";
+import type { Direction } from "@bulrush/model";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, type Layer, layered, rule } from "./layer.ts";
-import { type Direction, policyChain, shortPolicyId } from "./names.ts";
+import { policyChain, shortPolicyId } from "./names.ts";
 import { jump, match, meta, RETURN, unmarked, verdict } from "./statements.ts";
 
 /**

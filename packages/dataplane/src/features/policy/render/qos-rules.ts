@@ -1,9 +1,10 @@
+import type { Direction } from "@bulrush/model";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
-import { connectionLimitChain, type Direction } from "./names.ts";
+import { connectionLimitChain } from "./names.ts";
 import { clearMark, equals, marked, meta, setMark } from "./statements.ts";
 
 const LAYER = "filter";

@@ -1,12 +1,13 @@
 import { pushAll, unreachable } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../../config/dataplane-config.ts";
 import { decide } from "../decision-chains.ts";
 import { flowLogRules } from "../flow-log-rule.ts";
 import type { Layer } from "../layer.ts";
-import { type Direction, shortPolicyId } from "../names.ts";
+import { shortPolicyId } from "../names.ts";
 import type { SetLookup } from "../set-shape.ts";
 import { COUNTER } from "../statements.ts";
 import { deny } from "../verdicts.ts";
