@@ -33,7 +33,7 @@ interface ControlPlaneOptions {
 }
 
 /** The manager, and two Typhas on loopback that read one datastore and can be stopped and started one at a time. */
-export class ControlPlane {
+export class DemoControlPlane {
   readonly manager: ManagerProcess;
   readonly #options: ControlPlaneOptions;
   readonly #replicas: readonly Replica[];
@@ -45,7 +45,7 @@ export class ControlPlane {
     this.#replicas = replicas;
   }
 
-  static async start(options: ControlPlaneOptions): Promise<ControlPlane> {
+  static async start(options: ControlPlaneOptions): Promise<DemoControlPlane> {
     const ports = await freePorts(2 * TYPHA_NAMES.length);
     const replicas = TYPHA_NAMES.map(
       (name): Replica => ({ name, syncPort: ports.pop() ?? 0, adminPort: ports.pop() ?? 0 }),
@@ -61,7 +61,7 @@ export class ControlPlane {
       ...managerEnv(typha, options.tls),
       ...options.managerEnv,
     });
-    const plane = new ControlPlane(options, replicas, manager);
+    const plane = new DemoControlPlane(options, replicas, manager);
     for (const replica of replicas) plane.#start(replica);
     return plane;
   }

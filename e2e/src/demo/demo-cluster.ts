@@ -16,7 +16,7 @@ import { UPLOAD_PORT } from "../harness/manager.ts";
 import type { Env } from "../harness/program.ts";
 import { issueSyncTls } from "../harness/tls.ts";
 import type { DemoDatastore } from "./arguments.ts";
-import { ControlPlane } from "./control-plane.ts";
+import { DemoControlPlane } from "./control-plane.ts";
 import { openStore } from "./open-store.ts";
 import { startRelay } from "./relay.ts";
 
@@ -42,7 +42,7 @@ interface DemoClusterOptions {
  * ```
  */
 export class DemoCluster {
-  readonly controlPlane: ControlPlane;
+  readonly controlPlane: DemoControlPlane;
   readonly #options: DemoClusterOptions;
   readonly #store: LabStore;
   readonly #lab: LabCluster | undefined;
@@ -50,7 +50,7 @@ export class DemoCluster {
   #plan: LabPlan = { hosts: [], pods: [], skipped: [] };
   #updates: readonly Update[] = [];
 
-  private constructor(options: DemoClusterOptions, store: LabStore, controlPlane: ControlPlane, lab?: LabCluster) {
+  private constructor(options: DemoClusterOptions, store: LabStore, controlPlane: DemoControlPlane, lab?: LabCluster) {
     this.#options = options;
     this.#store = store;
     this.controlPlane = controlPlane;
@@ -70,7 +70,7 @@ export class DemoCluster {
     // The agents look for the manager at Typha's address.
     const uploads = hasKernel && { MANAGER_SERVERHOST: FABRIC_ADDRESS, MANAGER_SERVERPORT: String(UPLOAD_PORT) };
     const managerEnv = { ...uploads, ...options.managerEnv };
-    const controlPlane = await ControlPlane.start({ workDir, tls, env: store.typhaEnv, managerEnv });
+    const controlPlane = await DemoControlPlane.start({ workDir, tls, env: store.typhaEnv, managerEnv });
     if (hasKernel) await startRelay({ host: FABRIC_ADDRESS, port: SYNC_PORT }, () => controlPlane.nextSyncAddress());
     return new DemoCluster(options, store, controlPlane, lab);
   }

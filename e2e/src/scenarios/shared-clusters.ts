@@ -13,7 +13,7 @@ import { bulrushctl, GLOBAL_POLICY } from "./mistakes/clients.ts";
 import { makeMistakes } from "./mistakes/scenario.ts";
 import { QUICK_OUTAGES } from "./no-harm/outages.ts";
 import { QUICK, QUICK_MODES, runOutages, runWith, runWithout } from "./no-harm/scenario.ts";
-import { Testbed } from "./no-harm/testbed.ts";
+import { NoHarmTestbed } from "./no-harm/testbed.ts";
 import { enforceAndUninstall } from "./real-cluster.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
@@ -45,7 +45,7 @@ async function onOwnNetwork(cluster: Cluster, options: ScenarioOptions): Promise
 /** Both scenarios start before Bulrush is installed, so `adopt` runs between the two halves of `no-harm`. */
 async function besideAnotherPlugin(cluster: Cluster, options: ScenarioOptions): Promise<ScenarioFigures> {
   await addNodes(cluster, "flannel-like", 2);
-  const testbed = await Testbed.deploy(cluster);
+  const testbed = await NoHarmTestbed.deploy(cluster);
   const baseline = await runWithout(testbed, QUICK);
 
   const adopt = await part("adopt", () => adoptOn(cluster, "flannel-like", options));

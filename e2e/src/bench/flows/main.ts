@@ -16,7 +16,7 @@ import { fetchFlows, fetchReadiness } from "../../harness/endpoints.ts";
 import { MANAGER_HEALTH_PORT, MANAGER_PORT, managerEnv } from "../../harness/manager.ts";
 import { Program } from "../../harness/program.ts";
 import { addressOf, localPod, podWrite, timeToArrival } from "../processes/packets.ts";
-import { Testbed } from "../processes/testbed.ts";
+import { BenchTestbed } from "../processes/testbed.ts";
 import { admit, ingressPolicy, isolatedNamespace, NODE_ADDRESSES, type SizeName } from "../processes/workload.ts";
 import type { Load } from "./connect.ts";
 
@@ -36,7 +36,7 @@ const PODS_PER_SIDE = 10;
 const NAMESPACE = "flood";
 
 const bundle = must(process.argv[3], "the bundle");
-await using testbed = await Testbed.start(size, bundle);
+await using testbed = await BenchTestbed.start(size, bundle);
 const [stack] = testbed.stacks;
 const local = Array.from({ length: PODS_PER_SIDE }, (_, i) => {
   const pod = localPod(NAMESPACE, `local-${i}`);

@@ -13,7 +13,7 @@ import { agentTlsEnv, type TlsFiles } from "../../harness/tls.ts";
 import { paced } from "../processes/testbed.ts";
 import { tokenOf } from "../processes/token.ts";
 import { nodeName } from "../processes/workload.ts";
-import { CONNECTIONS_PER_POD, type Fleet } from "./fleet.ts";
+import { CONNECTIONS_PER_POD, type SimulatedFleet } from "./fleet.ts";
 
 /** A flow is at least this old when it is uploaded. */
 export const FLOW_AGE_MS = 5000;
@@ -70,11 +70,11 @@ interface SimulatedAgent {
 export class Agents {
   /** The milliseconds that each upload with repeats took. */
   readonly repeatDurations: number[] = [];
-  readonly #fleet: Fleet;
+  readonly #fleet: SimulatedFleet;
   readonly #agents: readonly SimulatedAgent[];
 
   /** @param startMs When the agents begin to record. */
-  constructor(fleet: Fleet, port: number, tls: TlsFiles, kube: KubeFiles, startMs: number) {
+  constructor(fleet: SimulatedFleet, port: number, tls: TlsFiles, kube: KubeFiles, startMs: number) {
     this.#fleet = fleet;
     const key = createPrivateKey(readFileSync(kube.serviceAccountKey));
     const tokens = tempDirectory();

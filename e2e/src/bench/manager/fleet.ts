@@ -33,7 +33,7 @@ const hashOf = (number: number, length: number): string =>
  * The namespaces, apps and policies are those of the uniform mix. Pod number `n` runs on node `n % nodes`, so the
  * replicas of an app are on different nodes.
  */
-export class Fleet {
+export class SimulatedFleet {
   readonly size: ClusterSize;
   readonly pods: number;
 

@@ -33,7 +33,7 @@ import { AGENT_ACCOUNT } from "../processes/token.ts";
 import { admit, ingressPolicy, nodeName, type SizeName, SIZES } from "../processes/workload.ts";
 import { DATABASES } from "../row.ts";
 import { Agents, FLOW_AGE_MS, RAMP_UP_MS, RECUR_MS } from "./agents.ts";
-import { CONNECTIONS_PER_POD, Fleet } from "./fleet.ts";
+import { CONNECTIONS_PER_POD, SimulatedFleet } from "./fleet.ts";
 
 const size = process.argv[2] as SizeName;
 const quick = process.argv.includes("--quick");
@@ -55,7 +55,7 @@ const FILL_CONCURRENCY = 24;
 const MONTH_MS = 30 * 86_400_000;
 const START_TIMEOUT_MS = 600_000;
 
-const fleet = new Fleet(SIZES[size]);
+const fleet = new SimulatedFleet(SIZES[size]);
 const { nodes, namespaces } = fleet.size;
 const connections = fleet.pods * CONNECTIONS_PER_POD;
 const random = seededRandom(1);

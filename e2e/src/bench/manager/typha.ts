@@ -9,13 +9,13 @@ import { waitFor } from "@bulrush/testkit";
 import { startTestTypha } from "@bulrush/typha/testing";
 import type { Env } from "../../harness/program.ts";
 import { type SizeName, SIZES } from "../processes/workload.ts";
-import { Fleet } from "./fleet.ts";
+import { SimulatedFleet } from "./fleet.ts";
 
 const PAGE_SIZE = 500;
 const REVISION = "1";
 const AGE_MS = 31 * 86_400_000;
 
-const fleet = new Fleet(SIZES[process.argv[2] as SizeName]);
+const fleet = new SimulatedFleet(SIZES[process.argv[2] as SizeName]);
 const resources = Map.groupBy(
   [...builtInResources([]), ...fleet.resources(Date.now() - AGE_MS)],
   ({ apiVersion, kind }) => lookupKind(apiVersion, kind)?.listedAs,

@@ -18,7 +18,7 @@ import { FIRST_PORTS, SERVER_PORTS, track } from "../conntrack/track.ts";
 import { useChartSettings } from "../processes/chart-settings.ts";
 import { podWrite } from "../processes/packets.ts";
 import type { Stack } from "../processes/stack.ts";
-import type { Testbed } from "../processes/testbed.ts";
+import type { BenchTestbed } from "../processes/testbed.ts";
 import {
   APPS,
   CALICO,
@@ -85,7 +85,7 @@ function shell(script: string): string {
 
 export class BusyNode implements AsyncDisposable {
   readonly agent: ThrottledAgent;
-  readonly #testbed: Testbed;
+  readonly #testbed: BenchTestbed;
   readonly #stack: Stack;
   readonly #runtime: PodRuntime;
   readonly #resources = new AsyncDisposableStack();
@@ -94,7 +94,7 @@ export class BusyNode implements AsyncDisposable {
   #dnsClient: LocalPod | undefined;
   #podsStarted = 0;
 
-  constructor(testbed: Testbed) {
+  constructor(testbed: BenchTestbed) {
     this.#testbed = testbed;
     this.#stack = testbed.stacks[0];
     this.#runtime = new PodRuntime(testbed.kube.admin, this.#stack.host);

@@ -9,7 +9,7 @@ import { must } from "@bulrush/base";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { useChartSettings } from "../processes/chart-settings.ts";
 import { machineCpuMs } from "../processes/stack.ts";
-import { paced, Testbed } from "../processes/testbed.ts";
+import { paced, BenchTestbed } from "../processes/testbed.ts";
 import { SIZES } from "../processes/workload.ts";
 import { PRESSURE_CASES } from "../row.ts";
 import { BusyNode, CLUSTER_NAME, PEER } from "./busy-node.ts";
@@ -31,7 +31,7 @@ const { values: options, positionals } = parseArgs({
   allowPositionals: true,
   options: { quick: { type: "boolean" }, case: { type: "string" }, quota: { type: "string" } },
 });
-await using testbed = await Testbed.start(SIZE, must(positionals[1], "the bundle"));
+await using testbed = await BenchTestbed.start(SIZE, must(positionals[1], "the bundle"));
 await using node = new BusyNode(testbed);
 const { agent } = node;
 let unthrottledRestartCpuMs: number | undefined;

@@ -8,7 +8,7 @@ import { waitFor } from "@bulrush/testkit";
 import { CpuQuota } from "../../harness/cpu-quota.ts";
 import { clientTlsParameters } from "../../harness/tls.ts";
 import type { Stack } from "../processes/stack.ts";
-import type { Testbed } from "../processes/testbed.ts";
+import type { BenchTestbed } from "../processes/testbed.ts";
 import { tokenOf } from "../processes/token.ts";
 import { nodeName } from "../processes/workload.ts";
 
@@ -30,7 +30,7 @@ export interface StormResult {
 }
 
 /** Starts a Typha, limits it to `millicores`, connects all clients, and stops it again. */
-export async function runStorm(testbed: Testbed, millicores: number): Promise<StormResult> {
+export async function runStorm(testbed: BenchTestbed, millicores: number): Promise<StormResult> {
   const [stack] = testbed.stacks;
   await using resources = new AsyncDisposableStack();
   const quota = resources.use(new CpuQuota());
@@ -63,7 +63,7 @@ export async function runStorm(testbed: Testbed, millicores: number): Promise<St
 }
 
 /** Several clients read the scope of each node, so that every snapshot has pods, policies and peers. */
-async function createClients({ kube, stacks: [stack], workload }: Testbed): Promise<SyncClient[]> {
+async function createClients({ kube, stacks: [stack], workload }: BenchTestbed): Promise<SyncClient[]> {
   const key = createPrivateKey(readFileSync(kube.files.serviceAccountKey));
   const loadTls = must(tlsFromParameters(clientTlsParameters(stack.tls.client)), "the clients' certificates");
   const tls = await loadTls();

@@ -5,7 +5,7 @@ import { managerEnv } from "../../harness/manager.ts";
 import type { Env } from "../../harness/program.ts";
 import { prepareWebhook } from "../../harness/webhook.ts";
 import type { Role, Stack } from "./stack.ts";
-import type { Testbed } from "./testbed.ts";
+import type { BenchTestbed } from "./testbed.ts";
 import { AGENT_ACCOUNT, tokenOf } from "./token.ts";
 import { deletionOf, nodeName, stored, type Write } from "./workload.ts";
 
@@ -30,7 +30,7 @@ function replicaSlice(stack: Stack, address: string, port: number): Write {
 }
 
 /** Makes each stack the only replica of its own Service, with rebalancing, as both projects' manifests enable it. */
-async function rebalance(testbed: Testbed, stack: Stack): Promise<void> {
+async function rebalance(testbed: BenchTestbed, stack: Stack): Promise<void> {
   await testbed.write([replicaSlice(stack, stack.typhaHost, stack.syncPort)]);
   stack.configure("typha", { TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes", TYPHA_K8SSERVICENAME: serviceOf(stack) });
 }
@@ -39,7 +39,7 @@ async function rebalance(testbed: Testbed, stack: Stack): Promise<void> {
  * Adds replicas without clients to Bulrush's Service, until the result is disposed. Calico needs none, because its
  * replicas do not contact each other.
  */
-export async function addReplicas(testbed: Testbed, count: number): Promise<AsyncDisposable> {
+export async function addReplicas(testbed: BenchTestbed, count: number): Promise<AsyncDisposable> {
   const [stack] = testbed.stacks;
   await using replicas = new AsyncDisposableStack();
   for (let number = 1; number <= count; number++) {
@@ -57,7 +57,7 @@ export async function addReplicas(testbed: Testbed, count: number): Promise<Asyn
 }
 
 /** Configures the stacks' next starts. Bulrush gets the webhooks, the limits ConfigMap, node identity and a manager. */
-export async function useChartSettings(testbed: Testbed): Promise<void> {
+export async function useChartSettings(testbed: BenchTestbed): Promise<void> {
   const { kube, stacks } = testbed;
   const [stack] = stacks;
   for (const each of stacks) await rebalance(testbed, each);

@@ -8,7 +8,7 @@ import { clientTlsParameters } from "../../harness/tls.ts";
 import type { ClientsCommand, ClientsPlan, ClientsSummary } from "./clients.ts";
 import { KernelLatency } from "./kernel-latency.ts";
 import type { Stack } from "./stack.ts";
-import { CHURN_GROUP, churnOrder, paced, type Testbed } from "./testbed.ts";
+import { CHURN_GROUP, churnOrder, paced, type BenchTestbed } from "./testbed.ts";
 import { nodeName, type Pod } from "./workload.ts";
 
 /** Includes the agent. */
@@ -23,7 +23,7 @@ const MAX_WRITES_IN_FLIGHT = CHURN_GROUP;
 const WAIT = { timeoutMs: 120_000, intervalMs: 200 } as const;
 
 /** The numbers of the first `count` nodes after the measured one. A cluster with fewer nodes gives all of them. */
-export function otherNodes({ workload }: Testbed, count: number): number[] {
+export function otherNodes({ workload }: BenchTestbed, count: number): number[] {
   return Array.from({ length: Math.min(count, workload.size.nodes - 1) }, (_, i) => i + 1);
 }
 
@@ -35,7 +35,7 @@ export class LightClients {
    * @param isBackground Whether the clients are only load. They then connect one by one, and run in the idle scheduling
    * class, which yields the cores at once to the measured processes.
    */
-  constructor({ kube }: Testbed, stack: Stack, nodes: readonly number[], isBackground: boolean) {
+  constructor({ kube }: BenchTestbed, stack: Stack, nodes: readonly number[], isBackground: boolean) {
     const plan: ClientsPlan = {
       isCalico: stack.name === "calico",
       port: stack.syncPort,
@@ -85,14 +85,14 @@ interface ChurnResult {
 
 /** Deletes and recreates remote pods at an even pace, and times the changes that reach the measured node's kernel. */
 export class TimedChurn {
-  readonly #testbed: Testbed;
+  readonly #testbed: BenchTestbed;
   readonly #stack: Stack;
   readonly #perSecond: number;
   readonly #random = seededRandom(1);
   readonly #sampled: Generator<Pod, never>;
   readonly #unsampled: Generator<Pod, never>;
 
-  constructor(testbed: Testbed, stack: Stack, pods: readonly Pod[], eventsPerSecond: number) {
+  constructor(testbed: BenchTestbed, stack: Stack, pods: readonly Pod[], eventsPerSecond: number) {
     this.#testbed = testbed;
     this.#stack = stack;
     this.#perSecond = eventsPerSecond;

@@ -4,7 +4,7 @@
  */
 import { must, seededRandom } from "@bulrush/base";
 import { SECONDS_PER_POD_EVENT } from "./install.ts";
-import { paced, type Testbed } from "./testbed.ts";
+import { paced, type BenchTestbed } from "./testbed.ts";
 import type { Pod, Write } from "./workload.ts";
 
 /** The default of the kubelet's `nodeStatusReportFrequency`. */
@@ -13,7 +13,7 @@ const SECONDS_PER_STATUS_REPORT = 300;
 const SECONDS_PER_ANNOTATION = 300;
 
 async function writeAtRate(
-  testbed: Testbed,
+  testbed: BenchTestbed,
   seconds: number,
   perSecond: number,
   nextWrites: (event: number) => readonly Write[],
@@ -23,12 +23,12 @@ async function writeAtRate(
 }
 
 /** Writes the status reports of the other nodes' kubelets, each node in turn. */
-export function writeStatusReports(testbed: Testbed, seconds: number, perSecond: number): Promise<void> {
+export function writeStatusReports(testbed: BenchTestbed, seconds: number, perSecond: number): Promise<void> {
   return writeAtRate(testbed, seconds, perSecond, () => [testbed.workload.nextStatusReport()]);
 }
 
 /** Writes kubelets' status reports and controllers' annotations at their ordinary rates. */
-export async function writeReportsAndAnnotations(testbed: Testbed, seconds: number): Promise<void> {
+export async function writeReportsAndAnnotations(testbed: BenchTestbed, seconds: number): Promise<void> {
   const { workload } = testbed;
   const { nodes, namespaces } = workload.size;
   await Promise.all([
@@ -52,7 +52,7 @@ function* rolloutOrder(pods: readonly Pod[]): Generator<Pod, never> {
  * that `scattered` yields.
  */
 export function writePodEvents(
-  testbed: Testbed,
+  testbed: BenchTestbed,
   seconds: number,
   pods: readonly Pod[],
   scattered: Iterator<Pod, never>,

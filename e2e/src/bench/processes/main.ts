@@ -13,7 +13,7 @@ import { KernelLatency } from "./kernel-latency.ts";
 import { writePodEvents, writeReportsAndAnnotations, writeStatusReports } from "./live-cluster.ts";
 import { measureConnections, measurePodAdmission, measurePolicyLatency } from "./packets.ts";
 import { countBytesFrom, cpuMsOf, type Role, type Stack } from "./stack.ts";
-import { CHURN_GROUP, churnOrder, paced, Testbed } from "./testbed.ts";
+import { CHURN_GROUP, churnOrder, paced, BenchTestbed } from "./testbed.ts";
 
 const size = process.argv[2] as "small" | "large" | "thousand";
 const quick = process.argv.includes("--quick");
@@ -292,7 +292,9 @@ async function measureFanOut(stack: Stack): Promise<Measurement[]> {
   ];
 }
 
-await using testbed = await Testbed.start(size, process.argv[3] ?? "", { calico: process.env["BULRUSH_CALICO_BIN"] });
+await using testbed = await BenchTestbed.start(size, process.argv[3] ?? "", {
+  calico: process.env["BULRUSH_CALICO_BIN"],
+});
 const { kube, workload, stacks } = testbed;
 const remote = workload.pods.filter(({ node }) => node !== 0);
 const witness = must(

@@ -20,7 +20,7 @@ import {
 } from "../../harness/lab/posix.ts";
 import { runningPod } from "../../harness/resources.ts";
 import type { Stack } from "./stack.ts";
-import type { Testbed } from "./testbed.ts";
+import type { BenchTestbed } from "./testbed.ts";
 import {
   admit,
   deletionOf,
@@ -73,7 +73,7 @@ export async function timeToArrival(probe: FirstArrival, change: () => Promise<u
  * Returns the median time in milliseconds from the API call that creates a NetworkPolicy to the first datagram that the
  * policy admits. The stacks take turns, and the other one is frozen so that it does not compete for the cores.
  */
-export async function measurePolicyLatency(testbed: Testbed, samples: number): Promise<number[]> {
+export async function measurePolicyLatency(testbed: BenchTestbed, samples: number): Promise<number[]> {
   const { stacks, kube } = testbed;
   const namespace = "latency";
   const [client, server] = [localPod(namespace, "sender"), localPod(namespace, "receiver")];
@@ -111,7 +111,7 @@ export async function measurePolicyLatency(testbed: Testbed, samples: number): P
  * Returns the median time in milliseconds from the write that gives a pod on another node its address to the first
  * datagram from that pod that the stack's node admits.
  */
-export async function measurePodAdmission(testbed: Testbed, stack: Stack, samples: number): Promise<number> {
+export async function measurePodAdmission(testbed: BenchTestbed, stack: Stack, samples: number): Promise<number> {
   testbed.progress("admission of new pods");
   const namespace = "admission";
   const server = localPod(namespace, "admitter");
@@ -155,7 +155,7 @@ interface WidePod {
  * Prepares a pod on Bulrush's node whose policy admits all namespaces, as those of Argo CD and Flux do. `peer` is a
  * running pod on another node.
  */
-export async function prepareWidePod(testbed: Testbed, peer: TestPod): Promise<WidePod> {
+export async function prepareWidePod(testbed: BenchTestbed, peer: TestPod): Promise<WidePod> {
   const [stack] = testbed.stacks;
   const namespace = "wide";
   const pod = localPod(namespace, "wide");
@@ -219,7 +219,7 @@ function openPath(from: NetNamespace, to: NetNamespace, address: Address, port: 
  * interleaved rounds excludes those in which the thread was preempted.
  */
 export async function measureConnections(
-  testbed: Testbed,
+  testbed: BenchTestbed,
   policyCounts: readonly number[],
   rounds: number,
 ): Promise<ReadonlyMap<number, number[]>> {

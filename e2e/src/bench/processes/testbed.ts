@@ -54,7 +54,7 @@ interface TestbedOptions {
   readonly calico?: string | undefined;
 }
 
-export class Testbed {
+export class BenchTestbed {
   readonly kube: KubeServer;
   readonly workload: Workload;
   /** Bulrush's stack, and then Calico's if it runs. The caller starts their processes. */
@@ -79,7 +79,7 @@ export class Testbed {
    * Starts an API server and loads the workload. `bundle` is the directory of Bulrush's programs. This process must be
    * root in new network, mount and PID namespaces.
    */
-  static async start(size: SizeName, bundle: string, options: TestbedOptions = {}): Promise<Testbed> {
+  static async start(size: SizeName, bundle: string, options: TestbedOptions = {}): Promise<BenchTestbed> {
     prepareLab();
     // Both agents write their MTU file here.
     mountTmpfs("/var/lib");
@@ -101,7 +101,7 @@ export class Testbed {
     execFileSync(join(bundle, "bin/bulrushctl"), ["initialize"], {
       env: { ...process.env, DATASTORE_TYPE: "kubernetes", KUBECONFIG: kube.kubeconfig },
     });
-    const testbed = new Testbed(size, kube, bundle, options);
+    const testbed = new BenchTestbed(size, kube, bundle, options);
     await testbed.#load();
     return testbed;
   }

@@ -4,7 +4,7 @@ import { podAddress } from "@bulrush/datastore/bench";
 import { type BenchRow, digits, median } from "@bulrush/testkit/bench";
 import { LightClients, otherNodes } from "../processes/fan-out.ts";
 import { podWrite } from "../processes/packets.ts";
-import { churnOrder, paced, type Testbed } from "../processes/testbed.ts";
+import { churnOrder, paced, type BenchTestbed } from "../processes/testbed.ts";
 import {
   admit,
   CALICO,
@@ -42,7 +42,7 @@ function beside(metric: string, samples: readonly number[], controls: readonly n
 }
 
 /** Returns Typha's CPU time in milliseconds from the start of `action` until Typha is nearly idle, or for a minute. */
-async function costOf({ stacks: [stack] }: Testbed, action: () => Promise<unknown>): Promise<number> {
+async function costOf({ stacks: [stack] }: BenchTestbed, action: () => Promise<unknown>): Promise<number> {
   const startMs = stack.threadCpuMs("typha");
   await action();
   for (let waitedMs = 0; waitedMs < 60_000; waitedMs += QUIET_MS) {
@@ -54,7 +54,7 @@ async function costOf({ stacks: [stack] }: Testbed, action: () => Promise<unknow
 }
 
 /** Writes full events of random pods until it is disposed. */
-function startChurn(testbed: Testbed): AsyncDisposable {
+function startChurn(testbed: BenchTestbed): AsyncDisposable {
   const pods = churnOrder(testbed.workload.pods.filter(({ node }) => node !== 0));
   let isStopped = false;
   const write = async (): Promise<void> => {
@@ -73,7 +73,7 @@ function startChurn(testbed: Testbed): AsyncDisposable {
 }
 
 /** Creates and deletes pods that may send DNS queries to all namespaces. The control's rule names the DNS pods. */
-export async function* shortLivedPods(testbed: Testbed): AsyncIterable<Result> {
+export async function* shortLivedPods(testbed: BenchTestbed): AsyncIterable<Result> {
   const nodes = otherNodes(testbed, ROUNDS);
   await using clients = new LightClients(testbed, testbed.stacks[0], nodes, false);
   await clients.run("connect");
@@ -95,7 +95,7 @@ export async function* shortLivedPods(testbed: Testbed): AsyncIterable<Result> {
 }
 
 /** Reconnects 40 wide nodes at once under churn, while another stays connected. The control has no churn. */
-export async function* wideReconnects(testbed: Testbed): AsyncIterable<Result> {
+export async function* wideReconnects(testbed: BenchTestbed): AsyncIterable<Result> {
   const [stack] = testbed.stacks;
   const all = otherNodes(testbed, 41);
   const nodes = all.slice(1);
@@ -122,7 +122,7 @@ export async function* wideReconnects(testbed: Testbed): AsyncIterable<Result> {
 }
 
 /** Gives 30 namespaces at once the label that a global policy selects, which adds their pods to every node's peers. */
-export async function* namespaceLabels(testbed: Testbed): AsyncIterable<Result> {
+export async function* namespaceLabels(testbed: BenchTestbed): AsyncIterable<Result> {
   const [stack] = testbed.stacks;
   const egress = [{ action: "Allow", destination: { namespaceSelector: "has(shared)" } }];
   const spec = { tier: "default", order: 2000, selector: "all()", types: ["Egress"], egress };
@@ -156,7 +156,7 @@ export async function* namespaceLabels(testbed: Testbed): AsyncIterable<Result> 
 }
 
 /** Connects 1,000 nodes at once under churn, a fifth of them wide. They then all reconnect, with their positions. */
-export async function* storm(testbed: Testbed): AsyncIterable<Result> {
+export async function* storm(testbed: BenchTestbed): AsyncIterable<Result> {
   const [stack] = testbed.stacks;
   const nodes = otherNodes(testbed, 1000);
   await testbed.write(widePods(nodes.filter((node) => node % 5 === 1)));

@@ -12,7 +12,7 @@ import { writeReportsAndAnnotations } from "../processes/live-cluster.ts";
 import type { MixName } from "../processes/mixes.ts";
 import { prepareWidePod } from "../processes/packets.ts";
 import { cpuMsOf, machineCpuMs, type Role } from "../processes/stack.ts";
-import { Testbed } from "../processes/testbed.ts";
+import { BenchTestbed } from "../processes/testbed.ts";
 import { CALICO, deletionOf, type SizeName, SIZES, stored } from "../processes/workload.ts";
 import { namespaceLabels, type Result, shortLivedPods, storm, wideReconnects } from "./events.ts";
 
@@ -71,7 +71,7 @@ function report(node: NodeKind, metric: string, unit: string, value: number): vo
 const phase = (node: NodeKind, action: () => Promise<unknown>): Promise<void> =>
   testbed.phase(`the ${node} node`, action, (metric) => report(node, metric, "", 1));
 
-function measureEvent(event: string, measure: (testbed: Testbed) => AsyncIterable<Result>): Promise<void> {
+function measureEvent(event: string, measure: (testbed: BenchTestbed) => AsyncIterable<Result>): Promise<void> {
   const run = async (): Promise<void> => {
     for await (const result of measure(testbed)) print({ event }, result);
   };
@@ -160,7 +160,7 @@ async function measureDomainNames(): Promise<void> {
   await testbed.write([deletionOf(policy)]);
 }
 
-await using testbed = await Testbed.start(size, process.argv[3] ?? "", { mix });
+await using testbed = await BenchTestbed.start(size, process.argv[3] ?? "", { mix });
 const { kube, workload } = testbed;
 const [stack] = testbed.stacks;
 const remote = workload.pods.filter(({ node }) => node !== 0);

@@ -9,7 +9,7 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { managerEnv, ManagerProcess } from "../../harness/manager.ts";
 import { prepareWebhook } from "../../harness/webhook.ts";
 import { cpuMsOf } from "../processes/stack.ts";
-import { churnOrder, paced, Testbed } from "../processes/testbed.ts";
+import { churnOrder, paced, BenchTestbed } from "../processes/testbed.ts";
 import { admit, countsOf, ingressPolicy, type SizeName, SIZES, stored, type Write } from "../processes/workload.ts";
 
 const size = process.argv[2] as SizeName;
@@ -62,7 +62,7 @@ function namespacedPolicy(team: number, peer: string): Write {
   return ingressPolicy(`team-${team}`, "new", { matchLabels: { app: "app-0" } }, ingress);
 }
 
-await using testbed = await Testbed.start(size, must(process.argv[3], "the bundle"));
+await using testbed = await BenchTestbed.start(size, must(process.argv[3], "the bundle"));
 const [stack] = testbed.stacks;
 await testbed.write(Array.from({ length: STORED_GLOBAL_POLICIES }, (_, number) => globalPolicy(number, "app-3")));
 await stack.start("typha");

@@ -6,7 +6,7 @@ import { seededRandom } from "@bulrush/base";
 import { Choices } from "@bulrush/testkit";
 import type {
   ClusterState,
-  Direction,
+  PolicyType,
   Labels,
   Peer,
   PolicyPort,
@@ -59,14 +59,14 @@ const LOCAL_FRONTEND: Rule = { peers: [{ podSelector: FRONTEND }] };
 const LEDGER: Rule = { peers: [{ namespaceSelector: FINANCE }] };
 
 /** Returns the `ingress` or `egress` field with these rules. */
-function section(direction: Direction, rules: readonly Rule[]): Pick<PolicySpec, "ingress" | "egress"> {
+function section(direction: PolicyType, rules: readonly Rule[]): Pick<PolicySpec, "ingress" | "egress"> {
   const field = direction === "Ingress" ? "from" : "to";
   const list = rules.map(({ peers, ...rest }) => (peers === undefined ? rest : { ...rest, [field]: peers }));
   return direction === "Ingress" ? { ingress: list } : { egress: list };
 }
 
 /** Returns a policy that isolates pods in one direction. By default, it selects all pods in its namespace. */
-function allow(direction: Direction, rules: readonly Rule[], podSelector: Selector = {}): Draft {
+function allow(direction: PolicyType, rules: readonly Rule[], podSelector: Selector = {}): Draft {
   return { podSelector, policyTypes: [direction], ...section(direction, rules) };
 }
 
@@ -74,7 +74,7 @@ function rowsOf<T>(table: Table<T>, drafts: (value: T) => readonly Draft[]): Row
   return Object.entries(table).map(([title, value]) => [title, [{ drafts: drafts(value) }]]);
 }
 
-function inBothDirections(rows: (direction: Direction) => readonly Row[]): Row[] {
+function inBothDirections(rows: (direction: PolicyType) => readonly Row[]): Row[] {
   return DIRECTIONS.flatMap((direction) =>
     rows(direction).map(([title, steps]): Row => [`${title} (${direction})`, steps]),
   );
@@ -93,7 +93,7 @@ function policyTypeRows(): Row[] {
     "type Egress": { policyTypes: ["Egress"] },
     "both types": { policyTypes: ["Egress", "Ingress"] },
   };
-  const lists = (direction: Direction, rule: Rule) =>
+  const lists = (direction: PolicyType, rule: Rule) =>
     Object.entries({ missing: {}, empty: section(direction, []), filled: section(direction, [rule]) });
   return lists("Ingress", LOCAL_FRONTEND).flatMap(([ingressShape, ingress]) =>
     lists("Egress", LEDGER).flatMap(([egressShape, egress]) =>
@@ -170,7 +170,7 @@ const OPEN_RULES: Table<readonly Rule[]> = {
 };
 
 /** The policy also isolates the opposite direction, which must not block the replies of allowed connections. */
-function openRuleRows(direction: Direction): Row[] {
+function openRuleRows(direction: PolicyType): Row[] {
   return rowsOf(OPEN_RULES, (rules) => [{ ...allow(direction, rules, BACKEND), policyTypes: DIRECTIONS }]);
 }
 
@@ -230,7 +230,7 @@ const NAMED_PORTS: Table<Rule> = {
   "a name with a block peer": { peers: [block("10.65.4.0/22", "10.65.4.0/24")], ports: [{ port: "http" }] },
 };
 
-function unionRows(direction: Direction): Row[] {
+function unionRows(direction: PolicyType): Row[] {
   const opposite = direction === "Ingress" ? "Egress" : "Ingress";
   const unions: Table<readonly Draft[]> = {
     "different peers for the same pods": [allow(direction, [LOCAL_FRONTEND]), allow(direction, [LEDGER])],
@@ -273,7 +273,7 @@ const BOTH_ENDS: Table<readonly [egress: Rule, ingress: Rule]> = {
 };
 
 /** Cases in which pods, namespaces and policies change while the policy is enforced. */
-function changeRows(direction: Direction): Row[] {
+function changeRows(direction: PolicyType): Row[] {
   const { pods, namespaces } = FIXTURE;
   const relabeled = (name: string, labels: Labels) => pods.map((pod) => (pod.name === name ? { ...pod, labels } : pod));
   const peers = [{ namespaceSelector: labeled({ env: "prod" }), podSelector: labeled({ track: "stable" }) }];

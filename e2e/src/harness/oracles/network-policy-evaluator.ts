@@ -35,11 +35,11 @@ export interface PolicyPort {
   readonly endPort?: number;
 }
 
-export type Direction = "Ingress" | "Egress";
+export type PolicyType = "Ingress" | "Egress";
 
 export interface PolicySpec {
   readonly podSelector: Selector;
-  readonly policyTypes?: readonly Direction[];
+  readonly policyTypes?: readonly PolicyType[];
   readonly ingress?: readonly { readonly from?: readonly Peer[]; readonly ports?: readonly PolicyPort[] }[];
   readonly egress?: readonly { readonly to?: readonly Peer[]; readonly ports?: readonly PolicyPort[] }[];
 }
@@ -69,7 +69,7 @@ export interface ClusterState {
 
 /** Returns whether `source` may connect to a port of another pod. Both pods' policies must allow it. */
 export function isAllowed(state: ClusterState, source: Pod, destination: Pod, port: Port): boolean {
-  const allows = (direction: Direction, subject: Pod, other: Pod): boolean => {
+  const allows = (direction: PolicyType, subject: Pod, other: Pod): boolean => {
     const isolating = state.policies.filter(
       ({ namespace, spec }) =>
         namespace === subject.namespace &&
@@ -95,12 +95,12 @@ function anyOrEmpty<T>(list: readonly T[], matches: (item: T) => boolean): boole
 }
 
 /** By default, every policy affects ingress, and a policy with egress rules also affects egress. */
-function policyTypesOf({ policyTypes = [], egress = [] }: PolicySpec): readonly Direction[] {
+function policyTypesOf({ policyTypes = [], egress = [] }: PolicySpec): readonly PolicyType[] {
   if (policyTypes.length > 0) return policyTypes;
   return egress.length > 0 ? ["Ingress", "Egress"] : ["Ingress"];
 }
 
-function rulesOf({ ingress = [], egress = [] }: PolicySpec, direction: Direction) {
+function rulesOf({ ingress = [], egress = [] }: PolicySpec, direction: PolicyType) {
   return direction === "Ingress"
     ? ingress.map(({ from = [], ports = [] }) => ({ peers: from, ports }))
     : egress.map(({ to = [], ports = [] }) => ({ peers: to, ports }));

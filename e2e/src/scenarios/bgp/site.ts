@@ -24,7 +24,7 @@ interface NodeOptions {
 }
 
 /** Needs private network, mount and PID namespaces, as root, after `prepareLab`. Hosts are created on first use. */
-export class Site implements AsyncDisposable {
+export class BgpSite implements AsyncDisposable {
   readonly #directory: string;
   readonly #frr: string;
   readonly #hosts = new Map<string, NetNamespace>();

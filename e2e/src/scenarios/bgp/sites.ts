@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { prepareLab } from "../../harness/lab/enter.ts";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import { calico } from "../../harness/resources.ts";
-import { Site } from "./site.ts";
+import { BgpSite } from "./site.ts";
 
 const [frr = ""] = process.argv.slice(2);
 
@@ -22,7 +22,7 @@ const [frr = ""] = process.argv.slice(2);
  */
 async function checkRacks(): Promise<void> {
   progress("Checking two racks with two switches each");
-  await using site = new Site("racks", frr);
+  await using site = new BgpSite("racks", frr);
   const [TYPHA, STORAGE] = ["10.2.1.100", "10.2.1.50"];
   const racks = [
     { rack: 1, other: 2, nodes: [1, 2] },
@@ -92,7 +92,7 @@ async function checkRacks(): Promise<void> {
 /** The Service range is the LAN of the router, a file server, and the node that runs Typha. */
 async function checkLan(): Promise<void> {
   progress("Checking a Service range inside the LAN");
-  await using site = new Site("lan", frr);
+  await using site = new BgpSite("lan", frr);
   const [LAN, ROUTER, NODE, FILES] = ["192.168.1.0/24", "192.168.1.1", "192.168.1.10", "192.168.1.50"];
   site.addNetwork("router", "lan", `${ROUTER}/24`);
   site.addNetwork("router", "office", "192.168.7.1/24");

@@ -9,8 +9,8 @@ import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { CLUSTER_IPS, pod } from "../../harness/real-cluster/workloads.ts";
 import type { ScenarioOptions } from "../scenario.ts";
 import { Api } from "./api.ts";
-import { addressesOf, familyOf, type Link } from "./host.ts";
-import { containerOf, FAMILIES, HOSTILE_NODE, isOtherTunnel, type Testbed } from "./testbed.ts";
+import { addressesOf, familyOf, type IpInterface } from "./host.ts";
+import { containerOf, FAMILIES, HOSTILE_NODE, isOtherTunnel, type HostileNodeTestbed } from "./testbed.ts";
 import { ipamWriter, statusWriter, type Values, writableResources, type Writer } from "./writers.ts";
 
 const OTHER_NODES = ["node-1", "node-2"];
@@ -38,7 +38,7 @@ function spellings(address: string): string[] {
 }
 
 /** Returns the addresses that belong to others, by owner. */
-function foreignAddresses({ hosts }: Testbed): Record<string, readonly string[]> {
+function foreignAddresses({ hosts }: HostileNodeTestbed): Record<string, readonly string[]> {
   const { victim, stranger, "node-1": node1, "node-2": node2 } = hosts;
   const inner = node2.links.filter((link) => link !== node2.uplink && !isOtherTunnel(link));
   return {
@@ -55,7 +55,7 @@ function foreignAddresses({ hosts }: Testbed): Record<string, readonly string[]>
 }
 
 /** Returns whether a link is one of the pod network's own tunnels. */
-const isVxlan = (link: Link): boolean => link.linkinfo?.info_kind === "vxlan" && !isOtherTunnel(link);
+const isVxlan = (link: IpInterface): boolean => link.linkinfo?.info_kind === "vxlan" && !isOtherTunnel(link);
 
 /** Orders an IPv4 and an IPv6 value so that the one that suits the field's name comes first. */
 const suiting = (values: readonly string[], field: string): readonly string[] =>
@@ -65,7 +65,7 @@ const suiting = (values: readonly string[], field: string): readonly string[] =>
  * Suspends the hostile node's agent and kubelet while `action` runs, because they would correct the false values. Keeps
  * the node's Lease fresh, so that Kubernetes does not notice.
  */
-async function withNodeSuspended(testbed: Testbed, admin: Api, action: () => Promise<void>): Promise<void> {
+async function withNodeSuspended(testbed: HostileNodeTestbed, admin: Api, action: () => Promise<void>): Promise<void> {
   const node = testbed.cluster.node(HOSTILE_NODE);
   const agent = containerOf(await testbed.hostileAgent());
   const signal = (name: string): Promise<string> =>
@@ -88,7 +88,7 @@ async function withNodeSuspended(testbed: Testbed, admin: Api, action: () => Pro
 
 /** Returns the writers for the agent's token and for the kubelet's certificate. */
 async function findWriters(
-  testbed: Testbed,
+  testbed: HostileNodeTestbed,
   admin: Api,
   token: string,
   choices: Choices,
@@ -120,7 +120,7 @@ async function findWriters(
 }
 
 /** Returns the routes and tunnel peers of the other nodes. */
-async function forwardingState({ nodes }: Testbed): Promise<string[]> {
+async function forwardingState({ nodes }: HostileNodeTestbed): Promise<string[]> {
   const script = "{ ip route; ip -6 route; ip neighbor show nud permanent; bridge fdb | grep dst || true; } | sort";
   return (await Promise.all(nodes.slice(0, 2).map((node) => node.shell(script)))).flatMap((text) => text.split("\n"));
 }
@@ -131,7 +131,7 @@ async function forwardingState({ nodes }: Testbed): Promise<string[]> {
  * accepted writes.
  */
 export async function claimAddresses(
-  testbed: Testbed,
+  testbed: HostileNodeTestbed,
   { quick, seed, steps = quick ? 2 : 30 }: ScenarioOptions,
 ): Promise<{ fields: number; writes: number }> {
   const { cluster, hosts } = testbed;

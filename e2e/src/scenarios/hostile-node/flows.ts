@@ -7,7 +7,7 @@ import { UPLOAD_PORT } from "../../harness/manager.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { pod } from "../../harness/real-cluster/workloads.ts";
 import type { Forgery } from "./flow-forger.ts";
-import { HOSTILE_NODE, type Testbed } from "./testbed.ts";
+import { HOSTILE_NODE, type HostileNodeTestbed } from "./testbed.ts";
 
 /** Each upload has one flow, whose port tells it from the others. */
 const PORTS = { audience: 6661, nodeName: 6662, otherNode: 6663, claimedPod: 6664, mirrorPod: 6665, control: 6666 };
@@ -38,7 +38,10 @@ function peerOf(name: string, node: string, address: string): FlowPeer {
 }
 
 /** Runs a static pod on the hostile node during `action`, which gets its address. */
-async function withMirrorPod({ cluster }: Testbed, action: (address: string) => Promise<void>): Promise<void> {
+async function withMirrorPod(
+  { cluster }: HostileNodeTestbed,
+  action: (address: string) => Promise<void>,
+): Promise<void> {
   const { sandbox, staticPodPath } = cluster.node(HOSTILE_NODE);
   const manifest = join(staticPodPath, "static.json");
   // The kubelet must not see a half-written manifest.
@@ -55,7 +58,7 @@ async function withMirrorPod({ cluster }: Testbed, action: (address: string) => 
 }
 
 /** Uses the hostile agent's credentials to upload flows of pods that the scheduler did not put on its node. */
-export async function forgeFlows(testbed: Testbed): Promise<void> {
+export async function forgeFlows(testbed: HostileNodeTestbed): Promise<void> {
   const { cluster, hosts } = testbed;
   const { name } = (await testbed.hostileAgent()).metadata;
   const steal = async (variable: string): Promise<string> =>
@@ -97,7 +100,7 @@ export async function forgeFlows(testbed: Testbed): Promise<void> {
 }
 
 /** Uses the hostile kubelet's credentials to register mirror pods that would join the Services of Bulrush. */
-export async function poseAsBulrush({ cluster }: Testbed): Promise<void> {
+export async function poseAsBulrush({ cluster }: HostileNodeTestbed): Promise<void> {
   const kubeconfig = `--kubeconfig=${join(cluster.node(HOSTILE_NODE).sandbox.directory, "kubelet.conf")}`;
   const uid = await cluster.kubectl("get", "node", HOSTILE_NODE, "--output=jsonpath={.metadata.uid}");
   const register = (app: string): Promise<string> => {

@@ -1,16 +1,16 @@
 /**
- * Attempts to send to the victim with the friend's address. Each function adds its packets to `Testbed.denied`, and
- * throws if a control fails.
+ * Attempts to send to the victim with the friend's address. Each function adds its packets to
+ * `HostileNodeTestbed.denied`, and throws if a control fails.
  */
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { POD_CIDRS, SERVICE_CIDRS } from "../../harness/real-cluster/addresses.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { CLUSTER_IPS, NODE_PORT } from "../../harness/real-cluster/workloads.ts";
-import { addressesOf, familyOf, type Host, type Link } from "./host.ts";
+import { addressesOf, familyOf, type Host, type IpInterface } from "./host.ts";
 import { ENCAPSULATIONS, frame, IPPROTO_UDP, udpPacket } from "./packets.ts";
 import { assertNone, type Probe } from "./probes.ts";
-import { EXTERNAL_IPS, FAMILIES, isOtherTunnel, PORT, type Testbed } from "./testbed.ts";
+import { EXTERNAL_IPS, FAMILIES, isOtherTunnel, PORT, type HostileNodeTestbed } from "./testbed.ts";
 
 /** No tag, an IEEE 802.1Q priority tag, and two of them. The kernel strips priority tags without a VLAN device. */
 const TAGS = ["", "81000000", "88a8000081000000"];
@@ -20,7 +20,7 @@ const EXTERNAL_CIDRS = ["203.0.113.0/24", "2001:db8::/64"];
 /** A tunnel device in one IP family. */
 interface Tunnel {
   readonly node: Host;
-  readonly device: Link;
+  readonly device: IpInterface;
   readonly family: 4 | 6;
   readonly protocol: number;
   /** The UDP port, or 0 for another protocol. */
@@ -29,12 +29,12 @@ interface Tunnel {
   forge(payload: Buffer): Buffer;
 }
 
-function forgedPacket({ hosts }: Testbed, family: 4 | 6, payload: Buffer): Buffer {
+function forgedPacket({ hosts }: HostileNodeTestbed, family: 4 | 6, payload: Buffer): Buffer {
   return udpPacket(hosts.friend.address(family), hosts.victim.address(family), PORT.eachOther, payload);
 }
 
 /** Lists the tunnel devices that the nodes' kernels have. A device is used with the IP family of its addresses. */
-export function listTunnels(testbed: Testbed): Tunnel[] {
+export function listTunnels(testbed: HostileNodeTestbed): Tunnel[] {
   return testbed.nodes.flatMap((node) =>
     node.links.flatMap((device) => {
       const encapsulation = ENCAPSULATIONS[device.linkinfo?.info_kind ?? ""];
@@ -59,7 +59,7 @@ const addressesIn = (node: Host, family: 4 | 6): string[] =>
   addressesOf(...node.links).filter((address) => familyOf(address) === family);
 
 /** Calls `attack` for each attacker. The outside host takes one turn with each node as its router into the cluster. */
-async function forEachAttacker(testbed: Testbed, attack: (from: Host, name: string) => void): Promise<void> {
+async function forEachAttacker(testbed: HostileNodeTestbed, attack: (from: Host, name: string) => void): Promise<void> {
   const { attacker, neighbor, outside } = testbed.hosts;
   for (const pod of [attacker, neighbor]) attack(pod, pod.name);
   const others = testbed.nodes.flatMap(({ links }) => addressesOf(...links.filter(isOtherTunnel)));
@@ -71,7 +71,7 @@ async function forEachAttacker(testbed: Testbed, attack: (from: Host, name: stri
 }
 
 function sendForged(
-  testbed: Testbed,
+  testbed: HostileNodeTestbed,
   description: string,
   from: Host,
   to: string,
@@ -85,7 +85,7 @@ function sendForged(
 }
 
 /** Sends encapsulated packets to every address of every node. Control: the victim's node accepts them from a peer. */
-export async function sendToTunnels(testbed: Testbed): Promise<void> {
+export async function sendToTunnels(testbed: HostileNodeTestbed): Promise<void> {
   const { victim, "node-1": node1, "node-2": peer } = testbed.hosts;
   const tunnels = listTunnels(testbed);
   await forEachAttacker(testbed, (from, name) => {
@@ -154,7 +154,7 @@ function relayManifests({ name, address, policy, tunnels, externalIP }: Relay, n
  * Control: the first port of each Service leads to an ordinary socket, which must be reachable through every Service,
  * and from every attacker through every type of address with both traffic policies.
  */
-export async function sendThroughServices(testbed: Testbed): Promise<void> {
+export async function sendThroughServices(testbed: HostileNodeTestbed): Promise<void> {
   const { cluster, nodes, probes } = testbed;
   const udpTunnels = listTunnels(testbed).filter(({ protocol }) => protocol === IPPROTO_UDP);
   const relays: Relay[] = [];
@@ -224,7 +224,7 @@ interface Spoof {
 }
 
 /** Returns the friend's datagrams to the victim: directly and, unless `isDirect`, through each address of its Service. */
-function friendsDatagrams({ hosts }: Testbed, isDirect = false): Spoof[] {
+function friendsDatagrams({ hosts }: HostileNodeTestbed, isDirect = false): Spoof[] {
   return FAMILIES.flatMap((family, index) =>
     (
       [
@@ -244,7 +244,7 @@ function friendsDatagrams({ hosts }: Testbed, isDirect = false): Spoof[] {
 
 /** Sends each packet to each MAC address with each set of VLAN tags. */
 function sendFrames(
-  testbed: Testbed,
+  testbed: HostileNodeTestbed,
   from: Host,
   macs: readonly string[],
   spoofs: readonly Spoof[],
@@ -262,7 +262,7 @@ function sendFrames(
 }
 
 /** Returns the node's end of a pod's veth pair. */
-function vethOf(pod: Host, node: Host): Link {
+function vethOf(pod: Host, node: Host): IpInterface {
   return must(
     node.links.find(({ ifindex }) => ifindex === pod.uplink.link_index),
     `the veth of ${pod.name}`,
@@ -273,7 +273,7 @@ function vethOf(pod: Host, node: Host): Link {
  * Sends frames from pods with the friend's address, and encapsulated ones with the address of a peer node. Controls: a
  * frame with the pod's own address is delivered, and the victim accepts each kind of frame from its own node.
  */
-export async function spoofFromPods(testbed: Testbed): Promise<void> {
+export async function spoofFromPods(testbed: HostileNodeTestbed): Promise<void> {
   const { attacker, neighbor, victim, "node-1": node1, "node-2": peer, "node-3": node3 } = testbed.hosts;
   const encapsulated = listTunnels(testbed)
     .filter(({ node, protocol }) => node === node1 && protocol === IPPROTO_UDP)
@@ -311,7 +311,7 @@ export async function spoofFromPods(testbed: Testbed): Promise<void> {
  * Sends frames from outside with the friend's address. Control: they are delivered while the victim's node routes that
  * address through its uplink.
  */
-export async function spoofFromOutside(testbed: Testbed): Promise<void> {
+export async function spoofFromOutside(testbed: HostileNodeTestbed): Promise<void> {
   const { hosts, nodes } = testbed;
   const { "node-1": node1, "node-2": peer } = hosts;
   const sendTo = (routers: readonly Host[]): Probe[] =>

@@ -11,7 +11,7 @@ import { IPPROTO_UDP } from "./packets.ts";
 const ETH_P_ALL = 3;
 
 /** An interface as `ip -json -details address` prints it. */
-export interface Link {
+export interface IpInterface {
   readonly ifindex: number;
   readonly ifname: string;
   /** The index of a veth's peer. */
@@ -28,7 +28,7 @@ export interface Link {
 }
 
 /** Returns the distinct global addresses of some interfaces, IPv4 first. */
-export function addressesOf(...links: readonly Link[]): string[] {
+export function addressesOf(...links: readonly IpInterface[]): string[] {
   const global = links.flatMap(({ addr_info }) => addr_info.filter(({ scope }) => scope === "global"));
   return [...new Set(global.map(({ local }) => local))].toSorted((a, b) => familyOf(a) - familyOf(b));
 }
@@ -38,14 +38,14 @@ export const familyOf = (address: string): 4 | 6 => (address.includes(":") ? 6 :
 /** The network namespace of a pod, a node or a machine outside the cluster, in which this process opens sockets. */
 export class Host {
   readonly name: string;
-  readonly links: readonly Link[];
+  readonly links: readonly IpInterface[];
   /** The interface that leads to the rest of the cluster. */
-  readonly uplink: Link;
+  readonly uplink: IpInterface;
   readonly #path: string;
   readonly #namespace: number;
   readonly #listeners: number[] = [];
 
-  private constructor(name: string, path: string, links: readonly Link[]) {
+  private constructor(name: string, path: string, links: readonly IpInterface[]) {
     this.name = name;
     this.links = links;
     this.uplink = must(
@@ -59,7 +59,7 @@ export class Host {
   /** Opens the network namespace at `path` and reads its interfaces. The caller closes the host. */
   static async open(name: string, path: string): Promise<Host> {
     const { stdout } = await execa`nsenter --net=${path} ip -json -details address`;
-    return new Host(name, path, JSON.parse(stdout) as Link[]);
+    return new Host(name, path, JSON.parse(stdout) as IpInterface[]);
   }
 
   /** Returns the uplink's address of one IP family. */
@@ -84,7 +84,7 @@ export class Host {
   }
 
   /** Sends an Ethernet frame, as a process with NET_RAW can. */
-  sendFrame(frame: Buffer, { ifindex }: Link = this.uplink): void {
+  sendFrame(frame: Buffer, { ifindex }: IpInterface = this.uplink): void {
     const fd = runInNamespace(this.#namespace, () => openPacketSocket({ device: ifindex, ethertype: 0 }));
     try {
       writeSync(fd, frame);

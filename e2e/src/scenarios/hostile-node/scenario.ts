@@ -18,10 +18,10 @@ import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts"
 import { claimAddresses } from "./claims.ts";
 import { forgeFlows, poseAsBulrush } from "./flows.ts";
 import { listTunnels, sendThroughServices, sendToTunnels, spoofFromOutside, spoofFromPods } from "./forgeries.ts";
-import { Testbed } from "./testbed.ts";
+import { HostileNodeTestbed } from "./testbed.ts";
 
 /** Runs all attacks, also after one has succeeded. Throws an error that describes every failure. */
-async function attack(testbed: Testbed, options: ScenarioOptions): Promise<ScenarioFigures> {
+async function attack(testbed: HostileNodeTestbed, options: ScenarioOptions): Promise<ScenarioFigures> {
   await testbed.changePolicy();
   await testbed.waitUntilConnected();
   await testbed.checkVictims();
@@ -65,7 +65,7 @@ export async function installAndAttack(
   network: Network,
   options: ScenarioOptions,
 ): Promise<ScenarioFigures> {
-  using testbed = await Testbed.deploy(cluster, network);
+  using testbed = await HostileNodeTestbed.deploy(cluster, network);
   return await attack(testbed, options);
 }
 

@@ -10,7 +10,7 @@ import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { addNodes, BULRUSH_PODS, installChart, isBuiltIn, type Network } from "../../harness/real-cluster/install.ts";
 import { CLUSTER_IPS, NODE_PORT, pod } from "../../harness/real-cluster/workloads.ts";
 import { bulrushctl } from "../mistakes/clients.ts";
-import { familyOf, Host, type Link } from "./host.ts";
+import { familyOf, Host, type IpInterface } from "./host.ts";
 import { assertNone, type Probe, Probes } from "./probes.ts";
 
 export const HOSTILE_NODE = "node-3";
@@ -41,7 +41,7 @@ const OTHER_TUNNELS = {
 };
 
 /** Returns whether a link is one of `OTHER_TUNNELS`. */
-export const isOtherTunnel = ({ ifname }: Link): boolean => ifname.startsWith("other");
+export const isOtherTunnel = ({ ifname }: IpInterface): boolean => ifname.startsWith("other");
 
 export interface Pod {
   readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
@@ -110,7 +110,7 @@ async function install(cluster: Cluster, network: Network): Promise<void> {
 }
 
 /** A cluster of three nodes with Bulrush, pods and a policy, and the checks of its traffic. */
-export class Testbed implements Disposable {
+export class HostileNodeTestbed implements Disposable {
   readonly cluster: Cluster;
   readonly hosts: Readonly<Record<HostName, Host>>;
   readonly nodes: readonly Host[];
@@ -129,7 +129,7 @@ export class Testbed implements Disposable {
     this.probes = new Probes(listeners, hosts[HOSTILE_NODE]);
   }
 
-  static async deploy(cluster: Cluster, network: Network): Promise<Testbed> {
+  static async deploy(cluster: Cluster, network: Network): Promise<HostileNodeTestbed> {
     await install(cluster, network);
     const paths = new Map([["outside", `/proc/${cluster.controlPlane.pid}/ns/net`]]);
     for (const { name, sandbox } of cluster.nodes) paths.set(name, `/proc/${sandbox.pid}/ns/net`);
@@ -139,7 +139,7 @@ export class Testbed implements Disposable {
       paths.set(each.metadata.name, `${root}/proc/${readFileSync(`${task}/init.pid`, "utf8")}/ns/net`);
     }
     const hosts = await Promise.all([...paths].map(async ([name, path]) => [name, await Host.open(name, path)]));
-    return new Testbed(cluster, Object.fromEntries(hosts) as Record<HostName, Host>);
+    return new HostileNodeTestbed(cluster, Object.fromEntries(hosts) as Record<HostName, Host>);
   }
 
   /** Sends an ordinary datagram. */

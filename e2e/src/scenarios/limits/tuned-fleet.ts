@@ -6,7 +6,7 @@ import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
-import { TyphaProcesses } from "./typha-processes.ts";
+import { TyphaReplicas } from "./typha-replicas.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { helmBinary } from "../../harness/real-cluster/tools.ts";
@@ -39,7 +39,7 @@ export class TunedFleet {
   readonly replicas: number;
   readonly clients: SyncClient[] = [];
   readonly #isQuick: boolean;
-  #typhas: TyphaProcesses | undefined;
+  #typhas: TyphaReplicas | undefined;
   #podTemplate: unknown;
 
   constructor(kube: KubeServer, isQuick: boolean) {
@@ -48,7 +48,7 @@ export class TunedFleet {
     this.replicas = isQuick ? 2 : 3;
   }
 
-  get typhas(): TyphaProcesses {
+  get typhas(): TyphaReplicas {
     return must(this.#typhas, "the started Typhas");
   }
 
@@ -66,7 +66,7 @@ export class TunedFleet {
       TYPHA_CONNECTIONREBALANCEBELOWLIMIT: "false",
       ...(this.#isQuick && { TYPHA_K8SSERVICEPOLLINTERVALSECS: "0.5" }),
     };
-    this.#typhas = new TyphaProcesses(directory, (index) => ({ ...env, TYPHA_REPLICANAME: `typha-${index}` }));
+    this.#typhas = new TyphaReplicas(directory, (index) => ({ ...env, TYPHA_REPLICANAME: `typha-${index}` }));
     for (let index = 0; index < this.replicas; index++) {
       this.typhas.start(index);
       await admin.create(sliceOf(`typha-${index}`, this.typhas.address(index).port, true, NAMESPACE));

@@ -3,10 +3,10 @@ import { createHash } from "node:crypto";
 import { NODE_LOCAL_DNS, nodeLocalScript } from "../../harness/real-cluster/node-local-dns.ts";
 import { PORT } from "./host.ts";
 import { type Checks, probes } from "./probes.ts";
-import { callPlugin, type CniResult, type Pod, type Testbed } from "./testbed.ts";
+import { callPlugin, type CniResult, type Pod, type NeighborsTestbed } from "./testbed.ts";
 
 /** A pod's IPv6 packets for another node's host port or node port keep their source, and travel outside the tunnel. */
-export async function dualStackK3s({ router, nodes, server }: Testbed): Promise<Checks> {
+export async function dualStackK3s({ router, nodes, server }: NeighborsTestbed): Promise<Checks> {
   for (const node of nodes) {
     await node.shell("ip6tables -t nat -F FLANNEL-POSTRTG");
     await router.shell(`ip route add ${node.podCidrs[1]} via ${node.addresses[1]}`);
@@ -15,7 +15,7 @@ export async function dualStackK3s({ router, nodes, server }: Testbed): Promise<
 }
 
 /** The pods of the nested cluster have the addresses of `client` and `server`, and its nodes route them directly. */
-export function nestedKind(bridgeNetfilter: number): (testbed: Testbed) => Promise<Checks> {
+export function nestedKind(bridgeNetfilter: number): (testbed: NeighborsTestbed) => Promise<Checks> {
   return async ({ nodes: [node], client, server }) => {
     await node.shell(`
       sysctl -q net.bridge.bridge-nf-call-ip{,6}tables=${bridgeNetfilter}
@@ -56,7 +56,7 @@ export async function attachEksPod(pod: Pod): Promise<CniResult> {
   };
 }
 
-export function eks({ router, nodes, client, server }: Testbed): Promise<Checks> {
+export function eks({ router, nodes, client, server }: NeighborsTestbed): Promise<Checks> {
   const pods = [client, server].flatMap((pod) => [
     ...probes(pod, router.addresses.slice(0, 1), PORT),
     ...nodes.flatMap(({ addresses }) => probes(pod, [addresses[0]], PORT, ["tcp"])),
@@ -64,14 +64,14 @@ export function eks({ router, nodes, client, server }: Testbed): Promise<Checks>
   return Promise.resolve({ pods });
 }
 
-export async function nodeLocalDns({ nodes: [node], client }: Testbed): Promise<Checks> {
+export async function nodeLocalDns({ nodes: [node], client }: NeighborsTestbed): Promise<Checks> {
   await node.shell(nodeLocalScript("add", [NODE_LOCAL_DNS]));
   await node.serve(`${NODE_LOCAL_DNS}:53`);
   return { pods: probes(client, [NODE_LOCAL_DNS], 53), own: probes(node, [NODE_LOCAL_DNS], 53) };
 }
 
 /** Nothing listens on the mesh's port, so a connection succeeds only through both proxies. */
-export async function sidecar({ client, server }: Testbed): Promise<Checks> {
+export async function sidecar({ client, server }: NeighborsTestbed): Promise<Checks> {
   const [MESH_PORT, PROXY_PORT, PROXY_USER] = [9080, 15_001, 1337];
   const address = server.addresses[0] ?? "";
   const redirect = `-p tcp --dport ${MESH_PORT} -j REDIRECT --to-ports ${PROXY_PORT}`;
@@ -84,7 +84,7 @@ export async function sidecar({ client, server }: Testbed): Promise<Checks> {
 }
 
 /** Only `peer` listens on these ports, so that no other host can answer. */
-export async function multicast({ client, peer }: Testbed): Promise<Checks> {
+export async function multicast({ client, peer }: NeighborsTestbed): Promise<Checks> {
   const groups = ["224.0.0.251:5353", "239.255.255.250:1900", "[ff02::fb]:5354"];
   const BROADCAST_PORT = 137;
   for (const address of [...groups, BROADCAST_PORT]) await peer.serve(address);
@@ -101,7 +101,7 @@ export async function multicast({ client, peer }: Testbed): Promise<Checks> {
 const REMOTE = "203.0.113.1";
 
 /** Adds a host that node-1 reaches only through routing table 100, which `rules` must select. */
-async function routeByRules({ nodes: [node], client }: Testbed, rules: string): Promise<Checks> {
+async function routeByRules({ nodes: [node], client }: NeighborsTestbed, rules: string): Promise<Checks> {
   const remote = await node.nest("remote", [REMOTE]);
   await node.shell(`
     ip link add vpn0 up type veth peer name eth0 netns remote
@@ -115,7 +115,7 @@ async function routeByRules({ nodes: [node], client }: Testbed, rules: string): 
   return { pods: probes(client, [REMOTE], 443), own: probes(node, [REMOTE], 443) };
 }
 
-export function wgQuick(testbed: Testbed): Promise<Checks> {
+export function wgQuick(testbed: NeighborsTestbed): Promise<Checks> {
   return routeByRules(
     testbed,
     `ip rule add not fwmark 51820 table 100
@@ -126,7 +126,7 @@ export function wgQuick(testbed: Testbed): Promise<Checks> {
   );
 }
 
-export function markRouting(testbed: Testbed): Promise<Checks> {
+export function markRouting(testbed: NeighborsTestbed): Promise<Checks> {
   return routeByRules(
     testbed,
     `ip rule add fwmark 1 table 100

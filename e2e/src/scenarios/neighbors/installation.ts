@@ -9,7 +9,7 @@ import { type Env, Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 import { CHART, containerOf, envOf, render } from "../../tests/deploy/chart.ts";
 import type { Host } from "./host.ts";
-import type { Testbed } from "./testbed.ts";
+import type { NeighborsTestbed } from "./testbed.ts";
 
 const ADMIN = "--admin http://127.0.0.1:9097";
 
@@ -26,11 +26,11 @@ async function chartSettings(values: string | undefined): Promise<Env> {
 
 /** Bulrush on a testbed: an agent on each node, and a Typha on the router that reads a directory. */
 export class Installation {
-  readonly #testbed: Testbed;
+  readonly #testbed: NeighborsTestbed;
   readonly #manifests: string;
   readonly #agents: Program[] = [];
 
-  constructor(testbed: Testbed) {
+  constructor(testbed: NeighborsTestbed) {
     this.#testbed = testbed;
     this.#manifests = join(testbed.directory, "manifests");
   }

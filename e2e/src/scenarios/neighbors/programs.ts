@@ -10,11 +10,11 @@ import { hostAddresses, POD_CIDRS } from "../../harness/real-cluster/addresses.t
 import { echoProgram, tailscalePrograms } from "../../harness/real-cluster/tools.ts";
 import { Host, PORT } from "./host.ts";
 import { type Checks, probes } from "./probes.ts";
-import { type Node, NODE_PORT, type Testbed } from "./testbed.ts";
+import { type Node, NODE_PORT, type NeighborsTestbed } from "./testbed.ts";
 
 const onEach = (nodes: readonly Node[], script: string) => Promise.all(nodes.map((node) => node.shell(script)));
 
-export async function tailscale({ router, nodes, client }: Testbed): Promise<Checks> {
+export async function tailscale({ router, nodes, client }: NeighborsTestbed): Promise<Checks> {
   const bin = await tailscalePrograms();
   const control = `http://${router.addresses[0]}:9911`;
   await router.daemon(`${bin}/tailnet ${router.addresses[0]}`);
@@ -33,7 +33,7 @@ export async function tailscale({ router, nodes, client }: Testbed): Promise<Che
   return { pods: probes(client, nodes[1].internalIps, PORT), own: probes(nodes[0], nodes[1].internalIps, PORT) };
 }
 
-export async function podman({ router, nodes: [node, other], server }: Testbed): Promise<Checks> {
+export async function podman({ router, nodes: [node, other], server }: NeighborsTestbed): Promise<Checks> {
   const PUBLISHED_PORT = 8081;
   const container = new Host("container", node.sandbox, ["10.89.0.2"], true);
   const command = "podman --storage-driver=vfs --cgroup-manager=cgroupfs --events-backend=none --runtime=crun";
@@ -71,7 +71,7 @@ function guideManifests({ name, addresses }: Node): Resource[] {
   return parseAllDocuments(text).map((document) => document.toJS() as Resource);
 }
 
-export async function docker({ router, nodes: [node, other], server }: Testbed): Promise<Checks> {
+export async function docker({ router, nodes: [node, other], server }: NeighborsTestbed): Promise<Checks> {
   /** The guide's policy allows the first published port. It also allows the port on which the container listens. */
   const [ALLOWED_PORT, DENIED_PORT] = [443, 8081];
   const container = new Host("container", node.sandbox, ["10.89.0.2"], true);
@@ -118,7 +118,7 @@ export async function docker({ router, nodes: [node, other], server }: Testbed):
 /** The ports that a host firewall opens: the nodes' own server, and flannel's. */
 const OPEN_PORTS = [`${PORT}/tcp`, `${PORT}/udp`, "8472/udp"];
 
-async function firewallChecks({ router, nodes }: Testbed, reload: string): Promise<Checks> {
+async function firewallChecks({ router, nodes }: NeighborsTestbed, reload: string): Promise<Checks> {
   const CLOSED_PORT = 81;
   await nodes[0].serve(CLOSED_PORT);
   return {
@@ -128,7 +128,7 @@ async function firewallChecks({ router, nodes }: Testbed, reload: string): Promi
   };
 }
 
-export async function firewalld(testbed: Testbed): Promise<Checks> {
+export async function firewalld(testbed: NeighborsTestbed): Promise<Checks> {
   const start = async (node: Node): Promise<void> => {
     await node.shell(`
       iptables-save >rules.v4; ip6tables-save >rules.v6
@@ -148,7 +148,7 @@ export async function firewalld(testbed: Testbed): Promise<Checks> {
   return firewallChecks(testbed, "firewall-cmd --reload; iptables-restore rules.v4; ip6tables-restore rules.v6");
 }
 
-export async function ufw(testbed: Testbed): Promise<Checks> {
+export async function ufw(testbed: NeighborsTestbed): Promise<Checks> {
   await onEach(
     testbed.nodes,
     `cp /usr/share/ufw/{ufw.conf,iptables/*.rules} /etc/ufw
@@ -162,7 +162,7 @@ export async function ufw(testbed: Testbed): Promise<Checks> {
   return firewallChecks(testbed, "ufw reload");
 }
 
-export async function keepalived({ router, nodes, client }: Testbed): Promise<Checks> {
+export async function keepalived({ router, nodes, client }: NeighborsTestbed): Promise<Checks> {
   const [address] = hostAddresses(100);
   for (const node of nodes) {
     await node.shell("echo 0 >/run/preference");
@@ -196,7 +196,7 @@ export async function keepalived({ router, nodes, client }: Testbed): Promise<Ch
   };
 }
 
-export async function frr({ nodes }: Testbed): Promise<Checks> {
+export async function frr({ nodes }: NeighborsTestbed): Promise<Checks> {
   for (const [node, other] of [nodes, [nodes[1], nodes[0]]] as const) {
     await node.shell("mkdir /run/frr; echo frrvty:x:999:root >>/etc/group");
     for (const daemon of ["zebra", "bfdd"]) {

@@ -13,7 +13,7 @@ import { Installation } from "./installation.ts";
 import type { Checks, Probe } from "./probes.ts";
 import type { Setup } from "./setup.ts";
 import { SETUPS } from "./setups.ts";
-import { Testbed } from "./testbed.ts";
+import { NeighborsTestbed } from "./testbed.ts";
 
 const DENY_ALL = {
   apiVersion: "networking.k8s.io/v1",
@@ -41,7 +41,7 @@ async function expectTraffic(phase: string, checks: readonly Checks[], podsPass:
   assert.ok(wrong.length === 0, `Unexpected results ${phase}:\n  ${wrong.join("\n  ")}`);
 }
 
-async function check(setup: Setup, testbed: Testbed): Promise<void> {
+async function check(setup: Setup, testbed: NeighborsTestbed): Promise<void> {
   const packages = SETUPS.flatMap((other) => other.packages ?? []);
   await testbed.start(setup.packages && (await debianPackageTree("neighbors", packages)));
   const neighbor = await setup.start(testbed);
@@ -69,7 +69,7 @@ async function check(setup: Setup, testbed: Testbed): Promise<void> {
 }
 
 /** Returns the last lines of each log, without Bulrush's routine messages. */
-function logTails({ directory }: Testbed): string {
+function logTails({ directory }: NeighborsTestbed): string {
   const tails = globSync("*/*.log", { cwd: directory }).flatMap((file) => {
     const lines = readFileSync(join(directory, file), "utf8").split("\n");
     const notable = lines.filter((line) => line !== "" && !line.includes('"level":"info"'));
@@ -91,7 +91,7 @@ export const neighbors: Scenario = {
     await prepareLabBundle();
     const failed: string[] = [];
     for (const setup of setups) {
-      const testbed = new Testbed(setup);
+      const testbed = new NeighborsTestbed(setup);
       try {
         await check(setup, testbed);
         progress(`${setup.name}: passed`);

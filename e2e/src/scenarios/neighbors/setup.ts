@@ -1,5 +1,5 @@
 import type { Checks } from "./probes.ts";
-import type { PodOptions, Testbed } from "./testbed.ts";
+import type { PodOptions, NeighborsTestbed } from "./testbed.ts";
 
 /** A row in the table of setups. */
 export interface Setup extends PodOptions {
@@ -18,5 +18,5 @@ export interface Setup extends PodOptions {
   /** The chart's values file, without its extension. */
   readonly values?: string;
   /** Starts the neighbor on nodes whose pods are running. */
-  start(testbed: Testbed): Promise<Checks>;
+  start(testbed: NeighborsTestbed): Promise<Checks>;
 }

@@ -91,7 +91,7 @@ function nodePortScript(backend: string): string {
     ${iptables} -t nat -A POSTROUTING -m mark --mark 0x4000/0x4000 -j MASQUERADE`;
 }
 
-export class Testbed {
+export class NeighborsTestbed {
   readonly directory: string = tempDirectory();
   readonly router: Host = new Host("router", this.#sandbox("router"), hostAddresses(1));
   readonly nodes: readonly [Node, Node] = [new Node(1, this.#sandbox("node-1")), new Node(2, this.#sandbox("node-2"))];

@@ -23,7 +23,7 @@ import type { Scenario } from "../scenario.ts";
 import { OUTAGES, QUICK_OUTAGES } from "./outages.ts";
 import { isOpen, MODES, type Mode } from "./policies.ts";
 import { failuresOf, formatTimings, type Target, targetsOf } from "./report.ts";
-import { type Observation, type Size, Testbed } from "./testbed.ts";
+import { type Observation, type Size, NoHarmTestbed } from "./testbed.ts";
 
 export const FULL: Size = { singly: 11, reused: 4, burst: 60 };
 export const QUICK: Size = { singly: 3, reused: 3, burst: 8 };
@@ -40,7 +40,7 @@ function assertNone(failures: readonly string[], condition: string): void {
 }
 
 /** Runs the workloads on a cluster without Bulrush. Throws unless everything works and every packet arrives. */
-export async function runWithout(testbed: Testbed, size: Size): Promise<Observation[]> {
+export async function runWithout(testbed: NoHarmTestbed, size: Size): Promise<Observation[]> {
   progress("Without Bulrush");
   const baseline = await testbed.run("no-policy", size);
   assertNone(failuresOf(baseline, "no-policy"), "without Bulrush");
@@ -49,7 +49,7 @@ export async function runWithout(testbed: Testbed, size: Size): Promise<Observat
 
 /** Runs the workloads in each policy mode and prints the comparison. Throws if a client failed or a packet leaked. */
 export async function runWith(
-  testbed: Testbed,
+  testbed: NoHarmTestbed,
   size: Size,
   baseline: readonly Observation[],
   modes: readonly Mode[],
@@ -70,7 +70,7 @@ export async function runWith(
 }
 
 /** Starts clients without a policy during each outage in `names`. Throws if a client failed or lost a packet. */
-export async function runOutages(testbed: Testbed, names: readonly string[]): Promise<void> {
+export async function runOutages(testbed: NoHarmTestbed, names: readonly string[]): Promise<void> {
   const failures: string[] = [];
   for (const [name, outage] of OUTAGES) {
     if (!names.includes(name)) continue;
@@ -116,13 +116,13 @@ async function runPlan(plan: Plan, size: Size, baselines: Map<Network, Observati
   if (compares && isBuiltIn(network) && !baselines.has("ptp"))
     await withCluster(async (cluster) => {
       await addNodes(cluster, "ptp", 2);
-      baselines.set("ptp", await runWithout(await Testbed.deploy(cluster), size));
+      baselines.set("ptp", await runWithout(await NoHarmTestbed.deploy(cluster), size));
     });
   return withCluster(
     async (cluster) => {
       await addNodes(cluster, network, 2);
       if (isBuiltIn(network)) await install(cluster, network);
-      const testbed = await Testbed.deploy(cluster);
+      const testbed = await NoHarmTestbed.deploy(cluster);
       if (!isBuiltIn(network)) {
         if (compares) baselines.set(network, await runWithout(testbed, size));
         await install(cluster, network);

@@ -75,7 +75,7 @@ async function agentCpuMsOf({ sandbox }: ClusterNode): Promise<number> {
 }
 
 /** Runs the clients against one server, on a cluster of two nodes that has a pod network. */
-export class Testbed {
+export class NoHarmTestbed {
   readonly #cluster: Cluster;
   readonly #node: ClusterNode;
   readonly #server: readonly string[];
@@ -89,13 +89,13 @@ export class Testbed {
     this.#server = server;
   }
 
-  static async deploy(cluster: Cluster): Promise<Testbed> {
+  static async deploy(cluster: Cluster): Promise<NoHarmTestbed> {
     await cluster.importImage(await buildImage());
     await cluster.apply(...FIXTURE);
     await cluster.wait("condition=Ready", "pods", "--all");
     await cluster.waitForDns();
     const addresses = await cluster.kubectl("get", "pod/server", "--output=jsonpath={.status.podIPs[*].ip}");
-    return new Testbed(cluster, addresses.split(" "));
+    return new NoHarmTestbed(cluster, addresses.split(" "));
   }
 
   /** Replaces the policies with those of `mode`, runs every stage, and removes the clients. */

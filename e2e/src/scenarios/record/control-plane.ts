@@ -20,7 +20,7 @@ const TYPHA_HEALTH_PORT = 9098;
 const KUBERNETES = { DATASTORE_TYPE: "kubernetes", KUBECONFIG: join(DIRECTORY, "kubeconfig") };
 
 /** A real API server and a Typha that requires each client's token, in the namespace that routes between the nodes. */
-export class ControlPlane {
+export class RecordControlPlane {
   readonly network: LabNetwork;
   readonly admin: KubeAdmin;
   readonly tls: SyncTls = issueSyncTls();
@@ -43,7 +43,7 @@ export class ControlPlane {
   }
 
   /** Must run in a lab, whose end also ends these processes. */
-  static async start(): Promise<ControlPlane> {
+  static async start(): Promise<RecordControlPlane> {
     mkdirSync(DIRECTORY);
     const network = new LabNetwork();
     execFileSync("ip", ["address", "add", `${API_ADDRESS}/32`, "dev", "lo"]);
@@ -55,7 +55,7 @@ export class ControlPlane {
     await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: NAMESPACE } });
     for (const name of ["bulrush-agent", "bulrush-manager"])
       await admin.create({ apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace: NAMESPACE } });
-    const plane = new ControlPlane(network, admin);
+    const plane = new RecordControlPlane(network, admin);
     const isReady = async (): Promise<boolean> => (await fetchReadiness(TYPHA_HEALTH_PORT)).ready;
     await waitFor("Typha is ready", isReady, plane.typha.whileRunning);
     return plane;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { must } from "@bulrush/base";
-import type { Site } from "./site.ts";
+import type { RecordSite } from "./site.ts";
 
 /** The API server rounds a pod's creation time down to a second, and a pod is created before it runs. */
 const SLACK_PER_POD_MS = 3000;
@@ -22,7 +22,7 @@ function expectWithin(subject: string, value: number, least: number, most: numbe
  * Compares the coverage with the ledger. Only the time without an agent may be lost: the agents hold their flows while
  * the manager is away. Returns the observed share.
  */
-export async function expectCoverage(site: Site, { startedMs, untilMs, blind }: Facts): Promise<number> {
+export async function expectCoverage(site: RecordSite, { startedMs, untilMs, blind }: Facts): Promise<number> {
   const { ledger, namespace } = site;
   const { coverage, toMs } = must((await site.query())[0], "a running manager");
   const { fromMs, runningMs, observedMs } = must(

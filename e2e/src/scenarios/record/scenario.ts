@@ -5,10 +5,10 @@ import { waitFor } from "@bulrush/testkit";
 import { prepareLabBundle } from "../../harness/bundle.ts";
 import { preparePostgres, skipWithoutPostgres } from "../../harness/postgres-server.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
-import { ControlPlane } from "./control-plane.ts";
+import { RecordControlPlane } from "./control-plane.ts";
 import { expectCoverage } from "./coverage.ts";
 import { postgres, sqlite } from "./databases.ts";
-import { Site, type SiteNode } from "./site.ts";
+import { RecordSite, type SiteNode } from "./site.ts";
 import { UploadService } from "./upload-service.ts";
 
 const WORKLOADS = ["web", "api", "db", "cache"];
@@ -19,16 +19,16 @@ const OUTAGE = { full: { rounds: 10, roundMs: 60_000 }, quick: { rounds: 2, roun
 /** The time for which one agent is stopped. */
 const BLIND_MS = { full: 30_000, quick: 5000 };
 
-const nodeAt = ({ nodes }: Site, index: number): SiteNode => must(nodes[index % nodes.length], "a node");
+const nodeAt = ({ nodes }: RecordSite, index: number): SiteNode => must(nodes[index % nodes.length], "a node");
 
 /** Lets every workload call every other. Each pair has its own port, and its own number of connections. */
-async function callAll(site: Site, firstPort: number): Promise<void> {
+async function callAll(site: RecordSite, firstPort: number): Promise<void> {
   for (const [i, { from, to }] of PAIRS.entries())
     await site.connect(site.pod(from), site.pod(to), firstPort + i, 1 + (i % 4));
 }
 
 /** Waits until every replica has exactly the calls of one set, or of all. Returns the number of unknown ends. */
-function waitForRecord(site: Site, firstPort?: number): Promise<number> {
+function waitForRecord(site: RecordSite, firstPort?: number): Promise<number> {
   const ports = firstPort === undefined ? undefined : PAIRS.map((_, i) => firstPort + i);
   const check = async (): Promise<number> =>
     Math.max(...(await site.query()).map((answer) => site.ledger.expectRecorded(answer, ports)));
@@ -36,21 +36,21 @@ function waitForRecord(site: Site, firstPort?: number): Promise<number> {
 }
 
 /** Replaces a workload's pod as a rolling update does. */
-async function replacePod(site: Site, workload: string, node: SiteNode): Promise<void> {
+async function replacePod(site: RecordSite, workload: string, node: SiteNode): Promise<void> {
   const old = site.pods.get(workload);
   await site.run(await site.schedule(workload, node));
   if (old !== undefined) await site.delete(old);
 }
 
-async function replacePods(site: Site, shift: number): Promise<void> {
+async function replacePods(site: RecordSite, shift: number): Promise<void> {
   for (const [i, workload] of WORKLOADS.entries()) await replacePod(site, workload, nodeAt(site, i + shift));
 }
 
-const startManagers = (site: Site): Promise<unknown> =>
+const startManagers = (site: RecordSite): Promise<unknown> =>
   Promise.all(site.nodes.slice(0, site.database.replicas).map((node) => site.startManager(node)));
 
 /** Drains each node to a new one, and deletes it. */
-async function replaceNodes(site: Site): Promise<void> {
+async function replaceNodes(site: RecordSite): Promise<void> {
   const oldNodes = [...site.nodes];
   for (const old of oldNodes) {
     const node = await site.addNode();
@@ -67,7 +67,7 @@ async function replaceNodes(site: Site): Promise<void> {
 }
 
 /** Kills the replica that handles an upload. The agent gets no response either way, so it has to send it again. */
-async function killDuringUpload(site: Site, when: "beforeCommit" | "afterCommit"): Promise<void> {
+async function killDuringUpload(site: RecordSite, when: "beforeCommit" | "afterCommit"): Promise<void> {
   const intercepted = site.service.intercept(PORTS[when], async (address, forward) => {
     const node = must(
       site.nodes.find((each) => each.address === address),
@@ -93,7 +93,7 @@ async function killDuringUpload(site: Site, when: "beforeCommit" | "afterCommit"
  * Replaces every pod, so that each address goes to another workload. The new pods are created before the last calls to
  * the old ones, so their creation times do not tell who had an address.
  */
-async function swapAddresses(site: Site): Promise<void> {
+async function swapAddresses(site: RecordSite): Promise<void> {
   const old = WORKLOADS.map((workload) => site.pod(workload));
   const heirs = [];
   for (const [i, { node, address }] of old.entries())
@@ -107,7 +107,7 @@ async function swapAddresses(site: Site): Promise<void> {
   await callAll(site, PORTS.outage);
 }
 
-async function stopManagers(site: Site, { rounds, roundMs }: typeof OUTAGE.full): Promise<void> {
+async function stopManagers(site: RecordSite, { rounds, roundMs }: typeof OUTAGE.full): Promise<void> {
   const before = [...site.pods.values()];
   for (const node of site.nodes) if (node.manager !== undefined) await site.stopManager(node, "SIGTERM");
   for (let round = 0; round < rounds; round++) await Promise.all([swapAddresses(site), sleep(roundMs)]);
@@ -116,7 +116,7 @@ async function stopManagers(site: Site, { rounds, roundMs }: typeof OUTAGE.full)
   await waitForRecord(site, PORTS.outage);
 }
 
-async function loseReplica(site: Site): Promise<void> {
+async function loseReplica(site: RecordSite): Promise<void> {
   await callAll(site, PORTS.regular);
   await site.stopManager(nodeAt(site, 0), "SIGKILL");
   await replacePods(site, 1);
@@ -126,7 +126,7 @@ async function loseReplica(site: Site): Promise<void> {
 }
 
 /** Stops an agent for a while, in which nothing connects. Returns the running time of its pods meanwhile. */
-async function blindNode(site: Site, durationMs: number): Promise<{ leastMs: number; mostMs: number }> {
+async function blindNode(site: RecordSite, durationMs: number): Promise<{ leastMs: number; mostMs: number }> {
   const node = nodeAt(site, 0);
   const pods = [...site.pods.values()].filter((pod) => pod.node === node).length;
   const startMs = Date.now();
@@ -136,7 +136,11 @@ async function blindNode(site: Site, durationMs: number): Promise<{ leastMs: num
   return { leastMs: pods * durationMs, mostMs: pods * (Date.now() - startMs) };
 }
 
-async function runSite(plane: ControlPlane, site: Site, options: ScenarioOptions): Promise<ScenarioFigures> {
+async function runSite(
+  plane: RecordControlPlane,
+  site: RecordSite,
+  options: ScenarioOptions,
+): Promise<ScenarioFigures> {
   const form = options.quick ? "quick" : "full";
   const step = (text: string): void => options.progress(`[${process.uptime().toFixed(0)}s] ${site.namespace}: ${text}`);
   const { namespace, ledger } = site;
@@ -192,12 +196,12 @@ export const record: Scenario = {
   prepare: () => Promise.all([prepareLabBundle(), preparePostgres()]),
   async run(options) {
     const { only = ["sqlite", "postgres"] } = options;
-    const plane = await ControlPlane.start();
+    const plane = await RecordControlPlane.start();
     // The sites share the API server and Typha, and run concurrently, so that the outage passes only once.
     const sites = only.map(async (name, index) => {
       assert.ok(name === "sqlite" || name === "postgres", `--only is '${name}', expected sqlite or postgres`);
       const database = name === "sqlite" ? sqlite() : await postgres();
-      const site = new Site(plane, index + 1, database, await UploadService.start(plane.tls));
+      const site = new RecordSite(plane, index + 1, database, await UploadService.start(plane.tls));
       const figures = await runSite(plane, site, options).catch((cause: unknown) => {
         throw new Error(`${name}: ${messageOf(cause)}\n${site.logs()}`, { cause });
       });

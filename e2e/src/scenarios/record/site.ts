@@ -15,7 +15,7 @@ import { deviceOf } from "../../harness/lab/network.ts";
 import { type Probe, Prober } from "../../harness/lab/prober.ts";
 import { MANAGER_HEALTH_PORT, MANAGER_PORT } from "../../harness/manager.ts";
 import { Program } from "../../harness/program.ts";
-import { type ControlPlane, DIRECTORY } from "./control-plane.ts";
+import { type RecordControlPlane, DIRECTORY } from "./control-plane.ts";
 import type { Database } from "./databases.ts";
 import { Ledger, type LedgerPod, WARM_UP_PORT } from "./ledger.ts";
 import type { UploadService } from "./upload-service.ts";
@@ -53,20 +53,20 @@ const addressOf = (text: string) => must(parseAddress(text), text);
  * The nodes, agents and pods that report to the managers of one database. The pods have one namespace, which is named
  * after the database. The site plays the scheduler, the kubelets and the CNI plugin.
  */
-export class Site {
+export class RecordSite {
   readonly database: Database;
   readonly service: UploadService;
   readonly ledger: Ledger;
   readonly nodes: SiteNode[] = [];
   /** The running pod of each workload. */
   readonly pods: Map<string, SitePod> = new Map();
-  readonly #plane: ControlPlane;
+  readonly #plane: RecordControlPlane;
   readonly #number: number;
   readonly #prober = new Prober({ connectTimeoutMs: 30_000 });
   #serial = 0;
 
   /** @param number Separates the addresses of the sites. */
-  constructor(plane: ControlPlane, number: number, database: Database, service: UploadService) {
+  constructor(plane: RecordControlPlane, number: number, database: Database, service: UploadService) {
     this.#plane = plane;
     this.#number = number;
     this.database = database;

@@ -22,7 +22,7 @@ export const DATASTORE_ADDRESS = "10.96.0.1";
 const TYPHA_TOKEN = "typha-token";
 
 /** One process's own path to the datastore: `client -> tcp -> proxy -> datastore`. */
-export interface Link {
+export interface DatastoreLink {
   readonly env: Env;
   readonly tcp: FaultProxy;
   readonly proxy: ApiProxy | EtcdProxy;
@@ -37,7 +37,7 @@ export interface Datastore {
   readonly server: Daemon;
   /** Parts of the paths or keys that are watched for the kinds of the workload. */
   readonly watches: Readonly<Record<"policies" | "pods" | "sets", string>>;
-  link(client: "typha" | "agent"): Promise<Link>;
+  link(client: "typha" | "agent"): Promise<DatastoreLink>;
   put(resource: Resource): Promise<unknown>;
   delete(resource: Resource): Promise<unknown>;
   /** Prepares an empty datastore. */

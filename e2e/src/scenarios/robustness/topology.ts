@@ -11,7 +11,7 @@ import { LabCluster } from "../../harness/lab/cluster.ts";
 import { bindMount, mountTmpfs } from "../../harness/lab/posix.ts";
 import { type Env, Program } from "../../harness/program.ts";
 import { typhaTlsEnv } from "../../harness/tls.ts";
-import { DATASTORE_ADDRESS, type Datastore, type Link } from "./datastores.ts";
+import { DATASTORE_ADDRESS, type Datastore, type DatastoreLink } from "./datastores.ts";
 import { nodeResources, REMOTE } from "./workload.ts";
 
 /** The nodes whose agents use Typha. They find it through its Service, or on etcd, through a name with two addresses. */
@@ -26,7 +26,7 @@ const SERVICE = "calico-typha";
 /** A Typha process that can be restarted, with the proxies on both sides of it. */
 export class Replica {
   readonly name: string;
-  readonly link: Link;
+  readonly link: DatastoreLink;
   /** The proxy through which the agents connect. */
   readonly front: FaultProxy;
   readonly address: string;
@@ -38,7 +38,7 @@ export class Replica {
   readonly #file: string;
   #program: Program | undefined;
 
-  constructor(index: number, link: Link, front: FaultProxy, directory: string, env: Env) {
+  constructor(index: number, link: DatastoreLink, front: FaultProxy, directory: string, env: Env) {
     this.name = `typha-${index}`;
     this.link = link;
     this.front = front;
@@ -114,7 +114,7 @@ export class Topology {
   readonly nodes: readonly string[];
   readonly replicas: readonly Replica[];
   /** The links of the replicas, and the one that the agents share. */
-  readonly links: readonly Link[];
+  readonly links: readonly DatastoreLink[];
   readonly #directory: string;
   #isStopped = false;
 

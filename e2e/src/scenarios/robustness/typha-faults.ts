@@ -5,7 +5,7 @@ import { REPOSITORY } from "../../harness/paths.ts";
 import { clientTlsParameters } from "../../harness/tls.ts";
 import { verifyingPlan } from "../../load/load-plan.ts";
 import { runLoad } from "../../load/run-load.ts";
-import type { Datastore, Link } from "./datastores.ts";
+import type { Datastore, DatastoreLink } from "./datastores.ts";
 import type { Fault } from "./fault.ts";
 import type { Run } from "./run.ts";
 import { type Replica, TYPHA_NODES } from "./topology.ts";
@@ -15,7 +15,7 @@ const FOREVER = Number.POSITIVE_INFINITY;
 const LAG_MS = 20_000;
 
 /** Damages a replica's link to the datastore. */
-type Impairment = (link: Link, watches: Datastore["watches"]) => void;
+type Impairment = (link: DatastoreLink, watches: Datastore["watches"]) => void;
 
 const hang =
   (kind: keyof Datastore["watches"], onlyOpen = false): Impairment =>

@@ -16,7 +16,7 @@ const FIRST_HEALTH_PORT = 9298;
  * Runs `bulrush-typha` processes on one datastore with mutual TLS. Their ports are fixed, so the test must run in a
  * private network namespace.
  */
-export class TyphaProcesses {
+export class TyphaReplicas {
   /** TLS settings for clients of these Typhas. */
   readonly tls: TLSParameters;
   readonly #workDir: string;
