@@ -10,6 +10,7 @@ import { StatusReporter } from "./status/status-reporter.ts";
 import { TunnelAddresses } from "./tunnel/tunnel-addresses.ts";
 import { WireguardKeys } from "./tunnel/wireguard-keys.ts";
 
+/** Time to publish a WireGuard public key, after which the attempt fails. */
 const WRITE_TIMEOUT_MS = 30_000;
 /** Timeout for reconciling tunnel addresses, including waits for other writers of the same IPAM records. */
 const RECONCILE_TIMEOUT_MS = 120_000;

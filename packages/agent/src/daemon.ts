@@ -30,6 +30,7 @@ import { notifySystemd } from "./report/notify-systemd.ts";
 import { chooseSource } from "./source/choose-source.ts";
 
 const PROGRAM = "bulrush-agent";
+/** Time for the whole shutdown, after which the remaining steps are skipped. */
 const STOP_TIMEOUT_MS = 10_000;
 
 /**

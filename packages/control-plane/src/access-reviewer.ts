@@ -19,9 +19,12 @@ export interface UserInfo {
  * path, because Kubernetes lets every user get non-resource URLs under /api.
  */
 export const ADMIN_PERMISSION = { verb: "get", group: "bulrush.io", resource: "typha-admin" };
+/** A token or access review fails if the API server is silent for this long. */
 export const REVIEW_TIMEOUT_MS = 4000;
 export const REVIEW_CACHE_MS = 10_000;
+/** Concurrent access reviews. A further one is refused, or replaces one of the tenant with the most. */
 const MAX_REVIEWS = 64;
+/** Cached results of access reviews. Beyond this number, the oldest is evicted. */
 const MAX_CACHED = 4096;
 
 /**

@@ -23,7 +23,9 @@ interface Options {
   readonly namespace: string;
 }
 
+/** Concurrent token reviews. A further one is refused, or replaces one of the namespace or address with the most. */
 const MAX_REVIEWS = 16;
+/** Cached authenticated tokens. Beyond this number, the oldest is evicted. */
 const MAX_CACHED = 256;
 const BUSY: Decision = { status: 429, error: "Too many pending token reviews; try again" };
 

@@ -20,6 +20,7 @@ export interface AdminServerOptions {
   readonly logger: Logger;
 }
 
+/** Open admin API connections. Beyond this number, the address with the most loses its oldest. */
 const MAX_CONNECTIONS = 1024;
 const LOOPBACK_HOSTS: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "[::1]"]);
 

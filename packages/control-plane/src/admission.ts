@@ -59,6 +59,7 @@ const ownershipReview = v.object({
 
 /** An API server may truncate a warning after 256 characters, and drops the warnings beyond 4,096 in total. */
 const MAX_WARNING_LENGTH = 256;
+/** Findings listed as the errors, or as the warnings, of one admission response. The rest are left out. */
 const MAX_MESSAGES = 10;
 
 /** Returns the request of an AdmissionReview in JSON, or undefined if the body is not one. */

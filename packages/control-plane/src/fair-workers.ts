@@ -29,6 +29,7 @@ export interface WorkerTask {
 
 /** An owner has one thread at a time, so the other one is left for everyone else. */
 const THREADS = 2;
+/** Running and waiting tasks of one owner. A further task is rejected with HTTP 429. */
 const MAX_TASKS_PER_OWNER = 64;
 
 /**
@@ -123,9 +124,11 @@ export class FairWorkers {
     if (this.#isStopped) return;
     const { script, heapMiB, logger } = this.#options;
     const thread = workerpool.pool(fileURLToPath(script), {
+      // Each pool is a single thread, which runs one task at a time.
       maxWorkers: 1,
       workerType: "thread",
       workerTerminateTimeout: 1,
+      // V8 collects garbage instead of growing the thread's young generation beyond this size.
       workerThreadOpts: { resourceLimits: { maxOldGenerationSizeMb: heapMiB, maxYoungGenerationSizeMb: 24 } },
     });
     this.#threads.add(thread);

@@ -48,6 +48,7 @@ export interface WebhookOptions extends FairWorkersOptions {
   readonly onUnauthorized: () => void;
 }
 
+/** Open webhook connections. Beyond this number, the address with the most loses its oldest. */
 const MAX_CONNECTIONS = 256;
 /** Fits two versions of the largest object that an API server accepts, unless they are padded with escapes. */
 const MAX_BODY_BYTES = 7 * 1024 * 1024;

@@ -51,6 +51,7 @@ const FIELDS: Readonly<Record<string, Field>> = {
 const HOST_VARIABLES = ["HOME", "KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "FELIX_INTERFACEPREFIX"] as const;
 
 const KIND = "CalicoAPIConfig";
+/** Size of the datastore's configuration file. A larger file is rejected. */
 const MAX_BYTES = 1 << 20;
 
 /**

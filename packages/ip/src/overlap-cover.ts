@@ -8,6 +8,7 @@ import { maxPrefixLength, parseCidr } from "./cidr.ts";
 type Key = bigint;
 
 const IPV6_MARKER = 1n << 136n;
+/** A chunk with more keys is split in half. */
 const MAX_CHUNK_KEYS = 512;
 
 /**

@@ -12,9 +12,13 @@ import { KubeError, networkError, statusError } from "./errors.ts";
 import type { KubeTransport } from "./transport.ts";
 
 const PROTOCOL = "v4.channel.k8s.io";
+/** The WebSocket handshake fails if the API server is silent for this long. */
 const HANDSHAKE_TIMEOUT_MS = 15_000;
+/** Size of one received WebSocket message. A larger message fails the stream. */
 const MAX_MESSAGE_BYTES = 1024 * 1024;
+/** Received messages that wait for the reader. Beyond this number, the WebSocket is paused. */
 const MAX_QUEUED_MESSAGES = 64;
+/** Approximate length of error text that is read from the API server. The rest is discarded. */
 const MAX_ERROR_LENGTH = 64 * 1024;
 const FORWARD_CHANNEL = { data: 0, error: 1 };
 const EXEC_CHANNEL = { stdout: 1, stderr: 2, status: 3 };

@@ -40,13 +40,18 @@ interface KubeResponse {
   readonly body: AsyncIterable<Buffer>;
 }
 
+/** Longest wait for a response to start, and the default wait for each chunk of its body. The request then fails. */
 const TIMEOUT_MS = 60_000;
 /**
  * Idle time before TCP keepalive starts. libuv sends 10 probes, 1 s apart, so a dead peer is detected in about 25 s.
  */
 const TCP_KEEPALIVE_MS = 15_000;
-/** The pool covers an agent's concurrent writes to its pods, so that a burst does not repeat TLS handshakes. */
+/**
+ * The pool covers an agent's concurrent writes to its pods, so that a burst does not repeat TLS handshakes. Further
+ * idle connections are closed.
+ */
 const POOL = { keepAlive: true, maxFreeSockets: 16 };
+/** Default size limit of a response that is read whole. A larger response fails the request. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 const MIN_CHUNK_BYTES = 1024;
 

@@ -28,6 +28,7 @@ export class SelectorError extends CodedError {
   }
 }
 
+/** Characters of the selector that a parse error quotes. Longer text is truncated. */
 const MAX_EXCERPT_LENGTH = 24;
 
 /** Quotes the input at `position` for an error message, truncated to {@link MAX_EXCERPT_LENGTH} characters. */

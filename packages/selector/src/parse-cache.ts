@@ -8,6 +8,7 @@ import { type SelectorResult, tryParseSelector } from "./selector.ts";
  * text to about 4 MB.
  */
 const GENERATION_SIZE = 2048;
+/** A longer selector is parsed each time instead of being cached. */
 const MAX_LENGTH = 512;
 
 interface Entry {

@@ -22,7 +22,7 @@ export interface SelectorBounds {
   readonly maxDepth: number;
 }
 
-/** The limits that validators apply to user-written selectors. */
+/** The limits that validators apply to user-written selectors. A longer or deeper one fails to parse. */
 export const AUTHORED_BOUNDS: SelectorBounds = { maxLength: 65_536, maxDepth: 100 };
 
 /**

@@ -24,7 +24,7 @@ import {
   type Welcome,
 } from "@bulrush/proto";
 
-/** The delay between searches for another server while the current one is stale. */
+/** The delay between searches for another server while the current one is stale. It grows up to `maxMs`. */
 const STALE_RETRY = { initialMs: 30_000, maxMs: 5 * 60_000 };
 /** The minimum interval between warnings about unrecognized keys. */
 const BAD_KEY_WARNING_MS = 5 * 60_000;
@@ -122,6 +122,7 @@ class Client implements SyncClient {
       knownServers: () => this.#servers.known,
     });
     this.#clientId = randomId(options.random);
+    // With a larger backlog, reading pauses until it is half this size, except while a snapshot is held.
     this.#maxPending = options.maxPendingUpdates ?? 5000;
     this.#state = new StateTracker(options, this.#stream);
     this.#reports = new ReportSender(this.#stream.acks, clock);

@@ -2,6 +2,7 @@ import { readKV, type SyncStatus, type Update, type Value } from "@bulrush/model
 import type { BufferedUpdate, DedupeBuffer } from "./dedupe-buffer.ts";
 import type { SyncClientCallbacks } from "./options.ts";
 
+/** Updates delivered in one batch. The rest follow in later batches. */
 const MAX_BATCH = 100;
 /** The number of batches to deliver before yielding to the event loop. */
 const BATCHES_PER_YIELD = 10;

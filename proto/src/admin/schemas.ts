@@ -163,6 +163,7 @@ export const forecast = v.object({
 });
 export type LimitForecast = Infer<typeof forecast>;
 
+/** KVs in one comparison request. A request with more is invalid. */
 const MAX_COMPARED = 10_000;
 
 const comparedKV = v.union([

@@ -25,6 +25,7 @@ const SMALL_BODY_BYTES = 32 * 1024;
 
 /** Limits on the compressor's output chunk size. Most bodies shrink to less than a third. */
 const MIN_CHUNK_BYTES = 1024;
+/** Size of one output buffer of the compressor. Larger output takes several buffers. */
 const MAX_CHUNK_BYTES = 64 * 1024;
 
 /** Compresses with zstd. Sizes output chunks to the body, because allocation dominates the cost for small frames. */

@@ -39,7 +39,9 @@ export function lifetimeOf({ createdAtMs, isTerminating, finalAddresses }: Updat
 /** Update types, indexed by their number on the wire. */
 const UPDATE_TYPES: readonly UpdateType[] = ["unknown", "new", "updated", "deleted"];
 
+/** Characters in a KV's path. A longer path fails to encode or decode. */
 const MAX_PATH = 2048;
+/** Characters in a KV's revision. A longer revision fails to encode or decode. */
 const MAX_REVISION = 256;
 
 /** Encodes each KV as `[path, value, revision, update type, lifetime?]`. Throws a ProtoError if a client would reject the list. */

@@ -5,6 +5,7 @@ import { list, text, uint } from "./schema.ts";
 
 /** The maximum size of each field of a problem in a report, in UTF-8 bytes. */
 const PROBLEM_LIMITS = { kind: 64, subject: 320, message: 800, remedy: 800 } as const;
+/** Problems listed in one protection report. The rest are only counted. */
 const MAX_PROTECTION_PROBLEMS = 5;
 
 /** A condition on a node that an operator should know about. `kind` and `subject` identify it. */

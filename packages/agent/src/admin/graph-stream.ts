@@ -7,9 +7,11 @@ import { type Logger, type Reply, textReply } from "@bulrush/runtime";
 import type { LiveDataplane } from "../pipeline/live-dataplane.ts";
 import { replay } from "../pipeline/replay.ts";
 
+/** Concurrent readers of the graph stream. A further reader gets HTTP 429. */
 const MAX_READERS = 4;
 /** Limit on the fields and list items that wait for a reader, besides the batch being written and the newest one. */
 const MAX_BACKLOG_VALUES = 250_000;
+/** A reader that leaves a write blocked for this long is disconnected. */
 const WRITE_TIMEOUT_MS = 30_000;
 /** Number of characters that are encoded per turn of the event loop. */
 const CHUNK_LENGTH = 16_384;

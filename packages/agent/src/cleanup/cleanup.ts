@@ -39,6 +39,7 @@ import { statusPrefix } from "../status/status-keys.ts";
 import { findRunningAgent, isAgentRunning, POLL_MS, probeFelix } from "./running-agent.ts";
 
 const EXIT = { clean: 0, failed: 1, badSettings: 2, agentRunning: 3 } as const;
+/** Time for each cleanup step in the datastore, after which the step fails. */
 const DATASTORE_TIMEOUT_MS = 30_000;
 /** Where bulrush-bgp keeps BIRD's configuration and the passwords. */
 const BGP_DIRECTORY = "/run/bulrush/bgp";

@@ -7,7 +7,9 @@ import { type Clock, sleep } from "@bulrush/base";
 import type { Logger } from "@bulrush/runtime";
 
 const SOCKET_PREFIX = "bulrush-agent.running.";
+/** Time for Felix's health port to respond, after which Felix counts as absent. */
 const PROBE_TIMEOUT_MS = 5000;
+/** Time to wait for Calico's Felix to stop. If it is still running then, the agent does not start. */
 const FELIX_EXIT_TIMEOUT_MS = 30_000;
 /** Interval between checks for another policy agent. */
 export const POLL_MS = 250;

@@ -5,6 +5,7 @@ import { type FelixConfig, isStandalone, STANDALONE_FAILSAFE_PORTS } from "@bulr
 import { datastoreOf } from "../source/datastore-writer.ts";
 
 const SSHD_CONFIG = "/etc/ssh/sshd_config";
+/** Number of sshd configuration files that are read. Further included files are ignored. */
 const MAX_SSHD_FILES = 100;
 
 /** Returns the defaults that differ on a standalone host, by setting name. Returns none for any other host. */

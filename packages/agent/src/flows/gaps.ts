@@ -5,6 +5,7 @@ export type Gap = Omit<FlowGap, "node">;
 
 /** Like gaps that are at most this far apart become one. */
 const JOIN_MS = 10_000;
+/** Gaps kept in one group. Beyond this number, gaps that are close in time are merged. */
 const MAX_PER_GROUP = 10;
 /** Beyond this number of gaps, those of further namespaces count for the whole node. */
 const MAX_GAPS = 200;

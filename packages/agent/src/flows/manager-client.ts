@@ -21,8 +21,11 @@ import type { SourceOptions } from "../source/source.ts";
 const UPLOAD_PORT = 5474;
 /** Name of the upload port in the manager's Service. */
 const PORT_NAME = "uploads";
+/** Time to open a TCP connection to the manager, after which the upload attempt fails. */
 const CONNECT_TIMEOUT_MS = 5000;
+/** Time for one upload, including its response, after which the attempt fails. */
 const REQUEST_TIMEOUT_MS = 30_000;
+/** A larger response body from the manager is treated as empty. */
 const MAX_RESPONSE_BYTES = 1024 * 1024;
 /** The statuses for which the upload itself is at fault. A refused token or a wrong address can be corrected. */
 const FINAL_STATUSES: ReadonlySet<number> = new Set([400, 413, 422]);

@@ -12,6 +12,7 @@ const MAX_SPOOL_BYTES = 16 * 1024 * 1024;
 const BATCH_BYTES = { stored: 256 * 1024, taken: 640 * 1024 } as const;
 /** Longer than a flow takes from its first packet to the spool. */
 const CHANGE_MEMORY_MS = 45_000;
+/** Addresses whose change of owner is tracked. Beyond this number, a change counts for every address. */
 const MAX_CHANGES = 16_384;
 
 /** Flows for one upload. */

@@ -3,7 +3,9 @@ import { putRecent } from "@bulrush/base";
 import type { RepeatedFlow, UploadedFlow, UploadReceipt } from "@bulrush/proto/flows";
 import type { Batch } from "./spool.ts";
 
+/** Cached tickets for repeated flows. Beyond this number, the least recently used is evicted. */
 const MAX_TICKETS = 8192;
+/** A longer ticket from the manager is not cached. */
 const MAX_TICKET_LENGTH = 256;
 
 /** The flows of a batch as they are sent, and the cache's key for each. */

@@ -9,6 +9,7 @@ import { callRecordOf } from "./gate.ts";
 
 /** Time for the runtime to finish a pod's setup with the previous configuration, or to reach the gate in a teardown. */
 const GRACE_MS = 5000;
+/** Sandboxes that are watched for a teardown. Further ones are not tracked. */
 const MAX_SANDBOXES = 1024;
 /** The result of the `loopback` plugin, which containerd runs for every sandbox, independently of the pod network. */
 const LOOPBACK_RESULT = /^cni-loopback-.+-lo$/;

@@ -6,6 +6,7 @@ import type { HealthAggregator, HealthReporter } from "@bulrush/runtime";
 
 const DATAPLANE_REPORTER = "InternalDataplaneMainLoop";
 const REPORT_INTERVAL_MS = 10_000;
+/** The calculation graph counts as unhealthy after this long without a health report. */
 const GRAPH_TIMEOUT_MS = 30_000;
 /** Liveness timeout of the dataplane until the DataplaneWatchdogTimeout setting overrides it. */
 const WATCHDOG_MS = 90_000;

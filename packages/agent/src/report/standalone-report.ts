@@ -8,7 +8,9 @@ import { canonicalAddress } from "@bulrush/ip";
 import { objectName } from "@bulrush/model";
 import type { DirectoryTracker } from "../source/directory-tracker.ts";
 
+/** Invalid manifest files that are reported as problems. The rest are left out. */
 const MAX_MANIFEST_PROBLEMS = 20;
+/** Other nodes named in the hint for a host that has no HostEndpoint. The rest are left out. */
 const MAX_NAMED_NODES = 3;
 
 /**

@@ -26,6 +26,7 @@ const LISTED_KINDS = [
   "MissingKernelFeature",
   "UnknownPod",
 ];
+/** Notices of one kind in a report to Typha. The rest are left out. */
 const MAX_PER_KIND = 3;
 
 /**

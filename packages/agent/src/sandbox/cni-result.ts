@@ -3,6 +3,7 @@ import * as v from "valibot";
 
 /** The name of a pod's primary interface. Other attachments, such as those of Multus, have files of their own. */
 const PRIMARY_INTERFACE = "eth0";
+/** A CNI result with more distinct addresses is ignored. */
 const MAX_ADDRESSES = 16;
 
 const objectName = v.pipe(v.string(), v.regex(/^[a-z0-9][a-z0-9.-]{0,252}$/));

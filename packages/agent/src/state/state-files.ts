@@ -42,6 +42,7 @@ export const MANIFESTS_DIRECTORY = "manifests";
 /** Holds the flow spool. */
 export const FLOWS_DIRECTORY = "flows";
 const SET_ASIDE_PREFIX = "rejected.";
+/** Updates in one record of a state file. A larger batch is split into several records. */
 export const MAX_RECORD_UPDATES = 500;
 /** Compression has a fixed cost per record, which the small deltas of pod churn do not repay. */
 const COMPRESS_FROM_BYTES = 4096;

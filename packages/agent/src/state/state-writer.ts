@@ -21,6 +21,7 @@ import {
   type UpdateHandler,
 } from "./state-files.ts";
 
+/** Size of the base file, checked after it is written. Saving a larger state fails with `AGENT_STATE_WRITE`. */
 const MAX_BASE_BYTES = 2 * 1024 * 1024 * 1024;
 const DEFAULT_MIN_JOURNAL_BYTES = 4 * 1024 * 1024;
 

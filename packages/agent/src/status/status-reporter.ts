@@ -25,6 +25,7 @@ export interface StatusReporterOptions extends Runtime {
 }
 
 const FIRST_REPORT_MS = 10_000;
+/** Time for one operation on the status store, after which it fails. */
 const WRITE_TIMEOUT_MS = 30_000;
 /** Number of reporting ticks between resyncs with the stored endpoint statuses, before 10% jitter. */
 const RESYNC_TICKS = 180;

@@ -7,6 +7,7 @@ import { ALL_VALUES, splitRanges, type Traffic } from "./traffic-set.ts";
 
 /** Maximum number of distinct destination port ranges to evaluate per protocol. */
 const MAX_PORT_CLASSES = 500;
+/** Source port classes evaluated per protocol. With more, the result is marked incomplete. */
 const MAX_SOURCE_PORT_CLASSES = 8;
 
 const PORT_PROTOCOLS = ["tcp", "udp", "sctp"] as const;

@@ -10,6 +10,7 @@ import { UNSET } from "./variables.ts";
 
 /** These limits end the listing of a chart whose links or dependencies form a cycle or multiply its files. */
 const MAX_ENTRIES = 10_000;
+/** Characters in a path within a chart. A longer path is reported as a chart with too many files. */
 const MAX_PATH_LENGTH = 500;
 /** Matches the values files of a chart's environments, such as `values-prod.yaml`. */
 export const ENVIRONMENT_FILE: RegExp = /^(?:values[-_./][^/]+|[^/]+[-_.]values)\.ya?ml$/;

@@ -11,8 +11,11 @@ export type Outcome = { readonly output: string } | { readonly error: string };
 /** The files of a directory by relative path: the absolute path of a file to copy, or a text. */
 export type Files = ReadonlyMap<string, string | { readonly text: string }>;
 
+/** A renderer that runs for longer is stopped, and the rendering fails. */
 const TIMEOUT_MS = 120_000;
+/** A renderer that writes more to its standard output is stopped, and the rendering fails. */
 const MAX_OUTPUT_BYTES = 128 * 1024 * 1024;
+/** Characters of a renderer's error message. Only the end of a longer message is kept. */
 const MAX_ERROR_LENGTH = 1_000;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 /**

@@ -7,6 +7,7 @@ import { CodedError, hasCode, messageOf } from "@bulrush/base";
 import { replaceFile } from "@bulrush/base/files";
 import { type BirdRoute, type BirdState, parseRoutes, parseState } from "./replies.ts";
 
+/** A check of BIRD's configuration fails after this long, and a command fails after this long without output. */
 const TIMEOUT_MS = 10_000;
 /** A session takes about 50 lines. */
 const MAX_REPLY_LINES = 500_000;

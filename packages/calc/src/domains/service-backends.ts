@@ -4,7 +4,9 @@ import { NAMESPACE_LABEL, sameValue, type StringMap } from "@bulrush/model";
 import { internLabel, type LabelSet, labelValue } from "../labels/label-set.ts";
 import { addressOf, NO_NETS } from "../sets/nets.ts";
 
+/** Addresses in one list of Service backends. The rest are left out. */
 const MAX_BACKENDS = 1000;
+/** A Service whose selector text is longer is treated as having no selector. */
 const MAX_SELECTOR_LENGTH = 2048;
 /** Maximum number of distinct Service selectors that are evaluated for one pod. A pod with more backs no Service. */
 const MAX_CANDIDATES = 64;

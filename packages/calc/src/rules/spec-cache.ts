@@ -12,6 +12,7 @@ import {
 
 /** Limits on the number and total text length of cached selectors and IP set IDs. A full cache is cleared. */
 const MAX_ENTRIES = 1 << 15;
+/** Total length of the cache's keys. Beyond it, the cache is cleared. */
 const MAX_CHARACTERS = 1 << 22;
 
 /** Caches parsed selectors and IP set IDs, because thousands of rules often repeat a few selectors. */

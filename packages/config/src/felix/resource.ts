@@ -6,6 +6,7 @@ import { FELIX_TABLE } from "./table.ts";
 
 const ANNOTATION = /^config\.projectcalico\.org\/(.*)$/s;
 const SETTING_NAME = /^[\w.-]+$/;
+/** Characters of a value that a message quotes. Longer text is truncated. */
 const MAX_QUOTED_LENGTH = 120;
 
 /** A FelixConfiguration that has not been validated. */

@@ -16,6 +16,7 @@ import type { SettingType } from "../setting.ts";
 import { int, listOf, matching, oneOf, optional, refine, stringType, text } from "../types.ts";
 
 const UINT32_MAX = 0xffff_ffff;
+/** Routing tables in all ranges together. A setting with more is invalid. */
 const MAX_ROUTE_TABLES = 65_535;
 /** Maximum number of route table ranges, which bounds the cost of the CEL rule that sums them. */
 const MAX_TABLE_RANGES = 1000;

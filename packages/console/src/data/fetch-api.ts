@@ -1,3 +1,4 @@
+/** Time for a JSON request, including its response body, after which it is aborted. */
 const JSON_TIMEOUT_MS = 30_000;
 
 /** Calls the manager's API. For an HTTP error status, throws an Error with the server's message and the status as its cause. */

@@ -8,6 +8,7 @@ import type { WorkerRequest, WorkerResponse } from "./messages.ts";
 
 /** A repeated query reloads only after this multiple of the last load time, because a large cluster always changes. */
 const PAUSE_RATIO = 5;
+/** Time to download the snapshot, after which the download is aborted. */
 const DOWNLOAD_TIMEOUT_MS = 300_000;
 
 interface Loaded {

@@ -15,6 +15,7 @@ import type { FlowInput } from "./flow-input.ts";
 import { listPermitted, type PermittedTraffic } from "./permitted.ts";
 import { type ListedTier, listPolicies } from "./policy-list.ts";
 
+/** Pods listed when no node is selected. The rest are left out. */
 const MAX_PODS = 1000;
 
 interface ListedPod {

@@ -26,6 +26,7 @@ export interface PermittedTraffic {
   readonly incomplete: readonly string[];
 }
 
+/** Bounds on the work and the result of computing permitted connections. Beyond them, the result is incomplete. */
 const LIMITS = { maxSteps: 1_000_000, maxConnections: 10_000 } as const;
 /** With more workloads, each namespace other than the selected one is a single peer. */
 const MAX_WORKLOADS = 60;

@@ -31,6 +31,7 @@ export interface ListedPolicy {
   readonly egress: readonly string[] | null;
 }
 
+/** Endpoints named as examples for one policy. The rest are only counted. */
 const MAX_EXAMPLES = 20;
 
 /**

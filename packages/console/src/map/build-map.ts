@@ -33,6 +33,7 @@ export interface TrafficMap {
 const MAX_SERVERS = 8;
 /** If a box has more unused sources than this, they share one box. Otherwise an open port would connect every pair. */
 const MAX_UNUSED_SOURCES = 3;
+/** An edge with more ports is labeled with their number instead. */
 const MAX_LISTED_PORTS = 2;
 
 const OUTSIDE = {

@@ -25,11 +25,13 @@ const FAST = {
   "elk.layered.crossingMinimization.greedySwitch.type": "OFF",
   "elk.spacing.edgeEdge": "3",
 };
+/** A map with more edges gets the fast layout, in one direction only. */
 const MAX_CAREFUL_EDGES = 100;
 /** The width of the map's frame on a laptop, divided by its height. */
 const ASPECT_RATIO = 1.6;
 /** In pixels, for both sides together. */
 const BOX_PADDING = { x: 18, y: 10 };
+/** A longer name is split into two lines, if it has a place to break. */
 const MAX_LINE_LENGTH = 16;
 
 const ruler = new OffscreenCanvas(0, 0).getContext("2d");

@@ -2,6 +2,7 @@ import { select } from "d3-selection";
 import { type D3ZoomEvent, zoom, zoomIdentity, zoomTransform } from "d3-zoom";
 import { useLayoutEffect, useMemo } from "preact/hooks";
 
+/** Fitting a small map to the view enlarges it by at most this factor. */
 const MAX_FIT_SCALE = 1.15;
 /** At this scale, names are 11 pixels high. */
 const READABLE_SCALE = 0.74;

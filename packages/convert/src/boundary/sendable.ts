@@ -3,9 +3,14 @@ import type { KeyValue } from "../v1/converter.ts";
 
 // Size limits that ensure the sync protocol can carry every key-value pair. Typha's wire-agreement test checks them
 // against the protocol's own limits.
+
+/** Size of one value. A larger value is rejected as unsendable. */
 const MAX_VALUE_BYTES = 15 * 1024 * 1024;
+/** Characters in a key's path. A longer key is rejected as unsendable. */
 const MAX_PATH_LENGTH = 2048;
+/** Nesting depth of a value. A deeper value is rejected as unsendable. */
 const MAX_DEPTH = 32;
+/** Fields of one object. A value with a larger object is rejected as unsendable. */
 const MAX_FIELDS = 65_535;
 const NUMBER_BYTES = 9;
 const STRING_HEADER_BYTES = 5;

@@ -26,6 +26,7 @@ import { podSelectorText } from "../kubernetes/label-selector.ts";
 /** Called for each invalid update, with a bounded list of validation issues and the recovery action taken. */
 type OnInvalid = (update: Update, issues: readonly Issue[], outcome: "fallback" | "removed") => void;
 
+/** Validation issues reported for one value. The rest are left out. */
 const MAX_REPORTED_ISSUES = 20;
 /** The recursion limit for v1 values. No v1 schema is nested this deeply. */
 const MAX_VALUE_DEPTH = 8;

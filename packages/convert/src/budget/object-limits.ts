@@ -13,7 +13,9 @@ import { chargeOf, isCharged, jsonBytes } from "./budget.ts";
 
 /** These bound the work of validation. */
 const MAX_VALUES = 200_000;
+/** Fields and list entries in a policy's spec. A policy with more is over budget. */
 const MAX_POLICY_VALUES = 80_000;
+/** Invalid fields in one object. Beyond this number, validation stops and the object is over budget. */
 const MAX_INVALID_FIELDS = 2500;
 /** The time to create kernel sets grows with the square of their number, and those of a policy are created at once. */
 const MAX_POLICY_SETS = 1000;
@@ -21,7 +23,9 @@ const MAX_POLICY_SETS = 1000;
 const MAX_CONVERTED_BYTES = 262_144;
 /** A label takes over ten times its stored size, and a list converts a whole page before the budget applies. */
 const MAX_LABELS = 1024;
+/** Addresses and allowed source prefixes of one pod. A pod with more is over budget. */
 const MAX_POD_ADDRESSES = 64;
+/** Pairs of an address and a named port of one pod. A pod with more is over budget. */
 const MAX_POD_PORTS = 1024;
 
 function check(amount: number, limit: number, unit: string): Issue | undefined {

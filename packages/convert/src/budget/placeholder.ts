@@ -41,6 +41,7 @@ const ENDPOINT_FIELDS = [
   "serviceAccountName",
 ];
 const IDENTITY_LABELS = [NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_NAME_LABEL];
+/** Labels that a placeholder keeps besides the identity labels. With more, it is marked as lacking labels. */
 const MAX_LABELS = 32;
 /**
  * Starts a label that only one placeholder has, for its quarantine policy to select. With a shared label, each such

@@ -19,6 +19,7 @@ import { convertHostEndpoint } from "../v1/endpoints.ts";
 
 type Interfaces = NonNullable<NodeSpec["interfaces"]>;
 
+/** A longer name of an automatic host endpoint is replaced by one made from its hash. */
 const MAX_NAME_LENGTH = 253;
 /** A kubelet can write the list of interfaces, and each can become an endpoint that other nodes receive. */
 const MAX_ENDPOINTS_PER_TEMPLATE = 64;

@@ -43,7 +43,9 @@ export function problemOf(
   });
 }
 
+/** Characters of a problem's message. Longer text is truncated. */
 const MAX_MESSAGE_LENGTH = 1000;
+/** Characters of a problem's kind, namespace, name and each part of its path. Longer text is truncated. */
 const MAX_NAME_LENGTH = 320;
 
 /**

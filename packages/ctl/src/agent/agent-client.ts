@@ -6,6 +6,7 @@ import { inputError } from "../errors.ts";
 import { readText } from "../fleet/admin-http.ts";
 
 export const DEFAULT_SOCKET = "/var/run/calico/bulrush-agent.sock";
+/** Time for a query to the agent, including its response body, after which the query fails. */
 const TIMEOUT_MS = 60_000;
 
 export const SOCKET_OPTION: OptionSpec = {

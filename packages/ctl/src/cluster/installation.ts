@@ -13,6 +13,7 @@ export const MANAGER_PODS = "app.kubernetes.io/name=bulrush,k8s-app=bulrush-mana
 export const AGENT_PODS = "app.kubernetes.io/name=bulrush,k8s-app in (bulrush-agent,bulrush-shadow)";
 
 const BINDING = "bulrush-typha";
+/** A request to find the installation or its pods fails if the API server is silent for this long. */
 const DISCOVERY_TIMEOUT_MS = 15_000;
 
 /** A release of the Bulrush chart in a cluster. */

@@ -7,6 +7,7 @@ import { request } from "./connection.ts";
 import { AGENT_PODS, findInstallation, type Installation, listPods } from "./installation.ts";
 import { checkNodeName, isRunning, podName, unreadyReason } from "./pods.ts";
 
+/** Time for a command in an agent's pod, after which it fails. */
 const TIMEOUT_MS = 120_000;
 
 /** Runs a parsed command in the agent pod that --node selects. Relays its output and returns its exit code. */

@@ -8,7 +8,9 @@ import { CONSOLE_TOKEN_KEY, ROUTES } from "@bulrush/proto/admin";
 import { inputError } from "../errors.ts";
 
 const HOST = "127.0.0.1";
+/** Open connections to the local proxy. Further ones are closed at once. */
 const MAX_CONNECTIONS = 64;
+/** Size of a flow query's body. A larger query is rejected. */
 const MAX_QUERY_BYTES = 64 * 1024;
 const SIGN_IN_PATH = "/sign-in";
 /** Moves the session key from the URL fragment, which browsers never send, to the console's token storage. */

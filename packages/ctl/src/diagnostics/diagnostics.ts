@@ -28,8 +28,10 @@ import {
   typhaSources,
 } from "./sources.ts";
 
+/** Nodes selected for the archive unless `--max-nodes` is set. The rest are left out. */
 const DEFAULT_MAX_NODES = 10;
 const CONCURRENCY = 4;
+/** Once the archive's contents exceed this size, sources not yet started are recorded as failed. */
 const MAX_TOTAL_BYTES = 512 * 1024 * 1024;
 const ROOT = "bulrush-diagnostics";
 

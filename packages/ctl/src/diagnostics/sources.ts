@@ -12,9 +12,13 @@ import type { AdminClient } from "../fleet/admin-client.ts";
 import { listResources } from "../store/list-resources.ts";
 import { withWriter } from "../store/with-writer.ts";
 
+/** Collecting an object or a log fails if the API server is silent for this long. */
 const TIMEOUT_MS = 30_000;
+/** Lines from the end of each container's log, and bytes of those lines. The rest is not collected. */
 const LOG_LIMITS = { tailLines: "5000", limitBytes: String(4 * 1024 * 1024) };
+/** Output of one command on a node, per stream. A longer report fails. */
 const MAX_REPORT_CHARACTERS = 16 * 1024 * 1024;
+/** Events collected from the installation's namespace. Further pages are not read. */
 const MAX_LISTED = 1000;
 const SETTINGS_KINDS = new Set(["ClusterInformation", "FelixConfiguration", "IPPool"]);
 

@@ -9,6 +9,7 @@ import * as v from "valibot";
 import type { Arguments } from "../cli/command.ts";
 import { inputError, usageError } from "../errors.ts";
 
+/** Size of the file that declares the environments. A larger file is an input error. */
 const MAX_BYTES = 1024 * 1024;
 
 const name = v.pipe(v.string(), v.nonEmpty());

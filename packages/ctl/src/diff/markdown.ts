@@ -12,12 +12,15 @@ const MAX_BYTES = 60_000;
 const NOTE_BYTES = 200;
 /** The shares of the table of recorded connections, and of the notes below it. */
 const REPLAY_BYTES = { rows: 20_000, notes: 5_000 };
+/** Default number of names shown in one list. The rest are only counted. */
 const MAX_NAMES = 20;
 /** A list takes no more names once it is this long, so that the summary always fits. */
 const MAX_LIST_LENGTH = 2_000;
+/** Default number of characters shown of a text, before escaping. Longer text is truncated. */
 const MAX_TEXT_LENGTH = 300;
 /** A reason names its inputs and its remedy. A list of reasons is limited after escaping. */
 const MAX_REASON_LENGTH = 1_000;
+/** Characters of one list of reasons. Reasons that do not fit are only counted. */
 const MAX_REASONS_LENGTH = 4_000;
 /** A report with at most this many rows is shown expanded. */
 const MAX_EXPANDED_ROWS = 15;

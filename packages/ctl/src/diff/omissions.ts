@@ -11,9 +11,11 @@ import { formatList, getOrInsert, truncate } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { policyKeyOf } from "@bulrush/model";
 
+/** Messages about changes that were not evaluated. The rest are only counted. */
 const MAX_MESSAGES = 100;
 /** These limit the inputs that one message names, so that a comment has room for the remedy. */
 const MAX_NAMES = 10;
+/** Characters of the list of names in one message. Longer text is truncated. */
 const MAX_NAMES_LENGTH = 600;
 
 const RENDER = "Print its manifests with a render command";

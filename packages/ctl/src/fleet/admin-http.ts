@@ -3,7 +3,9 @@ import { request as httpsRequest, type RequestOptions } from "node:https";
 import { hasCode, messageOf, readAtMost } from "@bulrush/base";
 import { inputError } from "../errors.ts";
 
+/** A request to the admin API fails after this long without data. */
 const TIMEOUT_MS = 20_000;
+/** Size of a response body that is read whole. A larger response fails the request. */
 const MAX_RESPONSE_BYTES = 256 * 1024 * 1024;
 
 /** A client for the API of one Typha or manager. Failed requests throw CTL_INPUT with the URL in the message. */

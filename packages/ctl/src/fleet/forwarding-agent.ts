@@ -4,6 +4,7 @@ import { callbackify } from "node:util";
 import { type ForwardedConnection, forwardPort } from "@bulrush/kube/pod-streams";
 import type { Installation } from "../cluster/installation.ts";
 
+/** Port-forwarded connections to one pod. Further requests wait for a free connection. */
 const MAX_CONNECTIONS = 8;
 
 /** Sends HTTP requests to a pod's port through the API server. It opens no local port, and reuses its connections. */

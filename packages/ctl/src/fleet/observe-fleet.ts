@@ -14,6 +14,7 @@ import { type AdminClient, anyTypha, findTyphas, type Replicas } from "./admin-c
 
 /** The poll interval grows from the first to the second value, because a large fleet's state is large. */
 const MIN_POLL_MS = 250;
+/** The interval between polls grows with the time waited, up to this value. */
 const MAX_POLL_MS = 3000;
 /** How often a wait prints its progress and looks for new Typha pods. */
 const PROGRESS_MS = 10_000;

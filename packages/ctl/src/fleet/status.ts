@@ -20,7 +20,9 @@ const FORMATS = ["text", "wide", "json", "yaml"] as const;
 type Format = (typeof FORMATS)[number];
 /** Keeps the default output on one screen. */
 const MAX_SHOWN_PER_KIND = 3;
+/** Namespaces in the isolation table. Only `-o wide` lists the rest. */
 const MAX_SHOWN_NAMESPACES = 10;
+/** How long `--wait` and `--probe` wait for a healthy fleet before they fail, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECONDS = 120;
 /** The probe pods start while the fleet is checked, and their image is the agent's, so they need no pull. */
 const MAX_PROBE_MS = 60_000;

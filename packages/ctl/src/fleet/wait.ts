@@ -27,7 +27,9 @@ import { waitAsTenant } from "./tenant-wait.ts";
 
 /** The size at which a compare request is full. Typha accepts four times that, which leaves room for its last key. */
 const MAX_REQUEST_BYTES = 256 * 1024;
+/** How long the command waits before it fails, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECS = 300;
+/** Problems of one kind that are printed. The rest are left out. */
 const MAX_SHOWN_PER_KIND = 20;
 /** The warnings that qualify a successful rollout. `status` shows the others. */
 const SHOWN_WARNINGS: ReadonlySet<string> = new Set([

@@ -28,6 +28,7 @@ const AGE_UNITS = [
   { suffix: "h", ms: 3_600_000 },
   { suffix: "m", ms: 60_000 },
 ];
+/** Lines that describe coverage gaps. The rest are replaced by a pointer to the JSON output. */
 const MAX_GAP_LINES = 10;
 
 /** The options that select the source and the period of the record. */

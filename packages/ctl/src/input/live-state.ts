@@ -30,6 +30,7 @@ import { affectsEnforcement, NO_FILE, reportProblems } from "./manifests.ts";
 import { rollbackNotes } from "./repository.ts";
 import { isDerived, type ListVisible, visibleDriver } from "./visible-driver.ts";
 
+/** Time to read the whole datastore, after which the command fails. */
 const TIMEOUT_MS = 600_000;
 /** The kinds on which a verdict depends. */
 const RELEVANT =

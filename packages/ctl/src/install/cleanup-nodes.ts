@@ -24,7 +24,9 @@ import { podName } from "../cluster/pods.ts";
 import { connect, FIELD_MANAGER, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
 import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
 
+/** How long the command waits for the nodes to be cleaned, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECONDS = 180;
+/** Time to wait for the probe pods to be deleted, after which cleanup proceeds anyway. */
 const MAX_PROBE_EXIT_MS = 20_000;
 
 export const cleanupNodes: Command = {

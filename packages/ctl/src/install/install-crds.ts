@@ -18,6 +18,7 @@ import { connect, FIELD_MANAGER, requestIfFound, waitFor } from "./kubernetes.ts
 // Write CRDs through the Kubernetes client's untyped API. Its typed API drops `enum`, `default` and `x-kubernetes-*`
 // from plain JSON.
 const CRDS = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" } as const;
+/** Time for the applied kinds to be served, and for the check for stored policies. After it, the command fails. */
 const DISCOVERY_TIMEOUT_MS = 120_000;
 
 interface AppliedKind {

@@ -7,6 +7,7 @@ import { inputError } from "../errors.ts";
 
 /** TCP ports of a probe pod. The chart's test policies name `allowed` and `denied`; `api` is on loopback. */
 export const PROBE_PORTS = { api: 8079, allowed: 8080, denied: 8081 } as const;
+/** Time for a probe's TCP connection to open, after which the attempt is abandoned. */
 const CONNECT_TIMEOUT_MS = 1000;
 
 /** The response to `GET /ADDRESS`: for each port of that address, "connected" or the reason for the failure. */

@@ -23,6 +23,7 @@ import { inputError, usageError } from "../errors.ts";
 import { type AdminClient, anyTypha, findTyphas } from "../fleet/admin-client.ts";
 import { printValue } from "../output/format.ts";
 
+/** How long `limits set` waits for every replica to use the new limits, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECONDS = 90;
 const POLL_MS = 500;
 

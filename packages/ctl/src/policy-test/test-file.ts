@@ -7,6 +7,7 @@ import { inputError } from "../errors.ts";
 
 /** Maximum number of flows per test, counting every combination of `from`, `to` and `ports`. */
 const MAX_FLOWS = 10_000;
+/** A test file with more tests is invalid. */
 const MAX_TESTS = 10_000;
 const NO_TESTS = 'no tests: expected a list under "tests"';
 

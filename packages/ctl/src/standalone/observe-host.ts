@@ -11,6 +11,7 @@ import { withProgress } from "../cli/progress.ts";
 import { withoutStoreFields } from "../store/exportable.ts";
 
 const POLL_MS = 250;
+/** Differing keys named in a `ManifestsDiffer` problem. The rest are only counted. */
 const MAX_NAMED_KEYS = 3;
 
 export interface HostView {

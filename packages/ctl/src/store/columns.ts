@@ -55,4 +55,5 @@ export function cellText(resource: Resource, path: string): string {
   return text.length > MAX_CELL ? `${text.slice(0, MAX_CELL - 3)}...` : text;
 }
 
+/** Characters in a table cell. Longer text is truncated and ends in "...". */
 const MAX_CELL = 60;

@@ -11,6 +11,7 @@ import { formatJson } from "../output/json.ts";
 import { withOutputFormat } from "../output/format.ts";
 import { settingOf, TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
 
+/** How long `--once` waits for the stream to be in sync before it fails, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECONDS = 60;
 
 export const watch: Command = withOutputFormat({

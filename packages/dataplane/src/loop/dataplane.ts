@@ -22,6 +22,7 @@ const HEARTBEAT_MS = 10_000;
 /** An idle dataplane applies a change immediately. After a burst, it applies changes once per interval. */
 const APPLY_BURST = 10;
 const APPLY_INTERVAL_MS = 100;
+/** Failures listed in one log entry. The rest are only counted. */
 const MAX_LOGGED_FAILURES = 10;
 /** Interval between probes of a kernel that lacks a required feature. */
 const PROBE_INTERVAL_MS = 60_000;

@@ -66,6 +66,7 @@ export class ManifestThread {
     const worker = new Worker(new URL(entry, import.meta.url), {
       name: "manifest",
       // By default, parsing a series of files grows the young generation to more than 100 MB.
+      // Beyond this size, V8 collects garbage instead.
       resourceLimits: { maxOldGenerationSizeMb: this.#limits.maxHeapMiB, maxYoungGenerationSizeMb: 24 },
     });
     const fail = (error: unknown): void => {

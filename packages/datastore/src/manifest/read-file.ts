@@ -2,7 +2,9 @@ import { promises as fs } from "node:fs";
 import { messageOf, readAtMost } from "@bulrush/base";
 import { type ParsedManifest, parseManifest } from "./parse.ts";
 
+/** Size of one manifest file. A larger file is reported as a problem and not parsed. */
 export const DEFAULT_MAX_FILE_BYTES: number = 16 * 1024 * 1024;
+/** Manifest files in one directory tree. Exceeding it is reported as a problem, and writers create no further file. */
 export const DEFAULT_MAX_FILES = 20_000;
 
 /** Parses the text of a manifest file. Must not throw. */

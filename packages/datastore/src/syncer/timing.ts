@@ -24,6 +24,7 @@ export const SHORT_WATCHES = { initial: 5, max: 160 } as const;
 export const PROBE_INTERVAL_MS = 30_000;
 /** Minimum interval between the probes of one kind, which waiting clients can cause. */
 export const MIN_PROBE_INTERVAL_MS = 3000;
+/** Time for one probe of the datastore, after which it counts as failed. */
 export const PROBE_TIMEOUT_MS = 10_000;
 /** How long routine errors (an expired revision or HTTP 429) must persist before they are logged as warnings. */
 export const ROUTINE_ERROR_GRACE_MS = 60_000;

@@ -53,7 +53,9 @@ const DAY_MS = 86_400_000;
 const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
 /** Limit per kind, so that one tenant's invalid objects cannot hide a missing agent. */
 const MAX_PROBLEMS_PER_KIND = 50;
+/** Problems listed for the fleet, errors first. The rest are only counted. */
 const MAX_PROBLEMS = 500;
+/** Nodes or objects named in one problem's message. The rest are only counted. */
 const MAX_NAMES = 20;
 /** The requests have this much headroom, so an autoscaled cluster may exceed its size a little without a warning. */
 const SIZE_TOLERANCE = 1.2;

@@ -14,6 +14,7 @@ import type { LimitSettings } from "@bulrush/proto/admin";
 
 export const LIMITS_CONFIG_MAP = "bulrush-typha-limits";
 
+/** The connection limit settings that apply where no other value is given. */
 export const DEFAULT_LIMITS: LimitSettings = {
   lower: 400,
   upper: 10_000,

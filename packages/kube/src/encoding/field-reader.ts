@@ -1,4 +1,5 @@
 const LENGTH_DELIMITED = 2;
+/** Length of a 64-bit protobuf varint. A longer one fails to decode. */
 const MAX_VARINT_BYTES = 10;
 
 /**

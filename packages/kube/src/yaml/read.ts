@@ -60,6 +60,7 @@ const SIMPLE_SCHEMA = FAILSAFE_SCHEMA.withTags(
  */
 function readSimpleYaml(source: string): YamlDocument[] {
   const events = parseEvents(source, {});
+  // Any alias throws, so that the caller falls back to the full parser.
   const values = constructFromEvents(events, { source, schema: SIMPLE_SCHEMA, maxAliases: 0 });
   const roots = events.filter((_, i) => events[i - 1]?.type === EVENT_ID.DOCUMENT);
   const lineAt = lineIndex(source);

@@ -8,6 +8,7 @@ import { DAY_MS } from "../record/storage/buckets.ts";
 import { replayWrite, type Write } from "./replay-state.ts";
 import type { ReadStored } from "./stored-index.ts";
 
+/** Affected connections that get a warning of their own. The rest are only counted. */
 const MAX_LISTED = 5;
 
 /**

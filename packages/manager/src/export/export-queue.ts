@@ -4,6 +4,7 @@ import type { Counter, Logger } from "@bulrush/runtime";
 
 /** A namespace may use only as much of the queue as it leaves free. */
 const MAX_QUEUED_BYTES = 32 * 1024 * 1024;
+/** Distinct gaps that wait for export. Further ones are merged without their node and namespace. */
 const MAX_QUEUED_GAPS = 1000;
 /** Bounds the size of a request, and the time for which its encoding occupies the main thread. */
 const BATCH_BYTES = 512 * 1024;

@@ -4,6 +4,7 @@ import type { Context } from "../context.ts";
 import { ExportQueue, type Send } from "./export-queue.ts";
 
 const FLUSH_INTERVAL_MS = 2000;
+/** Time to export the queued flows at shutdown, after which the manager logs a warning and stops. */
 const STOP_TIMEOUT_MS = 1000;
 
 interface FlowExport {

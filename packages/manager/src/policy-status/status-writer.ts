@@ -61,8 +61,11 @@ export interface StatusWriterOptions {
 
 /** The interval at which `tick` is called, and the limits per tick. One namespace gets at most half of each. */
 export const TICK_MS = 200;
+/** Policies checked in one round, shared fairly between namespaces. The rest wait for a later round. */
 const MAX_CHECKS = 1000;
+/** Concurrent status writes, of which one namespace may use half. The rest wait for a later round. */
 const MAX_WRITES = 20;
+/** Namespaces whose last status write is remembered for fair sharing. Beyond this number, the oldest is evicted. */
 const MAX_NAMESPACES = 10_000;
 /** Interval at which Typha is asked for new problems while no policy is due. */
 const IDLE_MS = 1000;

@@ -9,6 +9,7 @@ interface Replica {
   state: "up" | "down" | "probing";
 }
 
+/** Time for a Typha replica to answer a rollout request, after which it counts as down. */
 const TIMEOUT_MS = 3000;
 
 /**

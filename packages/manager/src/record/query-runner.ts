@@ -14,6 +14,7 @@ import type { FlowSelection } from "./read/select-flows.ts";
 import type { Location } from "./storage/database.ts";
 import { scriptOf } from "./threads.ts";
 
+/** Time for each worker task of a query. A slower read fails the query, and a slower replay is left out. */
 const TIMEOUT_MS = { read: 30_000, replay: 5000 } as const;
 const HEAP_MIB = 384;
 

@@ -17,6 +17,7 @@ import type { Committed } from "./write/writer.ts";
 /** The pauses between commits: after one, so that uploads share the next; without uploads; and after a failure. */
 const PAUSE_MS = { busy: 200, idle: 2000, failed: 1000 } as const;
 const BATCH = { bytes: 2 * 1024 * 1024, uploads: 400 } as const;
+/** Time for each operation of the write thread, after which the thread is terminated. */
 const TIMEOUT_MS = { commit: 60_000, migrateStep: 600_000, cleanUpStep: 600_000, close: 2000 } as const;
 /** A commit that takes longer is reported. */
 const STALLED_MS = 15_000;
@@ -60,8 +61,10 @@ export class WriteLoop {
     this.#options = options;
     this.#watch = new ClusterWatch(state, clock);
     this.#worker = workerpool.pool(fileURLToPath(scriptOf("write-worker")), {
+      // One thread does all writes. Further calls wait for it.
       maxWorkers: 1,
       workerType: "thread",
+      // Heap sizes in MiB. A full young generation is collected, and exceeding the old generation ends the thread.
       workerThreadOpts: { resourceLimits: { maxOldGenerationSizeMb: 512, maxYoungGenerationSizeMb: 24 } },
     });
     this.#cleanUpDueMs = clock.monotonicMs() + FIRST_CLEAN_UP_MS;

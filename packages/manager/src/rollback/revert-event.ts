@@ -9,6 +9,7 @@ import { V1MicroTime } from "@kubernetes/client-node/dist/types.js";
 import { eventNamespace } from "../policy-status/status-targets.ts";
 
 const COMPONENT = "bulrush-manager";
+/** Creating the Event fails if the API server is silent for this long. */
 const TIMEOUT_MS = 5000;
 
 interface Revert {

@@ -15,6 +15,7 @@ export interface TyphaLink {
   readonly request: <T>(url: string, path: string, timeoutMs: number, body?: object) => Promise<T>;
 }
 
+/** Size of a response body from Typha. A larger response fails the request. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 
 /** Starts discovering Typha's replicas. All traffic goes to their sync port, which is a failsafe port. */

@@ -7,9 +7,13 @@ import { httpError } from "@bulrush/control-plane";
 import * as v from "valibot";
 import { invalidNumberIn } from "../record/storage/flow-row.ts";
 
+/** Largest count in an uploaded flow. A larger count is reduced to it. */
 const MAX_COUNT = 2 ** 32;
+/** An upload with more gaps is rejected with HTTP 400. */
 const MAX_GAPS = 400;
+/** An upload that contains a longer name is rejected with HTTP 400. */
 const MAX_NAME_LENGTH = 253;
+/** Characters of a gap's message or a flow's `domainReason`. Longer text is truncated. */
 const MAX_MESSAGE_LENGTH = 400;
 /** Any number of policies can select a pod. */
 const MAX_ISOLATING_POLICIES = 32;

@@ -11,10 +11,12 @@ import { OVERDUE_MS } from "../record/read/running-time.ts";
 import type { FlowRecorder } from "../record/create-record.ts";
 import { normalizeUpload, parseUpload } from "./parse-upload.ts";
 
+/** An upload with a larger body is rejected with HTTP 413. */
 const MAX_BODY_BYTES = 1024 * 1024;
 /** The total size of the uploads in progress. Beyond half of it, only those below `SMALL_BODY_BYTES` are taken. */
 const MAX_BUFFERED_BYTES = 64 * 1024 * 1024;
 const SMALL_BODY_BYTES = 64 * 1024;
+/** Open upload connections. Beyond this number, the address with the most loses its oldest. */
 const MAX_CONNECTIONS = 10_000;
 /** A flow is named only once the updates up to its time can have arrived. */
 const SETTLE_MS = 1000;

@@ -5,6 +5,7 @@ import type { Schema } from "./builders.ts";
 
 /** Limits the number of validation issues, so that a malicious value cannot exhaust memory. */
 const MAX_ISSUES = 50_000;
+/** Characters of an invalid value that a message shows. Longer text is truncated. */
 const MAX_SHOWN_LENGTH = 80;
 
 /**

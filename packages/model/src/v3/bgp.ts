@@ -176,6 +176,7 @@ export const bgpPeerSpec = tolerantObject(
     asNumber,
     peerSelector: selector,
     localWorkloadSelector: selector,
+    // The longest text of an IPv6 address. The CRD rejects a longer value.
     reachableBy: string(orEmpty(address), openApi({ maxLength: 45, pattern: "^[0-9A-Fa-f.:]*$" })),
     keepOriginalNextHop: boolean,
     nextHopMode: oneOf("Auto", "Self", "Keep"),

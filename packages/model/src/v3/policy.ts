@@ -178,6 +178,7 @@ export type CalicoPolicySpec = NetworkPolicySpec &
 export type NetworkPolicyResource = ResourceOf<NetworkPolicySpec>;
 export type GlobalNetworkPolicyResource = ResourceOf<GlobalNetworkPolicySpec>;
 
+/** A tier's name is a DNS label. A longer name is invalid. */
 export const tierName: Check<string> = { ...dnsLabel, openApi: { pattern: `^${LABEL}$`, maxLength: 63 } };
 
 export const tierSpec = strictObject({

@@ -345,6 +345,7 @@ const servicesHaveNamespace = inspect<RuleSpec>((rule, report) => {
   }
 });
 
+/** Rules in one direction of a policy or profile. A longer list is invalid. */
 const MAX_RULES = 10_000;
 
 /**

@@ -7,6 +7,7 @@ import { align4, NLA_TYPE_MASK } from "./header.ts";
  * throughout a dump, and comparing bytes is cheaper than allocating a string.
  */
 const STRING_CACHE_SLOTS = 4096;
+/** A longer string is decoded each time instead of being cached. */
 const MAX_CACHED_LENGTH = 128;
 const stringCache = weakCache(() => Array.from<string | undefined>({ length: STRING_CACHE_SLOTS }));
 

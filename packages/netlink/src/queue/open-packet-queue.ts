@@ -26,6 +26,7 @@ const NETLINK_NO_ENOBUFS = 5;
 
 /** Bytes copied of each packet. With its attributes, a packet must fit in the monitor's 64 KiB buffer. */
 const COPY_BYTES = 60_000;
+/** Packets that wait for a verdict. The kernel drops further ones, or accepts them if the queue fails open. */
 const MAX_QUEUED_PACKETS = 4096;
 /**
  * A best-effort queue is bounded by its socket, which takes about 100 small packets, because the kernel leaves no trace

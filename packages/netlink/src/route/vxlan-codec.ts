@@ -19,6 +19,7 @@ const IFLA_VXLAN = {
   COLLECT_METADATA: 25,
 } as const;
 
+/** The largest 24-bit VXLAN network identifier. A larger one is rejected. */
 const MAX_VNI = 0xffffff;
 
 /** Encodes the VXLAN settings that are nested in IFLA_INFO_DATA. */

@@ -44,6 +44,7 @@ const NETLINK_GET_STRICT_CHK = 12;
 const RECEIVE_BYTES = 32 * 1024;
 /** The kernel's netlink_sendmsg() limits a write to the send buffer size minus this overhead. */
 const SEND_OVERHEAD_BYTES = 32;
+/** Attempts at a dump that concurrent changes interrupt, after which it fails. */
 const MAX_DUMP_ATTEMPTS = 8;
 /** The number of consecutive failed requests after which the socket is replaced. */
 const MAX_FAILURES = 3;

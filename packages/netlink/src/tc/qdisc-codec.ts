@@ -17,6 +17,7 @@ const TC_LINKLAYER_ETHERNET = 1;
 
 /** Duration of a kernel packet scheduler tick (PSCHED_TICKS2NS). */
 const TICK_NS = 64;
+/** The largest value of a 32-bit field. A larger burst or limit is rejected, and a larger rate is sent in 64 bits. */
 const MAX_U32 = 0xffffffff;
 
 /** Encodes `struct tcmsg`, the header of a traffic control message. */

@@ -109,7 +109,9 @@ interface CacheEntry {
  * Counters are not cached because their bytes keep changing.
  */
 const decodeCache = weakCache(() => new Map<number, CacheEntry>());
+/** Distinct hashes in the cache of decoded expressions. A full cache is cleared. */
 const MAX_CACHE_ENTRIES = 8192;
+/** A larger expression is decoded each time instead of being cached. */
 const MAX_CACHED_BYTES = 512;
 
 function readElement(element: AttributeReader): DecodedExpression {

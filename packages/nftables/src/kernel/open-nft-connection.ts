@@ -45,6 +45,7 @@ export interface NftConnectionOptions {
 }
 
 const SEND_BUFFER_BYTES = 64 * 1024 * 1024;
+/** Attempts to read a table that keeps changing, after which the read fails. */
 const MAX_READ_ATTEMPTS = 10;
 /** Size threshold in bytes. After a larger transaction, the encoding buffer is released instead of being reused. */
 const MAX_RETAINED_BUFFER_BYTES = 1024 * 1024;

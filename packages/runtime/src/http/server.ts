@@ -39,12 +39,17 @@ export interface HttpServerHandle<Address = AddressInfo> {
 }
 
 const RETRY_MS = 1000;
+/** Default limit on open connections. Beyond it, a TCP server closes an old one and a Unix socket the new one. */
 const MAX_CONNECTIONS = 64;
 /**
  * Maximum number of pipelined HTTP requests per connection. Node.js starts them all at once, so one packet could
  * otherwise queue thousands of responses.
  */
 const MAX_PIPELINED_REQUESTS = 4;
+/**
+ * Milliseconds for a client's TLS handshake, headers and whole request. A slower client is disconnected, but Node.js
+ * checks the last two only every 30 s.
+ */
 const TIMEOUTS = { handshakeTimeout: 10_000, headersTimeout: 10_000, requestTimeout: 10_000 };
 
 /** Serves HTTP or HTTPS on a TCP port. */

@@ -2,8 +2,11 @@ import { type CodedError, truncate } from "@bulrush/base";
 import { isSecretName, REDACTED } from "./redact.ts";
 import type { LogFields } from "./logger.ts";
 
+/** Nesting depth of a log field. Deeper objects are replaced by "(truncated)". */
 const MAX_DEPTH = 5;
+/** Entries logged of one list, map or object. A marker replaces the rest. */
 const MAX_ITEMS = 100;
+/** Characters logged of one string. Longer text is truncated. */
 const MAX_TEXT_LENGTH = 16_384;
 
 /**

@@ -8,7 +8,9 @@ interface LogSinkOptions {
   readonly isAsync: boolean;
 }
 
+/** Log output that waits to be written. Lines that do not fit are dropped. */
 const MAX_BUFFERED_BYTES: number = 1024 * 1024;
+/** How long a flush retries while the output is blocked, before it gives up. */
 const FLUSH_TIMEOUT_MS = 1000;
 const IN_FLIGHT_WRITE_MS = 20;
 

@@ -27,6 +27,7 @@ export interface AdminApiOptions extends AdminViews, AdminServerOptions {
 
 /** A body is parsed in one step, and takes many times its size in memory. `bulrushctl wait` sends smaller ones. */
 const MAX_COMPARE_BYTES = 1024 * 1024;
+/** Concurrent comparisons. A further one gets HTTP 429, or replaces one of the user with the most. */
 const MAX_COMPARISONS = 16;
 
 /** Serves the read-only admin API. See `serveAdmin`. */

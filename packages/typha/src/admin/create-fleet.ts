@@ -110,6 +110,7 @@ function storedUsage(felix: Pipeline, nodes: number): NonNullable<PeerState["usa
   return { size: { nodes, pods, services, hostEndpoints, policies, tiers }, features: felix.features.list() };
 }
 
+/** Unconfirmed changes that are listed, earliest deadline first. The rest are left out. */
 const MAX_UNCONFIRMED = 1000;
 
 function unconfirmedViews(policies: readonly Update[]): PeerState["unconfirmed"] {

@@ -25,6 +25,7 @@ const RANGE_LISTS = [
 
 /** Bounds the routes that one Service adds to every router. */
 const MAX_ADDRESSES_PER_SERVICE = 64;
+/** Problems with Service addresses that are reported. The rest are left out. */
 const MAX_PROBLEMS = 1000;
 
 interface Slice {

@@ -37,7 +37,9 @@ const STATE_TTL_MS = 2000;
 const TIMEOUT_MS = 3000;
 const FIRST_COPY_MS = 10_000;
 const COPY_INTERVAL_MS = 30_000;
+/** Addresses tried for one replica. Further ones are ignored. */
 const MAX_ADDRESSES = 2;
+/** Size of another replica's state. A larger response fails the request. */
 const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 
 /**

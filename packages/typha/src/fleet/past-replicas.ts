@@ -5,6 +5,7 @@ type PastReplica = NonNullable<FleetView["stopped"]>[number];
 
 /** As long as a replica keeps its own samples. */
 const KEEP_MS = 30 * 60_000;
+/** Typha processes whose history is remembered. Beyond this number, the least recently seen is forgotten. */
 const MAX_PROCESSES = 64;
 
 /** Keeps the name and last history of each Typha process, because a process that has stopped cannot report them. */

@@ -21,6 +21,7 @@ export interface DatastoreInitializerOptions {
 }
 
 const RETRY_MS = 1000;
+/** Time for one attempt to initialize the datastore, after which it is aborted. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
 /** Interval between checks for whether another process has initialized the datastore. */
 const POLL_INTERVAL_MS = 5000;

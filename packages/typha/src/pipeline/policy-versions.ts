@@ -2,6 +2,7 @@ import { formatKey, type Policy, type Update } from "@bulrush/model";
 import type { PolicyVersion, Rollout, RolloutRequest } from "@bulrush/proto/admin";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
+/** Changes of policy rejections that are remembered. A caller with an older cursor gets `changed: null`. */
 const MAX_CHANGES = 1000;
 
 /**

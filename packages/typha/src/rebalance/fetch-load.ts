@@ -17,6 +17,7 @@ export function fetchLoad(
     path,
     name: "load report",
     schema: schema.response[200],
+    // A larger load report fails the request.
     maxBytes: 4096,
     tls,
     signal,

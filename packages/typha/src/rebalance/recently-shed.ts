@@ -5,6 +5,7 @@ import { putRecent } from "@bulrush/base";
  * no better replica.
  */
 const COOLDOWN_MS = 10 * 60_000;
+/** Shed clients that are remembered. Beyond this number, the oldest is evicted. */
 const MAX_ENTRIES = 20_000;
 
 /**

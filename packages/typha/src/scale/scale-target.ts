@@ -3,6 +3,7 @@ import { KubeError, type KubeFetch } from "@bulrush/kube";
 import { typedApi } from "@bulrush/kube/client-node";
 import { Placement } from "./placement.ts";
 
+/** A request to read or scale the Deployment fails if the API server is silent for this long. */
 const TIMEOUT_MS = 30_000;
 const NODES_PER_PAGE = 50;
 

@@ -25,7 +25,10 @@ export interface ReplicaRequest<T> {
   readonly signal: AbortSignal;
 }
 
-/** The idle timeout exceeds the interval of every poll. A resumed session would skip the check of the identity. */
+/**
+ * The idle timeout exceeds the interval of every poll. A resumed session would skip the check of the identity. Idle
+ * connections to a replica beyond `maxFreeSockets` are closed.
+ */
 const POOL = { keepAlive: true, keepAliveMsecs: 60_000, timeout: 60_000, maxFreeSockets: 2, maxCachedSessions: 0 };
 
 /** The connection pool of each certificate file. Idle connections do not keep the process alive. */

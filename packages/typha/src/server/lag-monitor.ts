@@ -1,5 +1,6 @@
 /** Interval between progress checks of a lagging client, as a fraction of the lag limit. Capped at 30 s. */
 const PROGRESS_CHECK_RATIO = 0.1;
+/** Longest interval between checks of a lagging client. If its lag has not shrunk by then, it is too far behind. */
 const PROGRESS_MAX_MS = 30_000;
 
 export type LagStatus = "ok" | "grace-used" | "catching-up" | "too-far";

@@ -1,5 +1,6 @@
 import type { PropagationView } from "@bulrush/proto/admin";
 
+/** Latency samples kept for the percentiles. A new sample overwrites the oldest. */
 const MAX_SAMPLES = 1024;
 
 /** Ring buffer of the last 1,024 propagation latencies, from which the admin API computes percentiles. */

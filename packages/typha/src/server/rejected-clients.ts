@@ -3,6 +3,7 @@ import { type Hello, isToolClient } from "@bulrush/proto";
 
 /** Twice the longest time between a client's attempts, so that a client that keeps trying stays listed. */
 const TTL_MS = 90_000;
+/** Rejected clients that are remembered. Beyond this number, the oldest is evicted. */
 const MAX_REJECTED = 10_000;
 
 type Client = Pick<Hello, "hostname" | "syncer">;

@@ -73,6 +73,7 @@ interface Peer {
   isCalico?: boolean;
 }
 
+/** Size of a request's HTTP headers. A request with larger headers is rejected. */
 const MAX_HEAD_BYTES = 8 * 1024;
 /** The first byte of a TLS ClientHello (RFC 8446, section 5.1). */
 const TLS_HANDSHAKE_RECORD = 22;

@@ -47,8 +47,11 @@ export function createWebsocketUpgrader(): (
     perMessageDeflate: false,
     // The size limit applies to the whole message, however it is fragmented.
     maxPayload: CLIENT_MESSAGE_LIMITS.maxFrameBytes,
+    // A client that splits a message into more fragments is disconnected.
     maxFragments: 64,
+    // A client whose incomplete frame takes more buffered chunks is disconnected.
     maxBufferedChunks: 1024,
+    // Replies to WebSocket pings that wait to be written. Beyond this number, the client is disconnected.
     maxPendingAutoPongs: 4,
     closeTimeout: CLOSE_TIMEOUT_MS,
     handleProtocols: () => SYNC_SUBPROTOCOL,

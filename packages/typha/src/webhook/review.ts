@@ -49,6 +49,7 @@ export interface Findings {
   readonly requiredGroup: CalicoGroupVersion | undefined;
 }
 
+/** Characters of one error in an admission response. Longer text is truncated. */
 const MAX_ERROR_LENGTH = 1000;
 
 /** Validates the object of a request and its rollback annotations. The manager's webhook gives the lint warnings. */

@@ -69,6 +69,7 @@ type MatchedRule = Exhaustive<
 >;
 
 const MATCHED: RuleResult = { outcome: "matched" };
+/** Domain patterns named in the reason for a mismatch. The rest are only counted. */
 const MAX_LISTED_DOMAINS = 10;
 
 /** Tests whether the packet satisfies all conditions of a rule, and reports the first condition that fails. */

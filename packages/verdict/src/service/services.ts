@@ -35,6 +35,7 @@ interface Target extends ServiceName {
   readonly node?: string | undefined;
 }
 
+/** ExternalName Services followed in a chain. A longer chain is reported as a loop. */
 const MAX_ALIASES = 8;
 const POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name";
 

@@ -77,6 +77,7 @@ function otherNamespacesHint(selector: string, namespace: string, isPeer: boolea
   return `; it would match in ${formatList(names, MAX_LISTED_NAMESPACES)}${rule}`;
 }
 
+/** Namespaces named in the hint on where a selector would match. The rest are only counted. */
 const MAX_LISTED_NAMESPACES = 3;
 
 /** Returns the path of the field that selects a policy's endpoints, or undefined if the policy selects all in scope. */

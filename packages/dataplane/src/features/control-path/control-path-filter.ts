@@ -10,6 +10,7 @@ import { workloadKey } from "../../core/workload-endpoints.ts";
 import { describeProtected, ProtectedAddresses } from "./protected-addresses.ts";
 import { Restriction } from "./restrict-message.ts";
 
+/** Objects that get a notice about protected IPs, in order of name. The rest are left out. */
 const MAX_NOTICES = 20;
 
 /**

@@ -29,6 +29,7 @@ const OFFSET = { flags: 2, questions: 4, answers: 6, authorities: 8 } as const;
 const QUESTION_FIELDS_BYTES = 4;
 /** The size of the type, class, TTL and data length that follow a record's name. */
 const RECORD_FIELDS_BYTES = 10;
+/** Length of a DNS label (RFC 1035, section 2.3.4). A name with a longer label is not parsed. */
 const MAX_LABEL_BYTES = 63;
 /** Bits of the header's flags (RFC 1035, section 4.1.1). */
 const FLAGS = { reply: 0x8000, opcode: 0x7800, truncated: 0x200, error: 0xf } as const;
@@ -39,8 +40,11 @@ const POINTER = 0xc0;
 const ASCII = { dot: 0x2e, firstVisible: 0x21, lastVisible: 0x7e, upperA: 0x41, upperZ: 0x5a, toLower: 0x20 } as const;
 /** Limits that bound the cost of one message. */
 const MAX_ANSWERS = 512;
+/** Aliases followed in one reply. A longer chain yields no addresses. */
 const MAX_CNAMES = 16;
+/** Length of a DNS name. A longer name is not parsed. */
 const MAX_NAME_BYTES = 255;
+/** Compression pointers that `cnameTargets` follows in one name. With more, it returns `undefined`. */
 const MAX_POINTERS = 16;
 /** Scratch space of {@link readName}. */
 const nameBytes = Buffer.alloc(MAX_NAME_BYTES);

@@ -29,6 +29,7 @@ export class DnsThread {
         queueNumbers: { main: DNS_QUEUE, bestEffort: BEST_EFFORT_QUEUE },
       },
       name: "dns",
+      // V8 collects garbage instead of growing the thread's young generation beyond this size.
       resourceLimits: { maxYoungGenerationSizeMb: 6 },
       // Native calls open and close the sockets, so Node's file descriptor tracking would be inaccurate.
       trackUnmanagedFds: false,

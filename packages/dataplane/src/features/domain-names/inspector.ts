@@ -9,6 +9,7 @@ import { Lookups } from "./lookups.ts";
 import { elementsOf, Scope, type ScopedPod, type ScopeUpdate, sourcesFor } from "./scope.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
+/** Longest time for which one DNS answer opens an address. A longer TTL is reduced to it. */
 const MAX_TTL_SECONDS = 86_400;
 /**
  * Limit on the packets that wait for inspection. With the overhead, it is at most half of the kernel's queue, so that a
@@ -42,6 +43,7 @@ const LIMITS = {
 } as const;
 /** A repeated answer that extends an address by less than this is skipped. It must be below `CLOSING_MS`. */
 const REPEAT_MS = 1000;
+/** Recent observations kept per pod to recognize repeats. Beyond this number, the oldest is evicted. */
 const MAX_REPEATS = 256;
 
 /** An address from a DNS reply. */

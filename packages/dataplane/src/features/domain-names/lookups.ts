@@ -5,9 +5,13 @@ import type { Segment } from "./segment.ts";
 
 /** Limits for one pod. At a limit, the oldest query or connection is forgotten. */
 const MAX_QUERIES = 512;
+/** Pending queries per pod for names that no rule matches. Beyond this number, the oldest is evicted. */
 const MAX_UNMATCHED_QUERIES = 1024;
+/** DNS connections over TCP that are tracked per pod. Beyond this number, the least recently used is evicted. */
 const MAX_CONNECTIONS = 32;
+/** A larger DNS query is not tracked, so its reply opens no address. */
 const MAX_QUERY_BYTES = 1024;
+/** A larger DNS reply opens no address. */
 const MAX_REPLY_BYTES = 16_384;
 /** How long a query waits for its reply. */
 const QUERY_TIMEOUT_MS = 30_000;

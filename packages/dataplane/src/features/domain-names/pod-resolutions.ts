@@ -10,6 +10,7 @@ import { elementsOf, type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
  * for each element and for each 100 characters of its names.
  */
 export const MAX_ENTRIES = 1000;
+/** Total weight of one pod's open and closed entries. Beyond it, expired and then the oldest entries are evicted. */
 const MAX_WEIGHT = { open: 4000, closed: 1000 } as const;
 /** How long an expired entry is kept, to explain a denied connection. */
 const KEEP_EXPIRED_MS = 600_000;

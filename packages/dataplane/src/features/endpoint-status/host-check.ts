@@ -17,6 +17,7 @@ import { FORWARDING } from "../sysctls/host-sysctls.ts";
 
 /** Interval between reads of the forwarding sysctls, which a container engine sets when it starts. */
 const POLL_MS = 2000;
+/** Interfaces that a message suggests. The rest are left out. */
 const MAX_NAMED_INTERFACES = 8;
 
 /**

@@ -11,6 +11,7 @@ export function statusDirectory(prefix: string): string {
 
 /** Interval between resyncs of the status file directory. */
 const RESYNC_INTERVAL_MS = 10_000;
+/** The backoff between attempts to write the status files stops growing at `maxMs`. */
 const RETRY = { initialMs: 50, maxMs: 5000 } as const;
 
 /** Every apply needs the name of every endpoint's file. */

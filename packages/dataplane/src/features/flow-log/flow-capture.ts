@@ -30,6 +30,7 @@ const DRAIN_MS = { handover: 20, stop: 500 } as const;
 const HANDOVER_EVENTS = 256;
 /** How long the flows of an unknown local address wait for its endpoint, and how many may wait. */
 export const WAIT_MS = 15_000;
+/** Tallies that wait for their local address to get an endpoint. Beyond this number, the oldest stop waiting. */
 const MAX_WAITING = 2000;
 
 // Recovery. Dumps find the connections whose events were lost, or that are older than the capture.

@@ -10,6 +10,9 @@ import { FlowEvaluator, type FlowInputs } from "../flow-recheck/flow-evaluator.t
 import { loggedPolicyId, loggedTierName } from "../policy/render/flow-prefix.ts";
 import { ALLOWED, type Tally, type Verdicts } from "./tally.ts";
 
+/**
+ * Entries in each verdict cache, beyond which the oldest is evicted. More moved addresses than this clear the cache.
+ */
 const MAX_CACHED = 8192;
 /** Evaluation time per second, once for answered flows and once for all others. Further flows get no rule. */
 const BUDGET_MS = 200;

@@ -7,6 +7,7 @@ import { addressAt, packetKey, type Tally } from "./tally.ts";
 
 /** Distinct flows per window, namespace and direction. Each kind has a quota, so a scan displaces no answered flow. */
 const MAX_ANSWERED = 2000;
+/** Distinct unanswered or denied flows per window, namespace and direction. Further ones are not listed separately. */
 const MAX_UNANSWERED = 500;
 /** The part of a quota for unanswered or denied flows that one peer address can use. */
 const MAX_PER_PEER = 100;

@@ -7,7 +7,9 @@ import type { Pod } from "./local-pods.ts";
 
 /** Limits for one pod. At a limit, the entry that was used least recently is forgotten. */
 const MAX_ADDRESSES = 256;
+/** Lookups remembered for one address of a pod's DNS answers. Beyond this number, the oldest is evicted. */
 const MAX_NAMES_PER_ADDRESS = 8;
+/** DNS Service addresses remembered per pod. Beyond this number, the least recently used is evicted. */
 const MAX_RESOLVERS = 8;
 /** Clients try the addresses of a reply in order, so later ones would only displace other names. */
 const MAX_ADDRESSES_PER_REPLY = 32;

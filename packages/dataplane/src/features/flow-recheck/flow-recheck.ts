@@ -10,6 +10,7 @@ import { FlowBlocklist } from "./flow-blocklist.ts";
 import { FlowEvaluator, type FlowInputs } from "./flow-evaluator.ts";
 import { RevocationScope } from "./revocation-scope.ts";
 
+/** Attempts to terminate denied flows. After the last failure, a warning is logged and the flows stay open. */
 const MAX_ATTEMPTS = 4;
 /** Under sustained churn, revocation reads conntrack at most four times a second and takes a fifth of the time. */
 const REVOCATION_PACE = { idleRatio: 4, minPauseMs: 250 } as const;

@@ -15,6 +15,7 @@ import { jumpTarget, OWN_CHAIN_PREFIX } from "./felix-rules.ts";
 
 const BUILT_IN_CHAINS = ["PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"];
 const ENTRY_CHAINS = [...BUILT_IN_CHAINS, ...BUILT_IN_CHAINS.map((name) => `${OWN_CHAIN_PREFIX}${name}`)];
+/** Attempts to commit while other programs change the ruleset. The last attempt's error is thrown. */
 const MAX_COMMIT_ATTEMPTS = 10;
 
 /**

@@ -16,6 +16,7 @@ export type TunnelType = "VXLAN" | "IPIP" | "WireGuard";
 const FALLBACK_MTU = 1460;
 /** The lowest MTU of a link (RFC 791, RFC 8200). Below it, the kernel removes the family's addresses from a device. */
 export const MIN_MTU = { 4: 68, 6: 1280 } as const;
+/** Size of the largest outer packet. A larger or unknown MTU of the parent interface counts as this value. */
 const MAX_PACKET_BYTES = 65_535;
 
 /**

@@ -15,6 +15,10 @@ const POLL_MS = 5000;
  * `pauseMs`. Without samples the senders are unknown, so it takes more `polls` that found a higher count.
  */
 const PERSISTENCE = { spanMs: 30_000, pauseMs: 70_000, samples: 5, polls: 12 } as const;
+/**
+ * Series of drops that are tracked, each of one name and sender. Beyond this number, the least recently used is
+ * evicted.
+ */
 const MAX_SERIES = 1024;
 
 /** The headers and input interface of a packet that a built-in rule dropped. */

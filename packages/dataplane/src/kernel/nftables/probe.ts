@@ -6,6 +6,7 @@ import { KERNEL_FEATURES, type KernelFeature, type MissingFeatures } from "../..
 const TABLE_NAME = "calico-probe";
 /** The errors by which the kernel refuses an operation for good. Any other, such as ENOMEM, proves nothing. */
 const REFUSALS: ReadonlySet<string> = new Set(["ENOENT", "EOPNOTSUPP", "EAFNOSUPPORT", "EINVAL", "EPERM"]);
+/** Attempts to probe the kernel's features, after which the probe fails with `DATAPLANE_PROBE`. */
 const MAX_ATTEMPTS = 3;
 
 /**

@@ -29,6 +29,7 @@ import { readItem } from "./read-item.ts";
 import { formatRevision, parseRevision, type ClusterRevision } from "./revision.ts";
 
 const DEFAULT_WATCH_IDLE_MS = 30_000;
+/** Time for a response that etcd owes a watch, after which the connection is closed as half-open. */
 const DEFAULT_WATCH_RESPONSE_TIMEOUT_MS = 10_000;
 
 /**

@@ -46,6 +46,7 @@ const REMOVAL_FACTOR = 5;
 const PAGE_ITEMS = 500;
 /** Maximum number of problems reported across all files. */
 const MAX_PROBLEMS = 1000;
+/** A larger file is not checked for being blank, so it never counts as truncated. */
 const MAX_BLANK_BYTES = 4096;
 
 /**

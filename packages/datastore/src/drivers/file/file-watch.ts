@@ -4,6 +4,7 @@ import { DatastoreError } from "../../api/errors.ts";
 import type { FileStore } from "./file-store.ts";
 import { type Packed, unpack } from "./packed-item.ts";
 
+/** Events that a watch takes from the store at once. The rest follow in later reads. */
 const MAX_EVENTS_PER_READ = 500;
 
 /** A watch that tails the event log of a FileStore, starting after the requested revision. */

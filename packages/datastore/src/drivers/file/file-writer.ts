@@ -11,6 +11,7 @@ import { acquireLock, type FileLock, removeLeftovers } from "./write/file-lock.t
 import { asWriteError } from "./write/stored.ts";
 import { WriteSession } from "./write/write-session.ts";
 
+/** Time to wait for the directory's lock, after which the write fails. */
 const DEFAULT_LOCK_TIMEOUT_MS = 10_000;
 /** Maximum duration of a session, after which the writer releases the lock and rescans the directory. */
 const SESSION_MAX_MS = 1000;

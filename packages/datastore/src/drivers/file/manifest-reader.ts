@@ -31,7 +31,9 @@ const SCAN_BYTES = 512 * 1024;
 const BACKLOG_SCAN_BYTES = 128 * 1024;
 /** Every scan also merges all files, so a large directory gets this much per file instead, up to {@link SCAN_BYTES}. */
 const BACKLOG_BYTES_PER_FILE = 64;
+/** Default time for the parser thread to parse one file, after which that file fails. */
 const TIMEOUT_MS = 120_000;
+/** Upper bound on the default heap of the parser thread. A file that needs more fails to parse. */
 const MAX_HEAP_MIB = 1024;
 
 interface PendingRead {

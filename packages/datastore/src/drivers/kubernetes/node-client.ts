@@ -4,6 +4,7 @@ import { DatastoreError } from "../../api/errors.ts";
 import { throwAsDatastoreError } from "./errors.ts";
 import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
 
+/** A request fails if the API server is silent for this long. */
 const TIMEOUT_MS = 15_000;
 
 export interface NodeTarget {

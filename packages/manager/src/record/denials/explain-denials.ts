@@ -27,6 +27,7 @@ import {
   loadHistory,
 } from "./load-history.ts";
 
+/** Denials explained per query, enforced before staged. The rest get no explanation. */
 const MAX_EXPLAINED = 500;
 /** A connection can still be allowed for this long after the change that denies it. */
 const PROPAGATION_MS = 5000;

@@ -11,7 +11,9 @@ import { isCountOf, isOneOf, loadRows } from "../storage/sql.ts";
 
 /** Of a connection's flows with one verdict, this many of the latest are considered. */
 const MAX_RELATED = 8;
+/** Pod address leases loaded to explain denials. The rest are not considered. */
 const MAX_PODS = 5000;
+/** Changes loaded to explain denials. Older ones are not considered. */
 const MAX_CHANGES = 20_000;
 
 /** A flow of the same connection that was allowed. */

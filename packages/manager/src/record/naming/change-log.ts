@@ -8,7 +8,9 @@ import { sameValue, type StringMap, type Update } from "@bulrush/model";
 import type { ChangeRow } from "../storage/schema.ts";
 import { claimsIn } from "./claims.ts";
 
+/** Label differences named in one change. The rest are only counted. */
 const MAX_LISTED_LABELS = 5;
+/** Characters in the description of a label change. Longer text is truncated. */
 const MAX_DESCRIPTION_LENGTH = 500;
 
 /** Returns the log's entry for an update, or undefined if it needs none. */

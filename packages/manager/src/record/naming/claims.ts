@@ -50,6 +50,7 @@ export interface ServicePorts {
 
 /** Further addresses of one kind, and further ports, name no flow. */
 const MAX_SERVICE_ADDRESSES = 256;
+/** Ports of one Service that are used to name flows. Further ports are ignored. */
 const MAX_SERVICE_PORTS = 4096;
 
 /**

@@ -27,6 +27,7 @@ const STATUS_DELAY_MS = 60_000;
 const POD_START_MS = 300_000;
 /** An outage of this length may hide every run of a daily Job. */
 const LONG_OUTAGE_MS = DAY_MS;
+/** Versions of a pod's details in one address lease. Beyond this number, the oldest is evicted. */
 const MAX_POD_VERSIONS = 4;
 
 /** The fields of a lease that depend on its holder's kind. */

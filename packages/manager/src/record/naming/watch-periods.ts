@@ -5,6 +5,7 @@ import type { Transaction } from "../storage/transaction.ts";
 
 /** The usual longest time from a change until its update arrives. */
 export const UPDATE_DELAY_MS = 2000;
+/** Earlier periods of watching the cluster that are kept. Beyond this number, the oldest is evicted. */
 const MAX_PERIODS = 200;
 
 /** Returns the periods, which are disjoint, in ascending order. */

@@ -18,6 +18,7 @@ export interface Location {
 export type Database = Kysely<Tables>;
 type Role = "writer" | "reader";
 
+/** Cached prepared statements. A full cache is cleared. */
 const MAX_PREPARED_STATEMENTS = 200;
 
 /** Opens the file, or prepares to connect on first use. Only a writer creates the file. */

@@ -3,6 +3,7 @@ import type { Database } from "./database.ts";
 import type { FlowRow } from "./schema.ts";
 import { isOneOf } from "./sql.ts";
 
+/** Related flows loaded in one call. Older ones are left out. */
 const MAX_RELATED_FLOWS = 10_000;
 
 /** Returns a function that lists the flows of the same connection as any of `flows`, the latest first. */

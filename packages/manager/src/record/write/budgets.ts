@@ -12,7 +12,9 @@ import { deleteRows, isCountOf, isOneOf, loadRows, saveRows } from "../storage/s
 import { recordStartMs, type Transaction } from "../storage/transaction.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
 
+/** Stored flows in a budget of verified, answered flows. Beyond this number, some are evicted. */
 const MAX_ANSWERED_FLOWS = 100_000;
+/** Stored flows in a budget of unanswered, denied or unverified flows. Beyond this number, some are evicted. */
 const MAX_OTHER_FLOWS = 2500;
 /** An eviction makes room for this many more flows than are needed, which keeps evictions rare. */
 const HEADROOM_FLOWS = 250;

@@ -8,6 +8,7 @@ import { deleteRows, insertRows, loadRows } from "../storage/sql.ts";
 
 /** A client's retries follow each other within this time. */
 const MIN_PAUSE_MS = 5000;
+/** Denial periods kept per flow. Beyond this number, the older periods with the shortest pauses are merged. */
 const MAX_PERIODS = 16;
 
 /** Adds denied packets to the periods of their flows. */

@@ -10,6 +10,7 @@ import { insertRows } from "../storage/sql.ts";
 
 /** Two gaps with the same cause are merged if at most this many milliseconds separate them. */
 const MERGE_WITHIN_MS = 10_000;
+/** Stored gaps with the same cause. Beyond this number, the two closest are merged. */
 const MAX_GAPS_PER_CAUSE = 16;
 /** Beyond this number of a node's gaps, those of different namespaces are merged too. */
 const MAX_GAPS = 100;

@@ -10,6 +10,10 @@ import { storeGaps, toGapRow } from "./gaps.ts";
 const FIRST_WAVE_MS = 30_000;
 /** Allows for the difference between the clocks of an agent and the manager. */
 const CLOCK_SLACK_MS = 5000;
+/**
+ * Upload streams remembered per node to detect duplicate uploads. Beyond this number, the least recently used is
+ * evicted.
+ */
 const MAX_STREAMS = 16;
 
 type Streams = [stream: string, lastSequence: number][];

@@ -20,6 +20,7 @@ const GIB = 1024 ** 3;
 export const DEFAULT_LIMIT_BYTES = { sqlite: 10 * GIB, postgres: 40 * GIB } as const;
 /** An eviction frees this share of the record beyond the excess, which keeps evictions rare. */
 const SPARE_SHARE = 0.03;
+/** Rows that one eviction step asks to delete. A larger excess takes several steps. */
 const MAX_EVICTED_ROWS = 5000;
 /** Sizes with their indexes. `buckets` is for all those of a flow that is always active. */
 const ROW_BYTES = {

@@ -2,6 +2,7 @@ import type { Database } from "../storage/database.ts";
 import type { ChangeRow } from "../storage/schema.ts";
 import { DO_NOTHING, insertRows } from "../storage/sql.ts";
 
+/** Stored changes of one namespace. Older ones are deleted. */
 const MAX_CHANGES_PER_NAMESPACE = 1000;
 
 /** Adds to the log of changes, of which each namespace keeps its latest. */

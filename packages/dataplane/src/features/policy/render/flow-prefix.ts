@@ -13,6 +13,7 @@ const FORMAT_TAG = "B1";
 const SEPARATOR = "|";
 /** Length limits for tier and policy names, so that an NFLOG prefix fits the kernel's 127 bytes (NF_LOG_PREFIXLEN). */
 const MAX_TIER = 40;
+/** Characters of a policy's name in a log prefix. Longer text is truncated. */
 const MAX_POLICY = 60;
 
 /**

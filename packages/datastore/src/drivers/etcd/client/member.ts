@@ -16,6 +16,7 @@ import { detailsOf } from "./rpc-error.ts";
 /** The timeout of each unary request, including the time to connect. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
+/** Size of one gRPC message from etcd. A larger message fails the call. */
 const MAX_MESSAGE_BYTES: number = 16 << 20;
 
 const OPTIONS: ClientOptions = {

@@ -15,6 +15,7 @@ export const ENFORCED_KINDS = [
   "NetworkSet",
   "HostEndpoint",
 ] as const;
+/** Objects of one kind that are reported in the unused API group. The scan of that kind then stops. */
 const MAX_PROBLEMS_PER_KIND = 100;
 
 /** Returns the group whose objects will never be enforced. While the group in use is locked, the other may be next. */
