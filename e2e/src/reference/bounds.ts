@@ -12,6 +12,8 @@ const CONSTANT =
   /^(?:\/\*\*((?:(?!\*\/)[^])*)\*\/\n)?(?:export )?const ([A-Z][A-Z\d_]*)(?::[^=]+)? =\s([^]*?);(?: \/\/.*)?$/gm;
 /** An option's default, as in `maxBytes: 1024,` or `options.maxBytes ?? 1024;`. The groups are the name and the value. */
 const OPTION_DEFAULT = /\b(max[A-Z]\w*)(?::| \?\?) (\d[\d_ *<]*)(?=[,;)}])/g;
+/** A doc comment or a run of line comments at the end of a text. The groups are the former's text and the latter. */
+const FINAL_COMMENT = /(?:\/\*\*((?:(?!\*\/)[^])*)\*\/\n|((?:^ *\/\/.*\n)+))(?![^])/m;
 const BOUND_NAME = /(?:^|_)(?:MAX|LIMITS?|CAPACITY|BUDGETS?|TIMEOUTS?)(?:_|$)/;
 /** Numbers that the kernel's API or an integer type defines. */
 const FOREIGN_NAME = /^(?:NFTA?_|CTA_|U?INT\d+_)|_CODEC$/;
@@ -39,6 +41,13 @@ function formatComment(comment: string): string {
   return prose(line.replaceAll(/\{@link ([^}]+)\}/g, "`$1`"));
 }
 
+/** Returns the text of the comment directly above the line that contains `index`, or "" if there is none. */
+function commentAbove(source: string, index: number): string {
+  const linesAbove = source.slice(0, source.lastIndexOf("\n", index) + 1);
+  const [, docComment, lineComments = ""] = FINAL_COMMENT.exec(linesAbove) ?? [];
+  return docComment ?? lineComments.replaceAll(/^ *\/\//gm, "");
+}
+
 /** Returns a table row for each bound in a source file. */
 function boundsIn(file: string): string[][] {
   const module = file.replaceAll(/^.*?\/src\/|\.ts$/g, "");
@@ -51,8 +60,10 @@ function boundsIn(file: string): string[][] {
     rows.push([link, code(name), formatValue(name, value), formatComment(comment)]);
     unlisted = unlisted.replace(declaration, "");
   }
-  for (const [, name = "", value = ""] of unlisted.matchAll(OPTION_DEFAULT)) {
-    rows.push([link, code(name), formatValue(name, value), ""]);
+  for (const match of unlisted.matchAll(OPTION_DEFAULT)) {
+    const [, name = "", value = ""] = match;
+    const comment = commentAbove(unlisted, match.index);
+    rows.push([link, code(name), formatValue(name, value), formatComment(comment)]);
   }
   return rows.sort(([, a], [, b]) => compareStrings(a, b));
 }
@@ -62,14 +73,18 @@ function packageOf(file: string): string {
   return name;
 }
 
+/** Throws if a bound has no description. */
 export function boundsPage(): Page {
   const files = shippedFiles().filter((file) => !/\bbench\b/.test(file));
   const sections: string[] = [];
+  const undescribed: string[][] = [];
   for (const [name, packageFiles] of Map.groupBy(files.toSorted(compareStrings), packageOf)) {
     const rows = packageFiles.flatMap(boundsIn);
+    undescribed.push(...rows.filter(([, , , comment]) => comment === ""));
     if (rows.length > 0) sections.push(`## ${name}`, table(["Module", "Name", "Value", "Comment"], rows));
   }
   assert.ok(sections.length > 0, "Cannot find any bound in the source code");
+  assert.deepEqual(undescribed, [], "Add a comment above each bound: what it limits, and what happens beyond it");
   const blocks = [
     "# Internal bounds",
     "This page is for maintainers. [Limits and timeouts](limits.md) has the limits that users can meet, and [Architecture](../design/architecture.md#queues-and-their-bounds) explains what bounds each queue between the datastore and the kernel.",

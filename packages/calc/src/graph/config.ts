@@ -40,13 +40,13 @@ export interface CalcGraphConfig {
   readonly podCidrPools?: PodCidrPoolSettings;
 }
 
-/** IP set members that repeat an address of the namespace's other IP sets. Policies beyond it fail closed. */
+/** Members that repeat an address of a namespace's other IP sets. Beyond it, policies or addresses are shed. */
 const MAX_REPEATED_MEMBERS = 40_000;
 /** Pairs of a policy and a selected local endpoint, per namespace. Policies beyond it fail closed. */
 const MAX_BINDINGS = 15_000;
-/** Pairs of an address and a port in a namespace's Services that rules name. Rules beyond it fail closed. */
+/** Address and port pairs in a namespace's Services that rules name. Beyond it, the largest are shed. */
 const MAX_SERVICE_MEMBERS = 50_000;
-/** Domain names that a namespace's rules get from network sets. Rules beyond it fail closed. */
+/** Domain names that a namespace's rules get from network sets. Sets that do not fit contribute no names. */
 const MAX_SET_DOMAINS = 100_000;
 
 /** Calico's defaults with all encapsulation disabled, so that no routes are computed. */
