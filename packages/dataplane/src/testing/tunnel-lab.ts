@@ -7,6 +7,7 @@ import { must } from "@bulrush/base";
 import { addressBytes, parseAddress } from "@bulrush/ip";
 import { openConntrack } from "@bulrush/netlink";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
+import { openNftConnection } from "@bulrush/nftables";
 import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import { type KernelDataplane, startKernelDataplane } from "./kernel-dataplane.ts";
@@ -55,7 +56,7 @@ export type Probe = readonly [from: string, to: string, target: number | `ip ${n
 /** The payload size by which the counters recognize UDP probes. */
 const PROBE_BYTES = 77;
 const COUNTED = [`udp length ${PROBE_BYTES + 8}`, "udp length > 2000", "meta l4proto { 4, 41, 47 }"]
-  .map((matches) => `${matches} counter name NAME`)
+  .map((matches) => `${matches} counter`)
   .join("; ");
 
 /** Returns the path of the network namespace that has the address. */
@@ -70,6 +71,7 @@ function namespaceOf(address: string): string {
  * the lab removes the devices named `t0` to `t3`, the table `inet proxy` and all flows.
  */
 export class TunnelLab extends KernelLab {
+  readonly #nft = openNftConnection();
   #dataplane: KernelDataplane | undefined;
 
   constructor() {
@@ -83,14 +85,17 @@ export class TunnelLab extends KernelLab {
     this.run(`ip route add default via ${IP.elm}`);
     this.run(`ip -n ext route add default via ${IP.oak}`);
     const counter = (name: string, hook: string, priority: number): string =>
-      `counter ${name} {}; chain ${name} { type filter hook ${hook} priority ${priority}; ${COUNTED.replaceAll("NAME", name)}; }`;
+      `chain ${name} { type filter hook ${hook} priority ${priority}; ${COUNTED}; }`;
     this.nft(`table inet probe {
       ${counter("arrived", "prerouting", -350)}
       ${counter("delivered", "input", 200)}
       ${counter("forwarded", "postrouting", 200)}
     }`);
     afterEach(() => this.#reset());
-    after(() => this.close());
+    after(() => {
+      this.#nft.close();
+      this.close();
+    });
   }
 
   /** Starts oak's dataplane. */
@@ -165,11 +170,12 @@ export class TunnelLab extends KernelLab {
     this.sendFrame(name, `${`${address}${this.macOf(name)}`.replaceAll(":", "")} 86dd ${packet.toString("hex")}`);
   }
 
-  #counters(): Record<string, string | undefined> {
-    const listing = this.run("nft list counters table inet probe");
-    return Object.fromEntries(
-      [...listing.matchAll(/counter (\w+) \{\s*packets (\d+)/g)].map(([, name, n]) => [name, n]),
-    );
+  /** Returns the number of probes that each chain has seen. Starting `nft` for this would take most of a test's time. */
+  #counters(): Record<string, bigint | undefined> {
+    const packets: Record<string, bigint> = {};
+    for (const { chain, counter } of this.#nft.rules("inet", "probe"))
+      packets[chain] = (packets[chain] ?? 0n) + must(counter, "a counter").packets;
+    return packets;
   }
 
   async #reset(): Promise<void> {
