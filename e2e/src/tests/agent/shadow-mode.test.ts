@@ -34,6 +34,8 @@ const SHADOW_ENV = {
   FELIX_CNIBINDIR: FILES,
   FELIX_CNIPLUGINSOURCEDIR: WORK_DIR,
 };
+/** The settings below /proc/sys/net that an enforcing agent writes, as shell patterns. */
+const SYSCTLS = "ipv?/conf ipv4/neigh ipv4/ip_forward bridge netfilter/*_acct netfilter/*_events netfilter/*_timeout*";
 const SHADOW_HEALTH_PORT = 9096;
 const SHADOW_METRICS_PORT = 9095;
 /** The configuration that a shadow agent shares with Felix. */
@@ -64,9 +66,7 @@ labTests(import.meta.filename, () => {
     network: onHost(
       "ip -d link; ip -br addr; ip route show table all; ip -6 route; ip rule; ip neigh show nud permanent",
     ),
-    sysctls: onHost(
-      "grep -rs '' /proc/sys/net/ipv4/conf /proc/sys/net/ipv6/conf /proc/sys/net/ipv4/ip_forward || true",
-    ),
+    sysctls: onHost(`cd /proc/sys/net; grep -rs '' ${SYSCTLS} || true`),
     files: readdirSync(FILES, { recursive: true, encoding: "utf8" }).filter((path) => !/^state($|\/flows)/.test(path)),
   });
   const startShadow = async (): Promise<void> => {
@@ -121,7 +121,9 @@ labTests(import.meta.filename, () => {
     onHost(
       "nft flush ruleset; nft 'add table inet other; add chain inet other c { type filter hook forward priority 0; }; add rule inet other c ct state new'",
     );
+    // Undo what the agents of the previous test may have set, so that writing it again is a change.
     onHost("sysctl -qw net.ipv4.conf.default.rp_filter=2 net.ipv4.conf.all.rp_filter=2");
+    onHost("sysctl -qw net.netfilter.nf_conntrack_acct=0");
     // The prober resets its connections. Keep their conntrack entries for the whole test.
     onHost(
       "cd /proc/sys/net/netfilter; echo 900 | tee nf_conntrack_tcp_timeout_close nf_conntrack_tcp_timeout_time_wait",
