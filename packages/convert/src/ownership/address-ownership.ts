@@ -46,8 +46,8 @@ export class AddressOwnership {
   /** These sets are replaced, because `clear` allocates in the old generation once a set has been promoted. */
   #staleAddresses = new Set<string>();
   #staleClaimants = new Set<Claimant>();
-  /** The claims that went from granted to refused, or the reverse, and have not been passed on yet. */
-  #staleClaims = new Set<Claim>();
+  /** For each claimant whose granted claims may have changed, the texts of those that were last passed on. */
+  #staleGrants = new Map<Claimant, ReadonlySet<string>>();
   /** Set while the decisions wait for the end of the batch. */
   #isDeferring = false;
 
@@ -111,11 +111,17 @@ export class AddressOwnership {
     }
     setOrDelete(this.#claimants, path, next);
     this.#replaceClaims(old?.claims ?? [], next?.claims ?? []);
-    // The initial outcome of a new claim was never passed on, so leaving it is no gain.
-    for (const claim of next?.claims ?? []) this.#staleClaims.delete(claim);
     if (!this.#isDeferring) this.#settle(next ?? update, out);
     else if (next === undefined) out.push(update);
-    else this.#staleClaimants.add(next);
+    else {
+      this.#staleClaimants.add(next);
+      this.#staleGrants.set(next, old === undefined ? new Set() : this.#lastGrants(old));
+    }
+  }
+
+  /** Returns the texts of the claims that the claimant's last update in the output had. */
+  #lastGrants(claimant: Claimant): ReadonlySet<string> {
+    return this.#staleGrants.get(claimant) ?? textsOf(claimant.claims.filter(isGranted));
   }
 
   #replaceClaims(removed: readonly Claim[], added: readonly Claim[]): void {
@@ -176,14 +182,18 @@ export class AddressOwnership {
     for (const claimant of this.#staleClaimants) {
       if (claimant === cause) continue;
       const update = withGrantedClaims(claimant);
-      const changed = claimant.claims.filter((claim) => this.#staleClaims.has(claim));
-      const gained = changed.filter(isGranted);
-      const losesAndGains = gained.length > 0 && gained.length < changed.length;
-      if (losesAndGains) out.push(withGrantedClaims(claimant, gained));
-      if (gained.length > 0 || claimant.claims.every(isGranted)) gains.push(update);
-      else out.push(update);
+      const lastGrants = this.#lastGrants(claimant);
+      const granted = claimant.claims.filter(isGranted);
+      const gained = granted.filter(({ text }) => !lastGrants.has(text));
+      if (gained.length === 0) {
+        out.push(update);
+        continue;
+      }
+      const alsoLoses = !lastGrants.isSubsetOf(textsOf(granted));
+      if (alsoLoses) out.push(withGrantedClaims(claimant, gained));
+      gains.push(update);
     }
-    if (this.#staleClaims.size > 0) this.#staleClaims = new Set();
+    if (this.#staleGrants.size > 0) this.#staleGrants = new Map();
     if (this.#staleClaimants.size > 0) this.#staleClaimants = new Set();
     if (cause !== undefined) out.push("claims" in cause ? withGrantedClaims(cause) : cause);
     for (const gain of gains) out.push(gain);
@@ -207,14 +217,9 @@ export class AddressOwnership {
     // Any other outcome may need a new description, which also depends on `allocatedTo`.
     if (outcome === "granted" && claim.outcome === "granted") return;
     const previousEffect = effectOf(claim);
-    const wasGranted = isGranted(claim);
+    this.#staleGrants.set(claim.claimant, this.#lastGrants(claim.claimant));
     claim.outcome = outcome;
     claim.rival = rival;
-    if (isGranted(claim) !== wasGranted) {
-      // A range can be decided several times, and a second change undoes the first.
-      if (this.#staleClaims.has(claim)) this.#staleClaims.delete(claim);
-      else this.#staleClaims.add(claim);
-    }
     if (effectOf(claim) !== previousEffect) this.#staleClaimants.add(claim.claimant);
     if (outcome === "granted") this.#conflicts.delete(claim);
     else this.#conflicts.add(claim);
@@ -280,6 +285,11 @@ function withoutDuplicates(claims: readonly ClaimId[]): readonly ClaimId[] {
 
 function claimKey(use: Use, text: string): string {
   return `${use} ${text}`;
+}
+
+/** Leaves out the use, which changes when a pod starts or terminates, although the pod keeps its address. */
+function textsOf(claims: readonly ClaimId[]): Set<string> {
+  return new Set(claims.map(({ text }) => text));
 }
 
 function compareClaims(a: Claim, b: Claim): number {
