@@ -662,8 +662,10 @@ test("a node with a refused claim gets another address only after its owner has 
   }
 });
 
+/** So many claims to one address that the rest of their batch is decided at its end. */
+const CROWD = updatesOf(Array.from({ length: 100 }, (_, i) => pod(`crowd-${i}`, "x", { ips: ["10.6.0.1"] })));
+
 test("no two pods have one address during a batch in which 100 pods claim another address", () => {
-  const crowd = updatesOf(Array.from({ length: 100 }, (_, i) => pod(`crowd-${i}`, "x", { ips: ["10.6.0.1"] })));
   const somePod = fc
     .tuple(fc.nat(3), fc.nat(4), fc.nat(4), someDay)
     .map(([id, v4, v6, day]) => pod(`p${id}`, `n${id}`, { ips: [`10.5.0.${v4 + 1}`, `fd00::${v6 + 1}`], day }));
@@ -674,15 +676,25 @@ test("no two pods have one address during a batch in which 100 pods claim anothe
     fc.property(someWrites, someWrites, (earlier, later) => {
       const ownership = new AddressOwnership();
       const output = new Map<string, Partial<WorkloadEndpoint>>();
-      for (const { path, value } of [...ownership.filter(earlier), ...ownership.filter([...crowd, ...later])]) {
+      for (const { path, value } of [...ownership.filter(earlier), ...ownership.filter([...CROWD, ...later])]) {
         setOrDelete(output, path, value as WorkloadEndpoint | undefined);
         const nets = [...output.values()].flatMap(({ ipv4_nets = [], ipv6_nets = [] }) => [...ipv4_nets, ...ipv6_nets]);
         assert.equal(new Set(nets).size, nets.length, nets.join());
       }
       const oneByOne = new AddressOwnership();
-      const expected = [...earlier, ...crowd, ...later].flatMap((update) => oneByOne.filter([update]));
+      const expected = [...earlier, ...CROWD, ...later].flatMap((update) => oneByOne.filter([update]));
       assert.deepEqual(output, new Map(expected.map(({ path, value }) => [path, value])));
     }),
     { numRuns: 30, examples: [[podsAt("10.5.0.1", "10.5.0.2"), podsAt("10.5.0.2", "10.5.0.1")]] },
   );
+});
+
+test("a pod that changes an address which nobody takes over is never without addresses in such a batch", () => {
+  const webAt = (address: string): Update[] =>
+    updatesOf([pod("web", "a", { ips: ["10.5.0.1", address] })]).filter(({ key }) => key.type === "WorkloadEndpoint");
+  const ownership = new AddressOwnership();
+  ownership.filter(webAt("fd00::1"));
+  const moved = webAt("fd00::2");
+  const output = ownership.filter([...CROWD, ...moved]).filter(({ path }) => path === moved[0]?.path);
+  assert.deepEqual(output, moved);
 });

@@ -30,7 +30,8 @@ const MAX_EAGER_CLAIMS = 64;
  *             claims.ts      allocations.ts                       precedence.ts
  * ```
  *
- * Invariant: between calls, every claim's row and outcome are current, and the `#stale` collections are empty.
+ * Invariant: between calls, every claim's row and outcome are current, and `#previousGrants` and the `#stale`
+ * collections are empty.
  */
 export class AddressOwnership {
   readonly #claimants = new Map<string, Claimant>();
@@ -46,8 +47,8 @@ export class AddressOwnership {
   /** These sets are replaced, because `clear` allocates in the old generation once a set has been promoted. */
   #staleAddresses = new Set<string>();
   #staleClaimants = new Set<Claimant>();
-  /** For each claimant whose granted claims may have changed, the texts of those that were last passed on. */
-  #staleGrants = new Map<Claimant, ReadonlySet<string>>();
+  /** For each claimant whose granted claims may have changed, those that were granted at its last update. */
+  #previousGrants = new Map<Claimant, readonly Claim[]>();
   /** Set while the decisions wait for the end of the batch. */
   #isDeferring = false;
 
@@ -115,13 +116,13 @@ export class AddressOwnership {
     else if (next === undefined) out.push(update);
     else {
       this.#staleClaimants.add(next);
-      this.#staleGrants.set(next, old === undefined ? new Set() : this.#lastGrants(old));
+      this.#previousGrants.set(next, old === undefined ? [] : this.#previousGrantsOf(old));
     }
   }
 
-  /** Returns the texts of the claims that the claimant's last update in the output had. */
-  #lastGrants(claimant: Claimant): ReadonlySet<string> {
-    return this.#staleGrants.get(claimant) ?? textsOf(claimant.claims.filter(isGranted));
+  /** Returns the claims that were granted when the claimant's last update was passed on. */
+  #previousGrantsOf(claimant: Claimant): readonly Claim[] {
+    return this.#previousGrants.get(claimant) ?? claimant.claims.filter(isGranted);
   }
 
   #replaceClaims(removed: readonly Claim[], added: readonly Claim[]): void {
@@ -174,7 +175,7 @@ export class AddressOwnership {
 
   /**
    * Decides the stale addresses and appends the resulting updates: first the losses, then `cause`, then the gains. A
-   * claimant that both loses and gains gets an update for each.
+   * claimant that hands one address over and gains another gets an update for each.
    */
   #settle(cause: Claimant | Update | undefined, out: Update[]): void {
     this.#decideStaleAddresses();
@@ -182,21 +183,27 @@ export class AddressOwnership {
     for (const claimant of this.#staleClaimants) {
       if (claimant === cause) continue;
       const update = withGrantedClaims(claimant);
-      const lastGrants = this.#lastGrants(claimant);
+      const previous = this.#previousGrantsOf(claimant);
       const granted = claimant.claims.filter(isGranted);
-      const gained = granted.filter(({ text }) => !lastGrants.has(text));
+      const gained = without(granted, previous);
       if (gained.length === 0) {
         out.push(update);
         continue;
       }
-      const alsoLoses = !lastGrants.isSubsetOf(textsOf(granted));
-      if (alsoLoses) out.push(withGrantedClaims(claimant, gained));
+      const handsOver = without(previous, granted).some((lost) => this.#mayHaveNewOwner(lost));
+      if (handsOver) out.push(withGrantedClaims(claimant, gained));
       gains.push(update);
     }
-    if (this.#staleGrants.size > 0) this.#staleGrants = new Map();
+    if (this.#previousGrants.size > 0) this.#previousGrants = new Map();
     if (this.#staleClaimants.size > 0) this.#staleClaimants = new Set();
     if (cause !== undefined) out.push("claims" in cause ? withGrantedClaims(cause) : cause);
     for (const gain of gains) out.push(gain);
+  }
+
+  #mayHaveNewOwner({ use, text }: Claim): boolean {
+    // A range can go to a claim that only overlaps it.
+    if (isRange(use)) return true;
+    return this.#claims.get(text)?.some(isGranted) === true;
   }
 
   #decideStaleAddresses(): void {
@@ -217,7 +224,8 @@ export class AddressOwnership {
     // Any other outcome may need a new description, which also depends on `allocatedTo`.
     if (outcome === "granted" && claim.outcome === "granted") return;
     const previousEffect = effectOf(claim);
-    this.#staleGrants.set(claim.claimant, this.#lastGrants(claim.claimant));
+    // Record the grants before their first change.
+    this.#previousGrants.set(claim.claimant, this.#previousGrantsOf(claim.claimant));
     claim.outcome = outcome;
     claim.rival = rival;
     if (effectOf(claim) !== previousEffect) this.#staleClaimants.add(claim.claimant);
@@ -287,9 +295,13 @@ function claimKey(use: Use, text: string): string {
   return `${use} ${text}`;
 }
 
-/** Leaves out the use, which changes when a pod starts or terminates, although the pod keeps its address. */
-function textsOf(claims: readonly ClaimId[]): Set<string> {
-  return new Set(claims.map(({ text }) => text));
+/**
+ * Returns the claims whose text is not among `others`. The use does not count, because it changes when a pod starts or
+ * terminates, although the pod keeps its address.
+ */
+function without(claims: readonly Claim[], others: readonly Claim[]): Claim[] {
+  const texts = new Set(others.map(({ text }) => text));
+  return claims.filter(({ text }) => !texts.has(text));
 }
 
 function compareClaims(a: Claim, b: Claim): number {
