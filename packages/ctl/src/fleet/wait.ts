@@ -29,7 +29,7 @@ import { waitAsTenant } from "./tenant-wait.ts";
 const MAX_REQUEST_BYTES = 256 * 1024;
 /** How long the command waits before it fails, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECS = 300;
-/** Problems of one kind that are printed. The rest are left out. */
+/** Problems of one kind and severity that are printed. The rest are only counted. */
 const MAX_SHOWN_PER_KIND = 20;
 /** The warnings that qualify a successful rollout. `status` shows the others. */
 const SHOWN_WARNINGS: ReadonlySet<string> = new Set([

@@ -9,7 +9,7 @@ const MAX_QUERIES = 512;
 const MAX_UNMATCHED_QUERIES = 1024;
 /** DNS connections over TCP that are tracked per pod. Beyond this number, the least recently used is evicted. */
 const MAX_CONNECTIONS = 32;
-/** A larger DNS query is not tracked, so its reply opens no address. */
+/** A larger DNS query over TCP, or for a name that a rule may match, is not tracked, so its reply opens no address. */
 const MAX_QUERY_BYTES = 1024;
 /** A larger DNS reply opens no address. */
 const MAX_REPLY_BYTES = 16_384;

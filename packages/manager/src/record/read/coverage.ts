@@ -11,7 +11,7 @@ import { recordStartMs } from "../storage/transaction.ts";
 import type { Period } from "./period.ts";
 import { IS_RUNNING, measureRunningTime, OVERDUE_MS, type RecordView } from "./running-time.ts";
 
-/** Gaps of one kind in a query's coverage. The rest are left out. */
+/** Stored gaps of one kind in a query's coverage, and separately, nodes whose upload is overdue. The rest are left out. */
 const MAX_GAPS_PER_KIND = 20;
 
 /** Undefined stands for all namespaces. */
