@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
+import { collectGarbage } from "@bulrush/base/heap";
 import { IS_LONG, ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { encodeMessage, type Hello, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
@@ -14,7 +15,16 @@ import { createServerMetrics } from "./server-metrics.ts";
 import { SyncEndpoint } from "./sync-endpoint.ts";
 
 const RUNS = IS_LONG ? 100_000 : 1500;
-const MAX_HEAP_GROWTH = 96 * 1024 * 1024;
+const MAX_HEAP_GROWTH = 16 * 1024 * 1024;
+
+/** Returns the size of the heap without garbage, whose amount depends only on when the collector last ran. */
+async function retainedBytes(): Promise<number> {
+  // The test runner tracks each promise, and forgets it only after the promise has been collected.
+  await collectGarbage();
+  await new Promise((resolve) => setImmediate(resolve));
+  await collectGarbage();
+  return process.memoryUsage().heapUsed;
+}
 
 /** An in-memory server socket that discards all writes. */
 class MemorySocket extends Duplex {
@@ -114,7 +124,7 @@ test("a mutated handshake or stream affects only its own connection and uses bou
   const validClient = new FakeTransport("10.0.0.2:1");
   server.accept(validClient);
   validClient.send(testHello("honest"));
-  const startBytes = process.memoryUsage().heapUsed;
+  const startBytes = await retainedBytes();
   const outcomes = { failed: 0, upgraded: 0 };
   const metrics = { ...createServerMetrics(createMetrics()), rejected: () => outcomes.failed++ };
   const options = { tls: undefined, clock, logger: silentLogger, log: server.log, metrics };
@@ -147,6 +157,7 @@ test("a mutated handshake or stream affects only its own connection and uses bou
   // Check that the generator produced both rejected and accepted upgrades.
   assert.ok(outcomes.failed > RUNS / 50 && outcomes.upgraded > RUNS / 4, JSON.stringify(outcomes));
   assert.match(await registry.text(), /bulrush_typha_connections_rejected\{code="bad-message"\}/);
-  assert.ok(process.memoryUsage().heapUsed - startBytes < MAX_HEAP_GROWTH);
+  const growthBytes = (await retainedBytes()) - startBytes;
+  assert.ok(growthBytes < MAX_HEAP_GROWTH, `The heap retained ${growthBytes} more bytes`);
   server.close();
 });
