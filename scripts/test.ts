@@ -1,6 +1,6 @@
 /**
  * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm|boot] [--long] [--concurrency N]
- * [--all] [--shard INDEX/COUNT] [--changed [--base COMMIT]] [PATTERN...]
+ * [--all] [--shard INDEX/COUNT] [--except PATTERN] [--changed [--base COMMIT]] [PATTERN...]
  *
  * Test files are found below the working directory. A pattern selects the files whose path contains it, and
  * `--changed` those that a change since COMMIT can affect. With neither, the unit suite needs `--all` for its deferred files.
@@ -88,6 +88,7 @@ const { values, positionals: patterns } = parseArgs({
     concurrency: { type: "string" },
     changed: { type: "boolean", default: false },
     shard: { type: "string", default: "1/1" },
+    except: { type: "string", multiple: true, default: [] },
     base: { type: "string" },
   },
 });
@@ -110,7 +111,8 @@ if (due.length < inSuite.length)
   process.stdout.write(
     `Leaving out ${inSuite.length - due.length} slower files, which "npm test -- --all" also runs\n`,
   );
-const files = due.filter((_, index) => index % shardCount === shard - 1);
+const inShard = due.filter((_, index) => index % shardCount === shard - 1);
+const files = inShard.filter((file) => !values.except.some((part) => file.includes(part)));
 const others = selected.filter((file) => !suite.includes(file));
 if (others.length > 0 && (values.changed || patterns.length > 0)) {
   const shown = others.slice(0, 5).map((file) => `  ${file}\n`);

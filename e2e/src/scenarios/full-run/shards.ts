@@ -15,6 +15,8 @@ export interface Shard {
 }
 
 const TEST_FILE_SHARDS = 6;
+/** The long form of each of these files takes as long as a whole shard of other files, so it is a shard of its own. */
+const LONGEST_TEST_FILES = ["compare.random", "partial-input.random"];
 
 /** The flags of each part of a scenario, by the part's name. */
 type Parts = Readonly<Record<string, readonly string[]>>;
@@ -51,13 +53,15 @@ export function listShards(seed: number): Shard[] {
     if (parts === undefined) return [{ name, args }];
     return Object.entries(parts).map(([part, flags]) => ({ name: `${name}/${part}`, args: [...args, ...flags] }));
   });
+  const longestFiles = LONGEST_TEST_FILES.map((file) => ({ name: `long/${file}`, args: ["test:long", "--", file] }));
+  const exceptLongest = LONGEST_TEST_FILES.map((file) => `--except=${file}`);
   const testFiles = numbers(TEST_FILE_SHARDS).map((n) => ({
     name: `long/${n}`,
-    args: ["test:long", "--", `--shard=${n}/${TEST_FILE_SHARDS}`],
+    args: ["test:long", "--", `--shard=${n}/${TEST_FILE_SHARDS}`, ...exceptLongest],
   }));
   const guestNames = [...SMOKE_GUESTS.map(({ name }) => name), "package"];
   const guests = guestNames.map((name) => ({ name: `vm/${name}`, args: ["test:vm", "--", name] }));
   // The pattern matches every file of the suite, and names no guest.
   const vmSuite = { name: "vm/suite", args: ["test:vm", "--", ".test.ts"] };
-  return [...testFiles, ...scenarios, vmSuite, ...guests];
+  return [...testFiles, ...longestFiles, ...scenarios, vmSuite, ...guests];
 }
