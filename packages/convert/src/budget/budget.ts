@@ -22,7 +22,7 @@ export type Count = (typeof COUNTS)[number];
 /** The limits of one namespace, or its usage. `addresses` includes ports. For `memory`, see {@link memoryChargeOf}. */
 export type Budget = Readonly<Record<Count, number>>;
 
-/** What one namespace may use unless `BULRUSH_BUDGET` changes it. Objects that do not fit are over budget. */
+/** The default resource budget of each namespace. `BULRUSH_BUDGET` overrides it. */
 export const DEFAULT_BUDGET: Budget = {
   rules: 10_000,
   sets: 4000,

@@ -689,7 +689,7 @@ test("no two pods have one address during a batch in which 100 pods claim anothe
   );
 });
 
-test("a pod that changes an address which nobody takes over is never without addresses in such a batch", () => {
+test("a deferred batch changes a pod's address in one update if the old address has no new owner", () => {
   const webAt = (address: string): Update[] =>
     updatesOf([pod("web", "a", { ips: ["10.5.0.1", address] })]).filter(({ key }) => key.type === "WorkloadEndpoint");
   const ownership = new AddressOwnership();
