@@ -89,3 +89,41 @@ test("forgets the revisions of a datastore that was restored", () => {
     [["10.0.0.1", "*"], []],
   );
 });
+
+const OLD_JOB = pod("old-job", "10.0.0.2", 2);
+
+/** A log that has seen a restore from revision 10 to 5, which gave the job's address back to an earlier pod. */
+function restored(): AddressLog {
+  const log = listed();
+  log.onWorkload(JOB, { ...JOB, value: undefined }, 0);
+  log.onWorkload(undefined, OLD_JOB, 0);
+  log.take(0);
+  log.advance(5);
+  return log;
+}
+
+for (const revision of [5, 10, 30])
+  test(`reports an incomplete history at revision ${revision} only to a node that has missed a restore`, () => {
+    const before = must(listed().position, "a position");
+    const log = restored();
+    const after = must(log.position, "a position");
+    log.advance(revision);
+    assert.deepEqual(log.since(before), [ANY]);
+    assert.deepEqual(log.since({ ...before, revision: [] }), [ANY]);
+    assert.deepEqual(log.since(after), []);
+  });
+
+test("replays exactly again once a node's position is beyond the revisions that a restore lost", () => {
+  const log = restored();
+  log.advance(11);
+  const position = must(log.position, "a position");
+  remove(log, WEB, 12);
+  log.take(0);
+  assert.deepEqual(log.since(position), [{ address: "10.0.0.1", isOwned: false, releasedBy: "c" }]);
+});
+
+test("reports an incomplete history to a node that is ahead only if it knows other holders", () => {
+  const ahead = { ...must(listed().position, "a position"), revision: [50] };
+  assert.deepEqual(listed().since(ahead), []);
+  assert.deepEqual(listed([WEB, OLD_JOB]).since(ahead), [ANY]);
+});

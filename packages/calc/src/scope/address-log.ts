@@ -56,6 +56,8 @@ export class AddressLog {
   /** Changes up to this revision may be missing from the log. */
   #forgotten = 0;
   #revision = 0;
+  /** The highest revision that a restore has lost. The datastore uses the revisions up to it a second time. */
+  #lostRevision = -Infinity;
   /** The position of a node that has received every change that was taken. */
   position: KindPosition | undefined;
   /** The CIDRs for the next `takeReused`. */
@@ -112,6 +114,7 @@ export class AddressLog {
     if (revision < this.#revision) {
       this.#log.clear();
       this.#forgotten = revision;
+      this.#lostRevision = Math.max(this.#lostRevision, this.#revision);
       for (const [net, { formerHolders }] of this.#pending) this.#pending.set(net, { formerHolders, revision });
     }
     this.#revision = revision;
@@ -166,7 +169,17 @@ export class AddressLog {
       const missedRelease = release !== undefined && release.revision > knownRevision;
       changes.push(this.#changeOf(net, missedRelease ? release.node : undefined));
     });
-    return oldest < this.#forgotten ? [...changes, { address: ANY_ADDRESS, isOwned: true }] : changes;
+    const isIncomplete = oldest < this.#forgotten || this.#mayHaveMissedRestore(known ?? -1, holders);
+    return isIncomplete ? [...changes, { address: ANY_ADDRESS, isOwned: true }] : changes;
+  }
+
+  /**
+   * Returns whether a node knows other holders than the current ones, at a revision that may belong to the history
+   * before a restore. Without a restore, a node that is ahead of this replica is admitted only if it has the same pods.
+   */
+  #mayHaveMissedRestore(revision: number, holders: KindPosition["holders"]): boolean {
+    const mayBeLost = revision > this.#revision || revision <= this.#lostRevision;
+    return mayBeLost && holders !== undefined && !sameValue(holders, [...this.#digests]);
   }
 
   #count(net: string, workload: KV, change: 1 | -1): void {
