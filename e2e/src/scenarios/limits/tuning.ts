@@ -158,7 +158,8 @@ async function checkUpgrades(fleet: TunedFleet, helm: () => Promise<string>): Pr
     assert.partialDeepStrictEqual(parseLimits(data as LimitsData), { upper });
     await fleet.expectSettings({ upper });
   };
-  await fleet.upgrade(helm, { lower: 100, upper: 1000 });
+  // Every upgrade changes a limit, also after an earlier call. Any other upgrade resizes the pods for the Nodes that it sees.
+  await fleet.upgrade(helm, { lower: 99, upper: 1000 });
   await fleet.json(0, "limits", "set", "--reset", "--upper=500");
   assert.match(await fleet.upgrade(helm, { lower: 101, dropIntervalSeconds: 0.5 }), /upper stays at 500/);
   await fleet.expectSettings({ lower: 101, connectionsPerNode: 0, dropIntervalSeconds: 0.5 });
