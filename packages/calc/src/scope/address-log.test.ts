@@ -103,7 +103,7 @@ function restored(): AddressLog {
 }
 
 for (const revision of [5, 10, 30])
-  test(`reports an incomplete history at revision ${revision} only to a node that has missed a restore`, () => {
+  test(`reports an incomplete history at revision ${revision} to a node that has missed a restore`, () => {
     const before = must(listed().position, "a position");
     const log = restored();
     const after = must(log.position, "a position");
@@ -125,5 +125,22 @@ test("replays exactly again once a node's position is beyond the revisions that 
 test("reports an incomplete history to a node that is ahead only if it knows other holders", () => {
   const ahead = { ...must(listed().position, "a position"), revision: [50] };
   assert.deepEqual(listed().since(ahead), []);
+  assert.deepEqual(listed().since({ ...ahead, holders: [] }), []);
   assert.deepEqual(listed([WEB, OLD_JOB]).since(ahead), [ANY]);
 });
+
+for (const isTakenFirst of [true, false])
+  test(`dates a restored pod by its list, if the change is taken ${isTakenFirst ? "before" : "after"} the list ends`, () => {
+    const log = listed();
+    const ahead = { ...must(log.position, "a position"), revision: [50] };
+    log.onWorkload(JOB, { ...JOB, value: undefined }, 0);
+    log.onWorkload(undefined, OLD_JOB, 0);
+    if (isTakenFirst) log.take(0);
+    log.advance(10);
+    // The restore has bumped the datastore's revision, but not those of its objects.
+    log.advance(1000);
+    log.take(0);
+    log.advance(1001);
+    assert.deepEqual(log.since(ahead), [{ address: "10.0.0.2", isOwned: true, releasedBy: "c" }]);
+    assert.deepEqual(log.since({ revision: [1000] }), []);
+  });

@@ -48,6 +48,8 @@ export class AddressLog {
   /** The CIDRs that changed since the last `take`, each with the workloads that lost it. */
   readonly #pending = new Map<string, { readonly formerHolders: readonly KV[]; readonly revision: number }>();
   readonly #log = new Map<string, Logged>();
+  /** The pending or logged CIDRs whose last change had no new revision. They get that of the next `advance`. */
+  readonly #undated = new Set<string>();
   readonly #initial: { readonly nets: readonly string[]; readonly revision: number }[] = [];
   /** For each bucket, the sum of a hash of each address with its holder. */
   readonly #digests = new Uint32Array(BUCKETS);
@@ -56,7 +58,7 @@ export class AddressLog {
   /** Changes up to this revision may be missing from the log. */
   #forgotten = 0;
   #revision = 0;
-  /** The highest revision that a restore has lost. The datastore uses the revisions up to it a second time. */
+  /** The highest revision that this replica saw before a restore. The datastore uses those up to it a second time. */
   #lostRevision = -Infinity;
   /** The position of a node that has received every change that was taken. */
   position: KindPosition | undefined;
@@ -75,8 +77,9 @@ export class AddressLog {
     const after = workloadNets(endpointOf(next));
     for (const net of after) this.#count(net, next, 1);
     for (const net of before) this.#count(net, old ?? next, -1);
-    // A workload that gains or loses a disputed address keeps its old revision.
-    const revision = Math.max(maxOf(parseRevision(next.revision)), this.#revision + 1);
+    // A workload keeps its old revision if it gains or loses a disputed address, or is restored from a backup.
+    const ownRevision = maxOf(parseRevision(next.revision));
+    const revision = Math.max(ownRevision, this.#revision + 1);
     if (nowMs === undefined) {
       this.#initial.push({ nets: before.concat(after), revision });
       return;
@@ -90,6 +93,7 @@ export class AddressLog {
       // A workload that has the address again has not released it.
       const formerHolders = has ? candidates.filter((kv) => !isSameWorkload(kv, next)) : candidates;
       this.#pending.set(net, { formerHolders, revision });
+      if (ownRevision < revision) this.#undated.add(net);
       const releasedAtMs = this.#log.get(net)?.release?.atMs ?? -Infinity;
       const isCleaningUp = nowMs - releasedAtMs < CLEANUP_MS;
       this.hasHandover ||= formerHolders.length > 0 && this.#holders.has(net);
@@ -117,8 +121,23 @@ export class AddressLog {
       this.#lostRevision = Math.max(this.#lostRevision, this.#revision);
       for (const [net, { formerHolders }] of this.#pending) this.#pending.set(net, { formerHolders, revision });
     }
+    if (revision > this.#revision) for (const net of this.#undated) this.#raiseRevision(net, revision);
+    if (revision !== this.#revision) this.#undated.clear();
     this.#revision = revision;
     if (!this.hasPending) this.#updatePosition();
+  }
+
+  /** Dates the changes of a CIDR since the last `advance` at `revision`, so that nodes before it get them replayed. */
+  #raiseRevision(net: string, revision: number): void {
+    const raise = <T extends { readonly revision: number }>(change: T): T => {
+      const isInInterval = change.revision > this.#revision && change.revision < revision;
+      return isInInterval ? { ...change, revision } : change;
+    };
+    const pending = this.#pending.get(net);
+    if (pending !== undefined) this.#pending.set(net, raise(pending));
+    const logged = this.#log.get(net);
+    if (logged !== undefined)
+      this.#log.set(net, { ...raise(logged), release: logged.release && raise(logged.release) });
   }
 
   /** Returns the changes since the last call, and logs them. */
@@ -175,11 +194,14 @@ export class AddressLog {
 
   /**
    * Returns whether a node knows other holders than the current ones, at a revision that may belong to the history
-   * before a restore. Without a restore, a node that is ahead of this replica is admitted only if it has the same pods.
+   * before a restore. Without a restore, a node that is ahead of this replica has the same pods. Its holders then differ
+   * only if a disputed address has moved, which it has missed too.
    */
   #mayHaveMissedRestore(revision: number, holders: KindPosition["holders"]): boolean {
     const mayBeLost = revision > this.#revision || revision <= this.#lostRevision;
-    return mayBeLost && holders !== undefined && !sameValue(holders, [...this.#digests]);
+    // A node that stopped during a cleanup states no holders.
+    const hasHolders = holders?.length === BUCKETS;
+    return mayBeLost && hasHolders && !sameValue(holders, [...this.#digests]);
   }
 
   #count(net: string, workload: KV, change: 1 | -1): void {
