@@ -20,7 +20,7 @@ interface Plan {
 export async function checkTuning(fleet: TunedFleet, { quick, progress }: ScenarioOptions): Promise<ScenarioFigures> {
   const before = await fleet.until("the fleet is healthy and counted", (reports, { healthy, problems }) => {
     assert.ok(healthy, problems[0]?.message ?? "");
-    assert.equal(reports[0]?.streams, TUNED_NODES);
+    assert.equal(reports[0]?.streams, TUNED_NODES, `Clients left the first replica: ${fleet.lastErrors()}`);
     for (const { status } of reports) {
       assert.partialDeepStrictEqual(status.balance, { typhas: fleet.replicas, nodes: TUNED_NODES });
       assert.equal(status.balance?.settings.syncerTypes, 1);
