@@ -83,6 +83,9 @@ export class ReplyTable {
     const toUnknownPods = interfaces.map((match) => rule(match, goto("to-unknown-pods")));
     this.#table.registerChain("to-unknown-pods", () => ({ name: "to-unknown-pods", rules: COPIES }));
     this.#table.registerChain("to-pods", () => ({ name: "to-pods", rules: [...toPods, ...toUnknownPods] }));
+    // An agent that starts without pods has no rules here. Keeping them would make its restart change the ruleset.
+    const mayHavePods = this.#addresses.size > 0 || this.#unknownPods !== undefined;
+    if (!mayHavePods) return this.#table.unregisterBaseChain("replies");
     // The hook follows policy and the reversal of DNAT. The replies of NodeLocal DNSCache are untracked.
     this.#table.registerBaseChain({
       name: "replies",
