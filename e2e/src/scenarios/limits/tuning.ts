@@ -158,7 +158,7 @@ async function checkUpgrades(fleet: TunedFleet, helm: () => Promise<string>): Pr
     assert.partialDeepStrictEqual(parseLimits(data as LimitsData), { upper });
     await fleet.expectSettings({ upper });
   };
-  // Every upgrade changes a limit, also after an earlier call. Any other upgrade resizes the pods for the Nodes that it sees.
+  // The run with the previous Helm version leaves `lower` at 100. An upgrade that changes no limit would resize the pods.
   await fleet.upgrade(helm, { lower: 99, upper: 1000 });
   await fleet.json(0, "limits", "set", "--reset", "--upper=500");
   assert.match(await fleet.upgrade(helm, { lower: 101, dropIntervalSeconds: 0.5 }), /upper stays at 500/);
