@@ -136,6 +136,7 @@ for (const isTakenFirst of [true, false])
     log.onWorkload(JOB, { ...JOB, value: undefined }, 0);
     log.onWorkload(undefined, OLD_JOB, 0);
     if (isTakenFirst) log.take(0);
+    // The old revision may be reported again before the list ends.
     log.advance(10);
     // The restore has bumped the datastore's revision, but not those of its objects.
     log.advance(1000);
@@ -144,3 +145,29 @@ for (const isTakenFirst of [true, false])
     assert.deepEqual(log.since(ahead), [{ address: "10.0.0.2", isOwned: true, releasedBy: "c" }]);
     assert.deepEqual(log.since({ revision: [1000] }), []);
   });
+
+test("replays the move of a disputed address once, to nodes before the revision that settled the dispute", () => {
+  const log = listed();
+  log.onWorkload(JOB, { ...JOB, value: undefined }, 0);
+  log.onWorkload(undefined, OLD_JOB, 0);
+  log.advance(20);
+  log.take(0);
+  assert.deepEqual(log.since({ revision: [15] }), [{ address: "10.0.0.2", isOwned: true, releasedBy: "c" }]);
+  assert.deepEqual(log.since({ revision: [20] }), []);
+
+  // The next change of the address has a revision of its own, and keeps it.
+  log.onWorkload(OLD_JOB, { ...OLD_JOB, value: undefined, revision: "25" }, 0);
+  log.advance(30);
+  log.take(0);
+  assert.deepEqual(log.since({ revision: [25] }), []);
+});
+
+test("does not repeat an earlier release when a pod with an old revision gains the address", () => {
+  const log = listed();
+  remove(log, JOB, 11);
+  log.take(0);
+  log.onWorkload(undefined, OLD_JOB, 0);
+  log.take(0);
+  log.advance(20);
+  assert.deepEqual(log.since({ revision: [15] }), [{ address: "10.0.0.2", isOwned: true }]);
+});

@@ -48,7 +48,7 @@ export class AddressLog {
   /** The CIDRs that changed since the last `take`, each with the workloads that lost it. */
   readonly #pending = new Map<string, { readonly formerHolders: readonly KV[]; readonly revision: number }>();
   readonly #log = new Map<string, Logged>();
-  /** The pending or logged CIDRs whose last change had no new revision. They get that of the next `advance`. */
+  /** The CIDRs that have had a change without a new revision since `#revision` last changed. */
   readonly #undated = new Set<string>();
   readonly #initial: { readonly nets: readonly string[]; readonly revision: number }[] = [];
   /** For each bucket, the sum of a hash of each address with its holder. */
@@ -122,16 +122,17 @@ export class AddressLog {
       for (const [net, { formerHolders }] of this.#pending) this.#pending.set(net, { formerHolders, revision });
     }
     if (revision > this.#revision) for (const net of this.#undated) this.#raiseRevision(net, revision);
+    // A repeated revision dates nothing, so the undated changes keep waiting for a new one.
     if (revision !== this.#revision) this.#undated.clear();
     this.#revision = revision;
     if (!this.hasPending) this.#updatePosition();
   }
 
-  /** Dates the changes of a CIDR since the last `advance` at `revision`, so that nodes before it get them replayed. */
+  /** Dates a CIDR's changes after `#revision` at `revision`, so that nodes between the two get them replayed. */
   #raiseRevision(net: string, revision: number): void {
     const raise = <T extends { readonly revision: number }>(change: T): T => {
-      const isInInterval = change.revision > this.#revision && change.revision < revision;
-      return isInInterval ? { ...change, revision } : change;
+      const isBetweenRevisions = change.revision > this.#revision && change.revision < revision;
+      return isBetweenRevisions ? { ...change, revision } : change;
     };
     const pending = this.#pending.get(net);
     if (pending !== undefined) this.#pending.set(net, raise(pending));
@@ -194,8 +195,8 @@ export class AddressLog {
 
   /**
    * Returns whether a node knows other holders than the current ones, at a revision that may belong to the history
-   * before a restore. Without a restore, a node that is ahead of this replica has the same pods. Its holders then differ
-   * only if a disputed address has moved, which it has missed too.
+   * before a restore. Without a restore, a node that is ahead of this replica has the same pods. Their holders then
+   * differ only if the node has missed the move of a disputed address, which calls for the same cleanup.
    */
   #mayHaveMissedRestore(revision: number, holders: KindPosition["holders"]): boolean {
     const mayBeLost = revision > this.#revision || revision <= this.#lostRevision;

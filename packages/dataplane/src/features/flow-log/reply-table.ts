@@ -84,6 +84,7 @@ export class ReplyTable {
     this.#table.registerChain("to-unknown-pods", () => ({ name: "to-unknown-pods", rules: COPIES }));
     this.#table.registerChain("to-pods", () => ({ name: "to-pods", rules: [...toPods, ...toUnknownPods] }));
     // An agent that starts without pods has no rules here. Keeping them would make its restart change the ruleset.
+    // The chains and maps above leave the kernel with the base chain, which is the only reference to them.
     const mayHavePods = this.#addresses.size > 0 || this.#unknownPods !== undefined;
     if (!mayHavePods) return this.#table.unregisterBaseChain("replies");
     // The hook follows policy and the reversal of DNAT. The replies of NodeLocal DNSCache are untracked.
