@@ -100,6 +100,7 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
   if (wrong.length === 0) return flows.map(({ flow, verdict }) => casesOf(flow, verdict, withOverlay));
   throw new Error(
     [
+      run.session.cluster.logs(),
       `seed ${seed}: ${wrong.length} of ${flows.length} flows of hosts and Services differ from their verdicts`,
       ...wrong
         .slice(0, 10)

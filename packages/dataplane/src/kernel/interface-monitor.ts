@@ -92,6 +92,15 @@ export class InterfaceMonitor {
     for (const { link } of this.#links.values()) this.#publish(link.name);
   }
 
+  /** Publishes a link that has come up, without waiting for the kernel's notification. Throws if it cannot be read. */
+  detectLinkUp(name: string): void {
+    const link = this.#options.kernel.routes.link(name);
+    if (link?.running !== true || this.#links.get(link.index)?.up === true) return;
+    const replaced = this.links().filter((other) => other.name === name && other.index !== link.index);
+    for (const other of replaced) this.#onLinkRemoved(other);
+    this.#onLink(link);
+  }
+
   /** Returns the links as the kernel last reported them. A link's object is replaced whenever it changes. */
   links(): Link[] {
     return [...this.#links.values()].map(({ link }) => link);

@@ -87,6 +87,7 @@ export class Pipeline {
         { isInputStale, listLinks: () => this.#monitor.links() },
         events,
         options.replacedByStaged,
+        (name) => this.#monitor.detectLinkUp(name),
       ),
     ];
     this.#monitor = new InterfaceMonitor({

@@ -16,6 +16,7 @@ import { ClusterRoutes } from "../features/overlay/cluster-routes.ts";
 import { IpipDevice } from "../features/overlay/ipip-device.ts";
 import { MtuFile } from "../features/overlay/mtu-file.ts";
 import { TunnelCheck } from "../features/overlay/tunnel-check.ts";
+import { TunnelInterfaces } from "../features/overlay/tunnel-interfaces.ts";
 import { Underlay } from "../features/overlay/underlay.ts";
 import { VxlanTunnel } from "../features/overlay/vxlan-tunnel.ts";
 import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
@@ -66,7 +67,7 @@ export interface Step {
  *     flow-recheck ──enforced policy──> flow-log <──resolutions── domain-names
  *     packet-hold ──dropped packets──> flow-log ──samples──> drop-watch
  *     host-role ──> host-sysctls, host-check
- *     vxlan, ipip ──devices──> checksum-offload
+ *     vxlan, ipip ──devices──> checksum-offload, tunnel-interfaces
  *     vxlan, ipip, wireguard ──device faults──> tunnel-check
  */
 export function createReconcilers(
@@ -75,6 +76,7 @@ export function createReconcilers(
   discovery: DiscoveryInputs,
   events: DataplaneEvents,
   replacedByStaged: () => ReadonlySet<string>,
+  detectLinkUp: (name: string) => void,
 ): Step[] {
   const { config, endpoints, interfaces } = host;
   const families = enabledFamilies(config);
@@ -163,6 +165,7 @@ export function createReconcilers(
     { name: "flow-recheck", reconciler: recheck, followsPeers: true },
     { name: "released-addresses", reconciler: released, followsPeers: true },
     { name: "ipip", reconciler: ipip },
+    { name: "tunnel-interfaces", reconciler: new TunnelInterfaces([...vxlan.values(), ipip], detectLinkUp) },
     { name: "checksum-offload", reconciler: new ChecksumOffload(config, [...vxlan.values(), ipip]) },
     { name: "bandwidth", reconciler: new BandwidthManager(endpoints, interfaces, config.InterfacePrefix) },
     ...wireguard.map((reconciler) => ({ name: "wireguard", reconciler })),

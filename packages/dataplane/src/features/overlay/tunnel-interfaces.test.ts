@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { clusterRoute, encapsulation, IN_SYNC } from "../../testing/messages.ts";
+import { ELM, ELM_BLOCK, LOCAL_VTEP, oakHost, toElm, VXLAN_ENABLED } from "../../testing/vxlan-fixture.ts";
+
+const VXLAN = [VXLAN_ENABLED, LOCAL_VTEP, ELM, ELM_BLOCK];
+const IPIP = [encapsulation({ ipip_enabled: true }), clusterRoute("10.65.1.0/26", { ...toElm, ip_pool_type: "IPIP" })];
+
+for (const { title, device, messages, exists } of [
+  { title: "creates", device: "vxlan.calico", messages: VXLAN, exists: false },
+  { title: "replaces", device: "vxlan.calico", messages: VXLAN, exists: true },
+  { title: "creates", device: "tunl0", messages: IPIP, exists: false },
+  { title: "brings up", device: "tunl0", messages: IPIP, exists: true },
+])
+  it(`an update that ${title} ${device} is acknowledged with its routes, even if notifications are late`, async (t) => {
+    const host = oakHost();
+    if (exists) host.routes.setLink(3, device, false);
+    t.mock.method(host.routes, "emit", () => {});
+    const routesAtAck: string[] = [];
+    host.applied.push = () => routesAtAck.push(host.routes.listing().join("\n"));
+    const dataplane = host.start({ FelixHostname: "oak" });
+    const sent = host.send(dataplane, ...messages, IN_SYNC);
+    dataplane.mark(1);
+    await sent;
+    await host.advance(1000);
+    await dataplane.stop();
+    assert.match(routesAtAck[0] ?? "no acknowledgment", new RegExp(`10.65.1.0/26 .*dev ${device}`));
+  });
