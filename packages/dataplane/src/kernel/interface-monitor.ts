@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, unreachable } from "@bulrush/base";
+import { type CancelTimer, type Clock, must, unreachable } from "@bulrush/base";
 import type { InterfaceAddress, Link, Neighbor, RouteEvent, RouteMonitor } from "@bulrush/netlink";
 import type { Interface, Interfaces } from "./interfaces.ts";
 import type { Kernel } from "./kernel.ts";
@@ -42,6 +42,8 @@ interface TrackedLink {
   /** The debounced link state. It becomes true immediately, and false only after {@link FLAP_MS}. */
   up: boolean;
   cancelDown: CancelTimer | undefined;
+  /** True if `detectLinkUp` has seen the link up, and the notification of that has yet to arrive. */
+  awaitsUpEvent: boolean;
   /** The link's debounced addresses. Additions apply immediately, and removals only after {@link FLAP_MS}. */
   readonly addresses: Map<string, InterfaceAddress>;
   /**
@@ -55,7 +57,7 @@ interface TrackedLink {
  * index, so a rename removes one name and adds another. While two links have the same name (after out-of-order events),
  * that name's entry is not updated.
  *
- * Invariant: `#links` is the last kernel listing with all later events applied.
+ * Invariant: `#links` is the last kernel listing with all later events applied. A link with `awaitsUpEvent` is newer still.
  */
 export class InterfaceMonitor {
   readonly #options: InterfaceMonitorOptions;
@@ -95,10 +97,14 @@ export class InterfaceMonitor {
   /** Publishes a link that has come up, without waiting for the kernel's notification. Throws if it cannot be read. */
   detectLinkUp(name: string): void {
     const link = this.#options.kernel.routes.link(name);
-    if (link?.running !== true || this.#links.get(link.index)?.up === true) return;
+    if (link?.running !== true) return;
+    const isKnownUp = this.#links.get(link.index)?.up === true;
+    if (isKnownUp) return;
+    // A name that two links share is not published.
     const replaced = this.links().filter((other) => other.name === name && other.index !== link.index);
     for (const other of replaced) this.#onLinkRemoved(other);
     this.#onLink(link);
+    must(this.#links.get(link.index), name).awaitsUpEvent = true;
   }
 
   /** Returns the links as the kernel last reported them. A link's object is replaced whenever it changes. */
@@ -124,7 +130,7 @@ export class InterfaceMonitor {
     for (const event of events) {
       switch (event.kind) {
         case "link":
-          this.#onLink(event.link);
+          if (!this.#isOutdated(event.link)) this.#onLink(event.link);
           this.#options.onTouched(event.link.name);
           break;
         case "link-removed":
@@ -153,6 +159,11 @@ export class InterfaceMonitor {
     }
   }
 
+  /** The kernel announces a new link as down first. That must not undo what `detectLinkUp` has read since. */
+  #isOutdated(link: Link): boolean {
+    return !link.running && this.#links.get(link.index)?.awaitsUpEvent === true;
+  }
+
   #onLink(link: Link): void {
     const tracked = this.#links.get(link.index);
     if (tracked === undefined) {
@@ -160,6 +171,7 @@ export class InterfaceMonitor {
         link,
         up: link.running,
         cancelDown: undefined,
+        awaitsUpEvent: false,
         addresses: new Map(),
         pendingRemovals: new Map(),
       });
@@ -168,6 +180,7 @@ export class InterfaceMonitor {
     }
     const oldName = tracked.link.name;
     tracked.link = link;
+    tracked.awaitsUpEvent = false;
     if (link.running) {
       tracked.cancelDown?.();
       tracked.cancelDown = undefined;

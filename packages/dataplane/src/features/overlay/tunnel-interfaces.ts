@@ -2,8 +2,10 @@ import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { Tunnel } from "./tunnel-check.ts";
 
 /**
- * Makes a tunnel device known as an interface in the apply that brings it up. That requests another apply, which adds
- * the device's routes before the update is acknowledged. The kernel's notification would arrive after the acknowledgment.
+ * Reports a new VXLAN or IPIP device to the interface monitor, which requests another apply. That apply adds the
+ * device's routes before the update is acknowledged. The kernel's notification would arrive after the acknowledgment.
+ *
+ * WireGuard needs no such step, because its reconciler reads the device and writes the routes itself.
  */
 export class TunnelInterfaces implements Reconciler {
   readonly #tunnels: readonly Tunnel[];
