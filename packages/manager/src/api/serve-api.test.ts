@@ -135,5 +135,7 @@ test("a tenant gets the isolation counts and rollouts of its own namespace only"
   }));
   manager.state.onUpdates(convertResources(pods).updates);
   manager.state.onStatusUpdated("in-sync");
+  // The manager has no Typha here, and would reset the status at its next poll or connection attempt.
+  t.mock.method(manager.state, "onStatusUpdated", () => {});
   assert.deepEqual((await send(isolation, token)).text.match(/shop\w*/g), ["shop"]);
 });
