@@ -106,6 +106,8 @@ describe("the documentation site", { skip: skipWithoutBrowser() }, () => {
   }))
     test(`a search for ${query} leads to ${target}`, async () => {
       await open("");
+      // The site remembers the last query. `fill` clears it without an event, so a render could put it back.
+      await page.evaluate("sessionStorage.clear()");
       await page.locator("#local-search button").click();
       await page.locator("#localsearch-input").fill(query);
       await page.locator(`.results li:nth-child(-n+3) a[href^='${BASE}${target}']`).click();
