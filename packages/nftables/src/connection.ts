@@ -26,6 +26,12 @@ export interface NftConnection {
    */
   run(transaction: Transaction, options?: { readonly expectedGeneration?: number }): void;
   /**
+   * Blocks until every packet that a CPU is processing has left its hook, typically for 10 to 30 ms. A commit does not
+   * wait for such packets: they continue with the previous hooks and rules, but see the new set elements. Packets in
+   * an NFQUEUE are not waited for. Changes nothing, and throws like {@link run}.
+   */
+  waitForPackets(): void;
+  /**
    * Returns a consistent snapshot of a table, or `undefined` if the table does not exist. Commits to other tables do not
    * disturb the read.
    *

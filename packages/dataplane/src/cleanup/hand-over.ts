@@ -42,5 +42,8 @@ export function findHandOverTables(nft: NftConnection): TableRef[] {
  * @throws NftError if a write fails. The tables may then be dormant.
  */
 export function deleteTables(nft: NftConnection, tables: readonly TableRef[]): void {
-  for (const part of stageTableDeletion(planDeletion(tables))) nft.run(part);
+  for (const [index, part] of stageTableDeletion(planDeletion(tables)).entries()) {
+    if (index > 0) nft.waitForPackets();
+    nft.run(part);
+  }
 }

@@ -16,7 +16,7 @@ import type { NftConnection } from "../connection.ts";
 import { NFT_ERROR_CODES, NftError, type NftFailure } from "../errors.ts";
 import { describeOperation, type TableRef } from "../operation.ts";
 import type { KnownElements, TableReadback } from "../readback.ts";
-import type { Transaction } from "../transaction.ts";
+import { Transaction } from "../transaction.ts";
 import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
 import { encodeTransaction } from "./encode-transaction.ts";
 import { CommitObserver, type Generation } from "../watch/commit-observer.ts";
@@ -96,6 +96,19 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     }
   }
 
+  /**
+   * The kernel waits for an RCU grace period whenever it rolls a transaction back (`__nf_tables_abort`), so this runs one
+   * that must fail. `membarrier(2)` would wait too, but is refused on a kernel that runs with `nohz_full`.
+   */
+  function waitForPackets(): void {
+    try {
+      run(new Transaction().deleteChain({ family: "ip", name: "bulrush-no-such-table" }, "none"));
+    } catch (error) {
+      const wasRolledBack = error instanceof NftError && error.failures.some(({ index }) => index === 0);
+      if (!wasRolledBack) throw error;
+    }
+  }
+
   function readTable(table: TableRef, known: KnownElements | undefined): TableReadback | undefined {
     const { family, name } = table;
     let unconfirmed: TableReadback | undefined;
@@ -127,6 +140,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     generation: () => getGeneration().id,
     changesDuring: (work) => observer.changesDuring(work),
     run,
+    waitForPackets,
     readTable: (family, name, known) => read("table", { family, name }, (table) => readTable(table, known)),
     readChain: (family, name, chain) => read("rules", { family, name }, (table) => readOneChain(socket, table, chain)),
     chainNames: (family, name) => listChainNames(socket, { family, name }),

@@ -70,6 +70,13 @@ export function connectionCompliance(open: () => NftConnection): void {
     assert.deepEqual(results, [true, false, false]);
     nft.close();
   });
+  void test("waitForPackets() commits nothing", () => {
+    const nft = open();
+    const generation = nft.generation();
+    nft.waitForPackets();
+    assert.equal(nft.generation(), generation);
+    nft.close();
+  });
   readbackCompliance(open);
 }
 

@@ -89,6 +89,9 @@ export class FakeNft implements NftConnection {
     return [...(this.#tables.get(tableKey({ family, name }))?.chains.keys() ?? [])];
   }
 
+  /** Returns at once, because the fake has no packets. */
+  waitForPackets(): void {}
+
   isActive(family: TableFamily, name: string): boolean {
     const table = this.#tables.get(tableKey({ family, name }));
     return table !== undefined && !table.dormant;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { after, before, it } from "node:test";
+import { after, before, describe, it, mock } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { type NftConnection, openNftConnection } from "@bulrush/nftables";
+import { NFT_ERROR_CODES, type NftConnection, NftError, openNftConnection } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
-import { kernelTests, waitFor } from "@bulrush/testkit";
+import { kernelTests } from "@bulrush/testkit";
 import { zeroCounters } from "../../api/status.ts";
 import { deleteTables, findHandOverTables } from "../../cleanup/hand-over.ts";
 import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
@@ -71,7 +71,7 @@ kernelTests(import.meta.filename, () => {
       signal: new AbortController().signal,
       counters: zeroCounters(),
       // The programmer regards the return from the standby tables as a repair.
-      log: (_level, message, fields) => assert.match(`${message} ${JSON.stringify(fields)}`, /^Repaired /),
+      log: (_level, message, fields) => assert.match(`${message} ${JSON.stringify(fields)}`, /^Repaired |injected/),
     });
     const match = `ip saddr ${SOURCE} udp dport 9 counter`;
     lab.nft(`table ip probe {
@@ -143,11 +143,8 @@ kernelTests(import.meta.filename, () => {
   /** Returns the number of packets dropped so far. Pauses the traffic, because the counters are read one at a time. */
   const countDropped = async (): Promise<bigint> => {
     lab.nft("add rule ip probe gate drop");
-    const { received, passed } = await waitFor("the counters to settle", () => {
-      const first = counts();
-      assert.deepEqual(counts(), first);
-      return first;
-    });
+    nft.waitForPackets();
+    const { received, passed } = counts();
     lab.nft("flush chain ip probe gate");
     return received - passed;
   };
@@ -172,5 +169,80 @@ kernelTests(import.meta.filename, () => {
     const dropped = await countDropped();
     await swapTables(() => deleteTables(nft, findHandOverTables(nft)));
     assert.equal((await countDropped()) - dropped, 0n);
+  });
+
+  // A hypervisor can pause a CPU in the middle of a packet. Here, 500,000 counters delay every packet instead.
+  describe("with packets that take milliseconds to pass the forward hook", () => {
+    const ROUNDS = 10;
+
+    /**
+     * Among chains of one priority, the newest runs first. The delay therefore comes before the existing tables, and
+     * after any table that is created later.
+     */
+    const addDelay = (): void => {
+      deleteTables(nft, [{ family: "ip", name: "delay" }]);
+      lab.nft(`table ip delay {
+        chain counters { ${"counter;".repeat(1000)} }
+        chain delay { type filter hook forward priority 0; ${"jump counters;".repeat(500)} }
+      }`);
+    };
+
+    const moveAndReturn = async (): Promise<void> => {
+      assert(programmer.moveToStandby());
+      await programmer.apply();
+    };
+
+    const handOver = async (): Promise<void> => {
+      assert(programmer.moveToStandby());
+      addDelay();
+      deleteTables(nft, findHandOverTables(nft));
+      await programmer.apply();
+    };
+
+    /** Fails a write six times, after which the programmer rebuilds the tables. */
+    const rebuild = async (round: number): Promise<void> => {
+      const refuse = (): never => {
+        throw new NftError("injected", { code: NFT_ERROR_CODES.refused, op: "Run transaction" });
+      };
+      mock.method(nft, "run", refuse, { times: 6 });
+      await program(ipSetDelta("s:denied", [`10.99.1.${round}/32`], []));
+      assert.notDeepEqual(findHandOverTables(nft), [], "the tables were not rebuilt");
+    };
+
+    /** Repeats `replace`, and returns how many packets passed and how many were dropped meanwhile. */
+    const countDuring = async (
+      replace: (round: number) => Promise<void>,
+    ): Promise<{ passed: bigint; dropped: bigint }> => {
+      const droppedBefore = await countDropped();
+      const passedBefore = counts().passed;
+      for (let round = 0; round < ROUNDS; round++) {
+        deleteTables(nft, findHandOverTables(nft));
+        addDelay();
+        await replace(round);
+      }
+      const dropped = (await countDropped()) - droppedBefore;
+      return { passed: counts().passed - passedBefore, dropped };
+    };
+
+    const replacements = {
+      "a move to the standby tables and back": moveAndReturn,
+      "a rebuild after failed writes": rebuild,
+    };
+
+    for (const [name, replace] of Object.entries({ ...replacements, "a hand-over": handOver }))
+      it(`${name} drops no allowed packets`, async () => {
+        await program(...fixture());
+        const { passed, dropped } = await countDuring(replace);
+        assert.equal(dropped, 0n);
+        assert.notEqual(passed, 0n);
+      });
+
+    for (const [name, replace] of Object.entries(replacements))
+      it(`${name} leaks no packets`, async () => {
+        await program(...fixture(`${SOURCE}/32`));
+        const { passed, dropped } = await countDuring(replace);
+        assert.equal(passed, 0n);
+        assert.notEqual(dropped, 0n);
+      });
   });
 });

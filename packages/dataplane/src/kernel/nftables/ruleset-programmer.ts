@@ -98,9 +98,11 @@ export interface ProgrammerOptions {
  *        │                        v
  *        └──ok── read back and write the difference (backoff from 1 ms, doubling) ──7th attempt──> rebuild
  *
- * A rebuild writes a standby copy of each table without the rules of its base chains, moves those rules to the copy
- * atomically, and then moves them back the same way (table-swap.ts). Packets never see missing rules or a partly filled
- * set. Base chains are emptied, not deleted (keep-hooks.ts), except in a takeover, a hand-over and the last two attempts.
+ * A rebuild writes a standby copy of each table without the rules of its base chains, adds those rules to the copy,
+ * removes them from the original, and then moves them back the same way (table-swap.ts). One transaction would not do,
+ * because a packet can pass one table before a commit and the other after it. Packets never see missing rules or a
+ * partly filled set. Base chains are emptied, not deleted (keep-hooks.ts), except in a takeover, a hand-over and the
+ * last two attempts.
  *
  * After three failed attempts, rejected chains switch to their fail-closed fallback rules if they have any, and
  * a rejected expendable table is skipped until restart.
@@ -316,7 +318,7 @@ export class RulesetProgrammer {
   }
 
   /**
-   * Rebuilds the nftables tables from scratch while temporary (standby) copies enforce policy. Every step leaves one
+   * Rebuilds the nftables tables from scratch while temporary (standby) copies enforce policy. Every step leaves a
    * complete ruleset active, so the next attempt can continue after an interruption.
    */
   #rebuild(disposal: Disposal): void {
@@ -354,19 +356,31 @@ export class RulesetProgrammer {
     this.#switch(desired.map(standbyOf), desired, disposal);
   }
 
-  /** Fills the tables `to`, which must be missing or empty, and lets them replace the tables `from` atomically. */
+  /** Fills the tables `to`, which must be missing or empty, and lets them replace the tables `from` without a gap. */
   #switch(to: readonly TableState[], from: readonly TableRef[], disposal: Disposal): void {
-    const deactivation = disposal === "delete" ? planDeletion(from) : planDeactivation(this.#readExisting(from));
     this.#runOrSplit(planWithoutBaseChains(to));
-    this.#runOne(planActivation(to).append(deactivation));
-    if (disposal === "empty") this.#dispose(from, disposal);
+    this.#runOne(planActivation(to));
+    this.#dispose(from, disposal);
   }
 
   #dispose(tables: readonly TableRef[], disposal: Disposal): void {
+    if (disposal === "delete") return this.#runOrSplit(planDeletion(tables));
+    this.#deactivate(tables);
     const transaction = new Transaction();
-    if (disposal === "delete") transaction.append(planDeletion(tables));
-    else for (const table of this.#readExisting(tables)) transaction.append(planEmptying(table));
+    for (const table of this.#readExisting(tables)) transaction.append(planEmptying(table));
     this.#runOrSplit(transaction);
+  }
+
+  /** Empties the base chains of tables whose replacements are active. Afterward, no packet uses the tables. */
+  #deactivate(tables: readonly TableRef[]): void {
+    const { nft } = this.#options;
+    const live = this.#readExisting(tables).filter(isLive);
+    if (live.length === 0) return;
+    // A packet that passed a replacement before it had rules must still meet the old rules.
+    nft.waitForPackets();
+    this.#runOne(planDeactivation(live));
+    // A packet that is within the old rules must still find their sets and maps.
+    nft.waitForPackets();
   }
 
   #readExisting(tables: readonly TableRef[]): TableReadback[] {
@@ -441,7 +455,9 @@ export class RulesetProgrammer {
 
   #runOne(transaction: Transaction): void {
     const { nft, watch } = this.#options;
-    for (const part of stageTableDeletion(transaction)) {
+    for (const [index, part] of stageTableDeletion(transaction).entries()) {
+      if (index > 0) nft.waitForPackets();
+      if (part.isEmpty) continue;
       if (watch === undefined) nft.run(part);
       else this.#runUnwatched(part, watch);
       this.#options.counters.nftTransactions++;

@@ -121,9 +121,10 @@ describe("stageTableDeletion()", () => {
   const stages = (transaction: Transaction) => stageTableDeletion(transaction).map(({ operations }) => operations);
   const recreation = () => new Transaction().addTable(OTHER).deleteTable(OTHER).addTable(OTHER);
 
-  it("makes a table dormant together with the other changes, and deletes it afterwards", () =>
+  it("makes a table dormant after the other changes, and then deletes it", () =>
     assert.deepEqual(stages(recreation().deleteTable(TABLE)), [
-      recreation().addTable(TABLE, true).operations,
+      recreation().operations,
+      new Transaction().addTable(TABLE, true).operations,
       new Transaction().deleteTable(TABLE).operations,
     ]));
 

@@ -88,12 +88,14 @@ export function stageTableActivation(transaction: Transaction): Transaction[] {
 }
 
 /**
- * Splits a transaction so that the tables it deletes only become dormant in the first part, and are deleted in the
- * second. Tables that it recreates are replaced in the first part.
+ * Splits a transaction that deletes tables into three parts: its other changes, which may be none, then making the
+ * tables dormant, and then deleting them. Tables that it recreates are replaced in the first part. The caller must call
+ * `waitForPackets` between the parts, because for a packet in flight, deleting a table is not atomic:
  *
- * Deleting a table that receives packets is not atomic. The kernel empties its verdict maps at once, but runs its old
- * rules until it has unregistered the hooks, a millisecond later for a small table. In that window, the dispatch chains
- * would drop every pod's packets. A dormant table loses its hooks while its maps are intact.
+ * - The packet can pass the table's replacement before that has rules, and then find the table's hook gone. No policy
+ *   would apply to it.
+ * - The kernel empties a deleted table's verdict maps while the packet still runs its rules. The dispatch chains would
+ *   drop it. A dormant table loses its hooks while its maps are intact.
  */
 export function stageTableDeletion(transaction: Transaction): Transaction[] {
   const recreated = recreatedTables(transaction.operations);
@@ -101,6 +103,7 @@ export function stageTableDeletion(transaction: Transaction): Transaction[] {
     (operation) => operation.kind === "delete-table" && !recreated.has(tableKey(operation)),
   );
   if (deletions.isEmpty) return [transaction];
-  for (const { table } of deletions.operations) rest.addTable(table, true);
-  return [rest, deletions];
+  const deactivation = new Transaction();
+  for (const { table } of deletions.operations) deactivation.addTable(table, true);
+  return [rest, deactivation, deletions];
 }

@@ -16,6 +16,8 @@ const FIXTURE: readonly ToDataplane[] = [
   IN_SYNC,
 ];
 const FAMILIES = ["ip", "ip6"] as const;
+/** Matches a state in which both families have the primary table, the standby table or both active. */
+const ENFORCING = /^ip (calico|calico-standby|calico\+calico-standby), ip6 \1$/;
 const rejection = (): NftError =>
   new NftError("Transaction refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction" });
 
@@ -64,14 +66,16 @@ describe("a table rebuild", () => {
     };
   });
 
-  it("keeps one complete ruleset active after each step and empties the standby table", async () => {
+  it("keeps a complete ruleset active after each step and empties the standby table", async () => {
     corruptSet();
     await host.advance(90_000);
     assert.deepEqual(history, [
       "ip calico, ip6 calico",
+      "ip calico+calico-standby, ip6 calico+calico-standby",
       "ip calico-standby, ip6 calico-standby",
       "ip calico-standby, ip6 calico-standby",
       "ip calico-standby, ip6 calico-standby",
+      "ip calico+calico-standby, ip6 calico+calico-standby",
       "ip calico, ip6 calico",
       "ip calico, ip6 calico",
     ]);
@@ -79,7 +83,7 @@ describe("a table rebuild", () => {
     assert.equal(host.status?.counters.drift.set, 1);
   });
 
-  for (const steps of [1, 2, 3, 4, 5])
+  for (const steps of [1, 2, 3, 4, 5, 6, 7])
     it(`completes when step ${steps + 1} fails once`, async () => {
       corruptSet();
       const run = host.nft.run.bind(host.nft);
@@ -90,10 +94,10 @@ describe("a table rebuild", () => {
       };
       await host.advance(91_000);
       assertRebuilt();
-      for (const state of history) assert.match(state, /^ip (calico|calico-standby), ip6 (calico|calico-standby)$/);
+      for (const state of history) assert.match(state, ENFORCING);
     });
 
-  for (const steps of [1, 2, 3, 4, 5])
+  for (const steps of [1, 2, 3, 4, 5, 6, 7])
     it(`completes after a restart when the process dies after step ${steps}`, async () => {
       corruptSet();
       const run = host.nft.run.bind(host.nft);
@@ -110,6 +114,6 @@ describe("a table rebuild", () => {
       await host.send(dataplane, ...FIXTURE);
       await host.advance(1000);
       assertRebuilt();
-      for (const state of history) assert.match(state, /^ip (calico|calico-standby), ip6 (calico|calico-standby)$/);
+      for (const state of history) assert.match(state, ENFORCING);
     });
 });
