@@ -76,10 +76,10 @@ describe("nftables writes", () => {
     await host.send(dataplane, ipSetDelta("s:web", ["10.65.0.8/32"]));
     await host.advance(200);
     const rebuild = host.nft.transactions.slice(before);
-    // Three transactions build the standby table, move the hooks to it and delete the main table. Three more do the
+    // Four transactions build and activate the standby table, and deactivate and empty the main table. Four more do the
     // reverse. table-swap.test.ts checks each step.
-    assert.equal(rebuild.length, 6);
-    assert.ok(rebuild[3]?.operations.some(({ kind }) => kind === "add-map-elements"));
+    assert.equal(rebuild.length, 8);
+    assert.ok(rebuild[4]?.operations.some(({ kind }) => kind === "add-map-elements"));
     assert.deepEqual(host.fatal, []);
     assert.equal(host.rulesetDiff([...INITIAL_MESSAGES, ipSetDelta("s:web", ["10.65.0.8/32"])]), "");
   });
