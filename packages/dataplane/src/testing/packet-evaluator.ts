@@ -57,10 +57,11 @@ type ChainResult = Outcome | "end";
 /** Maximum chain jump depth. The kernel rejects loops, so this limit only guards against a bug in the renderer. */
 const MAX_DEPTH = 32;
 
-/** A packet under evaluation, its current packet mark, and the fields of its {@link Trace} so far. */
+/** A packet under evaluation, its current mark and priority, and the fields of its {@link Trace} so far. */
 interface Walk {
   readonly packet: FirstPacket;
   mark: number;
+  priority: number;
   comment?: Trace["comment"];
   logPrefix?: Trace["logPrefix"];
   dispatch?: Trace["dispatch"];
@@ -83,7 +84,7 @@ export class PacketEvaluator {
 
   /**
    * Evaluates the packet against the named base chains in order. Each entry can override the packet that its chain
-   * sees. A missing base chain accepts all packets. The packet mark carries over between chains.
+   * sees. A missing base chain accepts all packets. The mark and priority carry over between chains.
    */
   evaluate(packet: FirstPacket, baseChains: readonly (readonly [name: string, packet?: FirstPacket])[]): Outcome {
     return this.trace(packet, baseChains).outcome;
@@ -92,13 +93,14 @@ export class PacketEvaluator {
   /** Like {@link evaluate}, but also describes the rule that dropped the packet. */
   trace(packet: FirstPacket, baseChains: readonly (readonly [name: string, packet?: FirstPacket])[]): Trace {
     let mark = 0;
+    let priority = 0;
     for (const [name, override] of baseChains) {
       if (!this.#table.chains.has(name)) continue;
-      const walk: Walk = { packet: override ?? packet, mark };
+      const walk: Walk = { packet: override ?? packet, mark, priority };
       const result = this.#walkChain(name, walk, 0);
       if (result === "drop" || result === "unknown")
         return { outcome: result, comment: walk.comment, logPrefix: walk.logPrefix, dispatch: walk.dispatch };
-      ({ mark } = walk);
+      ({ mark, priority } = walk);
     }
     return { outcome: "accept" };
   }
@@ -149,12 +151,14 @@ export class PacketEvaluator {
         case "nflog":
           walk.logPrefix = statement.prefix;
           break;
+        case "set-priority":
+          walk.priority = statement.value;
+          break;
         case "counter":
         case "log":
         case "notrack":
         case "update-set":
         case "set-dscp":
-        case "set-priority":
           // These statements change neither the verdict nor any packet field that the evaluator tracks.
           break;
         case "nat":
@@ -204,7 +208,7 @@ export class PacketEvaluator {
     return op === "==" ? isMatch : !isMatch;
   }
 
-  #value(operand: Operand, { mark, packet }: Walk): Value {
+  #value(operand: Operand, { mark, packet, priority }: Walk): Value {
     switch (operand.kind) {
       case "payload":
         return payloadOf(operand.field, packet);
@@ -217,7 +221,7 @@ export class PacketEvaluator {
           l4proto: protocolLiteral({ number: packet.protocol }),
           nfproto: undefined,
           skuid: undefined,
-          priority: 0,
+          priority,
         }[operand.key];
       case "ct":
         if (operand.key === "state") return CT_STATE.new;

@@ -133,6 +133,8 @@ export class IptablesTakeover implements Reconciler {
         if (this.#mayHaveLeftovers)
           leftovers = tables.map(({ table }) => table).filter((table) => !planRemoval(table).isEmpty);
         for (const table of leftovers) transaction.append(planRemoval(table));
+        // A packet that passed Bulrush's tables before they had rules must still meet Felix's.
+        if (leftovers.length > 0) kernel.nft.waitForPackets();
         const readbacks = tables.map(({ table }) => table);
         commitToSharedTables(kernel.nft, transaction, readbacks, generation);
         this.#mayHaveLeftovers = false;

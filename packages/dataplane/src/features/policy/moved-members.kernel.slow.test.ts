@@ -1,18 +1,21 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it, mock } from "node:test";
-import { systemClock } from "@bulrush/base";
+import { closing, systemClock } from "@bulrush/base";
 import { NFT_ERROR_CODES, type NftConnection, NftError, openNftConnection } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests } from "@bulrush/testkit";
 import { zeroCounters } from "../../api/status.ts";
 import { deleteTables, findHandOverTables } from "../../cleanup/hand-over.ts";
+import { ApplyContext } from "../../core/reconciler.ts";
 import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
+import { openHostKernel } from "../../kernel/host-kernel.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
 import { testConfig } from "../../testing/config.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 import { RulesetManagers } from "./managers/ruleset-managers.ts";
+import { blockWorkloads, STARTUP_TABLE, TemporaryRulesRemoval } from "./startup-block.ts";
 
 const SOURCE = "10.65.0.2";
 const TARGET = "10.65.0.3";
@@ -199,6 +202,19 @@ kernelTests(import.meta.filename, () => {
       await programmer.apply();
     };
 
+    const startBehindBlock = async (): Promise<void> => {
+      blockWorkloads(nft, { interfacePrefixes: ["cali"], podCidrs: [] });
+      assert(programmer.moveToStandby());
+      const standby = findHandOverTables(nft).filter(({ name }) => name !== STARTUP_TABLE);
+      deleteTables(nft, standby);
+      addDelay();
+      using kernel = closing(openHostKernel());
+      const context = new ApplyContext({ counters: zeroCounters(), kernel, log: () => {} }, 0);
+      await programmer.apply();
+      new TemporaryRulesRemoval(STARTUP_TABLE).apply(context);
+      assert.deepEqual(context.failures, []);
+    };
+
     /** Fails a write six times, after which the programmer rebuilds the tables. */
     const rebuild = async (round: number): Promise<void> => {
       const refuse = (): never => {
@@ -237,7 +253,7 @@ kernelTests(import.meta.filename, () => {
         assert.notEqual(passed, 0n);
       });
 
-    for (const [name, replace] of Object.entries(replacements))
+    for (const [name, replace] of Object.entries({ ...replacements, "lifting the startup block": startBehindBlock }))
       it(`${name} leaks no packets`, async () => {
         await program(...fixture(`${SOURCE}/32`));
         const { passed, dropped } = await countDuring(replace);

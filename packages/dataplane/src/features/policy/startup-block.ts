@@ -106,8 +106,13 @@ export class TemporaryRulesRemoval implements Reconciler {
     if (this.#isDone) return;
     const { nft } = context.kernel;
     try {
-      if (nft.tables().some(({ family, name }) => family === "inet" && name === this.#name))
-        nft.run(planEmptying(nft.readTable("inet", this.#name)));
+      const exists = nft.tables().some(({ family, name }) => family === "inet" && name === this.#name);
+      const removal = planEmptying(exists ? nft.readTable("inet", this.#name) : undefined);
+      if (!removal.isEmpty) {
+        // A packet that passed the policy tables before they had rules must still meet this table's.
+        nft.waitForPackets();
+        nft.run(removal);
+      }
       this.#isDone = true;
     } catch (error) {
       context.fail(`empty the nftables table ${this.#name}`, error);

@@ -3,7 +3,16 @@ import { it } from "node:test";
 import { LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
-import { encapsulation, IN_SYNC, ipSet, profile, rule, tunnelEndpoint, stateOf } from "../../testing/messages.ts";
+import {
+  encapsulation,
+  hostEndpoint,
+  IN_SYNC,
+  ipSet,
+  profile,
+  rule,
+  tunnelEndpoint,
+  stateOf,
+} from "../../testing/messages.ts";
 import { ipv4Packet } from "../../testing/raw-packets.ts";
 import { IP, node, NODES, type Probe, sendDatagram, TunnelLab } from "../../testing/tunnel-lab.ts";
 import { shadowConnections } from "../shadow/shadow-connections.ts";
@@ -29,6 +38,20 @@ kernelTests(import.meta.filename, () => {
     lab.addDevice(0, `vxlan id 1 dstport ${port} local ${local} dev eth0 nolearning`);
     addPeer(peer);
   };
+
+  it("lets only peers reach a device behind a host endpoint while a standby table is active too", async () => {
+    addOverlay(8472);
+    const allowAll = profile("host", [rule("allow")], [rule("allow")]);
+    await lab.start([allowAll, hostEndpoint("eth0", { name: "eth0", profile_ids: ["host"] }), ...NODES]);
+    await lab.stop();
+    const copy = lab.run("nft list table ip calico").replace("table ip calico", "table ip calico-standby");
+    lab.nft(copy);
+    await lab.expect([
+      [elm, oak, 8472, "delivered"],
+      [outside, oak, 8472, "dropped"],
+      [pod, oak, 8472, "dropped"],
+    ]);
+  });
 
   for (const [description, port] of [
     ["the agent's VXLAN device", 4789],

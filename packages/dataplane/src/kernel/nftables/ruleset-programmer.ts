@@ -341,7 +341,7 @@ export class RulesetProgrammer {
    * Replaces the primary tables with standby copies, which keep enforcing policy. The next {@link apply}, by this or
    * another process, moves the rules back. Returns false, and does nothing, unless the last write succeeded.
    *
-   * @throws NftError if a write fails. One complete ruleset remains in effect.
+   * @throws NftError if a write fails. A complete ruleset remains in effect.
    */
   moveToStandby(): boolean {
     if (!this.#inSync) return false;

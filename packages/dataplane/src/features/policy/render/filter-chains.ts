@@ -32,7 +32,7 @@ import {
   withoutFlow,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
-import { checkRoutingTransit, checkTunnelInput, checkTunnelTransit } from "./tunnel-guard.ts";
+import { checkRoutingTransit, checkTunnelTransit } from "./tunnel-guard.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardRules } from "./tunnel-rules.ts";
 import { allow, dropMarked, rejectMarked } from "./verdicts.ts";
 import { interfaceOn, isForeign, isPodBridge, type PacketSide, POD_SETS, workloadMatches } from "./workload-match.ts";
@@ -53,7 +53,7 @@ const jumpTo = (name: string): ReturnType<typeof jump> => jump(layered(LAYER, na
  */
 export function inputChain(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
-  const rules: RuleState[] = [checkTunnelInput(CHAIN.tunnelInput)];
+  const rules: RuleState[] = [];
   if (topology.ipip && family === 4) pushAll(rules, ipipInput(config, sets));
   if (topology.vxlan[family]) pushAll(rules, vxlanInput(config, family, sets));
   pushAll(rules, wireguardRules("incoming", config, family));

@@ -59,6 +59,8 @@ const PRIORITY = {
  *     host-sourced packet ──> raw-OUTPUT ──> filter-OUTPUT ───────────────────────┘
  *
  * Service traffic in kube-proxy's IPVS mode takes another path: see ipvs-chains.ts.
+ *
+ * While a table is replaced, a packet passes two copies of each base chain in a row. That must not change its verdict.
  */
 export function fixedChains(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): FixedChains {
   const clear = rule(clearMark(config.marks.all));

@@ -58,7 +58,7 @@ const CLEAR_TAG: Statement = { kind: "set-priority", value: 0 };
 export function beforeIpvs({ podBridges }: Topology): RuleState[] {
   return [
     checkTunnelInput(CHAIN.tunnelPeers),
-    ...(podBridges ? [rule(...BRIDGED_REPLY, goto(INPUT))] : []),
+    ...(podBridges ? [checkTunnelInput(CHAIN.tunnelInput, BRIDGED_REPLY), rule(...BRIDGED_REPLY, goto(INPUT))] : []),
     rule({ kind: "set-priority", value: TAG }),
   ];
 }
@@ -66,6 +66,9 @@ export function beforeIpvs({ podBridges }: Topology): RuleState[] {
 /** Renders the rules of the input hook that follow IPVS. Packets that reach them are for this host. */
 export function afterIpvs({ marks }: DataplaneConfig, { podBridges }: Topology): RuleState[] {
   return [
+    // Host policy overwrites the mark of a tunnel's peer. So if a standby table is active too, only the first of the two
+    // tables may check that mark. Only the first one finds the tag.
+    checkTunnelInput(CHAIN.tunnelInput, [TAGGED]),
     rule(CLEAR_TAG, clearMark(marks.drop)),
     ...(podBridges ? [rule(...BRIDGED_REPLY, verdict(RETURN))] : []),
     rule(jump(INPUT)),

@@ -140,9 +140,13 @@ function routingTransit(config: DataplaneConfig, topology: Topology, family: Fam
   ]);
 }
 
-/** Renders the rule that sends packets for this host to `cali-tunnel-peers` or `cali-tunnel-input`. */
-export function checkTunnelInput(name: typeof CHAIN.tunnelPeers | typeof CHAIN.tunnelInput): RuleState {
-  return rule(match(meta("l4proto"), "!=", { kind: "value", value: "tcp" }), jump(layered(LAYER, name)));
+/** Renders the rule that sends matching packets for this host to `cali-tunnel-peers` or `cali-tunnel-input`. */
+export function checkTunnelInput(
+  name: typeof CHAIN.tunnelPeers | typeof CHAIN.tunnelInput,
+  matches: readonly Statement[] = [],
+): RuleState {
+  const isNotTcp = match(meta("l4proto"), "!=", { kind: "value", value: "tcp" });
+  return rule(isNotTcp, ...matches, jump(layered(LAYER, name)));
 }
 
 export function tunnelGuard(
