@@ -182,11 +182,12 @@ kernelTests(import.meta.filename, () => {
      * Among chains of one priority, the newest runs first. The delay therefore comes before the existing tables, and
      * after any table that is created later.
      */
-    const addDelay = (): void => {
+    const addDelay = (counters = 500_000): void => {
       deleteTables(nft, [{ family: "ip", name: "delay" }]);
       lab.nft(`table ip delay {
-        chain counters { ${"counter;".repeat(1000)} }
-        chain delay { type filter hook forward priority 0; ${"jump counters;".repeat(500)} }
+        chain thousand { ${"counter;".repeat(1000)} }
+        chain hundred-thousand { ${"jump thousand;".repeat(100)} }
+        chain delay { type filter hook forward priority 0; ${"jump hundred-thousand;".repeat(counters / 100_000)} }
       }`);
     };
 
@@ -207,7 +208,8 @@ kernelTests(import.meta.filename, () => {
       assert(programmer.moveToStandby());
       const standby = findHandOverTables(nft).filter(({ name }) => name !== STARTUP_TABLE);
       deleteTables(nft, standby);
-      addDelay();
+      // The packet must outlast the reads that precede the removal.
+      addDelay(3_000_000);
       using kernel = closing(openHostKernel());
       const context = new ApplyContext({ counters: zeroCounters(), kernel, log: () => {} }, 0);
       await programmer.apply();
