@@ -235,7 +235,7 @@ export class PacketEvaluator {
       case "constant":
         return operand.value.toString(16).padStart(8, "0");
       case "concat": {
-        const parts = operand.parts.map((part) => this.#value(part, { mark, packet }));
+        const parts = operand.parts.map((part) => this.#value(part, { mark, packet, priority }));
         return parts.includes(undefined) ? undefined : parts.join(" . ");
       }
       case "fib": {
