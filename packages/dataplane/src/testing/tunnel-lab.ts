@@ -55,7 +55,14 @@ export type Probe = readonly [from: string, to: string, target: number | `ip ${n
 
 /** The payload size by which the counters recognize UDP probes. */
 const PROBE_BYTES = 77;
-const COUNTED = [`udp length ${PROBE_BYTES + 8}`, "udp length > 2000", "meta l4proto { 4, 41, 47 }"]
+/** The same for other probes. A tunnel device sends packets of its protocol by itself, as for IPv6 autoconfiguration. */
+const RAW_PROBE_BYTES = 8;
+const COUNTED = [
+  `udp length ${PROBE_BYTES + 8}`,
+  "udp length > 2000",
+  `meta l4proto { 4, 41, 47 } ip length ${RAW_PROBE_BYTES + 20}`,
+  `meta l4proto { 4, 41, 47 } ip6 length ${RAW_PROBE_BYTES}`,
+]
   .map((matches) => `${matches} counter`)
   .join("; ");
 
@@ -160,7 +167,7 @@ export class TunnelLab extends KernelLab {
 
   #sendRaw(from: string, to: string, protocol: number): void {
     const name = namespaceOf(from).slice("/run/netns/".length);
-    const payload = Buffer.alloc(8);
+    const payload = Buffer.alloc(RAW_PROBE_BYTES);
     if (!to.includes(":")) return this.sendIpv4(name, ipv4Packet(from, to, protocol, payload));
     const addresses = [from, to].map((address) => Buffer.from(addressBytes(must(parseAddress(address), address))));
     const packet = Buffer.concat([Buffer.of(0x60, 0, 0, 0, 0, payload.length, protocol, 64), ...addresses, payload]);
