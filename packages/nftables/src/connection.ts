@@ -26,7 +26,7 @@ export interface NftConnection {
    */
   run(transaction: Transaction, options?: { readonly expectedGeneration?: number }): void;
   /**
-   * Blocks until every packet that a CPU is processing has left its hook, typically for 10 to 30 ms. A commit does not
+   * Blocks until every packet that a CPU is processing has left its hook, typically for 5 to 20 ms. A commit does not
    * wait for such packets: they continue with the previous hooks and rules, but see the new set elements. Packets in
    * an NFQUEUE are not waited for. Changes nothing, and throws like {@link run}.
    */

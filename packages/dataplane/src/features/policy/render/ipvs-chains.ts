@@ -66,8 +66,9 @@ export function beforeIpvs({ podBridges }: Topology): RuleState[] {
 /** Renders the rules of the input hook that follow IPVS. Packets that reach them are for this host. */
 export function afterIpvs({ marks }: DataplaneConfig, { podBridges }: Topology): RuleState[] {
   return [
-    // Host policy overwrites the mark of a tunnel's peer. So if a standby table is active too, only the first of the two
-    // tables may check that mark. Only the first one finds the tag.
+    // While a standby table is active too, a packet passes this chain twice. Host policy in the first pass clears the
+    // mark that identifies a tunnel's peer, so a second check would drop the packet. The next rule clears the tag, so
+    // matching on the tag limits the check to the first pass.
     checkTunnelInput(CHAIN.tunnelInput, [TAGGED]),
     rule(CLEAR_TAG, clearMark(marks.drop)),
     ...(podBridges ? [rule(...BRIDGED_REPLY, verdict(RETURN))] : []),
