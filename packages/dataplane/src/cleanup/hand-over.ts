@@ -5,7 +5,7 @@ import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { ARP_TABLE } from "../features/policy/render/arp-chains.ts";
 import { HOOK_CHAIN, layered } from "../features/policy/render/layer.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
-import { stageTableDeletion } from "../kernel/nftables/stage-transaction.ts";
+import { runInStages } from "../kernel/nftables/stage-transaction.ts";
 import { planDeletion, standbyName } from "../kernel/nftables/table-swap.ts";
 import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
 
@@ -42,8 +42,5 @@ export function findHandOverTables(nft: NftConnection): TableRef[] {
  * @throws NftError if a write fails. The tables may then be dormant.
  */
 export function deleteTables(nft: NftConnection, tables: readonly TableRef[]): void {
-  for (const [index, part] of stageTableDeletion(planDeletion(tables)).entries()) {
-    if (index > 0) nft.waitForPackets();
-    nft.run(part);
-  }
+  runInStages(nft, planDeletion(tables), (part) => nft.run(part));
 }

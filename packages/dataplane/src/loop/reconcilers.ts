@@ -149,8 +149,8 @@ export function createReconcilers(
     { name: "flow-log", reconciler: flowLog ?? {} },
     { name: "pod-report", reconciler: { apply: (context) => pods.report(context) } },
     {
-      name: "domain-names-restore",
-      reconciler: { apply: (context) => domainNames.restore(context) },
+      name: "domain-names-report",
+      reconciler: { apply: (context) => domainNames.report(context) },
       followsPeers: true,
     },
     { name: "startup-block", reconciler: new TemporaryRulesRemoval(STARTUP_TABLE) },

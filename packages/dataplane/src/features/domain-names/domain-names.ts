@@ -1,3 +1,4 @@
+import { CodedError } from "@bulrush/base";
 import { familyOf } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import type { DataplaneHostEndpoint, DomainTarget, ToDataplane } from "@bulrush/proto";
@@ -6,11 +7,10 @@ import { countQueueLosses } from "../../core/queue-losses.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { allAddressesOf } from "../../core/workload-endpoints.ts";
 import { type QueueStatement, queueStatement } from "../../config/kernel-features.ts";
-import { DOMAIN_UPDATE_HOOK } from "../../kernel/nftables/tables.ts";
 import { DomainPatterns, type PatternList } from "../policy/managers/domain-patterns.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { DnsThread } from "./dns-thread.ts";
-import { addUpdateChains, DomainSet, elementOf, readDomainSets } from "./domain-set.ts";
+import { addUpdateChains, DomainSet, elementOf, readDomainSets, removeUpdateChains } from "./domain-set.ts";
 import type { InspectionReport } from "./inspector.ts";
 import { BEST_EFFORT_QUEUE, DNS_QUEUE, QueueTable, type Resolvers } from "./queue-table.ts";
 import { Resolutions } from "./resolutions.ts";
@@ -58,8 +58,6 @@ export class DomainNames implements Reconciler {
   /** The inputs of the queue table, as text. */
   #tableInputs = "";
   #hasAdopted = false;
-  /** The number of set creations at the last refill, or `undefined` if a refill is due anyway. */
-  #restoredCreations: number | undefined;
   #statement: QueueStatement | undefined;
   #thread: DnsThread | undefined;
   #threadFailure: string | undefined;
@@ -74,6 +72,7 @@ export class DomainNames implements Reconciler {
     const unsupported = { send: () => "ENOSYS", close() {} };
     this.#set = new DomainSet((mark, port) => kernel.openLoopbackSender?.(mark, port) ?? unsupported, config.marks);
     this.#resolutions = new Resolutions(host, this.#scope, this.#set);
+    policy.onDomainSetWritable.add(() => this.#fillSet());
     endpoints.onInterfaceChange.add(() => {
       this.#isStale ||= !this.#patterns.isEmpty || this.#resolutions.all().length > 0;
     });
@@ -109,12 +108,8 @@ export class DomainNames implements Reconciler {
     this.#resolutions.resumeExpiry();
   }
 
-  /** Runs after the policy rules change. Refills the sets if they were recreated, and reports why a rule cannot work. */
-  restore(context: ApplyContext): void {
-    const creations = this.#policy.programmer.timeoutSetCreations;
-    if (creations !== this.#restoredCreations)
-      for (const store of this.#resolutions.all()) store.restore(this.#host.clock.monotonicMs());
-    this.#restoredCreations = creations;
+  /** Runs after the policy rules change. Releases the lists that they no longer have, and reports why a rule cannot work. */
+  report(context: ApplyContext): void {
     this.#programmed = this.#desired;
     if (this.#pods.some((pod) => pod.lists.size > (this.#desired.get(pod.key)?.length ?? 0))) {
       this.#isStale = true;
@@ -154,9 +149,22 @@ export class DomainNames implements Reconciler {
   }
 
   async stop(): Promise<void> {
+    // The policy reconciler stops meanwhile, and its hand-over still writes the set.
     await this.#stopThread();
     this.#resolutions.stop();
     this.#set.close();
+  }
+
+  /** Writes every open address again, because a table has a new set. */
+  #fillSet(): void {
+    const { clock, kernel, log } = this.#host;
+    for (const store of this.#resolutions.all()) store.restore(clock.monotonicMs());
+    try {
+      this.#resolutions.copyUnreported(readDomainSets(kernel.nft));
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      log("warn", "Failed to read the addresses learned from DNS; the newest open late", { error: error.message });
+    }
   }
 
   /** Applies the messages to the scope and the resolutions. Returns the change, if there is one. */
@@ -235,10 +243,8 @@ export class DomainNames implements Reconciler {
     const inputs = resolvers === undefined ? "" : JSON.stringify([addresses, listIds, resolvers, this.#statement]);
     if (inputs === this.#tableInputs) return;
     for (const [family, table] of this.#policy.managers.tables)
-      if (inputs === "") table.unregisterBaseChain(DOMAIN_UPDATE_HOOK);
+      if (inputs === "") removeUpdateChains(table);
       else if (this.#tableInputs === "") addUpdateChains(table, family, this.#host.config.marks);
-    // Writes are lost until the chains are programmed, and the set may outlive them, as for a host endpoint's rule.
-    if (this.#tableInputs === "") this.#restoredCreations = undefined;
     this.#tableInputs = inputs;
     const patterns = this.#lists.flatMap((list) => list.patterns);
     if (resolvers === undefined) this.#table.clear();

@@ -1,28 +1,45 @@
 import { must } from "@bulrush/base";
 import { addressBytes, type Family, familyOf, parseAddress } from "@bulrush/ip";
 import type { LoopbackSender } from "@bulrush/netlink";
-import type { ExpiringElement, NftConnection, Operand, RuleState } from "@bulrush/nftables";
+import type { ExpiringElement, NftConnection, Operand, RuleState, Statement } from "@bulrush/nftables";
 import type { MarkBits } from "../../config/dataplane-config.ts";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { standbyName } from "../../kernel/nftables/table-swap.ts";
-import { DOMAIN_UPDATE_HOOK, TABLE_NAME } from "../../kernel/nftables/tables.ts";
+import { DOMAIN_UPDATE_CHAINS, TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import { rule } from "../policy/render/layer.ts";
 import { DOMAIN_SET } from "../policy/render/rule/domain-match.ts";
-import { DROP, equals, goto, isPort, isProtocol, meta, outInterface, verdict } from "../policy/render/statements.ts";
+import {
+  ACCEPT,
+  DROP,
+  equals,
+  goto,
+  isPort,
+  isProtocol,
+  match,
+  meta,
+  outInterface,
+  setMark,
+  verdict,
+} from "../policy/render/statements.ts";
 
 /*
  * The domain name set is written from the packet path. A transaction would wait for those of other programs, and would
  * make iptables-nft and nft start over, so that frequent lookups could stop kube-proxy.
  *
- *     DomainSet.write ──UDP to loopback──> output hook ──> update @cali-dns { payload timeout TIMEOUTS_MS[n] } drop
+ *     DomainSet.write ──UDP to loopback──> receive ──> apply ─────────────────────────────────────────> acknowledge
+ *                                                      update @cali-dns { payload timeout TIMEOUTS_MS[n] }   drop
  *
  * The payload is n as one byte, three bytes of padding, and the element. An n of 0 deletes the element. Only a process
  * with network capabilities can set the packet mark that the hook requires.
+ *
+ * The drop tells the sender that the set has changed. It has a later hook of its own, because two tables filter while
+ * one replaces the other, and both need every update.
  */
 
 /** The discard port. */
 const PORT = 9;
-const UPDATE_CHAIN = "cali-dns-update";
+/** The hook priority at which updates are applied. It is ahead of conntrack and of other programs' rules. */
+const PRIORITY = -450;
 /** How long an element outlives its address if no agent closes it, so that an outage does not end allowed traffic. */
 export const OUTAGE_MARGIN_MS = 300_000;
 /** How long an element lasts after the agent has found its address expired. */
@@ -41,6 +58,10 @@ export function elementOf(list: string, podAddress: string, address: string, tra
   return `${list} ${podAddress} ${address} ${translated}`;
 }
 
+export function podAddressOf(element: Element): string {
+  return element.split(" ")[1] ?? "";
+}
+
 function markOf({ scratch0, scratch1 }: MarkBits): number {
   return scratch0 + scratch1;
 }
@@ -50,18 +71,36 @@ export function addUpdateChains(table: DesiredTable, family: Family, marks: Mark
   const raw = (offset: number, bytes: number): Operand => ({ kind: "raw", offset: UDP_HEADER_BYTES + offset, bytes });
   const bytes = family === 4 ? 4 : 16;
   const parts = [raw(4, 4), raw(8, 4), ...[0, 1, 2].map((i) => raw(12 + i * bytes, bytes))];
+  const key = { kind: "concat", parts } as const;
+  const appliedBit = marks.accept;
   const rules = TIMEOUTS_MS.map((timeoutMs, n): RuleState => {
-    const key = { kind: "concat", parts } as const;
-    return rule(equals(raw(0, 1), n), { kind: "update-set", set: DOMAIN_SET, key, timeoutMs }, verdict(DROP));
+    const update: Statement = { kind: "update-set", set: DOMAIN_SET, key, timeoutMs };
+    return rule(equals(raw(0, 1), n), update, setMark(appliedBit), verdict(ACCEPT));
   });
-  table.registerChain(UPDATE_CHAIN, () => ({ name: UPDATE_CHAIN, rules }));
-  const isUpdate = [equals(meta("mark"), markOf(marks)), outInterface("lo"), isProtocol("udp"), isPort("dst", PORT)];
+  const { receive, apply, acknowledge } = DOMAIN_UPDATE_CHAINS;
+  table.registerChain(apply, () => ({ name: apply, rules }));
+
+  const isToDiscardPort = [outInterface("lo"), isProtocol("udp"), isPort("dst", PORT)];
+  // The other table may already have applied the update.
+  const otherBits = ~appliedBit >>> 0;
+  const isUpdate = match(meta("mark"), "==", { kind: "masked", mask: otherBits, value: markOf(marks) });
   table.registerBaseChain({
-    name: DOMAIN_UPDATE_HOOK,
-    // It runs ahead of conntrack and of other programs' rules.
-    base: { type: "filter", hook: "output", priority: -450, policy: "accept" },
-    rules: [rule(...isUpdate, goto(UPDATE_CHAIN))],
+    name: receive,
+    base: { type: "filter", hook: "output", priority: PRIORITY, policy: "accept" },
+    rules: [rule(isUpdate, ...isToDiscardPort, goto(apply))],
   });
+  const isApplied = equals(meta("mark"), markOf(marks) + appliedBit);
+  table.registerBaseChain({
+    name: acknowledge,
+    base: { type: "filter", hook: "output", priority: PRIORITY + 1, policy: "accept" },
+    rules: [rule(isApplied, ...isToDiscardPort, verdict(DROP))],
+  });
+}
+
+/** Removes the chains that {@link addUpdateChains} added. */
+export function removeUpdateChains(table: DesiredTable): void {
+  table.unregisterBaseChain(DOMAIN_UPDATE_CHAINS.receive);
+  table.unregisterBaseChain(DOMAIN_UPDATE_CHAINS.acknowledge);
 }
 
 /** Changes the elements of the domain name set. Any thread may have one. */
@@ -92,7 +131,7 @@ export class DomainSet {
       length += bytes.length;
     }
     const error = this.#sender.send(familyOf(element), payload.subarray(0, length));
-    // The rule drops the datagram once it has changed the set.
+    // A rule drops the datagram once the set has changed.
     return error === "EPERM" ? undefined : error || "the set is missing or full";
   }
 

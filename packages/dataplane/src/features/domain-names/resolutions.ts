@@ -3,7 +3,7 @@ import type { ExpiringElement } from "@bulrush/nftables";
 import type { ReplyResult } from "../../api/resolution.ts";
 import { Alarm } from "../../core/alarm.ts";
 import type { Host } from "../../core/reconciler.ts";
-import { type DomainSet, OUTAGE_MARGIN_MS } from "./domain-set.ts";
+import { type DomainSet, OUTAGE_MARGIN_MS, podAddressOf } from "./domain-set.ts";
 import type { InspectionReport } from "./inspector.ts";
 import { PodResolutions } from "./pod-resolutions.ts";
 import { decodeResolutions, encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
@@ -84,7 +84,7 @@ export class Resolutions {
       store?.learn(observation, nowMs);
       // The DNS thread may have acted on a pod or rule that has changed since.
       for (const element of observation.written)
-        if (this.at(element.split(" ")[1] ?? "")?.needsElement(element) !== true) this.#set.write(element, 0);
+        if (this.at(podAddressOf(element))?.needsElement(element) !== true) this.#set.write(element, 0);
     }
     if (observations.length === 0) return;
     this.#scheduleExpiry(observations.reduce((next, { expiresAtMs }) => Math.min(next, expiresAtMs), Infinity));
@@ -106,6 +106,18 @@ export class Resolutions {
       if (store?.needsElement(element) !== true) this.#set.write(element, 0);
     }
     this.#hasUnscheduled = true;
+  }
+
+  /**
+   * Writes those of the kernel's elements again that the DNS thread has opened but not yet reported, so that a new table
+   * has them too. No report arrives while the dataplane's thread replaces a table, which can take seconds.
+   */
+  copyUnreported(elements: readonly ExpiringElement[]): void {
+    for (const { element, timeoutMs } of elements) {
+      const store = this.at(podAddressOf(element));
+      const isOpen = timeoutMs > OUTAGE_MARGIN_MS;
+      if (isOpen && store?.needsElement(element) === false) this.#set.write(element, timeoutMs);
+    }
   }
 
   /** Starts to expire the adopted addresses. Does nothing if that has been done. */

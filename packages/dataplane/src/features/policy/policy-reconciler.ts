@@ -15,6 +15,8 @@ export class PolicyReconciler implements Reconciler {
   readonly #host: Host;
   /** Emits when the changes of the ruleset are rendered, but not yet written. */
   readonly onRendered: Listeners<void> = new Listeners();
+  /** Emits when the domain name set must be filled. See {@link ProgrammerOptions.onDomainSetWritable}. */
+  readonly onDomainSetWritable: Listeners<void> = new Listeners();
   readonly #watch: DriftWatch;
   #failedObjects: ReadonlySet<string> = new Set();
 
@@ -41,6 +43,7 @@ export class PolicyReconciler implements Reconciler {
       enforcesPolicy: ({ family }) => enforcesPolicy(family),
       expendable: this.managers.replyTable,
       causesGap: (items) => items.some(isEnforcementGap),
+      onDomainSetWritable: () => this.onDomainSetWritable.notify(),
       ...gaps,
     });
   }

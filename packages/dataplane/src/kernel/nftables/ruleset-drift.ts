@@ -1,7 +1,7 @@
 import { pluralize } from "@bulrush/base";
 import { type NftOperation, objectOf, type TableReadback, type TableState, type Transaction } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
-import { DOMAIN_UPDATE_HOOK } from "./tables.ts";
+import { isDomainUpdateChain } from "./tables.ts";
 
 export type RulesetDriftKind = "chain" | "set" | "map";
 
@@ -138,7 +138,7 @@ function count(operation: NftOperation, tally: Tally): void {
 export function isUnfiltered(desired: TableState, actual: TableReadback | undefined): boolean {
   if (actual === undefined || actual.dormant) return true;
   for (const { base, name, rules } of desired.chains.values()) {
-    if (base === undefined || base.type === "nat" || name === DOMAIN_UPDATE_HOOK) continue;
+    if (base === undefined || base.type === "nat" || isDomainUpdateChain(name)) continue;
     const targets = rules.flatMap(({ statements }) =>
       statements.flatMap((statement) =>
         statement.kind === "verdict" && "chain" in statement.verdict ? [statement.verdict.chain] : [],

@@ -20,7 +20,14 @@ import { type DifferingSets, LargeSetReader, readWithoutLargeSets } from "./larg
 import { chainKey, type ObjectKey, setKey } from "./references.ts";
 import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
 import { splitTransaction } from "./split-transaction.ts";
-import { stageIntervalSets, stageLargeSets, stageTableActivation, stageTableDeletion } from "./stage-transaction.ts";
+import {
+  addsDomainUpdateRule,
+  runInStages,
+  stageDomainSet,
+  stageIntervalSets,
+  stageLargeSets,
+  stageTableActivation,
+} from "./stage-transaction.ts";
 import {
   isLive,
   planActivation,
@@ -74,6 +81,11 @@ export interface ProgrammerOptions {
    */
   readonly onGap?: () => readonly NftOperation[];
   /**
+   * Called after the chains that change the domain name set were written, which every new set needs. The set may be
+   * empty or have missed changes. A table that replaces another starts to filter only after this call.
+   */
+  readonly onDomainSetWritable?: () => void;
+  /**
    * Returns true for tables that enforce policy. If such a table is missing at startup, packets may have bypassed
    * policy. Without this callback, no table is checked at startup.
    */
@@ -107,9 +119,9 @@ export interface ProgrammerOptions {
  * After three failed attempts, rejected chains switch to their fail-closed fallback rules if they have any, and
  * a rejected expendable table is skipped until restart.
  *
- * A failed transaction changes nothing. New large or interval sets are written first and tables are deleted last
- * (stage-transaction.ts), and an oversized transaction is split (split-transaction.ts). These sequences are safe to
- * interrupt.
+ * A failed transaction changes nothing. New large, interval or domain name sets are written first and tables are
+ * deleted last (stage-transaction.ts), and an oversized transaction is split (split-transaction.ts). These sequences are
+ * safe to interrupt.
  *
  * Invariant: while `#inSync` is false, every write is planned from a read-back or rebuilds the tables.
  */
@@ -128,7 +140,6 @@ export class RulesetProgrammer {
   #budgetBytes: number | undefined;
   /** False once it is certain that no interrupted rebuild has left a temporary (standby) table in the kernel. */
   #mayHaveStandby = true;
-  #timeoutSetCreations = 0;
 
   constructor(options: ProgrammerOptions) {
     this.#options = options;
@@ -139,11 +150,6 @@ export class RulesetProgrammer {
   /** Returns false if the table was never passed in, or is skipped because the kernel keeps rejecting it. */
   programs(table: DesiredTable): boolean {
     return this.#tables.includes(table);
-  }
-
-  /** Increases whenever a set with timeouts is created. Such a set starts empty, even if it replaces a filled one. */
-  get timeoutSetCreations(): number {
-    return this.#timeoutSetCreations;
   }
 
   /** The monotonic time at which {@link apply} should run again to continue a refresh of large sets, if any. */
@@ -359,7 +365,7 @@ export class RulesetProgrammer {
   /** Fills the tables `to`, which must be missing or empty, and lets them replace the tables `from` without a gap. */
   #switch(to: readonly TableState[], from: readonly TableRef[], disposal: Disposal): void {
     this.#runOrSplit(planWithoutBaseChains(to));
-    this.#runOne(planActivation(to));
+    for (const part of stageDomainSet(planActivation(to))) this.#runOne(part);
     this.#dispose(from, disposal);
   }
 
@@ -410,10 +416,11 @@ export class RulesetProgrammer {
     if (recreatesIntervalSet(transaction)) this.#rebuild(this.#hasApplied ? "empty" : "delete");
     else {
       const [first = new Transaction(), ...others] = stageTableActivation(transaction);
-      for (const part of [this.#gapOperations().append(first), ...others]
+      const parts = [this.#gapOperations().append(first), ...others]
         .flatMap(stageLargeSets)
-        .flatMap(stageIntervalSets))
-        this.#runOrSplit(part);
+        .flatMap(stageIntervalSets)
+        .flatMap(stageDomainSet);
+      for (const part of parts) this.#runOrSplit(part);
     }
     this.#hasGap = false;
   }
@@ -455,15 +462,12 @@ export class RulesetProgrammer {
 
   #runOne(transaction: Transaction): void {
     const { nft, watch } = this.#options;
-    for (const [index, part] of stageTableDeletion(transaction).entries()) {
-      if (index > 0) nft.waitForPackets();
-      if (part.isEmpty) continue;
+    runInStages(nft, transaction, (part) => {
       if (watch === undefined) nft.run(part);
       else this.#runUnwatched(part, watch);
       this.#options.counters.nftTransactions++;
-    }
-    if (transaction.operations.some((operation) => operation.kind === "add-set" && operation.set.timeout))
-      this.#timeoutSetCreations++;
+      if (part.operations.some(addsDomainUpdateRule)) this.#options.onDomainSetWritable?.();
+    });
   }
 
   /**

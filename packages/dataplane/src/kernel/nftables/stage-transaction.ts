@@ -1,5 +1,6 @@
-import { type NftOperation, Transaction } from "@bulrush/nftables";
+import { type NftConnection, type NftOperation, Transaction } from "@bulrush/nftables";
 import { LARGE_SET_ELEMENTS } from "./desired-set.ts";
+import { isDomainUpdateChain } from "./tables.ts";
 
 /**
  * Splits a transaction so that each new large set is created and filled in its own transaction, before the rest. The
@@ -61,6 +62,39 @@ export function stageIntervalSets(transaction: Transaction): Transaction[] {
   return firstStage.operations.every(({ kind }) => kind === "add-table") ? [transaction] : [firstStage, rest];
 }
 
+/** Returns true if the operation writes a rule of a chain that changes the domain name set. */
+export function addsDomainUpdateRule(operation: NftOperation): boolean {
+  return operation.kind === "add-rule" && isDomainUpdateChain(operation.chain);
+}
+
+/**
+ * Splits a transaction so that the domain name set, and the chains that change it, are committed before everything else.
+ * The set starts empty, so the caller must fill it between the parts. Otherwise the new rules would deny addresses that
+ * the rules of a replaced table allow.
+ *
+ * Recreated tables and sets cannot be staged this way.
+ */
+export function stageDomainSet(transaction: Transaction): Transaction[] {
+  const { operations } = transaction;
+  const tables = new Set(operations.filter(addsDomainUpdateRule).map(tableKey));
+  if (tables.size === 0 || recreatedTables(operations).size > 0) return [transaction];
+  const deleted = new Set<string>();
+  for (const operation of operations) {
+    if (operation.kind === "delete-set") deleted.add(setKey(operation, operation.set));
+    else if (createsTimeoutSet(operation) && deleted.has(setKey(operation, operation.set.name))) return [transaction];
+  }
+  const isFirstStage = (operation: NftOperation): boolean => {
+    if (!tables.has(tableKey(operation))) return false;
+    if ("chain" in operation) return isDomainUpdateChain(operation.chain);
+    return operation.kind === "add-table" || createsTimeoutSet(operation);
+  };
+  return [...transaction.partition(isFirstStage)];
+}
+
+function createsTimeoutSet(operation: NftOperation): operation is NftOperation & { readonly kind: "add-set" } {
+  return operation.kind === "add-set" && operation.set.timeout === true;
+}
+
 /** Returns the keys of the nftables tables that the operations delete and also write to. */
 function recreatedTables(operations: readonly NftOperation[]): ReadonlySet<string> {
   const deleted = new Set(operations.filter(({ kind }) => kind === "delete-table").map(tableKey));
@@ -89,8 +123,8 @@ export function stageTableActivation(transaction: Transaction): Transaction[] {
 
 /**
  * Splits a transaction that deletes tables into three parts: its other changes, which may be none, then making the
- * tables dormant, and then deleting them. Tables that it recreates are replaced in the first part. The caller must call
- * `waitForPackets` between the parts, because for a packet in flight, deleting a table is not atomic:
+ * tables dormant, and then deleting them. Tables that it recreates are replaced in the first part. For a packet in flight,
+ * deleting a table is not atomic:
  *
  * - The packet can pass the table's replacement before that has rules, and then find the table's hook gone. No policy
  *   would apply to it.
@@ -106,4 +140,19 @@ export function stageTableDeletion(transaction: Transaction): Transaction[] {
   const deactivation = new Transaction();
   for (const { table } of deletions.operations) deactivation.addTable(table, true);
   return [rest, deactivation, deletions];
+}
+
+/**
+ * Passes each part from {@link stageTableDeletion} to `run`, and waits for the packets in flight between the parts.
+ * Throws what `run` throws, and the tables to delete may then be dormant.
+ */
+export function runInStages(
+  nft: Pick<NftConnection, "waitForPackets">,
+  transaction: Transaction,
+  run: (part: Transaction) => void,
+): void {
+  for (const [index, part] of stageTableDeletion(transaction).entries()) {
+    if (index > 0) nft.waitForPackets();
+    if (!part.isEmpty) run(part);
+  }
 }

@@ -1,6 +1,7 @@
 import { planTable, type TableReadback, type TableRef, type TableState, Transaction } from "@bulrush/nftables";
 import { planCreation } from "./keep-hooks.ts";
 import { setKey } from "./stage-transaction.ts";
+import { isDomainUpdateChain } from "./tables.ts";
 
 /** The name suffix of the standby table, which enforces policy while the primary table is rebuilt. */
 const STANDBY_SUFFIX = "-standby";
@@ -19,9 +20,11 @@ function withoutHooks(state: TableState): TableState {
   return { ...state, chains: new Map([...state.chains].filter(([, { base }]) => base === undefined)) };
 }
 
-/** Returns true if the table filters packets: it has a base chain with rules and is not dormant. */
+/** Returns true if the table filters packets: it is not dormant, and a base chain that sees traffic has rules. */
 export function isLive(table: Pick<TableReadback, "dormant" | "chains">): boolean {
-  return !table.dormant && [...table.chains.values()].some(({ base, rules }) => base !== undefined && rules.length > 0);
+  if (table.dormant) return false;
+  const hooks = table.chains.values().filter(({ base, name }) => base !== undefined && !isDomainUpdateChain(name));
+  return hooks.some(({ rules }) => rules.length > 0);
 }
 
 /**
@@ -55,7 +58,7 @@ export function planDeactivation(tables: readonly TableReadback[]): Transaction 
 }
 
 /**
- * Plans the deletion of tables, which drops all queued packets (keep-hooks.ts). With `stageTableDeletion`, it also
+ * Plans the deletion of tables, which drops all queued packets (keep-hooks.ts). With `runInStages`, it also
  * succeeds for tables that do not exist.
  */
 export function planDeletion(tables: readonly TableRef[]): Transaction {

@@ -7,8 +7,21 @@ export type DesiredTables = ReadonlyMap<Family, DesiredTable>;
 /** The name of the dataplane's main table in each IP family. */
 export const TABLE_NAME = "calico";
 
-/** The base chain through which the agent changes the domain name set. It filters no traffic. */
-export const DOMAIN_UPDATE_HOOK = "cali-dns-OUTPUT";
+/** The chains through which the agent changes the domain name set (domain-set.ts). */
+export const DOMAIN_UPDATE_CHAINS = {
+  /** The base chain that receives an update. */
+  receive: "cali-dns-OUTPUT",
+  /** The regular chain that changes the set. */
+  apply: "cali-dns-update",
+  /** The base chain that drops an update after every table has applied it. */
+  acknowledge: "cali-dns-OUTPUT-LATE",
+} as const;
+
+/** Returns true for the {@link DOMAIN_UPDATE_CHAINS}, which filter no traffic. */
+export function isDomainUpdateChain(name: string): boolean {
+  const { receive, apply, acknowledge } = DOMAIN_UPDATE_CHAINS;
+  return name === receive || name === apply || name === acknowledge;
+}
 
 const HOOKS = ["prerouting", "input", "forward", "output", "postrouting"];
 
@@ -25,7 +38,8 @@ export const BASE_CHAIN_NAMES: readonly string[] = [
   "filter-POSTROUTING-LATE",
   "filter-INPUT-TUNNEL",
   "filter-PREROUTING-TUNNEL",
-  DOMAIN_UPDATE_HOOK,
+  DOMAIN_UPDATE_CHAINS.receive,
+  DOMAIN_UPDATE_CHAINS.acknowledge,
   "queries",
   "replies",
   "local-replies",

@@ -1,0 +1,135 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, afterEach, before, beforeEach, test, type TestContext } from "node:test";
+import { openLoopbackSender } from "@bulrush/netlink";
+import { NFT_ERROR_CODES, type NftConnection, NftError, openNftConnection, Transaction } from "@bulrush/nftables";
+import { kernelTests } from "@bulrush/testkit";
+import { testConfig } from "../../testing/config.ts";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
+import { KernelLab } from "../../testing/kernel-lab.ts";
+import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
+import { listId } from "../policy/render/rule/domain-match.ts";
+import { DomainSet, elementOf } from "./domain-set.ts";
+import { encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
+
+const POD = "10.65.0.7";
+/** The agent knows this address from its saved file. */
+const SAVED = "203.0.113.1";
+const NEVER_RESOLVED = "203.0.113.2";
+const HOUR_MS = 3_600_000;
+const P = policyId("gnp/names");
+const BY_NAME = rule("allow", { dst_domains: ["example.com"] });
+const MESSAGES = [
+  policy(P, [], [BY_NAME]),
+  workload("a", { name: "calia", ipv4_nets: [`${POD}/32`], tiers: [tier("default", [], [P])] }),
+  IN_SYNC,
+];
+
+/** Sends real packets after each transaction of a table's replacement, so that every intermediate state is checked. */
+kernelTests(import.meta.filename, () => {
+  let lab: KernelLab;
+  let nft: NftConnection;
+  let set: DomainSet;
+  let stateDir: string;
+  /** The addresses that the pod may reach. */
+  let resolved: string[];
+
+  before(() => {
+    lab = new KernelLab();
+    lab.addPod("a", POD);
+    lab.run("sysctl -qw net.ipv4.ip_forward=1");
+    lab.run("ip route add 203.0.113.0/24 via 192.168.7.2");
+    nft = openNftConnection();
+    set = new DomainSet(openLoopbackSender, testConfig().marks);
+  });
+  after(() => {
+    set.close();
+    nft.close();
+    lab.close();
+  });
+  beforeEach(() => {
+    lab.nft(`flush ruleset
+      table ip probe {
+        set passed { type ipv4_addr; flags dynamic; }
+        chain behind { type filter hook forward priority 10; add @passed { ip daddr } drop; }
+      }`);
+    stateDir = mkdtempSync(join(tmpdir(), "resolutions-"));
+    const saved = [{ names: ["example.com"], address: SAVED, expiresAtMs: Date.now() + HOUR_MS }];
+    writeFileSync(resolutionsRecord(stateDir), encodeResolutions([[`calia default/a ${POD}`, saved]], 0));
+    resolved = [SAVED];
+  });
+  afterEach(() => rmSync(stateDir, { recursive: true }));
+
+  const start = (): KernelDataplane => startKernelDataplane({ StateDir: stateDir, HandOverOnStop: "true" });
+
+  /** Opens another address as the DNS thread does, without the report that follows. */
+  const resolveAnother = (): void => {
+    const address = `203.0.113.${10 + resolved.length}`;
+    assert.equal(set.write(elementOf(listId(["example.com"]), POD, address, address), HOUR_MS), undefined);
+    resolved.push(address);
+  };
+
+  /** Starts a new flow to each resolved address and to another one, and returns those with the wrong verdict. */
+  const findWrongVerdicts = (): string[] => {
+    const addresses = [...resolved, NEVER_RESOLVED];
+    const sends = addresses.map((address) => `echo > /dev/udp/${address}/443`);
+    nft.run(new Transaction().flushSet({ family: "ip", name: "probe" }, "passed"));
+    execFileSync("ip", ["netns", "exec", "a", "bash", "-c", sends.join(";")]);
+    const passed = nft.setElements("ip", "probe", "passed") ?? new Set();
+    return addresses.filter((address) => passed.has(address) !== resolved.includes(address));
+  };
+
+  /** Returns a list that grows by the wrong verdicts after each of the dataplane's transactions. */
+  const probeEachStep = (t: TestContext, { kernel }: KernelDataplane, afterStep = (): void => {}): string[][] => {
+    const steps: string[][] = [];
+    const { run } = kernel.nft;
+    t.mock.method(kernel.nft, "run", (transaction: Transaction) => {
+      run(transaction);
+      afterStep();
+      steps.push(findWrongVerdicts());
+    });
+    return steps;
+  };
+
+  const assertNoWrongVerdict = (steps: readonly string[][]): void => {
+    assert.ok(steps.length >= 3, "no table was replaced");
+    assert.deepEqual(
+      steps,
+      steps.map(() => []),
+    );
+  };
+
+  test("a rebuild keeps resolved addresses open, including those that are resolved meanwhile", async (t) => {
+    const dataplane = start();
+    t.after(() => dataplane.stop());
+    await dataplane.send(...MESSAGES);
+    const steps = probeEachStep(t, dataplane, resolveAnother);
+    const refuse = (): never => {
+      throw new NftError("injected", { code: NFT_ERROR_CODES.refused, op: "Run transaction" });
+    };
+    // The seventh attempt rebuilds the tables.
+    t.mock.method(dataplane.kernel.nft, "run", refuse, { times: 6 });
+    await dataplane.send(policy(P, [], [BY_NAME, rule("deny")]));
+    assert.ok(nft.isActive("ip", "calico-standby"), "the tables were not rebuilt");
+    assertNoWrongVerdict(steps);
+  });
+
+  test("a hand-over and the return from it keep resolved addresses open", async (t) => {
+    const first = start();
+    await first.send(...MESSAGES);
+    resolveAnother();
+    const stepsAway = probeEachStep(t, first);
+    await first.stop();
+
+    const second = start();
+    t.after(() => second.stop());
+    const stepsBack = probeEachStep(t, second);
+    await second.send(...MESSAGES);
+    assert.ok(!nft.isActive("ip", "calico-standby"), "the rules did not return");
+    assertNoWrongVerdict(stepsAway);
+    assertNoWrongVerdict(stepsBack);
+  });
+});
