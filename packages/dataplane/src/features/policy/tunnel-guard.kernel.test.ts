@@ -53,6 +53,17 @@ kernelTests(import.meta.filename, () => {
     ]);
   });
 
+  it("lets only peers reach a device if another program sets the priority of incoming packets", async () => {
+    addOverlay(8472);
+    await lab.start(NODES);
+    lab.nft("table inet proxy { chain input { type filter hook input priority 100; meta priority set 0x10010; }; }");
+    await lab.expect([
+      [elm, oak, 8472, "delivered"],
+      [outside, oak, 8472, "dropped"],
+      [pod, oak, 8472, "dropped"],
+    ]);
+  });
+
   for (const [description, port] of [
     ["the agent's VXLAN device", 4789],
     ["flannel's VXLAN device", 8472],

@@ -11,7 +11,7 @@ export const FLOW_LOG_GROUPS: Readonly<Record<Direction, number>> = { ingress: 1
 
 const FORMAT_TAG = "B1";
 const SEPARATOR = "|";
-/** Length limits for tier and policy names, so that an NFLOG prefix fits the kernel's 127 bytes (NF_LOG_PREFIXLEN). */
+/** Characters of a tier's name in an NFLOG prefix, which must fit the kernel's 127 bytes (NF_LOG_PREFIXLEN). */
 const MAX_TIER = 40;
 /** Characters of a policy's name in a log prefix. Longer text is truncated. */
 const MAX_POLICY = 60;

@@ -52,6 +52,7 @@ const HAS_SOCKET = match(meta("skuid"), "!=", { kind: "value", value: 0xffff_fff
 /** An arbitrary traffic control class. */
 const TAG = 0xca11_ca11;
 const TAGGED = equals(meta("priority"), TAG);
+const HAS_PRIORITY = match(meta("priority"), "!=", { kind: "value", value: 0 });
 const CLEAR_TAG: Statement = { kind: "set-priority", value: 0 };
 
 /** Renders the rules of the input hook that precede IPVS. */
@@ -67,9 +68,9 @@ export function beforeIpvs({ podBridges }: Topology): RuleState[] {
 export function afterIpvs({ marks }: DataplaneConfig, { podBridges }: Topology): RuleState[] {
   return [
     // While a standby table is active too, a packet passes this chain twice. Host policy in the first pass clears the
-    // mark that identifies a tunnel's peer, so a second check would drop the packet. The next rule clears the tag, so
-    // matching on the tag limits the check to the first pass.
-    checkTunnelInput(CHAIN.tunnelInput, [TAGGED]),
+    // mark that identifies a tunnel's peer, so a second check would drop the packet. The next rule clears the
+    // priority, so only the first pass finds one. It is the tag, unless another program has replaced that.
+    checkTunnelInput(CHAIN.tunnelInput, [HAS_PRIORITY]),
     rule(CLEAR_TAG, clearMark(marks.drop)),
     ...(podBridges ? [rule(...BRIDGED_REPLY, verdict(RETURN))] : []),
     rule(jump(INPUT)),

@@ -8,7 +8,10 @@ import type { PolicyID } from "@bulrush/proto";
  */
 const MAX_CHAIN_NAME = 248;
 
-/** Maximum set name length. It matches ipset's limit, for compatibility with existing tools. */
+/**
+ * Maximum length of an IP set's base name. It matches ipset's limit, for compatibility with existing tools. A suffix
+ * such as `-net` makes the name in the kernel longer.
+ */
 const MAX_SET_NAME = 31;
 
 /** Matches the characters that nft accepts in an unquoted identifier after the first letter. */
