@@ -44,6 +44,16 @@ export function denialSuite(it: RecordTest): void {
     assert.equal((await denialOf(rig.at(1000))).state, "idle");
   });
 
+  it("a change explains a denial even if it arrives together with more changes than a namespace keeps", async (start) => {
+    const others = range(1500).map((i) => `other-${i}`);
+    const version = (selector: string): Update[] => ["db", ...others].map((name) => policy(name, selector));
+    const rig = await start(0, WEB.update, DB.update, ...version("a"));
+    rig.at(100, ...version("b"));
+    await rig.at(170).upload("b", [calls("deny", 101, 161)]);
+    const { changes } = await denialOf(rig);
+    assert.deepEqual(changes, [{ kind: "policy", atMs: ms(100), message: "NetworkPolicy shop/db was updated" }]);
+  });
+
   it("a rollout's new label explains a denial, which the old pods' calls neither interrupt nor fix", async (start) => {
     const next = pod("shop/web-2", "10.0.1.3", { labels: { app: "storefront" } });
     const rig = await start(0, WEB.update, DB.update);
