@@ -150,7 +150,7 @@ export function createReconcilers(
     { name: "pod-report", reconciler: { apply: (context) => pods.report(context) } },
     {
       name: "domain-names-report",
-      reconciler: { apply: (context) => domainNames.report(context) },
+      reconciler: { apply: (context) => domainNames.afterPolicy(context) },
       followsPeers: true,
     },
     { name: "startup-block", reconciler: new TemporaryRulesRemoval(STARTUP_TABLE) },

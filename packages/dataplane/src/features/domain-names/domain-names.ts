@@ -58,6 +58,8 @@ export class DomainNames implements Reconciler {
   /** The inputs of the queue table, as text. */
   #tableInputs = "";
   #hasAdopted = false;
+  /** False while the kernel may still have the tables of a previous run. */
+  #hasProgrammed = false;
   #statement: QueueStatement | undefined;
   #thread: DnsThread | undefined;
   #threadFailure: string | undefined;
@@ -108,8 +110,9 @@ export class DomainNames implements Reconciler {
     this.#resolutions.resumeExpiry();
   }
 
-  /** Runs after the policy rules change. Releases the lists that they no longer have, and reports why a rule cannot work. */
-  report(context: ApplyContext): void {
+  /** Runs after the policy rules change. Drops the lists that no rule uses anymore, and reports why a rule cannot work. */
+  afterPolicy(context: ApplyContext): void {
+    this.#hasProgrammed = true;
     this.#programmed = this.#desired;
     if (this.#pods.some((pod) => pod.lists.size > (this.#desired.get(pod.key)?.length ?? 0))) {
       this.#isStale = true;
@@ -149,21 +152,24 @@ export class DomainNames implements Reconciler {
   }
 
   async stop(): Promise<void> {
-    // The policy reconciler stops meanwhile, and its hand-over still writes the set.
+    // The policy reconciler's hand-over writes the set. It runs synchronously during this wait, before the set closes.
     await this.#stopThread();
     this.#resolutions.stop();
     this.#set.close();
   }
 
-  /** Writes every open address again, because a table has a new set. */
+  /** Brings a set that is new, or has missed changes, up to date. */
   #fillSet(): void {
     const { clock, kernel, log } = this.#host;
+    this.#set.retryClosing();
     for (const store of this.#resolutions.all()) store.restore(clock.monotonicMs());
+    // A previous run's table may ignore this run's deletions, so its elements are only taken over by `#adopt`.
+    if (!this.#hasProgrammed || this.#pods.length === 0) return;
     try {
       this.#resolutions.copyUnreported(readDomainSets(kernel.nft));
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      log("warn", "Failed to read the addresses learned from DNS; the newest open late", { error: error.message });
+      log("warn", "Failed to copy recently resolved addresses; they may be denied briefly", { error: error.message });
     }
   }
 

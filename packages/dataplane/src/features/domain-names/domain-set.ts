@@ -81,7 +81,7 @@ export function addUpdateChains(table: DesiredTable, family: Family, marks: Mark
   table.registerChain(apply, () => ({ name: apply, rules }));
 
   const isToDiscardPort = [outInterface("lo"), isProtocol("udp"), isPort("dst", PORT)];
-  // The other table may already have applied the update.
+  // The match ignores that bit, because the other table may already have applied the update.
   const otherBits = ~appliedBit >>> 0;
   const isUpdate = match(meta("mark"), "==", { kind: "masked", mask: otherBits, value: markOf(marks) });
   table.registerBaseChain({
@@ -107,6 +107,8 @@ export function removeUpdateChains(table: DesiredTable): void {
 export class DomainSet {
   readonly #sender: LoopbackSender;
   readonly #payload = Buffer.alloc(60);
+  /** The elements whose last write should have closed them, but failed. Each was open, so the set's size bounds them. */
+  readonly #unclosed = new Set<Element>();
 
   constructor(openSender: (mark: number, port: number) => LoopbackSender, marks: MarkBits) {
     this.#sender = openSender(markOf(marks), PORT);
@@ -117,6 +119,18 @@ export class DomainSet {
    * longer. A lifetime of 0 deletes it. Returns the reason if the kernel did not take the change.
    */
   write(element: Element, lifetimeMs: number): string | undefined {
+    const error = this.#send(element, lifetimeMs);
+    if (error !== undefined && lifetimeMs <= CLOSING_MS) this.#unclosed.add(element);
+    else this.#unclosed.delete(element);
+    return error;
+  }
+
+  /** Deletes the elements that {@link write} has failed to close, as it does while a table is dormant. */
+  retryClosing(): void {
+    for (const element of this.#unclosed) this.write(element, 0);
+  }
+
+  #send(element: Element, lifetimeMs: number): string | undefined {
     const [list = "", ...addresses] = element.split(" ");
     const payload = this.#payload;
     const timeoutIndex = TIMEOUTS_MS.findIndex((timeoutMs) => timeoutMs >= lifetimeMs);

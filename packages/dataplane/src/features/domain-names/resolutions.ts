@@ -3,7 +3,7 @@ import type { ExpiringElement } from "@bulrush/nftables";
 import type { ReplyResult } from "../../api/resolution.ts";
 import { Alarm } from "../../core/alarm.ts";
 import type { Host } from "../../core/reconciler.ts";
-import { type DomainSet, OUTAGE_MARGIN_MS, podAddressOf } from "./domain-set.ts";
+import { CLOSING_MS, type DomainSet, OUTAGE_MARGIN_MS, podAddressOf } from "./domain-set.ts";
 import type { InspectionReport } from "./inspector.ts";
 import { PodResolutions } from "./pod-resolutions.ts";
 import { decodeResolutions, encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
@@ -109,13 +109,15 @@ export class Resolutions {
   }
 
   /**
-   * Writes those of the kernel's elements again that the DNS thread has opened but not yet reported, so that a new table
-   * has them too. No report arrives while the dataplane's thread replaces a table, which can take seconds.
+   * Copies the elements that the DNS thread has not reported yet into a new table. No report arrives while the
+   * dataplane's thread replaces a table, which can take seconds.
+   *
+   * @param elements The elements of all tables.
    */
   copyUnreported(elements: readonly ExpiringElement[]): void {
     for (const { element, timeoutMs } of elements) {
       const store = this.at(podAddressOf(element));
-      const isOpen = timeoutMs > OUTAGE_MARGIN_MS;
+      const isOpen = timeoutMs > CLOSING_MS;
       if (isOpen && store?.needsElement(element) === false) this.#set.write(element, timeoutMs);
     }
   }

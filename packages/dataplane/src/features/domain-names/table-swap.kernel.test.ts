@@ -63,7 +63,8 @@ kernelTests(import.meta.filename, () => {
   });
   afterEach(() => rmSync(stateDir, { recursive: true }));
 
-  const start = (): KernelDataplane => startKernelDataplane({ StateDir: stateDir, HandOverOnStop: "true" });
+  const start = (settings: Record<string, string> = {}): KernelDataplane =>
+    startKernelDataplane({ StateDir: stateDir, HandOverOnStop: "true", ...settings });
 
   /** Opens another address as the DNS thread does, without the report that follows. */
   const resolveAnother = (): void => {
@@ -131,5 +132,41 @@ kernelTests(import.meta.filename, () => {
     assert.ok(!nft.isActive("ip", "calico-standby"), "the rules did not return");
     assertNoWrongVerdict(stepsAway);
     assertNoWrongVerdict(stepsBack);
+  });
+
+  const makeDormant = (): void => lab.nft("add table ip calico { flags dormant; }");
+  /** Ways to stop an agent so that the kernel ignores the writes of the next one, until that has written its rules. */
+  const interruptions = {
+    "a hand-over and a change of the mark mask": { HandOverOnStop: "true", NftablesMarkMask: "0xff000000" },
+    "a change of the mark mask": { HandOverOnStop: "false", NftablesMarkMask: "0xff000000" },
+    "a crash that left the table dormant": { HandOverOnStop: "false" },
+  };
+
+  for (const [name, settings] of Object.entries(interruptions))
+    test(`a pod does not inherit the addresses that its address's previous owner resolved, after ${name}`, async (t) => {
+      const first = start(settings);
+      await first.send(...MESSAGES);
+      assert.deepEqual(findWrongVerdicts(), []);
+      await first.stop();
+      if (!("NftablesMarkMask" in settings)) makeDormant();
+
+      const second = start();
+      t.after(() => second.stop());
+      const successor = workload("b", { name: "calia", ipv4_nets: [`${POD}/32`], tiers: [tier("default", [], [P])] });
+      await second.send(policy(P, [], [BY_NAME]), successor, IN_SYNC);
+      assert.deepEqual(findWrongVerdicts(), [SAVED], "the saved address must now be denied");
+    });
+
+  test("a restart opens a saved address that a dormant table lacks", async (t) => {
+    const first = start({ HandOverOnStop: "false" });
+    await first.send(...MESSAGES);
+    await first.stop();
+    assert.equal(set.write(elementOf(listId(["example.com"]), POD, SAVED, SAVED), 0), undefined);
+    makeDormant();
+
+    const second = start();
+    t.after(() => second.stop());
+    await second.send(...MESSAGES);
+    assert.deepEqual(findWrongVerdicts(), []);
   });
 });

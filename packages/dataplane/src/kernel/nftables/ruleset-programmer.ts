@@ -21,7 +21,7 @@ import { chainKey, type ObjectKey, setKey } from "./references.ts";
 import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
 import { splitTransaction } from "./split-transaction.ts";
 import {
-  addsDomainUpdateRule,
+  enablesDomainUpdates,
   runInStages,
   stageDomainSet,
   stageIntervalSets,
@@ -81,8 +81,8 @@ export interface ProgrammerOptions {
    */
   readonly onGap?: () => readonly NftOperation[];
   /**
-   * Called after the chains that change the domain name set were written, which every new set needs. The set may be
-   * empty or have missed changes. A table that replaces another starts to filter only after this call.
+   * Called when the domain name set may be empty or may have missed changes: after a table has begun to receive them,
+   * and after a repair. A table that replaces another starts to filter only after this call.
    */
   readonly onDomainSetWritable?: () => void;
   /**
@@ -186,7 +186,7 @@ export class RulesetProgrammer {
         if (recovery !== undefined) this.#detectDriftGap(recovery.plan, recovery.pendingKeys);
         if (shouldRebuild) this.#rebuild(attempt >= DELETE_FROM_ATTEMPT ? "delete" : "empty");
         else this.#run(recovery?.plan ?? this.#planChanges());
-        if (recovery !== undefined) this.#countDrift(recovery.plan, recovery.pendingKeys);
+        if (recovery !== undefined) this.#onRepaired(recovery.plan, recovery.pendingKeys);
         for (const table of this.#tables) table.markApplied();
         this.#inSync = true;
         this.#hasGap = false;
@@ -257,7 +257,7 @@ export class RulesetProgrammer {
     try {
       this.#detectDriftGap(plan, new Set());
       this.#run(plan);
-      this.#countDrift(plan, new Set());
+      this.#onRepaired(plan, new Set());
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       this.#inSync = false;
@@ -466,7 +466,7 @@ export class RulesetProgrammer {
       if (watch === undefined) nft.run(part);
       else this.#runUnwatched(part, watch);
       this.#options.counters.nftTransactions++;
-      if (part.operations.some(addsDomainUpdateRule)) this.#options.onDomainSetWritable?.();
+      if (part.operations.some(enablesDomainUpdates)) this.#options.onDomainSetWritable?.();
     });
   }
 
@@ -494,6 +494,12 @@ export class RulesetProgrammer {
     if (!this.#hasApplied || repair.isEmpty) return;
     const { items } = rulesetDrift(repair, pendingKeys);
     this.#hasGap ||= items.length > 0 && this.#options.causesGap?.(items) === true;
+  }
+
+  /** Follows each successful write that was planned from a read-back. */
+  #onRepaired(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
+    this.#countDrift(repair, pendingKeys);
+    this.#options.onDomainSetWritable?.();
   }
 
   /**

@@ -1,6 +1,6 @@
 import { type NftConnection, type NftOperation, Transaction } from "@bulrush/nftables";
 import { LARGE_SET_ELEMENTS } from "./desired-set.ts";
-import { isDomainUpdateChain } from "./tables.ts";
+import { DOMAIN_UPDATE_CHAINS, isDomainUpdateChain } from "./tables.ts";
 
 /**
  * Splits a transaction so that each new large set is created and filled in its own transaction, before the rest. The
@@ -62,9 +62,9 @@ export function stageIntervalSets(transaction: Transaction): Transaction[] {
   return firstStage.operations.every(({ kind }) => kind === "add-table") ? [transaction] : [firstStage, rest];
 }
 
-/** Returns true if the operation writes a rule of a chain that changes the domain name set. */
-export function addsDomainUpdateRule(operation: NftOperation): boolean {
-  return operation.kind === "add-rule" && isDomainUpdateChain(operation.chain);
+/** Returns true if the operation makes a table receive the changes of the domain name set. */
+export function enablesDomainUpdates(operation: NftOperation): boolean {
+  return operation.kind === "add-rule" && operation.chain === DOMAIN_UPDATE_CHAINS.receive;
 }
 
 /**
@@ -76,7 +76,7 @@ export function addsDomainUpdateRule(operation: NftOperation): boolean {
  */
 export function stageDomainSet(transaction: Transaction): Transaction[] {
   const { operations } = transaction;
-  const tables = new Set(operations.filter(addsDomainUpdateRule).map(tableKey));
+  const tables = new Set(operations.filter(enablesDomainUpdates).map(tableKey));
   if (tables.size === 0 || recreatedTables(operations).size > 0) return [transaction];
   const deleted = new Set<string>();
   for (const operation of operations) {
