@@ -70,9 +70,9 @@ interface WatchOptions {
   readonly signal: AbortSignal;
 }
 
-/** Maximum size of a watch event or a listed object, well above the API server's 3 MiB request limit. */
+/** Maximum size of a watch event or an object in a streamed list, well above the API server's 3 MiB request limit. */
 const MAX_EVENT_BYTES = 32 * 1024 * 1024;
-/** Maximum size of a list response with several objects. */
+/** Maximum size of a response in a paginated list. A larger one is requested again with fewer objects, down to one. */
 const MAX_PAGE_BYTES = 8 * 1024 * 1024;
 /** The same for pods in protobuf, which are decoded a page at a time, whereas JSON is parsed at once. */
 const MAX_PROTOBUF_PAGE_BYTES = 20 * 1024 * 1024;

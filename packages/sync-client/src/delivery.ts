@@ -2,7 +2,10 @@ import { readKV, type SyncStatus, type Update, type Value } from "@bulrush/model
 import type { BufferedUpdate, DedupeBuffer } from "./dedupe-buffer.ts";
 import type { SyncClientCallbacks } from "./options.ts";
 
-/** Updates delivered in one batch. The rest follow in later batches. */
+/**
+ * Usual limit on the updates in one batch. All pending updates form a single batch if address changes are pending, or
+ * if they were reordered after the first in-sync status, so that the consumer sees a consistent state.
+ */
 const MAX_BATCH = 100;
 /** The number of batches to deliver before yielding to the event loop. */
 const BATCHES_PER_YIELD = 10;

@@ -1,7 +1,7 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 
-/** The maximum number of servers to dial concurrently. */
+/** The maximum number of concurrent dials, not counting those older than {@link STALLED_AFTER_MS}. */
 const MAX_CONCURRENT_DIALS = 3;
 /** An attempt of this age no longer counts toward the maximum, so that hung servers cannot hide a healthy one. */
 const STALLED_AFTER_MS = 30_000;

@@ -3,7 +3,7 @@
 /** The width of the finest buckets of the flow record. They start at multiples of it, in Unix milliseconds. */
 export const BUCKET_MS = 300_000;
 
-/** The longest time for which an agent holds the repeats of an allowed flow. */
+/** The longest time for which an agent holds the repeats of an allowed flow, as long as its uploads succeed. */
 export const MAX_REPEAT_DELAY_MS = 300_000;
 
 /** Returns the start of the bucket of a given width that contains a time. All three are in milliseconds. */

@@ -26,7 +26,7 @@ const LISTED_KINDS = [
   "MissingKernelFeature",
   "UnknownPod",
 ];
-/** Notices of one kind in a report to Typha. The rest are left out. */
+/** Notices of each kind in `LISTED_KINDS` in a report to Typha. BlockedPod notices are not subject to this limit. */
 const MAX_PER_KIND = 3;
 
 /**

@@ -25,7 +25,7 @@ export interface StatusReporterOptions extends Runtime {
 }
 
 const FIRST_REPORT_MS = 10_000;
-/** Time for one operation on the status store, after which it fails. */
+/** Time for all requests of one status report or resync, after which it fails. Opening the store does not count. */
 const WRITE_TIMEOUT_MS = 30_000;
 /** Number of reporting ticks between resyncs with the stored endpoint statuses, before 10% jitter. */
 const RESYNC_TICKS = 180;

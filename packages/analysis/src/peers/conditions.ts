@@ -30,7 +30,7 @@ export type Condition =
 
 /** Stands for any text that no selector mentions. No valid label value contains it. */
 export const WILDCARD = "*";
-/** The most `contains` terms on one label whose combinations are tried. */
+/** Distinct `contains` terms on one label. With more, the whole search stops and the result is incomplete. */
 const MAX_SUBSTRINGS = 8;
 
 export function not(condition: Condition): Condition {

@@ -11,7 +11,10 @@ import { domainParty, type KnownParties, pairsOf, type Party } from "./parties.t
 import type { PossibleParties } from "./possible-parties.ts";
 import type { Difference, Search } from "./search.ts";
 
-/** The most alternatives of one selector, such as the values of an `In` term, that are reported separately. */
+/**
+ * Label assignments, such as the values of an `In` term, that are reported for one difference. The limit covers all
+ * selectors together. Further assignments are left out.
+ */
 export const MAX_ALTERNATIVES = 20;
 
 /** Receives each difference with its parties. It may receive one difference more than once. */

@@ -11,7 +11,10 @@ import {
   siteOf,
 } from "@bulrush/ip";
 
-/** A rule lists up to this many addresses or ephemeral ports before it is widened. */
+/**
+ * A rule lists up to this many addresses before they are widened to networks. If a rule has more ports above 1023,
+ * even frequently used ones can be merged into a range.
+ */
 export const MAX_LISTED = 16;
 
 export interface Block {

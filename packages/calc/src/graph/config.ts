@@ -40,13 +40,22 @@ export interface CalcGraphConfig {
   readonly podCidrPools?: PodCidrPoolSettings;
 }
 
-/** Members that repeat an address of a namespace's other IP sets. Beyond it, policies or addresses are shed. */
+/**
+ * Members that repeat an address of a namespace's other IP sets, not counting the copies that `FREE_COPIES` allows.
+ * Beyond it, policies or addresses are shed.
+ */
 const MAX_REPEATED_MEMBERS = 40_000;
-/** Pairs of a policy and a selected local endpoint, per namespace. Policies beyond it fail closed. */
+/**
+ * Pairs of a policy and a selected local endpoint, per namespace. Policies beyond it fail closed. A pair counts as one
+ * eighth if the previous policy in the tier has the same selector.
+ */
 const MAX_BINDINGS = 15_000;
 /** Address and port pairs in a namespace's Services that rules name. Beyond it, the largest are shed. */
 const MAX_SERVICE_MEMBERS = 50_000;
-/** Domain names that a namespace's rules get from network sets. Sets that do not fit contribute no names. */
+/**
+ * Domain names that a namespace's rules get from network sets, counted separately for enforced and staged policies.
+ * Sets that do not fit contribute no names.
+ */
 const MAX_SET_DOMAINS = 100_000;
 
 /** Calico's defaults with all encapsulation disabled, so that no routes are computed. */

@@ -47,7 +47,7 @@ export function sameLabels(a: LabelSet, b: LabelSet): boolean {
   return true;
 }
 
-/** Maximum length of a label set that is searched linearly. */
+/** Maximum array length of a label set that is searched linearly. Each label takes two entries. */
 const MAX_SCANNED = 64;
 const lookupTables = new WeakMap<LabelSet, LabelMap>();
 

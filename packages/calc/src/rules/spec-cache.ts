@@ -10,7 +10,7 @@ import {
   serviceSet,
 } from "../sets/ip-set-spec.ts";
 
-/** Limits on the number and total text length of cached selectors and IP set IDs. A full cache is cleared. */
+/** Number of cached selectors and derived IP sets together. A full cache is cleared. */
 const MAX_ENTRIES = 1 << 15;
 /** Total length of the cache's keys. Beyond it, the cache is cleared. */
 const MAX_CHARACTERS = 1 << 22;

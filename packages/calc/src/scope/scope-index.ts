@@ -25,7 +25,10 @@ import { ReducedGroups } from "./reduced-groups.ts";
 import { TAGS, tagsOf } from "./tags.ts";
 import { type Subscriber, type Topic, Topics, type TopicSpec } from "./topics.ts";
 
-/** Maximum number of policy selectors, and of rule selectors, that are matched exactly for one namespace. */
+/**
+ * Total cost of the policy selectors, and separately of the rule selectors, that are matched exactly for one namespace.
+ * A simple selector costs 1. One with many terms costs more, as does a rule selector that scans or matches many peers.
+ */
 const MAX_EXACT_SELECTORS = 128;
 const SCOPE_PATH = formatKey({ type: "Scope" });
 

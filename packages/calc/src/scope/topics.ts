@@ -8,7 +8,7 @@ import { Buckets, listOf } from "./buckets.ts";
 const BUCKET_SIZE = 80;
 /** Time for which a subscriber keeps a large topic that it no longer needs, in case the next pod needs it again. */
 const RETENTION_MS = 300_000;
-/** The number of large topics that one subscriber keeps in that way. */
+/** Maximum number of large topics that one subscriber keeps for `RETENTION_MS` after it no longer needs them. */
 const MAX_RETAINED_TOPICS = 8;
 /** Subscribes to a large topic when its last subscriber disconnects, so that the topic is still open on a reconnect. */
 const KEEPER: Subscriber = () => {};

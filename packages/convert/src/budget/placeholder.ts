@@ -23,9 +23,12 @@ import { type ConvertedItem, isOverBudget } from "../item/item.ts";
 import { convertServiceAccount, namespaceOf, parseProfileName } from "../kubernetes/profile.ts";
 import type { KeyValue } from "../v1/converter.ts";
 
-/** Maximum JSON length of a policy's selector in its placeholder. A longer one is invalid, and is dropped. */
+/**
+ * Maximum JSON length of a selector, or of another of the `POLICY_FIELDS`, in a policy's placeholder. A longer field
+ * is dropped.
+ */
 const MAX_SELECTOR_LENGTH = 131_072;
-/** Maximum JSON length of any other field that a placeholder keeps. */
+/** Maximum JSON length of a label or field that a placeholder copies, except for the `POLICY_FIELDS` of a policy. */
 const MAX_FIELD_LENGTH = 2048;
 
 const POLICY_FIELDS = ["tier", "order", "selector", "serviceAccountSelector", "podSelector", "stagedAction"];
@@ -41,7 +44,10 @@ const ENDPOINT_FIELDS = [
   "serviceAccountName",
 ];
 const IDENTITY_LABELS = [NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_NAME_LABEL];
-/** Labels that a placeholder keeps besides the identity labels. With more, it is marked as lacking labels. */
+/**
+ * A placeholder keeps the object's first labels up to this number, and any later identity labels. If it loses a label,
+ * it is marked as lacking labels.
+ */
 const MAX_LABELS = 32;
 /**
  * Starts a label that only one placeholder has, for its quarantine policy to select. With a shared label, each such

@@ -34,8 +34,8 @@ const ANNOTATIONS = {
 } as const;
 
 /**
- * Maximum length of the network status annotation, the only one that is copied to the workload endpoint. A longer one
- * is omitted, because it does not affect policy but would be sent to every agent.
+ * Maximum length of the network status annotation that is copied to the workload endpoint. A longer one is omitted,
+ * because it does not affect policy but would be sent to every agent.
  */
 const MAX_COPIED_ANNOTATION = 4096;
 

@@ -34,7 +34,7 @@ export function parseAssignments(texts: readonly string[], option: string, form:
   );
 }
 
-/** Longest duration that an option accepts. A longer one is a usage error. */
+/** Longest value of `--timeout`, `--confirm-within` and `--drop-interval`. A longer one is a usage error. */
 const MAX_TIMEOUT_MS = 86_400_000;
 
 /** Returns the `--timeout` option. `purpose` is a phrase such as "Time to wait". */

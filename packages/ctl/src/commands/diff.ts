@@ -23,7 +23,7 @@ import { printValue, withOutputFormat } from "../output/format.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml", "markdown"] as const;
-/** Flows evaluated unless `--max-flows` is set. With more, the result is incomplete. */
+/** Flows evaluated per deployment unless `--max-flows` is set. With more, the result is incomplete. */
 const DEFAULT_MAX_FLOWS = 10_000_000;
 /** Distinct combinations of overlays that are compared. With more, the result is incomplete. */
 const MAX_DEPLOYMENTS = 100;

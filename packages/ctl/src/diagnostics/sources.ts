@@ -18,7 +18,7 @@ const TIMEOUT_MS = 30_000;
 const LOG_LIMITS = { tailLines: "5000", limitBytes: String(4 * 1024 * 1024) };
 /** Output of one command on a node, per stream. A longer report fails. */
 const MAX_REPORT_CHARACTERS = 16 * 1024 * 1024;
-/** Events collected from the installation's namespace. Further pages are not read. */
+/** Events read from the installation's namespace, before unrelated ones are omitted. Further pages are not read. */
 const MAX_LISTED = 1000;
 const SETTINGS_KINDS = new Set(["ClusterInformation", "FelixConfiguration", "IPPool"]);
 

@@ -18,7 +18,7 @@ const MAX_NAMES = 20;
 const MAX_LIST_LENGTH = 2_000;
 /** Default number of characters shown of a text, before escaping. Longer text is truncated. */
 const MAX_TEXT_LENGTH = 300;
-/** A reason names its inputs and its remedy. A list of reasons is limited after escaping. */
+/** Characters of one reason before escaping, enough for its inputs and its remedy. Longer text is truncated. */
 const MAX_REASON_LENGTH = 1_000;
 /** Characters of one list of reasons. Reasons that do not fit are only counted. */
 const MAX_REASONS_LENGTH = 4_000;

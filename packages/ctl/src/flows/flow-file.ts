@@ -21,7 +21,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { readLines } from "../input/lines.ts";
 
-/** Length of a flow file that is parsed as one document. A longer one is an input error. */
+/** Characters of one JSON document in a flow file, without indentation. A longer document is an input error. */
 const MAX_DOCUMENT_CHARS = 400_000_000;
 const savedRecord = v.object({
   ...flowRecord.entries,

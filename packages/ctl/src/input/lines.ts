@@ -4,7 +4,7 @@ import { messageOf } from "@bulrush/base";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 
-/** Maximum length of an input line, so that a file without newlines cannot exhaust memory. */
+/** Maximum length of an input line in UTF-16 code units, so that a file without newlines cannot exhaust memory. */
 export const MAX_LINE_BYTES: number = 16 * 1024 * 1024;
 
 export interface InputLine {

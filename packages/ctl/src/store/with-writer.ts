@@ -5,7 +5,7 @@ import { withProgress } from "../cli/progress.ts";
 import { REQUESTS_PER_SECOND } from "../cluster/connection.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 
-/** Timeout for all datastore operations of one command. */
+/** Time for all datastore operations of one `withWriterOf` call. A command can make several such calls. */
 const TIMEOUT_MS = 600_000;
 
 /** Opens the configured datastore or this host's directory, runs `work`, and closes the datastore. */

@@ -12,7 +12,7 @@ import {
 } from "yaml";
 import { resolvePlainScalar } from "./schema.ts";
 
-/** Limits on YAML alias expansion, as a multiple of the document's length and in characters per file. */
+/** Limit on YAML alias expansion, as a multiple of the document's length. Beyond it, parsing fails. */
 const MAX_EXPANSION_FACTOR = 100;
 /** Characters that aliases may expand a file to, or twice its length if that is more. Beyond it, parsing fails. */
 const MAX_EXPANDED_SIZE = 16 * 1024 * 1024;

@@ -17,7 +17,10 @@ import { withPolicyVerdict } from "../record/denials/episode.ts";
 /** Reads the record. With `readable`, it reads only the flows that were recorded at the pods of these namespaces. */
 type Read = (query: FlowQuery, readable?: ReadonlySet<string>) => Promise<FlowRecord>;
 
-/** The number of namespaces for which one query asks the API server. Any others count as forbidden. */
+/**
+ * Namespaces that a tenant's query may name. A query with more gets HTTP 403. Separately, access is reviewed for this
+ * many namespaces in the answer, and further ones that the query did not name count as forbidden.
+ */
 const MAX_REVIEWS = 200;
 /** Every pod knows these Services. */
 const PUBLIC_SERVICES: ReadonlySet<string | undefined> = new Set(["default/kubernetes", "kube-system/kube-dns"]);

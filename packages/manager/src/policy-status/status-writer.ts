@@ -71,7 +71,10 @@ const MAX_NAMESPACES = 10_000;
 const IDLE_MS = 1000;
 /** The same while every policy is settled. Each request costs a TLS handshake, which is most of an idle Typha's work. */
 const SETTLED_MS = 5000;
-/** An unsettled policy is checked again after a tenth of the time for which its status has not changed. */
+/**
+ * Longest delay before an unsettled policy is checked again. Below this limit, the delay is a tenth of the time for
+ * which the status has not changed.
+ */
 const MAX_RECHECK_MS = 10_000;
 /** How long a change may roll out before its progress is written. Most changes then need one write. */
 const ROLLOUT_MS = 1200;

@@ -17,7 +17,10 @@ import type { Committed } from "./write/writer.ts";
 /** The pauses between commits: after one, so that uploads share the next; without uploads; and after a failure. */
 const PAUSE_MS = { busy: 200, idle: 2000, failed: 1000 } as const;
 const BATCH = { bytes: 2 * 1024 * 1024, uploads: 400 } as const;
-/** Time for each operation of the write thread, after which the thread is terminated. */
+/**
+ * Time for each operation of the write thread, after which the thread is terminated. At shutdown, `close` also
+ * includes the remaining commits.
+ */
 const TIMEOUT_MS = { commit: 60_000, migrateStep: 600_000, cleanUpStep: 600_000, close: 2000 } as const;
 /** A commit that takes longer is reported. */
 const STALLED_MS = 15_000;

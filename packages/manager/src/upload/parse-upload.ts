@@ -11,11 +11,11 @@ import { invalidNumberIn } from "../record/storage/flow-row.ts";
 const MAX_COUNT = 2 ** 32;
 /** An upload with more gaps is rejected with HTTP 400. */
 const MAX_GAPS = 400;
-/** An upload that contains a longer name is rejected with HTTP 400. */
+/** An upload with a longer node, stream or namespace name is rejected with HTTP 400. */
 const MAX_NAME_LENGTH = 253;
 /** Characters of a gap's message or a flow's `domainReason`. Longer text is truncated. */
 const MAX_MESSAGE_LENGTH = 400;
-/** Any number of policies can select a pod. */
+/** Policies kept in a decision's `isolatedBy`, because any number can select a pod. The rest are dropped. */
 const MAX_ISOLATING_POLICIES = 32;
 
 /** Converts a time from the agent's clock to the manager's. */

@@ -20,7 +20,10 @@ const SMALL_BODY_BYTES = 64 * 1024;
 const MAX_CONNECTIONS = 10_000;
 /** A flow is named only once the updates up to its time can have arrived. */
 const SETTLE_MS = 1000;
-/** A smaller difference between the clocks is taken for the time in transit. */
+/**
+ * A measured clock offset within this distance of the node's known offset is attributed to the time in transit. A
+ * larger difference gets HTTP 503 until a retry confirms it.
+ */
 const MAX_SKEW_MS = 2000;
 const DELAYED = "The upload was delayed, or the clocks differ; send it again";
 

@@ -3,7 +3,7 @@ import { getOrInsert } from "@bulrush/base";
 import { expect, type Format } from "../schema/builders.ts";
 
 const LABEL = "[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?";
-/** Maximum length of a name with its final dot (RFC 1035, section 2.3.4). */
+/** Maximum length of a name as written. RFC 1035 (section 2.3.4) allows this length only with the final dot. */
 const MAX_LENGTH = 254;
 
 function format(expects: string, pattern: string): Format {

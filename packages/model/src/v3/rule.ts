@@ -67,8 +67,8 @@ const excludedNet = refine(
 );
 
 /**
- * Maximum total length of a rule's service account names. Conversion combines the names and the rule's other selectors
- * into one selector, which must fit the parser's length limit.
+ * Maximum total length of a rule's service account names, including 4 characters between names. Conversion combines
+ * the names and the rule's other selectors into one selector, which must fit the parser's length limit.
  */
 const MAX_ACCOUNT_NAMES_LENGTH = 262_144;
 
@@ -345,7 +345,7 @@ const servicesHaveNamespace = inspect<RuleSpec>((rule, report) => {
   }
 });
 
-/** Rules in one direction of a policy or profile. A longer list is invalid. */
+/** Rules in one direction of a policy or profile. A longer list fails validation, but is enforced in full if stored. */
 const MAX_RULES = 10_000;
 
 /**

@@ -17,8 +17,9 @@ const CT_GET = (1 << 8) | 1;
 const CT_DELETE = (1 << 8) | 2;
 
 /**
- * The kernel's filter takes one address and one direction, and each filtered dump walks the whole hash table. It is
- * cheaper than listing an IP family only for a few addresses, and only if that family has this many flows per address.
+ * The most addresses of one IP family for which flows are listed with the kernel's filter. The filter takes one
+ * address and one direction, and each filtered dump walks the whole hash table. It is cheaper than listing the family
+ * only for a few addresses, and only if the family has {@link FLOWS_PER_FILTER} flows per address.
  */
 const MAX_FILTERED_ADDRESSES = 3;
 const FLOWS_PER_FILTER = 15_000;

@@ -46,7 +46,10 @@ const RECEIVE_BYTES = 32 * 1024;
 const SEND_OVERHEAD_BYTES = 32;
 /** Attempts at a dump that concurrent changes interrupt, after which it fails. */
 const MAX_DUMP_ATTEMPTS = 8;
-/** The number of consecutive failed requests after which the socket is replaced. */
+/**
+ * The number of consecutive failed requests after which the socket is replaced. An error reply from the kernel, other
+ * than EBUSY, does not count as a failure.
+ */
 const MAX_FAILURES = 3;
 
 /**

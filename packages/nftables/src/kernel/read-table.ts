@@ -177,7 +177,7 @@ function getTable(socket: NetlinkSocket, family: number, name: string): TableHea
   return socket.get("Get table", NFT_MSG.GETTABLE, request, decode, ["ENOENT"]);
 }
 
-/** Limit on the dumps of one set. Only a set that keeps gaining elements reaches it. */
+/** Limit on the dumps of one set while each finds new elements. The elements found so far are then returned. */
 const MAX_ELEMENT_DUMPS = 4;
 
 /**

@@ -1,6 +1,9 @@
 import { setDefaultAutoSelectFamilyAttemptTimeout } from "node:net";
 
-/** Connect timeout per address. It exceeds TCP's initial SYN retransmission timeout of 1 s. */
+/**
+ * Connect timeout for each address of a name except the last. It exceeds TCP's initial SYN retransmission timeout of
+ * 1 s.
+ */
 const ATTEMPT_TIMEOUT_MS = 1500;
 
 /**

@@ -6,7 +6,7 @@ import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/sett
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { TYPHA_TABLE, type TyphaConfig } from "./typha-table.ts";
 
-/** The longest ping interval that clients accept. */
+/** The longest ping interval that clients allow for in their read timeout. A longer setting is reduced to it. */
 const MAX_PING_INTERVAL_MS = 600_000;
 
 /** Default path of the optional settings file, the same as in Calico. */

@@ -1,7 +1,10 @@
 import { addMember, type CancelTimer, type Clock, removeMember } from "@bulrush/base";
 import { FairPool } from "@bulrush/runtime";
 
-/** Maximum number of concurrent handshakes. Each blocks the event loop for about 1 ms. */
+/**
+ * Maximum number of concurrent handshakes, not counting those older than {@link SLOW_MS}. Each blocks the event loop
+ * for about 1 ms.
+ */
 const MAX_RUNNING = 64;
 /** Time after which a handshake releases its concurrency slot. A stalled peer uses memory but no CPU. */
 const SLOW_MS = 100;

@@ -1,7 +1,10 @@
 import type { Socket } from "node:net";
 import type { Clock } from "@bulrush/base";
 
-/** Each replica keeps at most two. Further connections serve one request each. */
+/**
+ * Connections kept open for all other replicas together. Beyond this number, a connection serves one request. Each
+ * replica keeps at most two idle connections.
+ */
 export const MAX_REPLICA_CONNECTIONS = 256;
 /** Certificates are checked only in a handshake, so this bounds the use of one that has expired. */
 export const REPLICA_CONNECTION_LIFETIME_MS = 600_000;

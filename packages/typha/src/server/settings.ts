@@ -2,7 +2,10 @@
 export const DEFAULT_SERVER_SETTINGS = {
   /** Pod or host name, sent to clients in the welcome message. */
   serverName: "",
-  /** Initial hard limit on client streams. Further clients are rejected. */
+  /**
+   * Initial hard limit on client streams, excluding managers. A further client is rejected, unless it can displace a
+   * stream of the peer with the most streams. A `felix` stream can also displace another type from its own peer.
+   */
   maxConnections: 10_000,
   /** Total timeout for the TLS handshake, WebSocket upgrade and hello message. */
   handshakeTimeoutMs: 10_000,

@@ -6,7 +6,7 @@ import { churnedNodes } from "./pod-churn.ts";
 
 /**
  * Node keeps a buffer per TLS socket that fits the socket's largest write. Staying below 64 KiB limits that buffer to
- * four TLS records.
+ * four TLS records. Frames are combined into one write up to this size, but a larger frame is written whole.
  */
 export const MAX_WRITE_BYTES = 64 * 1024 - 1;
 

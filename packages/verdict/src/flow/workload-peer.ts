@@ -12,7 +12,11 @@ import type { FlowPeer } from "@bulrush/proto/flows";
 import { podOwner } from "./pod-owner.ts";
 
 const DERIVED_LABELS: ReadonlySet<string> = new Set([NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL]);
-/** Every flow repeats the names of its ends, so a pod or a namespace with more bytes of labels and ports is named without them. */
+/**
+ * Maximum length, in characters of JSON, of a pod's description including its namespace's labels. Every flow repeats
+ * it, so a longer one omits all labels, the ports and the service account. A namespace's labels are also omitted if
+ * they alone exceed this length.
+ */
 const MAX_PEER_BYTES = 8192;
 
 /** Describes a pod as the end of a flow. `inherited` is the `labelsToApply` of its namespace's profile. */

@@ -3,7 +3,7 @@ import { type Answer, HEADER_BYTES, parseAnswer, parseQuestion, type Question } 
 import { MessageStream } from "./message-stream.ts";
 import type { Segment } from "./segment.ts";
 
-/** Limits for one pod. At a limit, the oldest query or connection is forgotten. */
+/** Pending queries per pod that use TCP or ask for a name that a rule may match. Beyond it, the oldest is evicted. */
 const MAX_QUERIES = 512;
 /** Pending queries per pod for names that no rule matches. Beyond this number, the oldest is evicted. */
 const MAX_UNMATCHED_QUERIES = 1024;

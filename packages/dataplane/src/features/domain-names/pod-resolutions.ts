@@ -6,11 +6,14 @@ import type { Observation } from "./inspector.ts";
 import { elementsOf, type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
 
 /**
- * Limits on one pod's open and closed entries. Beyond them, the least recently resolved are evicted. An entry weighs 1
- * for each element and for each 100 characters of its names.
+ * Number of one pod's open entries, and separately of its closed entries. Beyond it, expired and then the least
+ * recently resolved entries are evicted.
  */
 export const MAX_ENTRIES = 1000;
-/** Total weight of one pod's open and closed entries. Beyond it, expired and then the oldest entries are evicted. */
+/**
+ * Total weight of one pod's open and closed entries. Beyond it, expired and then the oldest entries are evicted. An
+ * entry weighs 1 for each element and for each 100 characters of its names.
+ */
 const MAX_WEIGHT = { open: 4000, closed: 1000 } as const;
 /** How long an expired entry is kept, to explain a denied connection. */
 const KEEP_EXPIRED_MS = 600_000;

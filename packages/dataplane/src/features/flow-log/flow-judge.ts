@@ -14,7 +14,10 @@ import { ALLOWED, type Tally, type Verdicts } from "./tally.ts";
  * Entries in each verdict cache, beyond which the oldest is evicted. More moved addresses than this clear the cache.
  */
 const MAX_CACHED = 8192;
-/** Evaluation time per second, once for answered flows and once for all others. Further flows get no rule. */
+/**
+ * Evaluation time per second, once for answered flows and once for all others. Further flows get no rule, unless their
+ * verdict is cached or a deny rule logged them.
+ */
 const BUDGET_MS = 200;
 /** The most that one evaluation is charged, so that a pause of the thread does not use up the budget. */
 const MAX_CHARGE_MS = 10;

@@ -5,7 +5,10 @@ import type { FlowJudge } from "./flow-judge.ts";
 import type { LocalPods } from "./local-pods.ts";
 import { addressAt, packetKey, type Tally } from "./tally.ts";
 
-/** Distinct flows per window, namespace and direction. Each kind has a quota, so a scan displaces no answered flow. */
+/**
+ * Distinct answered flows per window, namespace and direction. Other flows have their own quotas, so a scan displaces
+ * no answered flow.
+ */
 const MAX_ANSWERED = 2000;
 /** Distinct unanswered or denied flows per window, namespace and direction. Further ones are not listed separately. */
 const MAX_UNANSWERED = 500;
@@ -14,7 +17,9 @@ const MAX_PER_PEER = 100;
 /** When a window's total flows reach this multiple of a quota's limit, that limit drops to `RESERVED_FLOWS`. */
 const CROWDED_QUOTAS = 5;
 const RESERVED_FLOWS = 150;
-/** Flows per window that are remembered as having no local end, which saves decoding their events. */
+/**
+ * Flows per window that are remembered as having no local end or exceeding a quota, which saves decoding their events.
+ */
 const MAX_IGNORED = 2000;
 /** Route lookups per window for addresses that may belong to a starting pod. */
 const MAX_LOOKUPS = 500;

@@ -14,7 +14,10 @@ import { isIpvsFlow } from "./ipvs-flow.ts";
  * kept short because policy may later allow the same ports, or another pod may reuse the address.
  */
 const BLOCK_MS = 60_000;
-/** Maximum number of blocked flows per IP family. */
+/**
+ * Maximum number of blocked flows per IP family, besides those that count toward {@link MAX_IDLE_FLOWS}. An IPVS flow
+ * counts as 1.5 flows.
+ */
 const MAX_FLOWS = 10_000;
 /**
  * How much longer a TCP flow stays blocked if idle connections are covered. An idle connection is reset only by its

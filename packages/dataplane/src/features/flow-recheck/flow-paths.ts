@@ -9,7 +9,9 @@ import { defaultRouteDevices, transmits } from "../../kernel/uplinks.ts";
 
 /** Maximum number of route lookups that one pass caches. A full cache is cleared. */
 const MAX_CACHED_ROUTES = 20_000;
-/** Maximum number of packet marks for which a flow's route is looked up. With more, any interface is possible. */
+/**
+ * Maximum number of packet marks for which a flow's route is looked up. With more, any external interface is possible.
+ */
 const MAX_MARKS = 16;
 /** IANA protocol numbers. */
 const TCP = 6;

@@ -18,7 +18,7 @@ const REVOCATION_PACE = { idleRatio: 4, minPauseMs: 250 } as const;
 const STALE_POLL_MS = 500;
 /** Minimum time between warnings about uncertain connections, which every recheck under churn would repeat. */
 const WARNING_INTERVAL_MS = 10_000;
-/** Maximum number of connections that such a warning lists. */
+/** Maximum number of connections that a warning about uncertain connections lists. */
 const MAX_EXAMPLES = 5;
 /** How long `status` and `wait` mention an uncertain connection. The agent does not learn when it closes. */
 const NOTICE_MS = 600_000;

@@ -21,11 +21,14 @@ interface LogEntry {
   readonly event: WatchEvent;
 }
 
-/** Number of events retained per kind for slow watches. */
+/** Events kept for slow watches when a kind's log is trimmed, which happens when it exceeds twice this number. */
 const MAX_EVENTS_PER_KIND = 10_000;
 /** Number of recent changes of the contents whose events are retained. A watch that is further behind lists again. */
 const MAX_CHANGE_SETS = 4;
-/** Maximum total size of the replaced and deleted resources that each kind's watch event log keeps in memory. */
+/**
+ * Size of the replaced and deleted resources logged for one kind, beyond which the next scan clears that kind's event
+ * log. A single scan can log more.
+ */
 const MAX_STALE_BYTES = 4 * 1024 * 1024;
 
 /**

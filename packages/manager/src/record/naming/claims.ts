@@ -48,7 +48,7 @@ export interface ServicePorts {
   readonly nodePorts: readonly string[];
 }
 
-/** Further addresses of one kind, and further ports, name no flow. */
+/** Addresses of one kind per Service that are used to name flows. Further addresses are ignored. */
 const MAX_SERVICE_ADDRESSES = 256;
 /** Ports of one Service that are used to name flows. Further ports are ignored. */
 const MAX_SERVICE_PORTS = 4096;

@@ -12,7 +12,7 @@ const MAX_EVENTS = 100_000;
 const EVENTS_PER_BATCH = 2000;
 /** Nothing waits for a refresh, so it takes only a small part of each batch. */
 const REFRESHED_PER_BATCH = 100;
-/** Further changes of policies within one batch are not logged. */
+/** Changes of policies and namespace labels that are logged in one batch. Further changes are not logged. */
 const MAX_CHANGES = 5000;
 /** A pod that has been starting for longer is stuck, and no flow waits for its address. */
 const POD_START_MS = 300_000;
