@@ -86,7 +86,7 @@ kernelTests(import.meta.filename, () => {
   /** Returns a list that grows by the wrong verdicts after each of the dataplane's transactions. */
   const probeEachStep = (t: TestContext, { kernel }: KernelDataplane, afterStep = (): void => {}): string[][] => {
     const steps: string[][] = [];
-    const { run } = kernel.nft;
+    const run = kernel.nft.run.bind(kernel.nft);
     t.mock.method(kernel.nft, "run", (transaction: Transaction) => {
       run(transaction);
       afterStep();
