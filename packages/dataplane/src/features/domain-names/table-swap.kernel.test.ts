@@ -137,8 +137,8 @@ kernelTests(import.meta.filename, () => {
   const makeDormant = (): void => lab.nft("add table ip calico { flags dormant; }");
   /** Ways to stop an agent so that the kernel ignores the writes of the next one, until that has written its rules. */
   const interruptions = {
-    "a hand-over and a change of the mark mask": { HandOverOnStop: "true", NftablesMarkMask: "0xff000000" },
-    "a change of the mark mask": { HandOverOnStop: "false", NftablesMarkMask: "0xff000000" },
+    "a hand-over and a change of the mark mask": { HandOverOnStop: "true", NftablesMarkMask: "0x000000ff" },
+    "a change of the mark mask": { HandOverOnStop: "false", NftablesMarkMask: "0x000000ff" },
     "a crash that left the table dormant": { HandOverOnStop: "false" },
   };
 
