@@ -161,15 +161,20 @@ export class DomainNames implements Reconciler {
   /** Brings a set that is new, or has missed changes, up to date. */
   #fillSet(): void {
     const { clock, kernel, log } = this.#host;
-    this.#set.retryClosing();
     for (const store of this.#resolutions.all()) store.restore(clock.monotonicMs());
     // A previous run's table may ignore this run's deletions, so its elements are only taken over by `#adopt`.
-    if (!this.#hasProgrammed || this.#pods.length === 0) return;
+    const mayHaveUnreported = this.#hasProgrammed && this.#pods.length > 0;
+    const { mayHaveLeftovers } = this.#set;
+    if (!mayHaveUnreported && !mayHaveLeftovers) return;
     try {
-      this.#resolutions.copyUnreported(readDomainSets(kernel.nft));
+      const elements = readDomainSets(kernel.nft);
+      this.#set.mayHaveLeftovers = false;
+      // A leftover looks like an element that the DNS thread has not reported yet. A report restores a deleted one.
+      if (mayHaveLeftovers) this.#resolutions.deleteUnneeded(elements.map(({ element }) => element));
+      else this.#resolutions.copyUnreported(elements);
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      log("warn", "Failed to copy recently resolved addresses; they may be denied briefly", { error: error.message });
+      log("warn", "Failed to read the resolved addresses; some may be out of date", { error: error.message });
     }
   }
 

@@ -107,8 +107,8 @@ export function removeUpdateChains(table: DesiredTable): void {
 export class DomainSet {
   readonly #sender: LoopbackSender;
   readonly #payload = Buffer.alloc(60);
-  /** The elements whose last write should have closed them, but failed. Each was open, so the set's size bounds them. */
-  readonly #unclosed = new Set<Element>();
+  /** Becomes true when a write fails to close an element. Whoever then deletes the leftovers resets it. */
+  mayHaveLeftovers = false;
 
   constructor(openSender: (mark: number, port: number) => LoopbackSender, marks: MarkBits) {
     this.#sender = openSender(markOf(marks), PORT);
@@ -120,14 +120,8 @@ export class DomainSet {
    */
   write(element: Element, lifetimeMs: number): string | undefined {
     const error = this.#send(element, lifetimeMs);
-    if (error !== undefined && lifetimeMs <= CLOSING_MS) this.#unclosed.add(element);
-    else this.#unclosed.delete(element);
+    if (error !== undefined && lifetimeMs <= CLOSING_MS) this.mayHaveLeftovers = true;
     return error;
-  }
-
-  /** Deletes the elements that {@link write} has failed to close, as it does while a table is dormant. */
-  retryClosing(): void {
-    for (const element of this.#unclosed) this.write(element, 0);
   }
 
   #send(element: Element, lifetimeMs: number): string | undefined {
@@ -154,10 +148,16 @@ export class DomainSet {
   }
 }
 
-/** Reads the elements of the domain name sets, with their remaining times. Throws a NetlinkError. */
-export function readDomainSets(nft: Pick<NftConnection, "timeoutSets">): ExpiringElement[] {
-  return (["ip", "ip6"] as const)
-    .flatMap((family) => [TABLE_NAME, standbyName(TABLE_NAME)].flatMap((table) => nft.timeoutSets(family, table)))
+/**
+ * Reads the elements of the domain name sets, with their remaining times. Skips dormant tables, whose sets have missed
+ * deletions. Throws a NetlinkError.
+ */
+export function readDomainSets(nft: Pick<NftConnection, "isActive" | "timeoutSets">): ExpiringElement[] {
+  const names = [TABLE_NAME, standbyName(TABLE_NAME)];
+  const tables = (["ip", "ip6"] as const).flatMap((family) => names.map((name) => ({ family, name })));
+  return tables
+    .filter(({ family, name }) => nft.isActive(family, name))
+    .flatMap(({ family, name }) => nft.timeoutSets(family, name))
     .flatMap(({ expiring = [], name }) => (name === DOMAIN_SET ? expiring : []))
     .map(({ element, timeoutMs }) => ({
       element: element.replace(/^0x(\w+) \. 0x/, "$1").replaceAll(" . ", " "),

@@ -3,7 +3,7 @@ import type { ExpiringElement } from "@bulrush/nftables";
 import type { ReplyResult } from "../../api/resolution.ts";
 import { Alarm } from "../../core/alarm.ts";
 import type { Host } from "../../core/reconciler.ts";
-import { CLOSING_MS, type DomainSet, OUTAGE_MARGIN_MS, podAddressOf } from "./domain-set.ts";
+import { CLOSING_MS, type DomainSet, type Element, OUTAGE_MARGIN_MS, podAddressOf } from "./domain-set.ts";
 import type { InspectionReport } from "./inspector.ts";
 import { PodResolutions } from "./pod-resolutions.ts";
 import { decodeResolutions, encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
@@ -80,11 +80,9 @@ export class Resolutions {
     counters.dnsBypassed += bypassed;
     if (dropped > 0) counters.drops["dns-overload"] = (counters.drops["dns-overload"] ?? 0) + dropped;
     for (const observation of observations) {
-      const store = this.#byKey.get(observation.pod);
-      store?.learn(observation, nowMs);
+      this.#byKey.get(observation.pod)?.learn(observation, nowMs);
       // The DNS thread may have acted on a pod or rule that has changed since.
-      for (const element of observation.written)
-        if (this.at(podAddressOf(element))?.needsElement(element) !== true) this.#set.write(element, 0);
+      this.deleteUnneeded(observation.written);
     }
     if (observations.length === 0) return;
     this.#scheduleExpiry(observations.reduce((next, { expiresAtMs }) => Math.min(next, expiresAtMs), Infinity));
@@ -103,16 +101,22 @@ export class Resolutions {
       const store = this.at(podAddress);
       if (store !== undefined && saved.has(store.pod.key) && !store.needsElement(element))
         store.learn({ names: [], lists: [list], address, expiresAtMs: nowMs + timeoutMs - OUTAGE_MARGIN_MS }, nowMs);
-      if (store?.needsElement(element) !== true) this.#set.write(element, 0);
     }
+    this.deleteUnneeded(elements.map(({ element }) => element));
     this.#hasUnscheduled = true;
+  }
+
+  /** Deletes those of the elements that no pod's resolutions need. */
+  deleteUnneeded(elements: readonly Element[]): void {
+    for (const element of elements)
+      if (this.at(podAddressOf(element))?.needsElement(element) !== true) this.#set.write(element, 0);
   }
 
   /**
    * Copies the elements that the DNS thread has not reported yet into a new table. No report arrives while the
    * dataplane's thread replaces a table, which can take seconds.
    *
-   * @param elements The elements of all tables.
+   * @param elements The elements of all active tables.
    */
   copyUnreported(elements: readonly ExpiringElement[]): void {
     for (const { element, timeoutMs } of elements) {

@@ -10,7 +10,7 @@ import { kernelTests } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
-import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
+import { IN_SYNC, policy, policyId, rule, tier, workload, workloadRemove } from "../../testing/messages.ts";
 import { listId } from "../policy/render/rule/domain-match.ts";
 import { DomainSet, elementOf } from "./domain-set.ts";
 import { encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
@@ -22,11 +22,14 @@ const NEVER_RESOLVED = "203.0.113.2";
 const HOUR_MS = 3_600_000;
 const P = policyId("gnp/names");
 const BY_NAME = rule("allow", { dst_domains: ["example.com"] });
-const MESSAGES = [
-  policy(P, [], [BY_NAME]),
-  workload("a", { name: "calia", ipv4_nets: [`${POD}/32`], tiers: [tier("default", [], [P])] }),
-  IN_SYNC,
-];
+const ENDPOINT = { name: "calia", ipv4_nets: [`${POD}/32`], tiers: [tier("default", [], [P])] };
+const MESSAGES = [policy(P, [], [BY_NAME]), workload("a", ENDPOINT), IN_SYNC];
+/** The same, after another pod has taken the address. */
+const SUCCESSOR_MESSAGES = [policy(P, [], [BY_NAME]), workload("b", ENDPOINT), IN_SYNC];
+
+function refuse(): never {
+  throw new NftError("injected", { code: NFT_ERROR_CODES.refused, op: "Run transaction" });
+}
 
 /** Sends real packets after each transaction of a table's replacement, so that every intermediate state is checked. */
 kernelTests(import.meta.filename, () => {
@@ -95,6 +98,11 @@ kernelTests(import.meta.filename, () => {
     return steps;
   };
 
+  /** Refuses the next six transactions. The seventh attempt rebuilds the tables. */
+  const forceRebuild = (t: TestContext, { kernel }: KernelDataplane): void => {
+    t.mock.method(kernel.nft, "run", refuse, { times: 6 });
+  };
+
   const assertNoWrongVerdict = (steps: readonly string[][]): void => {
     assert.ok(steps.length >= 3, "no table was replaced");
     assert.deepEqual(
@@ -108,11 +116,7 @@ kernelTests(import.meta.filename, () => {
     t.after(() => dataplane.stop());
     await dataplane.send(...MESSAGES);
     const steps = probeEachStep(t, dataplane, resolveAnother);
-    const refuse = (): never => {
-      throw new NftError("injected", { code: NFT_ERROR_CODES.refused, op: "Run transaction" });
-    };
-    // The seventh attempt rebuilds the tables.
-    t.mock.method(dataplane.kernel.nft, "run", refuse, { times: 6 });
+    forceRebuild(t, dataplane);
     await dataplane.send(policy(P, [], [BY_NAME, rule("deny")]));
     assert.ok(nft.isActive("ip", "calico-standby"), "the tables were not rebuilt");
     assertNoWrongVerdict(steps);
@@ -152,8 +156,44 @@ kernelTests(import.meta.filename, () => {
 
       const second = start();
       t.after(() => second.stop());
-      const successor = workload("b", { name: "calia", ipv4_nets: [`${POD}/32`], tiers: [tier("default", [], [P])] });
-      await second.send(policy(P, [], [BY_NAME]), successor, IN_SYNC);
+      await second.send(...SUCCESSOR_MESSAGES);
+      assert.deepEqual(findWrongVerdicts(), [SAVED], "the saved address must now be denied");
+    });
+
+  test("a pod does not inherit resolved addresses from a dormant table beside an active standby table", async (t) => {
+    const first = start();
+    await first.send(...MESSAGES);
+    // The hand-over is interrupted before its last step.
+    const run = first.kernel.nft.run.bind(first.kernel.nft);
+    t.mock.method(first.kernel.nft, "run", (transaction: Transaction) => {
+      const deletesTable = transaction.operations.some(({ kind }) => kind === "delete-table");
+      return deletesTable ? refuse() : run(transaction);
+    });
+    await first.stop();
+    assert.match(lab.run("nft list table ip calico"), /flags dormant/);
+    assert.ok(nft.isActive("ip", "calico-standby"));
+
+    const second = start();
+    t.after(() => second.stop());
+    await second.send(...SUCCESSOR_MESSAGES);
+    assert.deepEqual(findWrongVerdicts(), [SAVED], "the saved address must now be denied");
+  });
+
+  /** Commands after which the table ignores a running agent's writes. */
+  const damages = {
+    "is dormant": "add table ip calico { flags dormant; }",
+    "has lost its update rules": "flush chain ip calico cali-dns-OUTPUT",
+  };
+
+  for (const [name, command] of Object.entries(damages))
+    test(`a rebuild does not copy a deleted pod's addresses from a table that ${name}`, async (t) => {
+      const dataplane = start();
+      t.after(() => dataplane.stop());
+      await dataplane.send(...MESSAGES);
+      lab.nft(command);
+      forceRebuild(t, dataplane);
+      await dataplane.send(workloadRemove("a"), workload("b", ENDPOINT), policy(P, [], [BY_NAME, rule("deny")]));
+      assert.ok(nft.isActive("ip", "calico-standby"), "the tables were not rebuilt");
       assert.deepEqual(findWrongVerdicts(), [SAVED], "the saved address must now be denied");
     });
 

@@ -46,12 +46,24 @@ export function planUpdate(desired: TableState, written: TableState): Transactio
 /**
  * Plans the change from a table as the kernel has it, if it does, to the desired one. If a base chain must move to
  * another hook or priority, as in a takeover from Felix, the loss is unavoidable and the unused base chains are deleted.
+ * A dormant table also loses its resolved addresses.
  */
 export function planSync(desired: TableState, actual: TableReadback | undefined): Transaction {
   const kept = actual === undefined || movesHook(desired, actual) ? [] : unusedHooks(desired, actual);
   const chains = new Map([...desired.chains, ...kept]);
   if (desired.family === "inet") chains.set(KEEP_CONNTRACK.name, KEEP_CONNTRACK);
-  return planTable({ ...desired, chains }, actual);
+  const transaction = actual?.dormant ? planDomainSetFlush(actual) : new Transaction();
+  return planTable({ ...desired, chains }, actual, transaction);
+}
+
+/**
+ * Plans to empty the domain name set, which is the only set with timeouts. A dormant table receives no updates, so its
+ * set can have the addresses of a deleted pod. The agent does not notice that if a standby table took the deletion.
+ */
+function planDomainSetFlush({ family, name, sets }: TableReadback): Transaction {
+  const transaction = new Transaction();
+  for (const set of sets.values()) if (set.timeout) transaction.flushSet({ family, name }, set.name);
+  return transaction;
 }
 
 /** Plans the removal of everything in a table that affects packets. The plan is empty if there is nothing to remove. */

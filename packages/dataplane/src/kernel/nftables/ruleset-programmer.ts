@@ -21,6 +21,7 @@ import { chainKey, type ObjectKey, setKey } from "./references.ts";
 import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
 import { splitTransaction } from "./split-transaction.ts";
 import {
+  activatesTable,
   enablesDomainUpdates,
   runInStages,
   stageDomainSet,
@@ -186,7 +187,7 @@ export class RulesetProgrammer {
         if (recovery !== undefined) this.#detectDriftGap(recovery.plan, recovery.pendingKeys);
         if (shouldRebuild) this.#rebuild(attempt >= DELETE_FROM_ATTEMPT ? "delete" : "empty");
         else this.#run(recovery?.plan ?? this.#planChanges());
-        if (recovery !== undefined) this.#onRepaired(recovery.plan, recovery.pendingKeys);
+        if (recovery !== undefined) this.#afterResync(recovery.plan, recovery.pendingKeys);
         for (const table of this.#tables) table.markApplied();
         this.#inSync = true;
         this.#hasGap = false;
@@ -257,7 +258,7 @@ export class RulesetProgrammer {
     try {
       this.#detectDriftGap(plan, new Set());
       this.#run(plan);
-      this.#onRepaired(plan, new Set());
+      this.#afterResync(plan, new Set());
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       this.#inSync = false;
@@ -466,7 +467,8 @@ export class RulesetProgrammer {
       if (watch === undefined) nft.run(part);
       else this.#runUnwatched(part, watch);
       this.#options.counters.nftTransactions++;
-      if (part.operations.some(enablesDomainUpdates)) this.#options.onDomainSetWritable?.();
+      const isWritableNow = part.operations.some(enablesDomainUpdates) || part.operations.some(activatesTable);
+      if (isWritableNow) this.#options.onDomainSetWritable?.();
     });
   }
 
@@ -496,8 +498,8 @@ export class RulesetProgrammer {
     this.#hasGap ||= items.length > 0 && this.#options.causesGap?.(items) === true;
   }
 
-  /** Follows each successful write that was planned from a read-back. */
-  #onRepaired(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
+  /** Follows each successful write that was planned from a read-back: the first one, and each repair. */
+  #afterResync(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
     this.#countDrift(repair, pendingKeys);
     this.#options.onDomainSetWritable?.();
   }

@@ -110,13 +110,19 @@ export function setKey({ table }: NftOperation, name: string): string {
   return `${table.family} ${name}`;
 }
 
+/** Returns true if the operation clears a table's dormant flag. */
+export function activatesTable(operation: NftOperation): boolean {
+  return operation.kind === "add-table" && operation.dormant === false;
+}
+
 /**
  * Splits a transaction so that dormant tables are activated first. The kernel cannot clear a table's dormant flag and
- * add a base chain in the same transaction.
+ * add a base chain in the same transaction. Their outdated sets are flushed in the same part, because a later attempt
+ * could not tell that the tables were dormant.
  */
 export function stageTableActivation(transaction: Transaction): Transaction[] {
   const [firstStage, rest] = transaction.partition(
-    (operation) => operation.kind === "add-table" && operation.dormant === false,
+    (operation) => activatesTable(operation) || operation.kind === "flush-set",
   );
   return firstStage.isEmpty ? [transaction] : [firstStage, rest];
 }
