@@ -2,7 +2,7 @@ import type { Database } from "../storage/database.ts";
 import type { ChangeRow } from "../storage/schema.ts";
 import { DO_NOTHING, insertRows } from "../storage/sql.ts";
 
-/** Stored changes of one namespace. Older ones are deleted, unless they are from the same batch as a kept one. */
+/** Stored changes of one namespace. Older ones are deleted, unless they have the timestamp of a kept one. */
 const MAX_CHANGES_PER_NAMESPACE = 1000;
 
 /** Adds to the log of changes, of which each namespace keeps its latest. */

@@ -69,7 +69,8 @@ export function afterIpvs({ marks }: DataplaneConfig, { podBridges }: Topology):
   return [
     // While a standby table is active too, a packet passes this chain twice. Host policy in the first pass clears the
     // mark that identifies a tunnel's peer, so a second check would drop the packet. The next rule clears the
-    // priority, so only the first pass finds one. It is the tag, unless another program has replaced that.
+    // priority, so only the first pass finds one. Any value counts, in case another program has overwritten the tag.
+    // A program that sets the priority to 0 between the two input chains turns the check off.
     checkTunnelInput(CHAIN.tunnelInput, [HAS_PRIORITY]),
     rule(CLEAR_TAG, clearMark(marks.drop)),
     ...(podBridges ? [rule(...BRIDGED_REPLY, verdict(RETURN))] : []),
