@@ -169,7 +169,8 @@ export class DomainNames implements Reconciler {
     try {
       const elements = readDomainSets(kernel.nft);
       this.#set.mayHaveLeftovers = false;
-      // A leftover looks like an element that the DNS thread has not reported yet. A report restores a deleted one.
+      // A leftover looks like an element that the DNS thread has not reported yet. If such an element is deleted too,
+      // its report writes it again.
       if (mayHaveLeftovers) this.#resolutions.deleteUnneeded(elements.map(({ element }) => element));
       else this.#resolutions.copyUnreported(elements);
     } catch (error) {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, afterEach, before, beforeEach, test, type TestContext } from "node:test";
 import { openLoopbackSender } from "@bulrush/netlink";
 import { NFT_ERROR_CODES, type NftConnection, NftError, openNftConnection, Transaction } from "@bulrush/nftables";
-import { kernelTests } from "@bulrush/testkit";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
@@ -196,6 +196,16 @@ kernelTests(import.meta.filename, () => {
       assert.ok(nft.isActive("ip", "calico-standby"), "the tables were not rebuilt");
       assert.deepEqual(findWrongVerdicts(), [SAVED], "the saved address must now be denied");
     });
+
+  test("the repair of a dormant table keeps resolved addresses, and does not count their set as drift", async (t) => {
+    const dataplane = start();
+    t.after(() => dataplane.stop());
+    await dataplane.send(...MESSAGES);
+    makeDormant();
+    await waitFor("the table is repaired", () => dataplane.status()?.counters.drift.chain === 1);
+    assert.equal(dataplane.status()?.counters.drift.set, 0);
+    assert.deepEqual(findWrongVerdicts(), []);
+  });
 
   test("a restart opens a saved address that a dormant table lacks", async (t) => {
     const first = start({ HandOverOnStop: "false" });

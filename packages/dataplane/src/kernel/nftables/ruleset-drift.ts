@@ -45,7 +45,8 @@ export function rulesetDrift(plan: Transaction, pendingKeys: ReadonlySet<string>
     if (operation.kind === "add-table" && operation.dormant === undefined) missingTables.add(table);
     // A dormant table is counted as chain drift, because its chains received no packets.
     else if (operation.kind === "add-table") dormant.push({ kind: "chain", name: table });
-    const target = objectOf(operation);
+    // A repair flushes a set only because its table is dormant, which is already counted.
+    const target = operation.kind === "flush-set" ? undefined : objectOf(operation);
     if (target === undefined) continue;
     const object = { kind: target.kind, name: `${family} ${target.name}` };
     if (pendingKeys.has(objectKey(object))) continue;

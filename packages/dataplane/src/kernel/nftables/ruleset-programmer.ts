@@ -83,7 +83,8 @@ export interface ProgrammerOptions {
   readonly onGap?: () => readonly NftOperation[];
   /**
    * Called when the domain name set may be empty or may have missed changes: after a table has begun to receive them,
-   * and after a repair. A table that replaces another starts to filter only after this call.
+   * and after a repair. A table that replaces another starts to filter only after this call. A table that was
+   * dormant starts just before it, and denies resolved addresses meanwhile.
    */
   readonly onDomainSetWritable?: () => void;
   /**
