@@ -13,7 +13,13 @@ export const CLUSTER_IPS: DualStack = ["10.96.0.80", "fd00:96::80"];
  */
 export const ALLOWED_EXTERNAL_HOST: DualStack = hostAddresses(2);
 
-const ECHO_SERVER = `net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(${SERVER_PORT})`;
+/**
+ * The kernel's default limit. A full accept queue drops SYNs, which a probe cannot tell from a denial. The probes fill
+ * Node's default of 511 in under three seconds, and a busy machine can starve the server for longer.
+ */
+const BACKLOG = 4096;
+const LISTEN_OPTIONS = JSON.stringify({ port: SERVER_PORT, backlog: BACKLOG });
+const ECHO_SERVER = `net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(${LISTEN_OPTIONS})`;
 
 /** Returns a pod with one container, BusyBox by default. Its `app` label is its name without a numeric suffix. */
 export function pod(name: string, node: string, container: object = {}): object {
