@@ -14,8 +14,9 @@ export const CLUSTER_IPS: DualStack = ["10.96.0.80", "fd00:96::80"];
 export const ALLOWED_EXTERNAL_HOST: DualStack = hostAddresses(2);
 
 /**
- * The kernel's default limit. A full accept queue drops SYNs, which a probe cannot tell from a denial. The probes fill
- * Node's default of 511 in under three seconds, and a busy machine can starve the server for longer.
+ * The length of the echo server's accept queue, which is the default of net.core.somaxconn. A full queue drops SYNs,
+ * which a probe cannot tell from a denial. The probes fill Node's default queue of 511 in under three seconds, and a
+ * busy machine can starve the server for longer.
  */
 const BACKLOG = 4096;
 const LISTEN_OPTIONS = JSON.stringify({ port: SERVER_PORT, backlog: BACKLOG });

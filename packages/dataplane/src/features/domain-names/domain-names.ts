@@ -169,8 +169,8 @@ export class DomainNames implements Reconciler {
     try {
       const elements = readDomainSets(kernel.nft);
       this.#set.mayHaveLeftovers = false;
-      // A leftover looks like an element that the DNS thread has not reported yet. If such an element is deleted too,
-      // its report writes it again.
+      // An element that no pod needs is either left over from a failed deletion, or too new for the DNS thread to have
+      // reported it. After a failed deletion, both kinds are deleted, and the thread's report adds the new ones again.
       if (mayHaveLeftovers) this.#resolutions.deleteUnneeded(elements.map(({ element }) => element));
       else this.#resolutions.copyUnreported(elements);
     } catch (error) {

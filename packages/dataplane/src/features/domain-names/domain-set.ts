@@ -107,7 +107,10 @@ export function removeUpdateChains(table: DesiredTable): void {
 export class DomainSet {
   readonly #sender: LoopbackSender;
   readonly #payload = Buffer.alloc(60);
-  /** Becomes true when a write fails to close an element. Whoever then deletes the leftovers resets it. */
+  /**
+   * True if a write has failed to delete or expire an element, so the kernel may still allow an address that should be
+   * closed. `DomainNames` resets it when it reads the sets back to delete such elements.
+   */
   mayHaveLeftovers = false;
 
   constructor(openSender: (mark: number, port: number) => LoopbackSender, marks: MarkBits) {

@@ -58,7 +58,8 @@ export function planSync(desired: TableState, actual: TableReadback | undefined)
 
 /**
  * Plans to empty the domain name set, which is the only set with timeouts. A dormant table receives no updates, so its
- * set can have the addresses of a deleted pod. The agent does not notice that if a standby table took the deletion.
+ * set can have the addresses of a deleted pod. An active standby table acknowledges such a deletion, so the agent sees
+ * no error.
  */
 function planDomainSetFlush({ family, name, sets }: TableReadback): Transaction {
   const transaction = new Transaction();

@@ -84,7 +84,7 @@ export interface ProgrammerOptions {
   /**
    * Called when the domain name set may be empty or may have missed changes: after a table has begun to receive them,
    * and after a repair. A table that replaces another starts to filter only after this call. A table that was
-   * dormant starts just before it, and denies resolved addresses meanwhile.
+   * dormant starts to filter just before the call, and denies resolved addresses until its set has been filled.
    */
   readonly onDomainSetWritable?: () => void;
   /**
