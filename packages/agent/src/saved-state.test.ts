@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { CodedError } from "@bulrush/base";
 import type { Policy, Update } from "@bulrush/model";
-import { ADDRESS_CHANGES, type ToDataplane } from "@bulrush/proto";
+import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { EXIT_RESTART } from "./agent.ts";
 import { type AgentRig, agentRig, readyFlag, setting, update } from "./testing/agent-rig.ts";
@@ -79,25 +79,17 @@ test("enforces the saved state after two seconds when the kernel has no rules, a
   await rig.agent.stop();
 });
 
-for (const isClean of [true, false])
-  test(`saves the position of address changes only once their flows are deleted (${isClean ? "done" : "pending"})`, async () => {
-    const positionAt = (pods: number, addresses: number, holders = [addresses]) => [
-      { kind: "WorkloadEndpoint", revision: [pods] },
-      { kind: ADDRESS_CHANGES, revision: [addresses], holders },
-    ];
-    const directory = newDirectory();
-    const rig = agentRig({}, undefined, { stateDirectory: directory });
-    await rig.started;
-    rig.position = positionAt(5, 5);
-    await rig.sync([readyFlag()]);
-    rig.dataplane.status("in-sync", "");
-    rig.dataplane.status("in-sync", "", {}, undefined, [], isClean);
-    rig.position = positionAt(9, 9);
-    await rig.agent.stop();
-    const next = await startOn(directory, true);
-    await next.agent.stop();
-    assert.deepEqual(next.restored?.position, isClean ? positionAt(9, 9) : positionAt(9, 5, []));
-  });
+test("saves the source's last position when it stops", async () => {
+  const directory = newDirectory();
+  const rig = agentRig({}, undefined, { stateDirectory: directory });
+  await rig.started;
+  await rig.sync([readyFlag()]);
+  rig.position = [{ kind: "WorkloadEndpoint", revision: [9] }];
+  await rig.agent.stop();
+  const next = await startOn(directory, true);
+  await next.agent.stop();
+  assert.deepEqual(next.restored?.position, rig.position);
+});
 
 test("applies and saves only the differences from the restored state", async () => {
   const directory = newDirectory();

@@ -82,17 +82,20 @@ test("asks for the saved namespaces until sandboxes are known, and then for thos
   await rig.agent.stop();
 });
 
-test("passes address changes to the dataplane, including those from before the graph existed", async () => {
+test("passes address notices to the dataplane, including those from before the graph existed", async () => {
   const rig = agentRig();
-  await rig.source.onAddressChanges?.([{ address: "10.0.1.1", isOwned: false, releasedBy: "other" }]);
-  await rig.source.onAddressChanges?.([{ address: "10.0.1.1", isOwned: true }]);
+  await rig.source.onAddressNotices?.([{ address: "10.0.1.1", isOwned: false, releasedBy: "other" }]);
+  await rig.source.onAddressNotices?.([{ address: "10.0.1.1", isOwned: true }]);
   await rig.sync([...LOCAL, scope()]);
-  await rig.source.onAddressChanges?.([{ address: "10.0.1.2", isOwned: false, releasedBy: "other" }]);
+  await rig.source.onAddressNotices?.([{ address: "10.0.1.2", isOwned: false, releasedBy: "other" }]);
   await rig.clock.advance(100);
-  assert.deepEqual(releases(rig), [
-    [["10.0.1.1"], ["10.0.1.1"]],
-    [["10.0.1.2"], []],
-  ]);
+  assert.deepEqual(
+    rig.dataplane.sent.filter(({ msg }) => msg === "AddressNotices"),
+    [
+      { msg: "AddressNotices", owned: ["10.0.1.1"], vacant: [] },
+      { msg: "AddressNotices", owned: [], vacant: ["10.0.1.2"] },
+    ],
+  );
 });
 
 test("releases only local addresses when a scoped stream replaces the saved full stream", async () => {

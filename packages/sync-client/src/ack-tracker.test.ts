@@ -45,13 +45,3 @@ test("AckTracker drops old unacknowledged marks and still accepts a later ack", 
   assert.equal(tracker.ack(last), true);
   assert.equal(tracker.message()?.sequence, 100_000);
 });
-
-test("an ack is clean only if the consumer said so for its sequence number", () => {
-  const tracker = new AckTracker();
-  const [first, second] = [tracker.mark(1), tracker.mark(2)];
-  tracker.ack(first, true);
-  assert.deepEqual(tracker.message(), { type: "ack", sequence: 1, isClean: true });
-  tracker.ack(second);
-  tracker.ack(first, true);
-  assert.deepEqual(tracker.message(), { type: "ack", sequence: 2 });
-});

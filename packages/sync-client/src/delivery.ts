@@ -3,7 +3,7 @@ import type { BufferedUpdate, DedupeBuffer } from "./dedupe-buffer.ts";
 import type { SyncClientCallbacks } from "./options.ts";
 
 /**
- * Usual limit on the updates in one batch. All pending updates form a single batch if address changes are pending, or
+ * Usual limit on the updates in one batch. All pending updates form a single batch if address notices are pending, or
  * if they were reordered after the first in-sync status, so that the consumer sees a consistent state.
  */
 const MAX_BATCH = 100;
@@ -69,7 +69,7 @@ export class Delivery {
         const updates = step.updates.map((update) => this.#toUpdate(update)).filter((update) => update !== undefined);
         if (updates.length > 0) await callbacks.onUpdates(updates);
       } else {
-        if (step.addresses !== undefined) await callbacks.onAddressChanges?.(step.addresses);
+        if (step.addresses !== undefined) await callbacks.onAddressNotices?.(step.addresses);
         if (step.status !== undefined) {
           this.#options.onStatus(step.status);
           await callbacks.onStatusUpdated(step.status);

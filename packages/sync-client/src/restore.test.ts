@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { ADDRESS_CHANGES } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import type { RestoredState } from "./options.ts";
 import { type Fixture, IN_SYNC, kv, POSITION, RESYNC, snapshotOf, startClient, welcome } from "./testing/fixture.ts";
 import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
 
-const SAVED = [POSITION, { kind: ADDRESS_CHANGES, revision: [70] }];
+const SAVED = [POSITION, { kind: "NetworkSet", revision: [70] }];
 const RESTORED: RestoredState = { kvs: [kv("a"), kv("b")], position: SAVED };
 
 async function startRestoredClient(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AddressChange, ClientMessage, Delta, Hello, KindPosition, KV, Ping, ServerMessage } from "@bulrush/proto";
+import type { AddressNotice, ClientMessage, Delta, Hello, KindPosition, KV, Ping, ServerMessage } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
@@ -23,7 +23,7 @@ const scope = { allPeers: false, namespaces: [] };
 const WELCOME = welcome();
 const SCOPE_KV: KV = { ...kv("", { namespaces: [] }), path: "/bulrush/v1/scope" };
 const OPENING = [WELCOME, ...snapshotOf(10, [SCOPE_KV, kv("group")])];
-const RELEASE: AddressChange = { address: "10.0.0.1", isOwned: false, releasedBy: "n1" };
+const RELEASE: AddressNotice = { address: "10.0.0.1", isOwned: false, releasedBy: "n1" };
 
 function delta(fields: Partial<Delta> = {}): Delta {
   return { type: "delta", fromSequence: 10, sequence: 10, kvs: [], seenAtMs: 200, ...fields };
@@ -66,8 +66,8 @@ class Client {
     return this;
   }
 
-  /** Returns the address changes, and each batch of updates as a string. Batches are as small as the buffer allows. */
-  drain(): (string | AddressChange)[] {
+  /** Returns the address notices, and each batch of updates as a string. Batches are as small as the buffer allows. */
+  drain(): (string | AddressNotice)[] {
     const step = this.stream.buffer.take(1);
     if (step === undefined) return [];
     if (step.type === "control") return [...(step.addresses ?? []), ...this.drain()];
@@ -89,6 +89,12 @@ for (const [title, connections, expected] of POSITIONS)
     for (const positions of connections) client.connect(WELCOME, ...positions.map(positionOf));
     assert.deepEqual((client.connect().sent.at(-1) as Hello).position, expected);
   });
+
+test("forgets the position of a kind that the server lacks, once it is in sync", () => {
+  const client = new Client().connect(WELCOME, positionOf(tier(1)), positionOf(NODE));
+  client.connect(WELCOME, positionOf(tier(2)), ...snapshotOf(10, [SCOPE_KV]), IN_SYNC);
+  assert.deepEqual((client.connect().sent.at(-1) as Hello).position, [tier(2)]);
+});
 
 test("a scoped stream may skip sequences, but not go back", () => {
   const client = new Client().connect(...OPENING, deltaOf(15, 15), deltaOf(15, 16));
@@ -119,32 +125,32 @@ test("applies a scoped stream's deletions while the server resyncs", () => {
   assert.deepEqual(client.connect(...OPENING, RESYNC, deltaOf(10, 11, deletedKV("group"))).drain(), ["deleted group"]);
 });
 
-test("delivers replayed address changes after the deletions that the snapshot implies", () => {
+test("delivers replayed address notices after the deletions that the snapshot implies", () => {
   const client = new Client().connect(...OPENING, IN_SYNC);
   client.drain();
   assert.deepEqual(client.connect(WELCOME, ...snapshotOf(10, [SCOPE_KV]), delta({ addresses: [RELEASE] })).drain(), []);
   assert.deepEqual(client.receive(IN_SYNC).drain(), ["deleted group", RELEASE]);
 });
 
-test("merges the pending changes of an address without losing a release", () => {
+test("delivers the last pending notice of an address", () => {
   const client = new Client().connect(...OPENING, IN_SYNC);
   client.drain();
-  const merge = (...changes: AddressChange[]) =>
+  const merge = (...changes: AddressNotice[]) =>
     client.receive(...changes.map((change) => delta({ addresses: [change] }))).drain();
   const assigned = { address: RELEASE.address, isOwned: true };
-  assert.deepEqual(merge(RELEASE, assigned), [{ ...assigned, releasedBy: "n1" }]);
+  assert.deepEqual(merge(RELEASE, assigned), [assigned]);
   assert.deepEqual(merge(RELEASE, assigned, RELEASE), [RELEASE]);
-  assert.deepEqual(merge(RELEASE, { ...RELEASE, releasedBy: "n2" }), [{ ...RELEASE, releasedBy: "" }]);
+  assert.deepEqual(merge(RELEASE, { ...RELEASE, releasedBy: "n2" }), [{ ...RELEASE, releasedBy: "n2" }]);
   assert.deepEqual(merge(assigned), [assigned]);
 });
 
-test("calls onAddressChanges between a delta's updates and its sequence", async (t) => {
+test("calls onAddressNotices between a delta's updates and its sequence", async (t) => {
   const calls: string[] = [];
   const record = (name: string) => () => void calls.push(name);
   const callbacks = {
     onStatusUpdated() {},
     onUpdates: record("updates"),
-    onAddressChanges: record("addresses"),
+    onAddressNotices: record("addresses"),
     onSequence: record("#"),
   };
   const { server } = await startFixture(t, { scope, callbacks });

@@ -149,9 +149,18 @@ function stateAfter(updates: readonly Pick<KV, "path" | "value">[]): Map<string,
   return new Map([...latest].filter(([, value]) => value !== undefined));
 }
 
-/** Decodes server frames, ignoring the order and chunking of snapshot KVs, which the protocol leaves open. */
+/** Returns true for a delta that has at most address notices, and for the position that version 7 kept for those. */
+function isOnlyForNotices(message: ServerMessage): boolean {
+  if (message.type === "position") return message.position.kind === "AddressChange";
+  return message.type === "delta" && message.kvs.length === 0 && message.fromSequence === message.sequence;
+}
+
+/**
+ * Decodes server frames, ignoring what the protocol leaves open: the order and chunking of snapshot KVs, and when address
+ * notices are repeated.
+ */
 function normalize(frames: readonly string[]): unknown {
-  const messages = frames.map((frame) => decodeServerMessage(bytesOf(frame)));
+  const messages = frames.map((frame) => decodeServerMessage(bytesOf(frame))).filter((each) => !isOnlyForNotices(each));
   const kvs = messages.flatMap((message) => (message.type === "snapshot" ? message.kvs : []));
   return [new Map(kvs.map((kv) => [kv.path, kv])), messages.filter(({ type }) => type !== "snapshot")];
 }

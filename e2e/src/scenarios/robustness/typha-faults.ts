@@ -323,7 +323,7 @@ export const TYPHA_FAULTS: readonly Fault[] = [
     runsFirst: true,
     async inject(run) {
       await whileBusy(run, () => rollReplicas(run));
-      // An agent does not resume the cleanup of a released address, so none may be under way.
+      // An agent that is killed does not resume the purge of a local address, so none may be under way.
       await run.converge();
       await Promise.all([restartAgents(run), run.change(["policy", "isolation", "set", "label"])]);
     },

@@ -33,13 +33,13 @@ const TIMEOUT_MS = 120_000;
 const OTHER_STREAMS: ReadonlySet<string> = new Set(["BGPFilter", "BlockAffinity", "CalicoNodeStatus"]);
 /**
  * These may stay, because they are bounded and in use: the addresses of the last 8,192 deleted pods, whose next owners
- * are reported; Typha's log of changed addresses and their nodes, for agents that reconnect;
+ * are reported; Typha's recently changed addresses and their nodes, for agents that reconnect;
  * the last 256 local pods that changed and the addresses that just changed owners, whose flows may still arrive;
  * the last 16 label indexes that no selector uses; the write rates of the namespaces that wrote in the
  * last minute; and the encodings of live nftables statements, of which a garbage collection can leave several copies.
  */
 const BOUNDED =
-  /AddressReleases\.#recent > .* > 10\.[\d./]+$|AddressLog\.#log > .* > [\w.-]+(\/32)?$|OwnEnds\.#former|Spool\.#changes|LabelIndex\.#keyIndexes|FairQueue\.#accounts|encoding cache.* > Map$/;
+  /AddressReleases\.#recent > .* > 10\.[\d./]+$|AddressFeed\.#(recent|pending) > .* > [\w.-]+(\/32)?$|OwnEnds\.#former|Spool\.#changes|LabelIndex\.#keyIndexes|FairQueue\.#accounts|encoding cache.* > Map$/;
 const THREADS = { Typha: "typha.0", "the agent's main thread": "agent.0", "the dataplane worker": "agent.1" };
 
 /** The objects that stay. `step` makes each state distinct from the previous one. */

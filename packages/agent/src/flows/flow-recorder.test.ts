@@ -233,8 +233,8 @@ test("a notice ends with the failure, and a manager that was never there causes 
 });
 
 const CHANGES: Record<string, (recorder: FlowRecorder) => void> = {
-  "Typha reports a new owner": (recorder) => recorder.onAddressChanges([{ address: CLIENT, isOwned: true }]),
-  "Typha has lost track": (recorder) => recorder.onAddressChanges([{ address: "*", isOwned: false }]),
+  "Typha reports a new owner": (recorder) => recorder.onAddressNotices([{ address: CLIENT, isOwned: true }]),
+
   "the datastore has a new remote pod": (recorder) => recorder.onUpdates([pod("shop/new", CLIENT, {}, "n2")]),
   "the local pod is replaced": (recorder) => recorder.onUpdates([pod("shop/db", DB, { uid_hash: 2 })]),
 };

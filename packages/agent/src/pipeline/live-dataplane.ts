@@ -411,6 +411,7 @@ export class LiveDataplane implements DataplaneHandle {
       routeWrites: before.routeWrites + current.routeWrites,
       dnsBypassed: before.dnsBypassed + current.dnsBypassed,
       uncertainFlows: before.uncertainFlows + current.uncertainFlows,
+      conntrackScans: before.conntrackScans + current.conntrackScans,
       firstApplyMs: before.firstApplyMs,
     };
   }

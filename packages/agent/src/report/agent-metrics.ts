@@ -42,6 +42,7 @@ type NumericCounter =
   | "nftReads"
   | "routeWrites"
   | "uncertainFlows"
+  | "conntrackScans"
   | "dnsBypassed";
 
 const STATUS_NUMBER: Readonly<Record<SyncStatus, number>> = { "wait-for-ready": 1, resync: 2, "in-sync": 3 };
@@ -177,6 +178,7 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
   counter("felix_nft_calls", "Non-empty nftables transactions", "nftTransactions");
   counter("felix_nft_list_calls", "Full reads of the nftables state from the kernel", "nftReads");
   counter("bulrush_route_writes", "Routes and neighbor entries written or removed", "routeWrites");
+  counter("bulrush_conntrack_scans_total", "Walks of the conntrack table in search of flows to end", "conntrackScans");
   counter(
     "bulrush_agent_uncertain_connections",
     "Times that revocation or a recheck kept a connection because its verdict was uncertain",

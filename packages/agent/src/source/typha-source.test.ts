@@ -5,13 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { loadFelixConfig } from "@bulrush/config";
-import {
-  ADDRESS_CHANGES,
-  type AddressChange,
-  decodeClientMessage,
-  type Hello,
-  type KindPosition,
-} from "@bulrush/proto";
+import { type AddressNotice, decodeClientMessage, type Hello, type KindPosition } from "@bulrush/proto";
 import { ScriptedServer } from "@bulrush/sync-client/testing";
 import { recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import { chooseSource } from "./choose-source.ts";
@@ -19,23 +13,19 @@ import { restartableSource } from "./restartable-source.ts";
 
 const root = tempDirectory();
 
-const positionAt = (revision: number, addresses: number): KindPosition[] => [
-  { kind: "WorkloadEndpoint", revision: [revision] },
-  { kind: ADDRESS_CHANGES, revision: [addresses] },
-];
+const positionAt = (revision: number): KindPosition[] => [{ kind: "WorkloadEndpoint", revision: [revision] }];
 
 /**
- * Runs a source that was restored at revision 5, receives one address change at revision 9, applies it if `isApplied`,
+ * Runs a source that was restored at revision 5, receives an address notice and the revision 9,
  * and restarts. Returns the hellos before and after the restart, and the position to save.
  */
 async function run(
   settings: Record<string, string>,
-  isApplied = true,
 ): Promise<{ hellos: Hello[]; saved: readonly KindPosition[] | undefined }> {
   const server = await ScriptedServer.start();
   const env = { FELIX_TYPHAADDR: `127.0.0.1:${server.address.port}`, FELIX_FELIXHOSTNAME: "h", ...settings };
   const config = loadFelixConfig({ env, fileName: "f" }).values;
-  const received: AddressChange[] = [];
+  const received: AddressNotice[] = [];
   let delivered = 0;
   const source = restartableSource(
     chooseSource({ config, env, clock: systemClock(), random: () => 0, logger: recordingLogger() }),
@@ -44,14 +34,14 @@ async function run(
       onStatusUpdated() {},
       onSequence(sequence) {
         delivered = sequence;
-        if (isApplied) source.ack(sequence);
+        source.ack(sequence);
       },
     },
-    { onAddressChanges: (changes) => void received.push(...changes) },
+    { onAddressNotices: (notices) => void received.push(...notices) },
   );
   try {
     source.setStaticNamespaces?.(["kube-system"]);
-    await source.start({ updates: [], position: positionAt(5, 5) });
+    await source.start({ updates: [], position: positionAt(5) });
     const peer = await server.accept();
     const hello = await peer.next("hello");
     const addresses = [{ address: "10.0.0.1", isOwned: false, releasedBy: "n" }];
@@ -61,7 +51,7 @@ async function run(
       { type: "snapshot-end", sequence: 1, count: 0 },
       { type: "status", sequence: 1, status: "in-sync" },
       { type: "delta", fromSequence: 1, sequence: 2, kvs: [], seenAtMs: 1, addresses },
-      ...positionAt(9, 9).map((position) => ({ type: "position", position }) as const),
+      ...positionAt(9).map((position) => ({ type: "position", position }) as const),
     );
     await waitFor(() => delivered === 2);
     assert.deepEqual(received, addresses);
@@ -76,15 +66,11 @@ async function run(
   }
 }
 
-for (const [title, isApplied, expected] of [
-  ["an address change that it has applied", true, positionAt(9, 9)],
-  ["no address change that it has yet to apply", false, positionAt(9, 5)],
-] as const)
-  test(`the position that a source saves, and keeps across a restart, covers ${title}`, async () => {
-    const { hellos, saved } = await run({ FELIX_STATEDIR: mkdtempSync(join(root, "d")) }, isApplied);
-    assert.deepEqual([...hellos.map(({ position }) => position), saved], [positionAt(5, 5), expected, expected]);
-    for (const { scope } of hellos) assert.deepEqual(scope, { allPeers: false, namespaces: ["kube-system"] });
-  });
+test("a source saves its last position, and keeps it across a restart", async () => {
+  const { hellos, saved } = await run({ FELIX_STATEDIR: mkdtempSync(join(root, "d")) });
+  assert.deepEqual([...hellos.map(({ position }) => position), saved], [5, 9, 9].map(positionAt));
+  for (const { scope } of hellos) assert.deepEqual(scope, { allPeers: false, namespaces: ["kube-system"] });
+});
 
 test("a shadow agent with RouteSource=WorkloadIPs asks for all peers, and writes no file", async () => {
   const directory = mkdtempSync(join(root, "d"));

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { WorkloadEndpoint } from "@bulrush/model";
-import type { AddressChange } from "@bulrush/proto";
+import { UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpoint } from "@bulrush/model";
+import type { AddressNotice } from "@bulrush/proto";
 import { labelMap, peerGroup, scope, workload } from "../testing/fixtures.ts";
 import { GraphHarness, HOST, type KV, type State } from "../testing/harness.ts";
-import { AddressReleases } from "./address-releases.ts";
 
 const [X, Y, X6] = ["10.65.0.1", "10.65.0.2", "fd65::1"];
 
@@ -19,25 +18,37 @@ function start(state: State): GraphHarness {
   return harness;
 }
 
-/** Flushes, and returns the released and the reassigned addresses. */
-function flush(harness: GraphHarness): (readonly string[])[] {
+/** Flushes, and returns each address of the messages with the name of its list. */
+function flush(harness: GraphHarness): string[] {
   harness.flush();
-  return harness.messages.flatMap((sent) =>
-    sent.msg === "AddressesReleased" ? [sent.addresses, sent.reassigned] : [],
-  );
+  const named = (lists: Record<string, readonly string[]>): string[] =>
+    Object.entries(lists).flatMap(([name, addresses]) => addresses.map((address) => `${name} ${address}`));
+  return harness.messages.flatMap((sent) => {
+    if (sent.msg === "AddressesReleased") return named({ released: sent.addresses, reassigned: sent.reassigned });
+    return sent.msg === "AddressNotices" ? named({ owned: sent.owned, vacant: sent.vacant }) : [];
+  });
 }
 
-describe("released addresses", () => {
+const [RELEASED, REASSIGNED, OWNED, VACANT] = [`released ${X}`, `reassigned ${X}`, `owned ${X}`, `vacant ${X}`];
+const LOCAL = [pod("a", X, {}, HOST)];
+
+describe("address changes without a scope", () => {
   const A = pod("a", X);
-  const CASES: readonly (readonly [title: string, before: State, batch: readonly State[], expected: string[][]])[] = [
-    ["a deleted pod", [pod("a", X, { ipv6_nets: ["fd65:0::1/128"] })], [[]], [[X, X6], []]],
-    ["a deleted local pod", [pod("a", X, {}, HOST)], [[]], [[X], []]],
-    ["a pod that loses its address", [A], [[pod("a", X, { ipv4_nets: [] })]], [[X], []]],
-    ["a changed address", [A], [[pod("a", Y)]], [[X], []]],
-    ["a new UID", [A], [[pod("a", X, { uid_hash: 2 })]], [[X], [X]]],
-    ["an address that moves to another pod", [A], [[pod("b", X)]], [[X], [X]]],
-    ["an address that another pod already has", [A, pod("b", X)], [[pod("b", X)]], [[X], [X]]],
-    ["an address that returns after another pod had it", [A], [[pod("b", X)], [A]], [[X], [X]]],
+  const noAddress = { ipv4_nets: [], annotations: labelMap({ [UNCONFIRMED_ADDRESSES_ANNOTATION]: "true" }) };
+  const EMPTY = pod("a", X, noAddress);
+  const CASES: readonly (readonly [title: string, before: State, batch: readonly State[], expected: string[]])[] = [
+    ["a deleted pod", [pod("a", X, { ipv6_nets: ["fd65:0::1/128"] })], [[]], [VACANT, `vacant ${X6}`]],
+    ["a deleted local pod", LOCAL, [[]], [RELEASED]],
+    ["a replaced local pod", LOCAL, [[pod("a", X, { uid_hash: 2 }, HOST)]], [RELEASED, REASSIGNED]],
+    ["a local pod's address that moves to another host", LOCAL, [[A]], [RELEASED, REASSIGNED]],
+    ["an endpoint that loses its address", [A], [[pod("a", X, { ipv4_nets: [] })]], [VACANT]],
+    ["a changed address", [A], [[pod("a", Y)]], [VACANT]],
+    ["a new UID", [A], [[pod("a", X, { uid_hash: 2 })]], [OWNED]],
+    ["a new UID without an address", [A], [[pod("a", X, { ...noAddress, uid_hash: 2 })]], [VACANT]],
+    ["an address that moves to another pod", [A], [[pod("b", X)]], [OWNED]],
+    ["an address that another pod already has", [A, pod("b", X)], [[pod("b", X)]], [OWNED]],
+    ["an address that returns after another pod had it", [A], [[pod("b", X)], [A]], [OWNED]],
+    ["an empty status", [A], [[EMPTY]], []],
     ["a label change", [A], [[pod("a", X, { labels: labelMap({ app: "x" }) })]], []],
     ["an added address", [A], [[pod("a", X, { ipv6_nets: [`${X6}/128`] })]], []],
     ["a pod that is sent again after its deletion", [A], [[], [A]], []],
@@ -62,61 +73,68 @@ describe("released addresses", () => {
     });
   }
 
+  for (const [title, state, expected] of [
+    ["the address returns", [A], []],
+    ["the pod is deleted", [], [VACANT]],
+    ["another pod gets the address", [EMPTY, pod("b", X)], [OWNED]],
+  ] as const)
+    it(`settles an empty status when ${title}`, () => {
+      const harness = start([A]);
+      harness.setState([EMPTY]);
+      flush(harness);
+      harness.setState(state);
+      assert.deepEqual(flush(harness), expected);
+    });
+
   it("reports the next owner of a released address once", () => {
     const harness = start([A]);
     harness.setState([]);
     flush(harness);
     harness.setState([pod("b", X)]);
-    assert.deepEqual(flush(harness), [[], [X]]);
+    assert.deepEqual(flush(harness), [OWNED]);
     harness.setState([pod("b", X, { labels: labelMap({ app: "x" }) })]);
     assert.deepEqual(flush(harness), []);
   });
 });
 
-describe("released addresses on a scoped stream", () => {
-  const LOCAL = [pod("a", X, {}, HOST)];
+describe("address changes on a scoped stream", () => {
   const ASSIGNED = { address: X, isOwned: true };
-  const by = (releasedBy: string, isOwned = false): AddressChange => ({ address: X, isOwned, releasedBy });
-  const CASES: readonly (readonly [string, before: State, after: State, AddressChange[], expected: string[][]])[] = [
+  const by = (releasedBy: string): AddressNotice => ({ address: X, isOwned: false, releasedBy });
+  const CASES: readonly (readonly [string, before: State, after: State, AddressNotice[], expected: string[]])[] = [
     ["remote endpoints that leave the stream", [pod("a", X), pod("b", X), pod("c", Y)], [], [], []],
     ["a deleted peer group", [peerGroup("g", [`${X}/32`])], [], [], []],
-    ["a local pod that shared its address", [pod("b", X), ...LOCAL], [], [], [[X], []]],
-    ["a remote release", [], [], [by("far")], [[X], []]],
-    ["a remote handover", [], [], [by("far", true)], [[X], [X]]],
-    ["a release and then an assignment", [], [], [by("far"), ASSIGNED], [[X], [X]]],
-    ["an assignment and then a release", [], [], [ASSIGNED, by("far")], [[X], []]],
-    ["a remote release of a local pod's address", LOCAL, LOCAL, [by("far"), by("")], [[X], [X]]],
+    ["a local pod that shared its address", [pod("b", X), ...LOCAL], [], [], [RELEASED]],
+    ["a remote deletion", [], [], [by("far")], [VACANT]],
+    ["a remote assignment", [], [], [ASSIGNED], [OWNED]],
+    ["a deletion and then an assignment", [], [], [by("far"), ASSIGNED], [OWNED]],
+    ["an assignment and then a deletion", [], [], [ASSIGNED, by("far")], [VACANT]],
+    ["a remote deletion whose address a local pod has", LOCAL, LOCAL, [by("far")], [OWNED]],
     ["the echo of a local release", [], [], [by(HOST)], []],
-    ["the echo of a local handover", LOCAL, LOCAL, [by(HOST, true)], []],
-    ["a handover from this host to another", LOCAL, [], [by(HOST, true)], [[X], [X]]],
-    ["a release by an unknown node", [], [], [by("")], [[X], []]],
-    ["an unknown node's release of a local pod's address", LOCAL, LOCAL, [by("", true)], []],
-    ["a remote assignment", [], [], [ASSIGNED], [[], [X]]],
-    ["a local assignment", [], LOCAL, [ASSIGNED], []],
-    ["a malformed address", [], [], [{ ...by("far"), address: "x" }], []],
+    ["an address that moves from this host to another", LOCAL, [], [ASSIGNED], [RELEASED, OWNED]],
+    ["a malformed address", [], [], [{ ...by("far"), address: "*" }], []],
   ];
-  for (const [title, before, after, changes, expected] of CASES)
+  for (const [title, before, after, notices, expected] of CASES)
     it(`reports ${expected.length === 0 ? "nothing for " : ""}${title}, also in a graph that replaces it`, () => {
       const harness = start(before);
       flush(harness);
       harness.setState([...after, scope()]);
       const next = start([...after, scope()]);
-      for (const { graph } of [harness, next]) graph.onAddressChanges(changes);
+      for (const { graph } of [harness, next]) graph.onAddressNotices(notices);
       next.graph.inheritAddressHolders(harness.graph.addressHolders());
       assert.deepEqual([flush(harness), flush(next), flush(harness)], [expected, expected, []]);
     });
 
-  it("reports once that Typha's history is incomplete", () => {
-    const releases = new AddressReleases(HOST, () => undefined);
-    releases.onReported({ address: "*", isOwned: true });
-    assert.deepEqual([releases.flush(true)?.isIncomplete, releases.flush(true)], [true, undefined]);
+  it("ignores notices while the cluster has no policy", () => {
+    const harness = start([{ ...scope(), value: { namespaces: [], clusterHasNoPolicy: true } }]);
+    harness.graph.onAddressNotices([by("far")]);
+    assert.deepEqual(flush(harness), []);
   });
 
-  it("reports a local pod as the next owner of an address that another host released", () => {
-    const harness = start([scope()]);
-    harness.graph.onAddressChanges([by("far")]);
+  it("reports a local pod as the next owner of an address that this host released", () => {
+    const harness = start([scope(), ...LOCAL]);
+    harness.setState([scope()]);
     flush(harness);
-    harness.setState([scope(), ...LOCAL]);
-    assert.deepEqual(flush(harness), [[], [X]]);
+    harness.setState([scope(), pod("b", X, {}, HOST)]);
+    assert.deepEqual(flush(harness), [REASSIGNED]);
   });
 });

@@ -13,7 +13,8 @@ type Singleton =
   | "GlobalBGPConfigUpdate"
   | "SandboxesUpdate"
   | "UnknownPodsUpdate"
-  | "AddressesReleased";
+  | "AddressesReleased"
+  | "AddressNotices";
 
 /**
  * Buffers the graph's output and sends it on flush in dependency order, so that no message references a missing object:
@@ -96,6 +97,7 @@ export class EventSequencer {
     this.#flushSingleton("GlobalBGPConfigUpdate");
     this.services.flush(sink);
     this.#flushSingleton("AddressesReleased");
+    this.#flushSingleton("AddressNotices");
   }
 
   #flushSingleton(type: Singleton): void {

@@ -213,6 +213,7 @@ export class DataplaneState {
         this.globalBgpConfig = message;
         return;
       case "AddressesReleased":
+      case "AddressNotices":
         return;
       case "DomainTargetsUpdate":
         for (const [key, target] of message.targets) setOrDelete(this.domainTargets, key, target);

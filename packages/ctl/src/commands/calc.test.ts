@@ -54,9 +54,9 @@ test("calc --stream prints the changes caused by each line after in-sync", async
     live.map(({ msg, added_members, removed_members }) => [msg, added_members, removed_members]),
     [
       ["IPSetDeltaUpdate", ["10.0.1.9/32"], ["10.0.1.1/32"]],
-      ["AddressesReleased", undefined, undefined],
+      ["AddressNotices", undefined, undefined],
       ["IPSetDeltaUpdate", [], ["10.0.1.9/32"]],
-      ["AddressesReleased", undefined, undefined],
+      ["AddressNotices", undefined, undefined],
     ],
   );
 });

@@ -36,7 +36,7 @@ export const watch: Command = withOutputFormat({
     },
     {
       name: "scoped",
-      doc: "Print only the felix keys that one node receives, and address changes. Use --hostname NODE/bulrushctl for another node. Implied by a token.",
+      doc: "Print only the felix keys that one node receives, and address notices. Use --hostname NODE/bulrushctl for another node. Implied by a token.",
     },
     { name: "once", doc: "Print the current state and exit when the stream is in sync." },
     timeoutOption("With --once, time to wait for in-sync", DEFAULT_TIMEOUT_SECONDS),
@@ -89,7 +89,7 @@ export const watch: Command = withOutputFormat({
           print(
             updates.map(({ type, path, value, revision }) => ({ type, key: path, value: value ?? null, revision })),
           ),
-        onAddressChanges: (changes) => print(changes.map((change) => ({ type: "address", ...change }))),
+        onAddressNotices: (notices) => print(notices.map((notice) => ({ type: "address", ...notice }))),
         async onStatusUpdated(status) {
           await print([{ type: "status", status }]);
           if (status === "in-sync" && args.has("once")) done.resolve();

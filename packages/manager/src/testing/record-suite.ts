@@ -207,6 +207,21 @@ export function recordSuite(create: () => Location | Promise<Location>): void {
     assert.deepEqual(await rig.settle(), ["shop/web > shop/young:80 1/1"]);
   });
 
+  it("a total that spans two workloads' use of an address has an unknown peer", async (start) => {
+    const heir = pod("shop/heir-1", DB.far.address, { node: "b", created: 102 });
+    const rig = await start(0, WEB.update, DB.update);
+    rig.at(100, DB.deleted).at(102, heir.update);
+    const total = (port: number, from: number, to: number) => flow(WEB.own, DB.far, to, { port, firstMs: ms(from) });
+    // The agent ends a total at an address notice, which can arrive 10 s after the change.
+    await rig.at(130).upload("a", [total(1, 80, 90), total(2, 90, 110), total(3, 99.9, 102.1), total(4, 112, 120)]);
+    assert.deepEqual(await rig.settle(), [
+      "shop/web > ?:2 1/1",
+      "shop/web > ?:3 1/1",
+      "shop/web > shop/db:1 1/1",
+      "shop/web > shop/heir:4 1/1",
+    ]);
+  });
+
   it("a frozen manager does not claim to have watched", async (start) => {
     const rig = await start(0, WEB.update, DB.update);
     await rig.at(10).commit();

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Syncer } from "@bulrush/datastore";
 import { ManualClock } from "@bulrush/testkit";
 import { testPipeline } from "../testing/pipeline.ts";
 import { settingUpdate } from "../testing/updates.ts";
@@ -34,25 +33,5 @@ test("Pipeline compresses a snapshot before it is in sync, because later clients
   const { crumb, frames } = await pipeline.cache.encodeSnapshot();
   assert.deepEqual([pipeline.cache.wasInSync, crumb.snapshot.size], [false, 1]);
   assert.ok(Buffer.concat(frames).length < 1000);
-  await pipeline.stop();
-});
-
-test("Pipeline passes the revision of pod bookmarks to the scopes, once for many", async (t) => {
-  const clock = new ManualClock(1_000_000);
-  const pipeline = testPipeline({ clock });
-  const progress = { read: [0], onBookmark: (): void => {} };
-  const kinds = [{ kind: "WorkloadEndpoint", progress, delivered: () => Promise.resolve() }];
-  const syncer = { kinds, start() {}, stop: () => Promise.resolve() } as unknown as Syncer;
-  pipeline.start(syncer, { kinds: [], hasSharedRevisions: true });
-  const { mock } = t.mock.method(pipeline.stream.scopes ?? assert.fail(), "onPodRevision");
-  for (const revision of [7, 8, 9]) {
-    progress.read = [revision];
-    progress.onBookmark();
-  }
-  await clock.advance(1000);
-  assert.deepEqual(
-    mock.calls.map((call) => call.arguments),
-    [[9]],
-  );
   await pipeline.stop();
 });

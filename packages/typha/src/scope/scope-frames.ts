@@ -3,7 +3,7 @@
  * so that the cost of a change grows with the number of different scopes, and not with the number of nodes.
  */
 import { getOrInsert, pushAll } from "@bulrush/base";
-import { type AddressChange, type KV, MAX_ADDRESS_CHANGES } from "@bulrush/proto";
+import { type AddressNotice, type KV, MAX_ADDRESS_NOTICES } from "@bulrush/proto";
 import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cache/frames.ts";
 import { type Batch, countKVs, estimateFrameBytes } from "./batches.ts";
 
@@ -40,10 +40,10 @@ export function hasSnapshotFrames(batch: Batch): boolean {
 }
 
 /** Encodes the end of a change, in at least one frame. */
-export function broadcastFrames(header: DeltaHeader, kvs: Batch, addresses: readonly AddressChange[]): Buffer[] {
-  if (addresses.length <= MAX_ADDRESS_CHANGES) return [deltaFrame(header, { kvs, addresses, endsChange: true })];
-  const first = deltaFrame(header, { kvs: [], addresses: addresses.slice(0, MAX_ADDRESS_CHANGES), endsChange: false });
-  const rest = broadcastFrames(header, kvs, addresses.slice(MAX_ADDRESS_CHANGES));
+export function broadcastFrames(header: DeltaHeader, kvs: Batch, addresses: readonly AddressNotice[]): Buffer[] {
+  if (addresses.length <= MAX_ADDRESS_NOTICES) return [deltaFrame(header, { kvs, addresses, endsChange: true })];
+  const first = deltaFrame(header, { kvs: [], addresses: addresses.slice(0, MAX_ADDRESS_NOTICES), endsChange: false });
+  const rest = broadcastFrames(header, kvs, addresses.slice(MAX_ADDRESS_NOTICES));
   return [first, ...rest];
 }
 
@@ -121,7 +121,7 @@ function encodeDeltas(header: DeltaHeader, batch: Batch, endsChange: boolean, ma
 
 interface DeltaContent {
   readonly kvs: Batch;
-  readonly addresses?: readonly AddressChange[];
+  readonly addresses?: readonly AddressNotice[];
   readonly endsChange: boolean;
   readonly compress?: boolean;
 }

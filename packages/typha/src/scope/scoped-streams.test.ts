@@ -5,7 +5,7 @@ import { must, seededRandom } from "@bulrush/base";
 import { type KV, labelMap, networkSet, policy, update, workload } from "@bulrush/calc/testing";
 import { convertResources } from "@bulrush/convert";
 import { formatKey, NAMESPACE_LABEL, type NetworkSet, parseKey, type PeerGroup, type Update } from "@bulrush/model";
-import { ADDRESS_CHANGES, type Hello } from "@bulrush/proto";
+import type { Hello } from "@bulrush/proto";
 import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { Choices, ManualClock } from "@bulrush/testkit";
 import { createServerMetrics } from "../server/server-metrics.ts";
@@ -107,7 +107,6 @@ function start(
   const publish = (...changes: Update[]): Promise<void> => {
     const updates = changes.map((change) => ({ ...change, revision: String(++revision) }));
     cache.publish({ updates, status: "in-sync", nowMs: clock.nowMs() });
-    if (updates.some(({ key }) => key.type === "WorkloadEndpoint")) stream.scopes?.onPodRevision(revision);
     return settle();
   };
   const connect = async (name: string, hello: Partial<Hello> = { scope: SCOPE }): Promise<NodeTransport> => {
@@ -186,50 +185,22 @@ test("gives nodes with equal updates the same buffer, and counts the others as c
   assert.deepEqual(applied(), [2, 1, 2]);
 });
 
-test("reports released addresses outside the scope once a second under churn, and a handover at once", async () => {
+test("sends the notices of addresses outside the scope every 10 s under churn, even after a reuse", async () => {
   const typha = start(CLUSTER.map(set));
   const a = await typha.connect("a");
-  // The first cluster counts took part of the burst, which the jobs then use up.
-  await typha.advance(1000);
-  for (let i = 0; i < 10; i++) await typha.publish(set(pod(`job-${i}`, "c", "job", `10.0.4.${i}`)));
+  // The first cluster counts took one broadcast of the burst.
+  for (let i = 0; i < 9; i++) await typha.publish(set(pod(`job-${i}`, "c", "job", `10.0.4.${i}`)));
+  assert.equal(a.addresses.length, 9);
   a.messages.length = 0;
-  await typha.publish(drop(pod("job-0", "c", "", "")));
-  assert.deepEqual(a.addresses, []);
-  await typha.advance(1000);
-  assert.deepEqual(a.addresses, [{ address: "10.0.4.0", isOwned: false, releasedBy: "c" }]);
-  await typha.publish(drop(BATCH));
+  await typha.publish(drop(pod("job-0", "c", "", "")), drop(BATCH));
   await typha.publish(set(pod("heir", "b", "job", "10.0.3.2")));
-  assert.deepEqual(a.addresses.slice(1), [{ address: "10.0.3.2", isOwned: true, releasedBy: "c" }]);
-  await typha.publish(set(pod("late-heir", "b", "job", "10.0.4.0")));
-  assert.deepEqual(a.addresses.slice(2), [{ address: "10.0.4.0", isOwned: true }]);
-});
-
-test("reports a new owner at once only to the nodes that may still have the previous owner's flows", async () => {
-  const typha = start(CLUSTER.map(set));
-  const [clean, busy, behind] = [await typha.connect("a"), await typha.connect("b"), await typha.connect("d")];
-  for (let i = 0; i < 10; i++) await typha.publish(set(pod(`job-${i}`, "c", "job", `10.0.4.${i}`)));
-  await typha.publish(drop(BATCH), drop(pod("job-0", "c", "", "")));
+  await typha.advance(9000);
+  assert.equal(a.addresses.length, 0);
   await typha.advance(1000);
-  // The delayed broadcast has no sequence number of its own, so this ack may have crossed it.
-  behind.send({ type: "ack", sequence: typha.cache.head.sequence, isClean: true });
-  await typha.publish(set(pod("web-2", "c", "web", "10.0.3.3")));
-  const { sequence } = typha.cache.head;
-  clean.send({ type: "ack", sequence, isClean: true });
-  busy.send({ type: "ack", sequence });
-  const reconnected = await typha.connect("e");
-  reconnected.send({ type: "ack", sequence, isClean: true });
-  for (const node of [clean, busy, behind]) node.messages.length = 0;
-  await typha.publish(set(pod("heir", "c", "job", "10.0.3.2")));
-  const gain = { address: "10.0.3.2", isOwned: true };
-  for (const node of [busy, behind, reconnected]) assert.deepEqual(node.addresses, [gain]);
-  assert.equal(clean.messages.length, 0);
-  await typha.publish(set(pod("web-3", "c", "web", "10.0.4.0")));
-  assert.partialDeepStrictEqual(clean.messages, [{ type: "delta", sequence: sequence + 2 }]);
-  await typha.advance(1000);
-  assert.deepEqual(
-    clean.addresses,
-    ["10.0.3.3", "10.0.3.2", "10.0.4.0"].map((address) => ({ address, isOwned: true })),
-  );
+  assert.deepEqual(a.addresses, [
+    { address: "10.0.4.0", isOwned: false, releasedBy: "c" },
+    { address: "10.0.3.2", isOwned: true },
+  ]);
 });
 
 test("releases no address when a pod changes its labels, or returns before the broadcast", async () => {
@@ -239,23 +210,21 @@ test("releases no address when a pod changes its labels, or returns before the b
   assert.deepEqual([a.peers, a.addresses], [[], [{ address: "10.0.3.2", isOwned: true }]]);
 });
 
-test("repeats the releases that a node missed, including those that it infers for the time before its start", async () => {
-  // The new pod has revision 7, and the deletions have 8 and 9.
-  const typha = start([...CLUSTER, pod("new", "c", "job", "10.0.3.9")].map(set));
+test("repeats the recent notices only to the nodes that reconnect, and encodes them once", async () => {
+  const young = { ...set(pod("new", "c", "job", "10.0.3.9")), createdAtMs: 1e9 };
+  const typha = start([...CLUSTER.map(set), young]);
   await typha.publish(drop(WEB));
-  await typha.publish(drop(BATCH));
+  const fresh = await typha.connect("d");
+  const { writeCount } = fresh;
+  const a = await typha.connect("a", { scope: SCOPE, position: [] });
+  const b = await typha.connect("b", { scope: SCOPE, position: [] });
   await typha.advance(1000);
-  const missed = async (revision: number) => {
-    const a = await typha.connect("a", { scope: SCOPE, position: [{ kind: ADDRESS_CHANGES, revision: [revision] }] });
-    assert.partialDeepStrictEqual(a.messages.at(-1), { position: { kind: ADDRESS_CHANGES, revision: [9] } });
-    return a.addresses;
-  };
-  const [web, batch] = ["10.0.3.1", "10.0.3.2"].map((address) => ({ address, isOwned: false, releasedBy: "c" }));
-  assert.deepEqual(await missed(9), []);
-  assert.deepEqual(await missed(8), [batch]);
-  assert.deepEqual(await missed(7), [web, batch]);
-  assert.deepEqual(await missed(6), [{ address: "10.0.3.9", isOwned: true, releasedBy: "" }, web, batch]);
-  assert.deepEqual((await typha.connect("b")).addresses, []);
+  assert.deepEqual(a.addresses, [
+    { address: "10.0.3.9", isOwned: true },
+    { address: "10.0.3.1", isOwned: false, releasedBy: "c" },
+  ]);
+  assert.equal(a.buffers.at(-1), b.buffers.at(-1));
+  assert.deepEqual([fresh.addresses, fresh.writeCount], [[], writeCount]);
 });
 
 test("deletes the peers of a node that is no longer wide in the background", async () => {
@@ -547,17 +516,6 @@ test("stops pinging a node whose snapshot never comes, so that it moves to anoth
   const b = await typha.connect("b");
   await typha.advance(100_000);
   assert.deepEqual([b.pings, b.messages.length], [4, 0]);
-});
-
-test("does not batch an address's new owner, even if it comes with a periodic broadcast", async () => {
-  const typha = start(CLUSTER.map(set), { churnIntervalMs: 60_000 });
-  const a = await typha.connect("a");
-  // This uses up the node's burst of writes.
-  for (let i = 0; i < 20; i++) await typha.publish(set(pod(`w${i}`, "far", "web", `10.0.6.${i}`)));
-  await typha.publish(drop(BATCH));
-  await typha.advance(3000);
-  await typha.publish(set(pod("heir", "c", "job", "10.0.3.2")));
-  assert.deepEqual(a.addresses.at(-1), { address: "10.0.3.2", isOwned: true });
 });
 
 test("does not encode a bucket's values again for the next node that turns wide", async () => {

@@ -103,7 +103,7 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual(open(), [elementOf(LIST, POD, PEER, PEER), elementOf(LIST, POD, SITE, SITE)]);
     assert.equal(dataplane.status()?.counters.drift.chain, 0);
     // A tenant can have an external address released, which must not close it.
-    await dataplane.send({ msg: "AddressesReleased", addresses: [PEER, SITE], reassigned: [] });
+    await dataplane.send({ msg: "AddressNotices", owned: [], vacant: [PEER, SITE] });
     assert.deepEqual(open(), [elementOf(LIST, POD, SITE, SITE)]);
     // A pod of the same name has replaced the local pod, so its endpoint is unchanged.
     await dataplane.send({ msg: "AddressesReleased", addresses: [POD], reassigned: [POD] });

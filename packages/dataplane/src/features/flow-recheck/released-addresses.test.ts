@@ -34,6 +34,10 @@ function released(addresses: string[], reassigned: string[] = []): ToDataplane {
   return { msg: "AddressesReleased", addresses, reassigned };
 }
 
+function notice(state: "owned" | "vacant", address: string): ToDataplane {
+  return { msg: "AddressNotices", owned: [], vacant: [], [state]: [address] };
+}
+
 /** Returns an established flow to the local pod. */
 function flow(protocol: "tcp" | "udp", source: string): Flow {
   return {
@@ -121,14 +125,38 @@ describe("released addresses", () => {
     assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
   });
 
-  it("deletes the denied flows of every address if some releases are unknown", async () => {
-    await host.send(dataplane, UNFRIEND, {
-      msg: "AddressesReleased",
-      addresses: [],
-      reassigned: [],
-      isIncomplete: true,
+  for (const [state, allowed] of [
+    ["owned", [TCP, UDP, BYSTANDER]],
+    ["vacant", [TCP, BYSTANDER]],
+  ] as const)
+    it(`a notice ends the denied flows of a remote address, and no allowed connection (${state})`, async () => {
+      await host.send(dataplane, notice(state, X));
+      assert.deepEqual(host.flows.tracked, allowed);
+      await host.send(dataplane, UNFRIEND);
+      await host.advance(15_000);
+      assert.deepEqual(host.flows.tracked, allowed, "A change of the sets alone ends nothing");
+      await host.send(dataplane, notice(state, X));
+      assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
     });
-    await host.advance(5000);
+
+  it("keeps the allowed flows of a local pod whose address a late notice calls vacant", async () => {
+    await host.send(dataplane, notice("vacant", LOCAL));
+    assert.deepEqual(host.flows.tracked, [TCP, UDP, BYSTANDER]);
+  });
+
+  it("walks conntrack at most 7 times a minute for notices, and does not delay a local release", async () => {
+    const churnForAMinute = async (): Promise<number> => {
+      for (let second = 0; second < 60; second++) {
+        await host.send(dataplane, notice("vacant", `10.65.2.${second}`));
+        await host.advance(1000);
+      }
+      return host.status?.counters.conntrackScans ?? 0;
+    };
+    const afterBurst = await churnForAMinute();
+    const walks = (await churnForAMinute()) - afterBurst;
+    assert.ok(walks === 6 || walks === 7, `${walks} walks`);
+    await host.send(dataplane, released([X]));
+    await host.advance(500);
     assert.deepEqual(host.flows.tracked, [BYSTANDER]);
   });
 
@@ -160,13 +188,6 @@ describe("released addresses", () => {
     assert.deepEqual(blockedProtocols(), ["tcp", "udp"]);
     await host.send(dataplane, released([X]));
     assert.deepEqual(blockedProtocols(), ["tcp"]);
-  });
-
-  it("reports that it is clean only after a postponed sweep", async () => {
-    for (const address of [Y, X]) await host.send(dataplane, released([address]));
-    assert.deepEqual([host.flows.tracked, host.status?.isClean], [[TCP, UDP], false]);
-    await host.advance(500);
-    assert.deepEqual([host.flows.tracked, host.status?.isClean], [[], true]);
   });
 
   it("runs unrelated reconcilers only when they are due under remote churn", async (t) => {
@@ -269,6 +290,7 @@ describe("released addresses", () => {
       "whose sweep is postponed": async () => {
         for (const address of [Y, NEW]) await host.send(dataplane, released([address]));
       },
+      "on another host": () => host.send(dataplane, notice("vacant", NEW)),
       "from before a restart": () => restartWith([LOOKUP]),
       "that the running scan has not reached": () => restartWith([...Array.from({ length: 1000 }, () => UDP), LOOKUP]),
       "that a failed scan missed": () => {

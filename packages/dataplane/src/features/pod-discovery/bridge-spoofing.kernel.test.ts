@@ -227,11 +227,11 @@ kernelTests(import.meta.filename, () => {
         lab.run(`sysctl -qw net.bridge.bridge-nf-call-iptables=${value}`);
         assert.equal(await lab.connect("nested-a", "10.65.0.4", 81), "connected");
       }
-      // No local pod has this address. An incomplete address history makes the agent recheck every connection.
+      // No local pod has this address. A notice makes the agent recheck its connections.
       lab.run("ip -n nested-a addr add 10.65.0.78 peer 10.65.0.77 dev eth0");
       lab.run("ip -n nested-b addr add 10.65.0.77 peer 10.65.0.78 dev eth0");
       const echo = await lab.openConnection("nested-a", "10.65.0.77", 81);
-      await dataplane.send({ msg: "AddressesReleased", addresses: [], reassigned: [], isIncomplete: true });
+      await dataplane.send({ msg: "AddressNotices", owned: ["10.65.0.77"], vacant: [] });
       assert.equal(await echo("alive"), "alive");
       const [{ address }] = JSON.parse(lab.run("ip -j link show br-nested")) as [{ address: string }];
       lab.run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.br-nested.rp_filter=0");
