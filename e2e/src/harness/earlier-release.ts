@@ -5,7 +5,7 @@ import { REPOSITORY } from "./paths.ts";
 import { cached } from "./real-cluster/cache.ts";
 
 /** The release for upgrades and comparisons. After each release, set it to that release's commit and version. */
-export const EARLIER = { commit: "e0c904f0f5653dbbe0f56fe1f7093724d70ede28", version: "0.1.0" };
+export const EARLIER = { commit: "bb8c7e79105e5ba62c0ffe95f3a15239f65db640", version: "0.2.0" };
 
 const run = execa({ timeout: 20 * 60_000, stdin: "ignore" });
 
