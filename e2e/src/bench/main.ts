@@ -39,14 +39,14 @@ const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX] [
 
   --quick       Run the short form
   --size SIZE   Run only one cluster size. scale and manager: tenth or full. processes: small, large or thousand.
-  --mix MIX     Run only one mix of namespaces and policies. scale: uniform or tenant.
+  --mix MIX     Run only one mix of namespaces and policies. scale and processes: uniform or tenant.
   --database NAME  Run only one database. manager: sqlite or postgres.
-  --case NAME   Run only one case. pressure: restart, rollout, lookups or storm.
+  --case NAME   Run only one case. pressure: restart, rollout, lookups or storm. processes: install or operations.
   --quota CPU   Run only one CPU quota. pressure: 50m to 500m, in steps of 25m.
 
 Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?,"valueLimit"?}.
   reference     Calico's result, measured in the same run
-  floor         A baseline measured in the same run
+  floor         A baseline measured in the same run. In processes, the earlier release.
   ratio         value / reference, or value / floor
   limit         Upper bound on ratio if present, otherwise on value
   valueLimit    Upper bound on value, beside a ratio

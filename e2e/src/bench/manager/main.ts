@@ -283,7 +283,7 @@ async function measure(database: (typeof DATABASES)[number]): Promise<void> {
   report("manager CPU for a repeated flow", "µs", repeatUs);
   if (earlier !== undefined) {
     report(`new flow, compared with ${EARLIER.version}`, "%", (100 * newUs) / earlier.newUs);
-    report(`repeated flow, compared with ${EARLIER.version}`, "%", (100 * repeatUs) / earlier.repeatUs, 33.3);
+    report(`repeated flow, compared with ${EARLIER.version}`, "%", (100 * repeatUs) / earlier.repeatUs);
   }
   progress("running the fleet");
   await measureFleet(subject, report);

@@ -6,7 +6,7 @@ import { execa } from "execa";
 import { buildBundle } from "../../harness/bundle.ts";
 import { DEBIAN_PLUGINS } from "../../harness/cni-plugins.ts";
 import { skipWithoutCpuQuota } from "../../harness/cpu-quota.ts";
-import { earlierBundle } from "../../harness/earlier-release.ts";
+import { EARLIER, earlierBundle } from "../../harness/earlier-release.ts";
 import { PID_NAMESPACE } from "../../harness/lab/enter.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { preparePostgres } from "../../harness/postgres-server.ts";
@@ -28,50 +28,91 @@ async function machineRow(bench: string, { quick }: BenchOptions): Promise<Bench
     kernel: release(),
     node: process.versions.node,
     bulrush: commit.stdout || "unknown",
+    ...(bench === "processes" && { earlier: EARLIER.version }),
     // Calico's binaries do not know their commit unless the linker sets it.
     ...(hasCalico && { calico: process.env["BULRUSH_CALICO_COMMIT"] ?? "unknown" }),
   };
   return { bench, case: conditions, metric: "machine", value: availableParallelism(), unit: "cores" };
 }
 
-/** Defines a benchmark that runs `NAME/main.ts` on the bundles, in new namespaces for each size and mix. */
+/** One run of `BENCH/SCRIPT.ts` on a new cluster. */
+interface Run {
+  readonly script: string;
+  readonly size: string;
+  readonly mix: string;
+}
+
+/** Builds the bundles, and starts each run in new namespaces. */
+async function runAll(
+  name: string,
+  runs: readonly Run[],
+  options: BenchOptions,
+  print: (row: BenchRow) => void,
+): Promise<void> {
+  const run = execa({ stderr: "inherit" });
+  await run({ cwd: REPOSITORY })`npm run --silent setup:kube`;
+  options.progress("Building the bundles");
+  const bundle = await buildBundle();
+  print(await machineRow(name, options));
+  const flags = options.quick ? ["--quick"] : [];
+  for (const filter of ["database", "case", "quota"] as const)
+    if (options[filter] !== undefined) flags.push(`--${filter}=${options[filter]}`);
+  for (const { script, size, mix } of runs) {
+    const main = join(import.meta.dirname, "..", name, `${script}.ts`);
+    const node = [process.execPath, "--conditions=bulrush-source", main, size, bundle, mix, ...flags];
+    // A cluster that fails must not cost the results of the next ones.
+    const child = run({ reject: false })`${unshareCommand()} ${PID_NAMESPACE} --mount-proc ${node}`;
+    for await (const line of child) print(JSON.parse(line) as BenchRow);
+    if ((await child).failed) process.exitCode = 1;
+  }
+}
+
+/** Defines a benchmark that runs `NAME/main.ts` for each size and mix. */
 function onTestbed(name: string, sizes: readonly SizeName[], mixes: readonly MixName[], summary: string): Bench {
   return {
     name,
     summary,
     filters: { size: sizes, mix: mixes },
-    async run(options, print) {
-      const { quick, progress, size: onlySize, mix: onlyMix } = options;
-      const run = execa({ stderr: "inherit" });
-      await run({ cwd: REPOSITORY })`npm run --silent setup:kube`;
-      progress("Building the bundles");
-      const bundle = await buildBundle();
-      print(await machineRow(name, options));
-      const main = join(import.meta.dirname, "..", name, "main.ts");
+    run(options, print) {
+      const { quick, size: onlySize, mix: onlyMix } = options;
       const defaultSizes = quick ? ["small"] : sizes;
-      const clusters = (onlySize === undefined ? defaultSizes : [onlySize]).flatMap((size) =>
-        (onlyMix === undefined ? mixes : [onlyMix]).map((mix) => [size, bundle, mix]),
+      const runs = (onlySize === undefined ? defaultSizes : [onlySize]).flatMap((size) =>
+        (onlyMix === undefined ? mixes : [onlyMix]).map((mix) => ({ script: "main", size, mix })),
       );
-      const flags = quick ? ["--quick"] : [];
-      for (const filter of ["database", "case", "quota"] as const)
-        if (options[filter] !== undefined) flags.push(`--${filter}=${options[filter]}`);
-      for (const cluster of clusters) {
-        const node = [process.execPath, "--conditions=bulrush-source", main, ...cluster, ...flags];
-        // A cluster that fails must not cost the results of the next ones.
-        const child = run({ reject: false })`${unshareCommand()} ${PID_NAMESPACE} --mount-proc ${node}`;
-        for await (const line of child) print(JSON.parse(line) as BenchRow);
-        if ((await child).failed) process.exitCode = 1;
-      }
+      return runAll(name, runs, options, print);
     },
   };
 }
 
-export const processesBench: Bench = onTestbed(
-  "processes",
-  ["small", "large", "thousand"],
-  ["uniform"],
-  "CPU time, memory, bytes and latency of the shipped Typha, agent and manager, beside Calico's if BULRUSH_CALICO_BIN is set",
-);
+const PROCESSES_RUNS: readonly Run[] = [
+  { script: "install", size: "small", mix: "uniform" },
+  { script: "install", size: "large", mix: "uniform" },
+  { script: "install", size: "large", mix: "tenant" },
+  { script: "install", size: "thousand", mix: "uniform" },
+  { script: "operations", size: "small", mix: "uniform" },
+  { script: "operations", size: "large", mix: "uniform" },
+];
+
+export const processesBench: Bench = {
+  name: "processes",
+  summary:
+    "CPU time, memory, bytes and latency of the shipped Typha, agent and manager, beside the earlier release's, and Calico's if BULRUSH_CALICO_BIN is set",
+  filters: { size: ["small", "large", "thousand"], mix: ["uniform", "tenant"], case: ["install", "operations"] },
+  async run(options, print) {
+    const onlySize = options.size ?? (options.quick ? "small" : undefined);
+    const matches = (value: string, filter: string | undefined): boolean => filter === undefined || value === filter;
+    const runs = PROCESSES_RUNS.filter(
+      ({ script, size, mix }) => matches(script, options.case) && matches(size, onlySize) && matches(mix, options.mix),
+    );
+    if (runs.length === 0) {
+      const choices = PROCESSES_RUNS.map(({ script, size, mix }) => `  --case ${script} --size ${size} --mix ${mix}`);
+      throw new Error(`No run of processes matches these options. Choose from:\n${choices.join("\n")}`);
+    }
+    // The benchmark's network namespace cannot download its dependencies.
+    await earlierBundle();
+    await runAll("processes", runs, options, print);
+  },
+};
 
 export const scaleBench: Bench = onTestbed(
   "scale",

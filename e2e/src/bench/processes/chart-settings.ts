@@ -13,6 +13,9 @@ const NAMESPACE = "kube-system";
 
 const serviceOf = (stack: Stack): string => `${stack.name}-typha`;
 
+const leaderLease = (namespace: string): Write =>
+  stored("leases", "coordination.k8s.io/v1", "Lease", { namespace, name: "bulrush-leader" });
+
 /** Returns the write that adds one ready replica to a stack's Service. */
 function replicaSlice(stack: Stack, address: string, port: number): Write {
   const service = serviceOf(stack);
@@ -58,22 +61,48 @@ export async function addReplicas(testbed: BenchTestbed, count: number): Promise
 
 /** Configures the stacks' next starts. Bulrush gets the webhooks, the limits ConfigMap, node identity and a manager. */
 export async function useChartSettings(testbed: BenchTestbed): Promise<void> {
-  const { kube, stacks } = testbed;
-  const [stack] = stacks;
+  const { stacks } = testbed;
   for (const each of stacks) await rebalance(testbed, each);
   const data = { connectionsPerNode: "0", dropIntervalSeconds: "1", lower: "400", upper: "10000" };
   const limits = { namespace: NAMESPACE, name: "bulrush-typha-limits" };
-  await testbed.write([
-    stored("configmaps", "v1", "ConfigMap", limits, { data }),
-    stored("leases", "coordination.k8s.io/v1", "Lease", { namespace: NAMESPACE, name: "bulrush-leader" }),
-  ]);
+  await testbed.write([stored("configmaps", "v1", "ConfigMap", limits, { data }), leaderLease(NAMESPACE)]);
 
+  for (const stack of testbed.stacksWith("manager")) {
+    await configureBulrush(testbed, stack);
+    if (stack.name === "earlier") await separate(testbed, stack);
+  }
+}
+
+/** Writes the token of a pod on the measured node, and returns the file's path. */
+function tokenFile({ kube }: BenchTestbed, audience: string, account: string, namespace = NAMESPACE): string {
   const key = createPrivateKey(readFileSync(kube.files.serviceAccountKey));
-  const tokenFile = (audience: string, account: string): string => {
-    const file = `/run/${account}-${audience}.token`;
-    writeFileSync(file, tokenOf(key, audience, nodeName(0), account));
-    return file;
-  };
+  const file = `/run/${namespace}-${account}-${audience}.token`;
+  writeFileSync(file, tokenOf(key, audience, nodeName(0), account, namespace));
+  return file;
+}
+
+/** Keeps a second Bulrush off the first one's ports, admin socket, Lease and policy status. */
+async function separate(testbed: BenchTestbed, stack: Stack): Promise<void> {
+  const namespace = "default";
+  const uploadPort = "7000";
+  await testbed.write([leaderLease(namespace)]);
+  stack.configure("typha", { TYPHA_WEBHOOKPORT: "7001", TYPHA_ADMINPORT: "7002" });
+  stack.configure("manager", {
+    MANAGER_SERVERPORT: uploadPort,
+    MANAGER_WEBHOOKPORT: "7003",
+    MANAGER_ADMINPORT: "7004",
+    MANAGER_HEALTHPORT: "7005",
+    MANAGER_K8SNAMESPACE: namespace,
+    MANAGER_POLICYSTATUS: "off",
+  });
+  stack.configure("agent", {
+    FELIX_ADMINSOCKETPATH: `/run/${stack.name}.sock`,
+    FELIX_MANAGERADDR: `${stack.typhaHost}:${uploadPort}`,
+    FELIX_MANAGERTOKENFILE: tokenFile(testbed, "bulrush-manager", AGENT_ACCOUNT, namespace),
+  });
+}
+
+async function configureBulrush(testbed: BenchTestbed, stack: Stack): Promise<void> {
   const webhook = await prepareWebhook(5475);
   const settings: Readonly<Record<Role, Env>> = {
     typha: {
@@ -84,13 +113,13 @@ export async function useChartSettings(testbed: BenchTestbed): Promise<void> {
       TYPHA_AGENTSERVICEACCOUNT: AGENT_ACCOUNT,
     },
     agent: {
-      FELIX_TYPHATOKENFILE: tokenFile("bulrush-typha", AGENT_ACCOUNT),
-      FELIX_MANAGERTOKENFILE: tokenFile("bulrush-manager", AGENT_ACCOUNT),
+      FELIX_TYPHATOKENFILE: tokenFile(testbed, "bulrush-typha", AGENT_ACCOUNT),
+      FELIX_MANAGERTOKENFILE: tokenFile(testbed, "bulrush-manager", AGENT_ACCOUNT),
     },
     manager: {
       ...managerEnv({ host: "127.0.0.1", port: stack.syncPort }, stack.tls),
       ...webhook.managerEnv,
-      MANAGER_TYPHATOKENFILE: tokenFile("bulrush-typha", "bulrush-manager"),
+      MANAGER_TYPHATOKENFILE: tokenFile(testbed, "bulrush-typha", "bulrush-manager"),
       MANAGER_AGENTSERVICEACCOUNT: AGENT_ACCOUNT,
       MANAGER_POLICYSTATUS: "annotations",
     },

@@ -27,6 +27,11 @@ export function otherNodes({ workload }: BenchTestbed, count: number): number[] 
   return Array.from({ length: Math.min(count, workload.size.nodes - 1) }, (_, i) => i + 1);
 }
 
+/** The light clients acknowledge as today's agents do, for which the earlier release's Typha would do extra work. */
+export function acceptsLightClients({ name }: Stack): boolean {
+  return name !== "earlier";
+}
+
 /** A process whose clients read the streams of other nodes from a stack's Typha, and store nothing. */
 export class LightClients {
   readonly #child;

@@ -71,7 +71,7 @@ export async function timeToArrival(probe: FirstArrival, change: () => Promise<u
 
 /**
  * Returns the median time in milliseconds from the API call that creates a NetworkPolicy to the first datagram that the
- * policy admits. The stacks take turns, and the other one is frozen so that it does not compete for the cores.
+ * policy admits. The stacks take turns, and the others are frozen so that they do not compete for the cores.
  */
 export async function measurePolicyLatency(testbed: BenchTestbed, samples: number): Promise<number[]> {
   const { stacks, kube } = testbed;

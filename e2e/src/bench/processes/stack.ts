@@ -169,10 +169,11 @@ export class Stack {
       rmSync(join("/run", this.name), { recursive: true, force: true });
     }
     const program = this.launch(role, env);
+    const managerPort = this.#env.manager["MANAGER_HEALTHPORT"] ?? MANAGER_HEALTH_PORT;
     const readiness = (): Promise<{ readonly status: number }> =>
       role === "agent"
         ? getInside(this.host, 9099, "/readiness")
-        : fetch(`http://localhost:${role === "typha" ? this.typhaHealthPort : MANAGER_HEALTH_PORT}/readiness`);
+        : fetch(`http://localhost:${role === "typha" ? this.typhaHealthPort : managerPort}/readiness`);
     await waitFor(`${this.name}'s ${role} is ready`, async () => (await readiness()).status === 200, {
       ...program.whileRunning,
       ...START,
@@ -215,8 +216,8 @@ export class Stack {
     return readdirSync(tasks).reduce((sum, task) => sum + nanoseconds(task), 0) / 1e6;
   }
 
-  /** Returns the current (`VmRSS`) or peak (`VmHWM`) resident memory of a process. */
-  residentBytes(role: Role, field: "VmRSS" | "VmHWM" = "VmRSS"): number {
+  /** Returns the current (`VmRSS`), peak (`VmHWM`) or private (`RssAnon`) resident memory of a process. */
+  residentBytes(role: Role, field: "VmRSS" | "VmHWM" | "RssAnon" = "VmRSS"): number {
     const status = readFileSync(`/proc/${this.#pid(role)}/status`, "utf8");
     return Number(new RegExp(String.raw`${field}:\s*(\d+)`).exec(status)?.[1]) * 1024;
   }
@@ -253,6 +254,16 @@ export class Stack {
   /** True if the agent's host has an nftables table of this name. */
   hasTable(name: string): boolean {
     return this.#nft("list tables").includes(` ${name}\n`);
+  }
+
+  /** Changes the agent's table and undoes the change, in one transaction. */
+  touchRules(): void {
+    this.#nft("add chain ip calico touched; delete chain ip calico touched");
+  }
+
+  /** Returns the JSON records that a role's processes have logged so far. */
+  log(role: Role): ReturnType<Program["log"]> {
+    return must(this.#running.get(role), `a started ${role}`).log();
   }
 
   async stop(roles: readonly Role[] = this.roles): Promise<void> {

@@ -16,7 +16,7 @@ import { prepareLab } from "../../harness/lab/enter.ts";
 import { mountTmpfs } from "../../harness/lab/posix.ts";
 import { CRDS } from "../../harness/paths.ts";
 import { MIXES, type MixName } from "./mixes.ts";
-import { Stack } from "./stack.ts";
+import { type Role, Stack } from "./stack.ts";
 import { type Pod, type SizeName, SIZES, Workload, type Write } from "./workload.ts";
 
 /** Stays below etcd's default limits of 128 operations and 1.5 MB for a transaction. */
@@ -47,9 +47,16 @@ export async function* paced(count: number, perSecond: number): AsyncIterable<nu
   }
 }
 
+function programsOf(bundle: string): Record<Role, string> {
+  const bin = join(bundle, "bin");
+  return { typha: `${bin}/bulrush-typha`, agent: `${bin}/bulrush-agent`, manager: `${bin}/bulrush-manager` };
+}
+
 interface TestbedOptions {
   /** Defaults to the uniform mix. */
   readonly mix?: MixName;
+  /** The bundle of the earlier release, if it should run too. */
+  readonly earlier?: string;
   /** The directory of Calico's programs, if they should run too. */
   readonly calico?: string | undefined;
 }
@@ -57,20 +64,24 @@ interface TestbedOptions {
 export class BenchTestbed {
   readonly kube: KubeServer;
   readonly workload: Workload;
-  /** Bulrush's stack, and then Calico's if it runs. The caller starts their processes. */
+  /** Bulrush's stack, and then the earlier release's and Calico's if they run. The caller starts their processes. */
   readonly stacks: readonly [Stack, ...Stack[]];
   readonly #name: string;
 
-  private constructor(size: SizeName, kube: KubeServer, bundle: string, { mix = "uniform", calico }: TestbedOptions) {
+  private constructor(
+    size: SizeName,
+    kube: KubeServer,
+    bundle: string,
+    { mix = "uniform", earlier, calico }: TestbedOptions,
+  ) {
     this.#name = `${size}, ${mix}`;
     this.kube = kube;
     this.workload = new Workload(SIZES[size], MIXES[mix](SIZES[size]));
     const local = this.workload.pods.filter(({ node }) => node === 0);
-    const bin = join(bundle, "bin");
-    const own = { typha: `${bin}/bulrush-typha`, agent: `${bin}/bulrush-agent`, manager: `${bin}/bulrush-manager` };
     const other = { typha: `${calico}/calico-typha`, agent: `${calico}/calico-felix` };
     this.stacks = [
-      new Stack("bulrush", 0, own, kube, local),
+      new Stack("bulrush", 0, programsOf(bundle), kube, local),
+      ...(earlier ? [new Stack("earlier", 2, programsOf(earlier), kube, local)] : []),
       ...(calico ? [new Stack("calico", 1, other, kube, local)] : []),
     ];
   }
@@ -104,6 +115,10 @@ export class BenchTestbed {
     const testbed = new BenchTestbed(size, kube, bundle, options);
     await testbed.#load();
     return testbed;
+  }
+
+  stacksWith(role: Role): Stack[] {
+    return this.stacks.filter(({ roles }) => roles.includes(role));
   }
 
   progress(message: string): void {

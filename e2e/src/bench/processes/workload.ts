@@ -60,6 +60,8 @@ export interface Pod {
   /** The number of the app in the whole cluster. */
   readonly appNumber: number;
   readonly name: string;
+  /** Defaults to a UID that is derived from the address. */
+  readonly uid?: string;
 }
 
 export interface App {
@@ -81,15 +83,18 @@ export interface Mix {
 /** A cluster that runs a mix. Pods are spread over the nodes at random, except for those of DaemonSets. */
 export class Workload {
   readonly size: ClusterSize;
+  /** The pods with which the cluster starts. */
   readonly pods: readonly Pod[];
   readonly policyCount: number;
   /** A namespace whose pods the measured node admits. */
   readonly admittedNamespace: string;
   readonly #mix: Mix;
+  /** The pods that `reuseAddress` has created. */
+  readonly #successors: Pod[] = [];
   readonly #deleted = new Set<Pod>();
   /** The pods of each app that has a Service, by the app's number. */
-  readonly #byService: ReadonlyMap<number, readonly Pod[]>;
-  readonly #byBlock: ReadonlyMap<number, readonly Pod[]>;
+  readonly #byService: ReadonlyMap<number, Pod[]>;
+  readonly #byBlock: ReadonlyMap<number, Pod[]>;
   #statusReports = 0;
   #annotations = 0;
 
@@ -133,8 +138,32 @@ export class Workload {
    */
   toggle(pod: Pod): readonly Write[] {
     if (!this.#deleted.delete(pod)) this.#deleted.add(pod);
-    const slices = this.#byService.has(pod.appNumber) ? [this.#slice(pod)] : [];
-    return [this.#pod(pod), ...slices, this.#block(blockOf(pod))];
+    return this.#fullEvent(pod);
+  }
+
+  /** Creates a pod of `sibling`'s app, with the node and the address of a deleted pod. Returns writes like `toggle`. */
+  reuseAddress(deleted: Pod, sibling: Pod): readonly Write[] {
+    const { namespace, app, appNumber } = sibling;
+    const name = `${app}-successor-${this.#successors.length}`;
+    const pod = { ...deleted, namespace, app, appNumber, name, uid: uidOf(name) };
+    this.#successors.push(pod);
+    this.#byService.get(appNumber)?.push(pod);
+    this.#byBlock.get(blockOf(pod))?.push(pod);
+    return this.#fullEvent(pod);
+  }
+
+  isRunning(pod: Pod): boolean {
+    return !this.#deleted.has(pod);
+  }
+
+  runningRemotePods(): Pod[] {
+    return this.#running([...this.pods, ...this.#successors]).filter(({ node }) => node !== 0);
+  }
+
+  /** Returns a running remote pod that the measured node admits. */
+  admittedPod(): Pod {
+    const pod = this.runningRemotePods().find(({ namespace }) => namespace === this.admittedNamespace);
+    return must(pod, "a remote pod that the node admits");
   }
 
   /** Returns a write of a running pod that changes only its conditions, which no policy reads. `serial` makes it unique. */
@@ -170,8 +199,13 @@ export class Workload {
     return [...this.#byBlock.keys().map((block) => this.#block(block)), poolObject()].map(deletionOf);
   }
 
+  #fullEvent(pod: Pod): readonly Write[] {
+    const slices = this.#byService.has(pod.appNumber) ? [this.#slice(pod)] : [];
+    return [this.#pod(pod), ...slices, this.#block(blockOf(pod))];
+  }
+
   #running(pods: readonly Pod[] = []): Pod[] {
-    return pods.filter((pod) => !this.#deleted.has(pod));
+    return pods.filter((pod) => this.isRunning(pod));
   }
 
   #pod(pod: Pod): Write {
@@ -250,13 +284,13 @@ function schedule({ nodes, localPods }: ClusterSize, apps: readonly App[]): { ap
 }
 
 /** Builds a pod's object. The workload does not keep these objects, because 150,000 of them need gigabytes. */
-function objectOf({ offset, node, namespace, app, appNumber, name }: Omit<Pod, "name"> & Partial<Pod>) {
+function objectOf({ offset, node, namespace, app, appNumber, name, uid }: Omit<Pod, "name"> & Partial<Pod>) {
   const placement = { namespace, app, appNumber, node: nodeName(node), nodeNumber: node, revision: 0 };
   const { metadata, ...rest } = podObject(offset, placement) as { readonly metadata: { readonly name: string } };
   return {
     apiVersion: "v1",
     kind: "Pod",
-    metadata: { ...metadata, name: name ?? metadata.name, resourceVersion: undefined },
+    metadata: { ...metadata, name: name ?? metadata.name, ...(uid && { uid }), resourceVersion: undefined },
     ...rest,
   };
 }
@@ -272,6 +306,10 @@ function blockOf({ offset }: Pod): number {
 
 function digest(algorithm: string, text: string): string {
   return createHash(algorithm).update(text).digest("hex");
+}
+
+function uidOf(text: string): string {
+  return digest("md5", text).replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-a$4-");
 }
 
 interface Metadata {
@@ -290,7 +328,7 @@ export function stored(
   fields: object = {},
 ): Write {
   const key = ["/registry", directory, metadata.namespace ?? [], metadata.name].flat().join("/");
-  const uid = digest("md5", key).replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-a$4-");
+  const uid = uidOf(key);
   return [
     key,
     { apiVersion, kind, metadata: { ...metadata, uid, creationTimestamp: "2026-10-01T00:00:00Z" }, ...fields },

@@ -22,7 +22,7 @@ export function sortedRows({ sizes }: Results, size: string): BenchRow[] {
   return rows.toSorted((a, b) => rank(a) - rank(b));
 }
 
-/** Returns the table of the rows that were measured under a condition. With several clusters, each row names its own. */
+/** Returns the rows that were measured under a condition. Several clusters each get a table with a title. */
 export function comparisonTable(
   results: Results,
   condition: Condition,
@@ -31,8 +31,12 @@ export function comparisonTable(
   const rows = sizes
     .flatMap((size) => sortedRows(results, size))
     .filter(({ metric }) => (SUFFIX.exec(metric)?.[1] ?? "one client") === condition);
-  const isMixed = new Set(rows.map((row) => row.case["size"])).size > 1;
-  const suffixOf = (row: BenchRow): string => (isMixed ? `, ${CLUSTERS[String(row.case["size"])]}` : "");
-  const named = rows.map((row) => ({ ...row, metric: row.metric.replace(SUFFIX, "") + suffixOf(row) }));
-  return pairTable(["Bulrush", "Calico"], named);
+  const header = ["Bulrush", `Bulrush ${results.machine.case["earlier"]}`, "Calico"] as const;
+  const named = rows.map((row) => ({ ...row, metric: row.metric.replace(SUFFIX, "") }));
+  const clusters = Map.groupBy(
+    named,
+    ({ case: { size, mix = "uniform" } }) => `${CLUSTERS[String(size)]} and the ${mix} mix`,
+  );
+  if (clusters.size <= 1) return pairTable(header, named);
+  return [...clusters].map(([title, group]) => `With ${title}:\n\n${pairTable(header, group)}`).join("\n\n");
 }

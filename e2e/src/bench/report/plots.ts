@@ -24,9 +24,10 @@ async function render(spec: TopLevelSpec): Promise<string> {
 export function ratioPlot(results: Results): Promise<string> {
   const values = ["large", "small"].flatMap((size) =>
     sortedRows(results, size).flatMap(({ ratio, ...row }) => {
-      if (!ratio || row.unit === "%") return [];
+      if (!ratio || row.reference === undefined || row.unit === "%") return [];
       const status = ratio < 1 ? "Bulrush is better" : "Calico is better";
-      return [{ name: labelOf(row), cluster: CLUSTERS[size], ratio, text: formatNumber(ratio), status }];
+      const name = labelOf(row) + (row.case["mix"] === "tenant" ? ", tenant mix" : "");
+      return [{ name, cluster: CLUSTERS[size], ratio, text: formatNumber(ratio), status }];
     }),
   );
   const extent = [1, ...values.map(({ ratio }) => ratio)];

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
+import { comparisonTable } from "./comparison.ts";
 import { performanceBlocks, performanceFiles } from "./files.ts";
 import { fillBlocks } from "./markdown.ts";
 import { formatQuantity, parseResults, readResults } from "./results.ts";
@@ -82,6 +83,36 @@ test("totals count every process of an install, interpolate between measured siz
       ["bulrush", 250, 250 * 246 + 300 + 1000],
       ["calico", 250, 250 * 492 + 600],
     ],
+  );
+});
+
+test("shows the earlier release beside Calico, and keeps the tenant mix out of the totals", () => {
+  const cluster = (mix: string, value: number): object[] =>
+    ["agent", "typha", "manager"].flatMap((role) =>
+      ["CPU", "RSS", "private memory"].map((name) => ({
+        case: { size: "large", mix, name: "install" },
+        metric: `${role} ${name}, default install`,
+        unit: "",
+        value,
+        floor: 2 * value,
+        reference: 3 * value,
+      })),
+    );
+  const rows = [{ case: { earlier: "1.2.3" }, metric: "machine" }, ...cluster("tenant", 10), ...cluster("uniform", 1)];
+  const results = parseResults(
+    "processes",
+    rows.map((row) => JSON.stringify({ bench: "processes", ...row })).join("\n"),
+  );
+  assert.deepEqual(comparisonTable(results, "default install").split("\n").slice(0, 5), [
+    "With 250 nodes and the tenant mix:",
+    "",
+    "| Measurement | Bulrush | Bulrush 1.2.3 | Calico |",
+    "|---|--:|--:|--:|",
+    "| Typha CPU | 10 | 20 | 30 |",
+  ]);
+  assert.deepEqual(
+    totalsOf(results).map(({ privateMebibytes }) => privateMebibytes),
+    [250 + 3 + 1, 3 * (250 + 3)],
   );
 });
 

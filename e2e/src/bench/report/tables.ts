@@ -28,14 +28,15 @@ function targetOf({ ratio, limit, valueLimit, unit }: BenchRow): string {
 
 export const MISSED = " (**missed**)";
 
-/** Formats a value and its baseline, if it has one, in the same unit. */
-function valueCells({ value, unit, floor, reference = floor }: BenchRow): string[] {
-  const scale = Math.min(value, reference ?? value);
-  return [formatQuantity(value, unit, scale), reference === undefined ? "" : formatQuantity(reference, unit, scale)];
+/** Formats a value, its floor and its reference in the same unit. */
+function valueCells({ value, unit, floor, reference }: BenchRow): string[] {
+  const scale = Math.min(value, floor ?? value, reference ?? value);
+  return [value, floor, reference].map((each) => (each === undefined ? "" : formatQuantity(each, unit, scale)));
 }
 
-/** Returns a table with one line per row. `header` names the columns of the value and of its baseline. */
-export function pairTable(header: readonly [string, string], rows: readonly BenchRow[]): string {
+/** Returns a table with one line per row. `header` names the columns of the value, the floor and the reference. */
+export function pairTable(header: readonly [string, string, string?], rows: readonly BenchRow[]): string {
+  const [valueName, floorName, referenceName = floorName] = header;
   if (rows.length === 0) return NOT_MEASURED;
   const lines = rows.map((row) => [
     labelOf(row),
@@ -43,7 +44,7 @@ export function pairTable(header: readonly [string, string], rows: readonly Benc
     row.ratio === undefined ? "" : formatNumber(row.ratio),
     targetOf(row) + (missesTarget(row) ? MISSED : ""),
   ]);
-  const all = [["Measurement", ...header, "Ratio", "Target"], ...lines];
+  const all = [["Measurement", valueName, floorName, referenceName, "Ratio", "Target"], ...lines];
   const [used = [], ...cells] = all.map((line) => line.filter((_, i) => lines.some((other) => other[i] !== "")));
   return table(used, cells);
 }

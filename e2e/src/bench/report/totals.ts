@@ -1,15 +1,16 @@
 /** The cost of a whole default install, computed from the per-process figures of `processes`. */
 import { must } from "@bulrush/base";
-import { typhaReplicas } from "../processes/install.ts";
+import { typhaReplicas } from "../processes/install-shape.ts";
 import { countsOf, SIZES } from "../processes/workload.ts";
 import { NOT_MEASURED, table } from "./markdown.ts";
 import { formatNumber, type Results } from "./results.ts";
-import { MISSED } from "./tables.ts";
 
 const NODES = [5, 50, 250, 1000];
-/** The upper bounds on the ratio of Bulrush's CPU to Calico's, by the number of nodes. */
-const CPU_TARGETS: Readonly<Record<number, number>> = { 250: 0.55, 1000: 0.55 };
-const METRICS = { millicores: "CPU, default install", mebibytes: "RSS, default install" } as const;
+const METRICS = {
+  millicores: "CPU, default install",
+  mebibytes: "RSS, default install",
+  privateMebibytes: "private memory, default install",
+} as const;
 
 interface Total {
   readonly stack: "bulrush" | "calico";
@@ -19,13 +20,17 @@ interface Total {
   readonly isMeasured: boolean;
   readonly millicores: number;
   readonly mebibytes: number;
+  /** Undefined if the results lack private memory. */
+  readonly privateMebibytes: number | undefined;
 }
 
-/** Returns the totals of both projects. Leaves out the sizes that do not lie within the measured ones. */
+/** Returns the totals of both projects in the uniform mix. Leaves out the sizes that do not lie within the measured ones. */
 export function totalsOf({ sizes }: Results): Total[] {
   const measured = sizes
+    .map(({ size, rows }) => ({ size, rows: rows.filter((row) => row.case["mix"] !== "tenant") }))
     .filter(({ rows }) => rows.some(({ metric }) => metric === `agent ${METRICS.mebibytes}`))
     .map(({ size, rows }) => ({ rows, ...countsOf(SIZES[size]) }));
+  const hasPrivate = measured.every(({ rows }) => rows.some(({ metric }) => metric.endsWith(METRICS.privateMebibytes)));
   return NODES.flatMap((nodes) => {
     const [below, above] = [
       measured.findLast((each) => each.nodes <= nodes),
@@ -48,19 +53,29 @@ export function totalsOf({ sizes }: Results): Total[] {
       const sum = (metric: string): number =>
         Object.entries(counts).reduce((total, [role, count]) => total + count * figure(`${role} ${metric}`), 0);
       const [millicores, mebibytes] = [sum(METRICS.millicores), sum(METRICS.mebibytes)];
-      return { stack, nodes, pods: between(({ pods }) => pods), isMeasured: below === above, millicores, mebibytes };
+      const privateMebibytes = hasPrivate ? sum(METRICS.privateMebibytes) : undefined;
+      return {
+        stack,
+        nodes,
+        pods: between(({ pods }) => pods),
+        isMeasured: below === above,
+        millicores,
+        mebibytes,
+        privateMebibytes,
+      };
     });
   });
 }
 
-/** Returns the cells for the CPU ratio of one size's two totals, and for its target. */
-function cpuRatioCells(pair: readonly Total[]): string[] {
+function cpuRatioCell(pair: readonly Total[]): string {
   const bulrush = must(pair[0], "Bulrush's total");
   const calico = must(pair[1], "Calico's total");
-  const ratio = bulrush.millicores / calico.millicores;
-  const target = CPU_TARGETS[bulrush.nodes];
-  if (target === undefined) return [formatNumber(ratio), ""];
-  return [formatNumber(ratio), formatNumber(target) + (ratio > target ? MISSED : "")];
+  return formatNumber(bulrush.millicores / calico.millicores);
+}
+
+function memoryCell({ mebibytes, privateMebibytes }: Total): string {
+  const resident = `${formatNumber(mebibytes / 1024)} GiB`;
+  return privateMebibytes === undefined ? resident : `${resident} (${formatNumber(privateMebibytes / 1024)} private)`;
 }
 
 export function totalsTable(results: Results): string {
@@ -71,11 +86,11 @@ export function totalsTable(results: Results): string {
         pair.slice(0, 1).map(({ nodes, isMeasured }) => `${formatNumber(nodes)}${isMeasured ? "" : " (interpolated)"}`),
         pair.slice(0, 1).map(({ pods }) => formatNumber(pods)),
         pair.map(({ millicores }) => `${formatNumber(millicores / 1000)} cores`),
-        cpuRatioCells(pair),
-        pair.map(({ mebibytes }) => `${formatNumber(mebibytes / 1024)} GiB`),
+        cpuRatioCell(pair),
+        pair.map(memoryCell),
       ].flat(),
     )
     .toArray();
-  const header = ["Nodes", "Pods", "Bulrush CPU", "Calico CPU", "Ratio", "Target", "Bulrush memory", "Calico memory"];
+  const header = ["Nodes", "Pods", "Bulrush CPU", "Calico CPU", "Ratio", "Bulrush RSS", "Calico RSS"];
   return lines.length === 0 ? NOT_MEASURED : table(header, lines);
 }

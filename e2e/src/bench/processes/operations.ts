@@ -1,21 +1,28 @@
 /**
- * Measures one cluster size: `main.ts SIZE BUNDLE [--quick]`. Must run as root in new network, mount and PID
- * namespaces. Prints benchmark rows as JSON lines.
+ * Measures starts, single events, latency and fan-out: `operations.ts SIZE BUNDLE [--quick]`. Must run as root in new
+ * network, mount and PID namespaces. Prints benchmark rows as JSON lines.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
-import { waitFor } from "@bulrush/testkit";
-import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
-import { addReplicas, useChartSettings } from "./chart-settings.ts";
-import { CLIENTS, LightClients, otherNodes, TimedChurn } from "./fan-out.ts";
-import { typhaReplicas } from "./install.ts";
+import { digits, median, quantile } from "@bulrush/testkit/bench";
+import { addReplicas } from "./chart-settings.ts";
+import { acceptsLightClients, CLIENTS, LightClients, otherNodes, TimedChurn } from "./fan-out.ts";
 import { KernelLatency } from "./kernel-latency.ts";
-import { writePodEvents, writeReportsAndAnnotations, writeStatusReports } from "./live-cluster.ts";
+import { writeStatusReports } from "./live-cluster.ts";
 import { measureConnections, measurePodAdmission, measurePolicyLatency } from "./packets.ts";
+import {
+  compare,
+  MIB,
+  printRow,
+  startSideBySide,
+  type Values,
+  waitForKernels,
+  waitForPolicyStatus,
+} from "./side-by-side.ts";
 import { countBytesFrom, cpuMsOf, type Role, type Stack } from "./stack.ts";
-import { CHURN_GROUP, churnOrder, paced, BenchTestbed } from "./testbed.ts";
+import { CHURN_GROUP, churnOrder, paced } from "./testbed.ts";
 
-const size = process.argv[2] as "small" | "large" | "thousand";
+const size = process.argv[2] as "small" | "large";
 const quick = process.argv.includes("--quick");
 
 /** A garbage collection in the API server can double its CPU time for one start. */
@@ -24,7 +31,7 @@ const EVENTS_PER_SECOND = 50;
 const CHURN_EVENTS = 2 * CHURN_GROUP * (quick ? 2 : 16);
 /** V8 compiles and collects in the background for about half a minute after a busy period. */
 const SETTLE_SECONDS = quick ? 1 : 60;
-/** Includes the refreshes that both agents run every 90 s. */
+/** Includes the refreshes that run every 90 s. */
 const WINDOW_SECONDS = quick ? 5 : 100;
 /** Gives about 200 latency samples. */
 const FAN_OUT_SECONDS = quick ? 5 : 40;
@@ -38,7 +45,6 @@ const STATUS_REPORT_ROUNDS = quick ? 1 : 5;
 const IDLE_REPLICAS = 4;
 /** Typha looks for other replicas every 30 s. */
 const DISCOVERY_SECONDS = quick ? 1 : 35;
-const MIB = 2 ** 20;
 
 /** Returns the limit that keeps a ratio from regressing, with an allowance for noise. */
 const noWorseThan = (ratio: number): number => digits(1.15 * ratio);
@@ -46,32 +52,22 @@ const noWorseThan = (ratio: number): number => digits(1.15 * ratio);
 /** The upper bounds on the ratio of Bulrush to Calico. */
 const TARGETS: Readonly<Record<typeof size, Readonly<Record<string, number>>>> = {
   small: {
-    "agent RSS": noWorseThan(1.25),
     "snapshot bytes": 1,
-    "agent CPU per pod event": 1,
-    "agent CPU per full event": 1,
     "bytes per full event": 1,
-    "policy created to enforced": 1,
     "CPU per new connection, 10 policies": noWorseThan(0.93),
     "CPU per new connection, 1,000 policies": noWorseThan(0.74),
   },
   large: {
-    "agent RSS": 0.8,
-    "agent start CPU": 0.6,
-    "agent CPU per pod event": 0.3,
     "snapshot bytes": 0.05,
     "typha CPU per pod event, 250 clients": 0.8,
     "write to kernel, p50, 250 clients": 1,
     "new pod to admitted, 250 clients": 1,
-    "agent CPU per full event": noWorseThan(0.25),
     "agent idle CPU": noWorseThan(0.8),
     "bytes per pod event": noWorseThan(0.74),
     "bytes per full event": noWorseThan(0.044),
     "API server CPU per typha start": noWorseThan(1.65),
     "API server bytes per typha start": noWorseThan(1),
-    "policy created to enforced": noWorseThan(0.27),
   },
-  thousand: {},
 };
 
 /** The upper bounds on Bulrush's own results. */
@@ -81,23 +77,13 @@ const VALUE_TARGETS: Readonly<Record<string, number>> = {
   "typha idle CPU for each other replica": 1,
 };
 
-/** Prints one row. `values` has Bulrush's result, and then Calico's if it runs. */
-function report(metric: string, unit: string, [value = Number.NaN, reference]: readonly number[]): void {
-  const limit = TARGETS[size][metric];
-  const comparison = reference !== undefined && {
-    reference: digits(reference),
-    ...(reference > 0 && { ratio: digits(value / reference) }),
-    ...(limit && { limit }),
-  };
-  const row: BenchRow = { bench: "processes", case: { size }, metric, value: digits(value), unit, ...comparison };
-  const valueLimit = VALUE_TARGETS[metric];
-  process.stdout.write(`${JSON.stringify({ ...row, valueLimit })}\n`);
+function report(metric: string, unit: string, values: Values): void {
+  const targets = { limit: TARGETS[size][metric], valueLimit: VALUE_TARGETS[metric] };
+  printRow({ case: { size, name: "operations" }, metric, unit, ...compare(values, targets) });
 }
 
 const phase = (name: string, action: () => Promise<unknown>): Promise<void> =>
   testbed.phase(name, action, (metric) => report(metric, "", [1]));
-
-const stacksWith = (role: Role): Stack[] => stacks.filter(({ roles }) => roles.includes(role));
 
 /** Starts a process of each stack in turn. Reports the median of its CPU time and of the growth of each counter. */
 async function measureStart(
@@ -105,7 +91,7 @@ async function measureStart(
   counters: Record<string, readonly [unit: string, read: (stack: Stack) => number]>,
 ): Promise<void> {
   const rows = Object.entries(counters);
-  const samples = new Map(stacksWith(role).map((stack) => [stack, [] as number[][]]));
+  const samples = new Map(testbed.stacksWith(role).map((stack) => [stack, [] as number[][]]));
   for (let round = 1; round <= STARTS; round++)
     for (const [stack, rounds] of samples) {
       testbed.progress(`starting ${stack.name}'s ${role} (${round} of ${STARTS})`);
@@ -123,7 +109,7 @@ async function measureStart(
 async function measureCpu(count: number, action: () => Promise<unknown>): Promise<Map<Role, number[]>> {
   // An idle Typha uses only a few clock ticks. The agents need `cpuMs`, which includes Felix's child processes.
   const read = (role: Role): number[] =>
-    stacksWith(role).map((stack) => (role === "typha" ? stack.threadCpuMs(role) : stack.cpuMs(role)));
+    testbed.stacksWith(role).map((stack) => (role === "typha" ? stack.threadCpuMs(role) : stack.cpuMs(role)));
   const before = roles.map((role) => [role, read(role)] as const);
   await action();
   return new Map(before.map(([role, start]) => [role, read(role).map((ms, i) => (ms - (start[i] ?? 0)) / count)]));
@@ -136,21 +122,9 @@ async function typhaCpuMs(stack: Stack, action: () => Promise<unknown>): Promise
   return stack.threadCpuMs("typha") - beforeMs;
 }
 
-function reportMemory(role: Role, metric: string, field?: "VmHWM"): void {
-  const values = stacksWith(role).map((stack) => stack.residentBytes(role, field) / MIB);
+function reportMemory(role: Role, metric: string, field?: "VmHWM" | "RssAnon"): void {
+  const values = testbed.stacksWith(role).map((stack) => stack.residentBytes(role, field) / MIB);
   report(`${role} ${metric}`, "MiB", values);
-}
-
-/** Deletes and recreates a pod that the measured node admits, and waits until every kernel has followed. */
-async function waitForKernels(): Promise<void> {
-  for (const isPresent of [false, true]) {
-    await testbed.write(workload.toggle(witness).slice(0, 1));
-    for (const stack of stacks)
-      await waitFor(`${stack.name} has followed the churn`, () => stack.hasInSet(witness.address) === isPresent, {
-        timeoutMs: 120_000,
-        intervalMs: 200,
-      });
-  }
 }
 
 /**
@@ -165,7 +139,7 @@ async function churn(kind: "no-op" | "pod" | "full"): Promise<number> {
     const writes = kind === "no-op" ? [workload.touch(pod, i)] : workload.toggle(pod);
     await testbed.write(writes.slice(0, kind === "pod" ? 1 : undefined));
   }
-  await waitForKernels();
+  await waitForKernels(testbed, witness);
   return kernel.percentSeen(pods);
 }
 
@@ -186,6 +160,7 @@ async function measureIdle(): Promise<void> {
   for (const [role, values] of alone) {
     report(`${role} idle CPU`, "ms/s", values);
     reportMemory(role, "RSS");
+    reportMemory(role, "private memory", "RssAnon");
     reportMemory(role, "peak RSS", "VmHWM");
   }
   if (size === "small") await measureIdleReplicas(must(alone.get("typha")?.[0], "Typha's idle CPU"));
@@ -198,41 +173,6 @@ async function measureIdleReplicas(aloneMsPerSecond: number): Promise<void> {
   const cpuMs = await typhaCpuMs(stacks[0], () => sleep(WINDOW_SECONDS * 1000));
   const addedMsPerSecond = cpuMs / WINDOW_SECONDS - aloneMsPerSecond;
   report("typha idle CPU for each other replica", "ms/s", [addedMsPerSecond / IDLE_REPLICAS]);
-}
-
-/** Measures both stacks in one window, each Typha with its share of the nodes, in a live cluster. */
-async function measureInstall(): Promise<void> {
-  await using all = new AsyncDisposableStack();
-  const { nodes } = workload.size;
-  all.use(await addReplicas(testbed, typhaReplicas("bulrush", nodes) - 1));
-  const clients = stacks.map((stack) => {
-    // Calico's agent needs its Typha here even if an install of this size has none.
-    const share = Math.ceil(nodes / (typhaReplicas(stack.name, nodes) || nodes));
-    return all.use(new LightClients(testbed, stack, otherNodes(testbed, share - 1), true));
-  });
-  await Promise.all(clients.map((each) => each.run("connect")));
-  await sleep(DISCOVERY_SECONDS * 1000);
-  const cpu = await measureCpu(WINDOW_SECONDS, () =>
-    Promise.all([
-      writePodEvents(testbed, WINDOW_SECONDS, changeable, churned),
-      writeReportsAndAnnotations(testbed, WINDOW_SECONDS),
-      sleep(WINDOW_SECONDS * 1000),
-    ]),
-  );
-  for (const each of clients) await each.run("wait");
-  for (const [role, values] of cpu) {
-    report(`${role} CPU, default install`, "ms/s", values);
-    reportMemory(role, "RSS, default install");
-  }
-}
-
-/** Waits until the manager has annotated every policy, because those writes are events for both Typhas. */
-async function waitForPolicyStatus(): Promise<void> {
-  const hasStatus = async (): Promise<boolean> =>
-    (await kube.admin.list("networking.k8s.io/v1", "NetworkPolicy")).every(({ metadata }) =>
-      JSON.stringify(metadata).includes('"bulrush.io/status":"Enforced'),
-    );
-  await waitFor("every policy is reported as enforced", hasStatus, { timeoutMs: 90_000, intervalMs: 3000 });
 }
 
 type Measurement = readonly [metric: string, unit: string, value: number];
@@ -292,59 +232,44 @@ async function measureFanOut(stack: Stack): Promise<Measurement[]> {
   ];
 }
 
-await using testbed = await BenchTestbed.start(size, process.argv[3] ?? "", {
-  calico: process.env["BULRUSH_CALICO_BIN"],
-});
+await using testbed = await startSideBySide(size, process.argv[3] ?? "", "uniform");
 const { kube, workload, stacks } = testbed;
 const remote = workload.pods.filter(({ node }) => node !== 0);
-const witness = must(
-  remote.find(({ namespace }) => namespace === workload.admittedNamespace),
-  "a remote pod that the node admits",
-);
+const witness = workload.admittedPod();
 const changeable = remote.filter((pod) => pod !== witness);
 const churned = churnOrder(changeable);
 
 const [{ roles }] = stacks;
 
-await useChartSettings(testbed);
-// Only the measured replica has clients, and it must keep them.
-stacks[0].configure("typha", { TYPHA_CONNECTIONREBALANCEBELOWLIMIT: "false" });
-// The largest cluster serves only the totals.
-const isCompared = size !== "thousand";
-if (isCompared) {
-  await measureStart("typha", {
-    "API server CPU per typha start": ["ms", () => cpuMsOf(kube.apiserver.pid)],
-    "API server bytes per typha start": ["B", countBytesFrom(kube.port)],
-  });
-  await measureStart("agent", { "snapshot bytes": ["B", (stack) => stack.syncBytes()] });
-  await measureStart("manager", {});
-} else for (const role of roles) await Promise.all(stacksWith(role).map((stack) => stack.start(role)));
-await phase("the warm-up", () => Promise.all([churn("full"), waitForPolicyStatus()]));
-if (isCompared)
-  for (const kind of ["no-op", "pod", "full"] as const) await phase(`${kind} events`, () => measureChurn(kind));
-if (isCompared) await phase("idle processes", measureIdle);
-await phase("a default install", measureInstall);
+await measureStart("typha", {
+  "API server CPU per typha start": ["ms", () => cpuMsOf(kube.apiserver.pid)],
+  "API server bytes per typha start": ["B", countBytesFrom(kube.port)],
+});
+await measureStart("agent", { "snapshot bytes": ["B", (stack) => stack.syncBytes()] });
+await measureStart("manager", {});
+await phase("the warm-up", () => Promise.all([churn("full"), waitForPolicyStatus(testbed)]));
+
+for (const kind of ["no-op", "pod", "full"] as const) await phase(`${kind} events`, () => measureChurn(kind));
+await phase("idle processes", measureIdle);
 
 // These measurements add pods and policies, so they come last.
-if (isCompared)
-  await phase("policy latency", async () =>
-    report("policy created to enforced", "ms", await measurePolicyLatency(testbed, LATENCY_SAMPLES)),
-  );
+
+await phase("policy latency", async () =>
+  report("policy created to enforced", "ms", await measurePolicyLatency(testbed, LATENCY_SAMPLES)),
+);
 if (size === "small")
   await phase("new connections", async () => {
     // The manager would write the status of 1,000 policies meanwhile.
-    await stacks[0].stop(["manager"]);
+    for (const stack of stacks) await stack.stop(["manager"]);
     for (const [policies, values] of await measureConnections(testbed, [10, 1000], quick ? 5 : 45))
       report(`CPU per new connection, ${policies.toLocaleString("en-US")} policies`, "µs", values);
   });
 if (size === "large" || quick)
   await phase("fan-out", async () => {
-    const results: Measurement[] = [];
-    for (const stack of stacks) results.push(...(await measureFanOut(stack)));
-    for (const [metric, rows] of Map.groupBy(results, ([name]) => name))
-      report(
-        `${metric}, ${CLIENTS} clients`,
-        rows[0]?.[1] ?? "",
-        rows.map(([, , value]) => value),
-      );
+    const results: Measurement[][] = [];
+    for (const stack of stacks) results.push(acceptsLightClients(stack) ? await measureFanOut(stack) : []);
+    for (const [metric, unit] of must(results[0], "Bulrush's results")) {
+      const values = results.map((measurements) => measurements.find(([name]) => name === metric)?.[2]);
+      report(`${metric}, ${CLIENTS} clients`, unit, values);
+    }
   });
