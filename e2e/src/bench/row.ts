@@ -7,6 +7,9 @@ export type Filter = (typeof FILTERS)[number];
 export const DATABASES = ["sqlite", "postgres"] as const;
 export const PRESSURE_CASES = ["restart", "rollout", "lookups", "storm"] as const;
 
+/** A row without the fields that name its run. */
+export type Result = Omit<BenchRow, "bench" | "case">;
+
 export interface BenchOptions extends Readonly<Partial<Record<Filter, string>>> {
   readonly quick: boolean;
   readonly progress: (text: string) => void;

@@ -10,6 +10,7 @@ import {
   type KV,
   type ServerMessage,
 } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
 import { Dialer } from "./dialer.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
 import { FrameReader } from "./frame-reader.ts";
@@ -179,6 +180,23 @@ test("accepts skipped sequence numbers on a scoped stream, but not repeated ones
   await peer.closed;
   assert.deepEqual([record.kvs, record.gaps], [1, 1]);
   client.stop();
+});
+
+test("times out if the server is silent, but not if its data has waited during the client's own stall", async () => {
+  const { client, record } = startClient([primary.port]);
+  const accepted = primary.accept();
+  client.tick(Date.now(), true);
+  const peer = await accepted;
+  peer.send(welcome(5), { type: "snapshot-end", sequence: 5, count: 0 }, inSync);
+  client.tick(LATER_MS, true);
+  assert.deepEqual(record.disconnects, {});
+  await waitFor("the client is in sync", () => client.isInSync);
+
+  client.tick(LATER_MS, true);
+  assert.deepEqual(record.disconnects, {});
+  client.tick(LATER_MS, true);
+  assert.deepEqual(record.disconnects, { "timed out during streaming": 1 });
+  await peer.closed;
 });
 
 test("records a sequence gap and moves to the next server", async () => {

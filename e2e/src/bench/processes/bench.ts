@@ -114,12 +114,14 @@ export const processesBench: Bench = {
   },
 };
 
-export const scaleBench: Bench = onTestbed(
+const scaleRuns = onTestbed(
   "scale",
   ["tenth", "full"],
   ["uniform", "tenant"],
   "memory, CPU and latency of the shipped Typha and agent with up to 5,000 nodes and 150,000 pods",
 );
+
+export const scaleBench: Bench = { ...scaleRuns, filters: { ...scaleRuns.filters, case: ["typical"] } };
 
 export const webhookBench: Bench = onTestbed(
   "webhook",

@@ -5,6 +5,7 @@
 import { createPrivateKey } from "node:crypto";
 import { on } from "node:events";
 import { readFileSync } from "node:fs";
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must, seededRandom } from "@bulrush/base";
 import { type TLSParameters, tlsFromParameters } from "@bulrush/sync-client";
@@ -36,6 +37,10 @@ export interface ClientsSummary {
   readonly unsynced: number;
   /** Timeouts, rejections and other lost connections, without those of `reconnect`. */
   readonly disconnects: number;
+  /** The same, counted by the server's code, or by the error and the connection's phase. */
+  readonly reasons: Readonly<Record<string, number>>;
+  /** The longest turn of this process's event loop. A client reads and answers once per turn. */
+  readonly longestStallSeconds: number;
   /** Deltas that were out of sequence. */
   readonly gaps: number;
   /** The mean number of bytes that a client has received. */
@@ -45,6 +50,7 @@ export interface ClientsSummary {
 }
 
 const ACK_INTERVAL_MS = 1000;
+const STALL_RESOLUTION_MS = 100;
 const TIMEOUT_MS = 120_000;
 
 const { isCalico, port, tls, keyFile, hostnames, dialIntervalMs } = JSON.parse(
@@ -91,7 +97,9 @@ async function connect(): Promise<void> {
   }
 }
 
-let before = { disconnects: 0, gaps: 0, bytes: 0, updates: 0 };
+const loopDelay = monitorEventLoopDelay({ resolution: STALL_RESOLUTION_MS });
+loopDelay.enable();
+let before = { gaps: 0, bytes: 0, updates: 0 };
 for await (const [command] of on(process, "message")) {
   const startMs = performance.now();
   if (command === "connect") await connect();
@@ -100,24 +108,30 @@ for await (const [command] of on(process, "message")) {
       client.drop();
       client.tick(Date.now(), true);
     }
+  // A stall that ends with this command is recorded only in the next turn.
+  if (command === "wait") await sleep(STALL_RESOLUTION_MS);
   // On a saturated machine, an idle-priority process can be starved until its connections time out.
   while (countUnsynced() > 0 && performance.now() < startMs + TIMEOUT_MS) await sleep(20);
   const { "dropped by client": _, ...reasons } = record.disconnects;
+  for (const reason of Object.keys(reasons)) delete record.disconnects[reason];
+  const disconnects = Object.values(reasons).reduce((sum, count) => sum + count, 0);
   const now = {
-    disconnects: Object.values(reasons).reduce((sum, count) => sum + count, 0),
     gaps: record.gaps,
     bytes: calico.reduce((sum, { bytes }) => sum + bytes, record.bytes),
     updates: record.kvs,
   };
-  if (now.disconnects > before.disconnects) console.error(`Disconnects so far: ${JSON.stringify(reasons)}`);
+  if (disconnects > 0) console.error(`Disconnects: ${JSON.stringify(reasons)}`);
   const summary: ClientsSummary = {
     seconds: (performance.now() - startMs) / 1000,
     unsynced: countUnsynced(),
-    disconnects: now.disconnects - before.disconnects,
+    disconnects,
+    reasons,
+    longestStallSeconds: loopDelay.max / 1e9,
     gaps: now.gaps - before.gaps,
     bytes: (now.bytes - before.bytes) / hostnames.length,
     updates: now.updates - before.updates,
   };
   before = now;
+  loopDelay.reset();
   process.send?.(summary);
 }

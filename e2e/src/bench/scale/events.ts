@@ -1,7 +1,7 @@
 /** Events whose cost to Typha must not grow with the cluster. Each needs a Typha without other clients. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { podAddress } from "@bulrush/datastore/bench";
-import { type BenchRow, digits, median } from "@bulrush/testkit/bench";
+import { digits, median } from "@bulrush/testkit/bench";
 import { LightClients, otherNodes } from "../processes/fan-out.ts";
 import { podWrite } from "../processes/packets.ts";
 import { churnOrder, paced, type BenchTestbed } from "../processes/testbed.ts";
@@ -17,8 +17,8 @@ import {
   stored,
   type Write,
 } from "../processes/workload.ts";
-
-export type Result = Omit<BenchRow, "bench" | "case">;
+import type { Result } from "../row.ts";
+import { watchDisconnects } from "./disconnects.ts";
 
 /** Twenty pods are replaced each second. */
 const EVENTS_PER_SECOND = 40;
@@ -171,13 +171,16 @@ export async function* storm(testbed: BenchTestbed): AsyncIterable<Result> {
   for (const command of ["connect", "reconnect"] as const) {
     await sleep(2000);
     const beforeMs = stack.cpuMs("typha");
-    const { seconds, unsynced, disconnects, bytes } = await clients.attempt(command);
+    const explain = watchDisconnects(stack);
+    const summary = await clients.attempt(command);
+    const { seconds, unsynced, disconnects, bytes } = summary;
     const name = `storm, ${command}:`;
     yield { metric: `${name} time until all nodes are in sync`, value: seconds, unit: "s", limit: 60 };
     if (unsynced > 0) yield { metric: `${name} nodes not in sync by then`, value: unsynced, unit: "", limit: 0 };
     yield { metric: `${name} timeouts and other disconnects`, value: disconnects, unit: "", limit: 0 };
     yield { metric: `${name} Typha CPU`, value: stack.cpuMs("typha") - beforeMs, unit: "ms" };
     yield { metric: `${name} data sent per node`, value: bytes, unit: "B" };
+    for (const result of explain(summary)) yield { ...result, metric: `${name} ${result.metric}` };
   }
   yield { metric: "storm: Typha peak RSS", value: stack.residentBytes("typha", "VmHWM") / 1e6, unit: "MB" };
 }

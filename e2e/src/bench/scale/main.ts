@@ -1,5 +1,5 @@
 /**
- * Measures one cluster: `main.ts SIZE BUNDLE MIX [--quick]`. Must run as root in new network, mount and PID
+ * Measures one cluster: `main.ts SIZE BUNDLE MIX [--quick] [--case=typical]`. Must run as root in new network, mount and PID
  * namespaces. Prints benchmark rows as JSON lines.
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,6 +7,7 @@ import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { useChartSettings } from "../processes/chart-settings.ts";
+import type { ClientsSummary } from "../processes/clients.ts";
 import { CLIENTS, LightClients, otherNodes, TimedChurn } from "../processes/fan-out.ts";
 import { writeReportsAndAnnotations } from "../processes/live-cluster.ts";
 import type { MixName } from "../processes/mixes.ts";
@@ -14,7 +15,9 @@ import { prepareWidePod } from "../processes/packets.ts";
 import { cpuMsOf, machineCpuMs, type Role } from "../processes/stack.ts";
 import { BenchTestbed } from "../processes/testbed.ts";
 import { CALICO, deletionOf, type SizeName, SIZES, stored } from "../processes/workload.ts";
-import { namespaceLabels, type Result, shortLivedPods, storm, wideReconnects } from "./events.ts";
+import type { Result } from "../row.ts";
+import { watchDisconnects } from "./disconnects.ts";
+import { namespaceLabels, shortLivedPods, storm, wideReconnects } from "./events.ts";
 
 /** A wide node has a pod that admits all namespaces, so it needs the address of every pod. */
 type NodeKind = "typical" | "wide" | "domain names" | "policy only";
@@ -22,6 +25,7 @@ type NodeKind = "typical" | "wide" | "domain names" | "policy only";
 const size = process.argv[2] as SizeName;
 const mix = process.argv[4] as MixName;
 const quick = process.argv.includes("--quick");
+const isTypicalOnly = process.argv.includes("--case=typical");
 
 /** The load is the same at every size, so that the results differ only by the size of the cluster. */
 const EVENTS_PER_SECOND = 100;
@@ -125,6 +129,32 @@ async function measureChurn(node: NodeKind): Promise<void> {
   report(node, "events in scope", "%", percentInScope);
 }
 
+/** Runs `action`, and reports the disconnects in the summary that it returns, with their causes. */
+async function measureDisconnects(
+  node: NodeKind,
+  prefix: string,
+  action: () => Promise<ClientsSummary>,
+): Promise<void> {
+  const explain = watchDisconnects(stack);
+  const summary = await action();
+  report(node, `${prefix}client disconnects`, "", summary.disconnects);
+  for (const { metric, unit, value } of explain(summary)) report(node, prefix + metric, unit, value);
+  if (summary.unsynced > 0) throw new Error(`${summary.unsynced} clients are not in sync`);
+}
+
+async function measureWideNode(): Promise<void> {
+  const widePod = await prepareWidePod(testbed, witness);
+  await using _ = { [Symbol.asyncDispose]: () => widePod.delete() };
+  const cpuBeforeMs = stack.cpuMs("agent");
+  report("wide", "time to become wide", "s", (await widePod.create()) / 1000);
+  report("wide", "agent CPU to become wide", "s", (stack.cpuMs("agent") - cpuBeforeMs) / 1000);
+  await widePod.verify();
+  await measureChurn("wide");
+  await stack.removeTunnel();
+  await measureStart("wide", "agent");
+  await widePod.verify();
+}
+
 /** After it is ready, the manager still writes every pod to its database, which would take a core from the churn. */
 async function waitUntilSettled(): Promise<void> {
   testbed.progress("waiting for the manager to settle");
@@ -182,27 +212,23 @@ stack.setPriority("manager", 10);
 {
   await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), true);
   await phase("typical", async () => {
-    await clients.run("connect");
-    await measureChurn("typical");
-    report("typical", "client disconnects", "", (await clients.run("wait")).disconnects);
+    await measureDisconnects("typical", "while connecting: ", () => clients.attempt("connect"));
+    await measureDisconnects("typical", "", async () => {
+      await measureChurn("typical");
+      return clients.attempt("wait");
+    });
   });
-  await phase("wide", async () => {
-    const widePod = await prepareWidePod(testbed, witness);
-    await using _ = { [Symbol.asyncDispose]: () => widePod.delete() };
-    const cpuBeforeMs = stack.cpuMs("agent");
-    report("wide", "time to become wide", "s", (await widePod.create()) / 1000);
-    report("wide", "agent CPU to become wide", "s", (stack.cpuMs("agent") - cpuBeforeMs) / 1000);
-    await widePod.verify();
-    await measureChurn("wide");
-    await stack.removeTunnel();
-    await measureStart("wide", "agent");
-    await widePod.verify();
-    report("wide", "client disconnects", "", (await clients.run("wait")).disconnects);
-  });
+  if (!isTypicalOnly)
+    await phase("wide", () =>
+      measureDisconnects("wide", "", async () => {
+        await measureWideNode();
+        return clients.attempt("wait");
+      }),
+    );
 }
 await stack.stop(["agent"]);
 
-if (size !== "full" && mix === "uniform") {
+if (!isTypicalOnly && size !== "full" && mix === "uniform") {
   // A new Typha has nothing cached for wide nodes.
   for (const role of ["typha", "manager"] as const) await stack.start(role);
   await waitUntilSettled();
@@ -210,7 +236,7 @@ if (size !== "full" && mix === "uniform") {
   await measureEvent("namespace labels", namespaceLabels);
   await measureEvent("wide reconnects", wideReconnects);
 }
-if (size === "full" || quick) {
+if (!isTypicalOnly && (size === "full" || quick)) {
   await measureEvent("the storm", storm);
   // Each kind of node gets a new agent, which has no memory left over from the previous kind.
   await phase("domain names", async () => {
