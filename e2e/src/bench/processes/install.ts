@@ -209,7 +209,9 @@ await phase("late reuse", async () => {
   await writeAtRate(testbed, WARM_UP.seconds, WARM_UP.eventsPerSecond, () => quickReuse.nextEvent());
   await measureLive(lateReuse, "");
   for (const role of current.roles) reportMemory(role);
-  report("buckets in the shared conntrack table", "", [readConntrackSysctl("buckets")]);
+  // `report` would round the number.
+  const metric = "buckets in the shared conntrack table, default install";
+  printRow({ case: parameters, metric, value: readConntrackSysctl("buckets"), unit: "" });
 });
 // The other sizes serve only the totals.
 if (size === "large" || quick) {
