@@ -22,7 +22,7 @@ export function watchDisconnects(stack: Stack): (summary: ClientsSummary) => Res
     const results: Result[] = [{ metric: "longest stall of the clients", value: longestStallSeconds, unit: "s" }];
     for (const [reason, value] of Object.entries(reasons))
       results.push({ metric: `disconnects that clients saw (${reason})`, value, unit: "" });
-    for (const [cause, group] of Map.groupBy(endings, ({ msg, code, reason }) => `${msg}: ${code ?? reason}`))
+    for (const [cause, group] of Map.groupBy(endings, ({ msg, code, reason }) => [msg, code ?? reason].join(": ")))
       results.push({ metric: `disconnects that Typha logged (${cause})`, value: group.length, unit: "" });
     return results;
   };
