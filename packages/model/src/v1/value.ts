@@ -272,7 +272,7 @@ const scope = object({
   namespaces: required(list(string())),
   /**
    * True while a Kubernetes cluster has no policy other than staged ones. A node cannot tell this from its scope.
-   * Absent if there is a policy, and before protocol version 7.
+   * Absent if there is a policy.
    */
   clusterHasNoPolicy: boolean,
 });
