@@ -78,7 +78,7 @@ const answerFields = {
   undated: v.exactOptional(
     doc(
       v.object({ count, answered: count }),
-      "More connections, which may or may not lie in the period. Release 0.1 kept only their total, firstMs and lastMs.",
+      "More connections, which may or may not lie in the period. Only their total, firstMs and lastMs are known.",
     ),
   ),
   timeline: v.exactOptional(doc(v.array(count), "The count in each of the answer's buckets, if the query asks.")),
@@ -160,7 +160,7 @@ export const flowQuery = v.strictObject({
   verdict: v.exactOptional(v.picklist(["allow", "deny", "staged-allow", "staged-deny", "log"])),
   policy: v.exactOptional(doc(name, "NAME, NAMESPACE/NAME or the whole ID.")),
   limit: v.exactOptional(doc(v.pipe(count, v.maxValue(100_000)), "Keeps the latest flows. The default is 10,000.")),
-  timeline: v.exactOptional(doc(v.boolean(), "Adds each flow's counts by bucket. Release 0.1 refuses this field.")),
+  timeline: v.exactOptional(doc(v.boolean(), "Adds each flow's counts by bucket.")),
 });
 export type FlowQuery = Infer<typeof flowQuery>;
 
@@ -215,16 +215,13 @@ export const flowUpload = v.object({
   sentMs: doc(unixMs, "The agent's clock at this attempt. The manager shifts all times by its offset."),
   fromMs: doc(unixMs, "Start of the period that is now observed. Flows and gaps can lie outside it."),
   toMs: unixMs,
-  completeMs: v.exactOptional(doc(unixMs, "The agent holds no repeats from before this time.")),
+  completeMs: doc(unixMs, "The agent holds no repeats from before this time."),
   storedSinceMs: v.exactOptional(
     doc(unixMs, "When a manager first stored an upload of this node. A younger record has replaced a lost one."),
   ),
   trustedResolvers: doc(v.array(v.string()), "The Services in DNSTrustedServers, as NAMESPACE/NAME."),
   flows: v.array(uploadedFlow),
-  // Only an upload with this field, which may be empty, gets a receipt.
-  repeats: v.exactOptional(
-    v.array(v.custom<RepeatedFlow>(isRepeatedFlow, "Expected [ticket, count, firstMs, lastMs]")),
-  ),
+  repeats: v.array(v.custom<RepeatedFlow>(isRepeatedFlow, "Expected [ticket, count, firstMs, lastMs]")),
   gaps: doc(v.array(v.omit(gap, ["node"])), "What the agent knows to be missing from the period."),
 });
 /** The body of an agent's upload to the manager. A retry differs only in `sentMs`, and in which flows are repeats. */

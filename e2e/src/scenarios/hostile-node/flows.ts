@@ -29,8 +29,17 @@ function uploadOf(node: string, peer: FlowPeer, port: number): FlowUpload {
     firstMs: nowMs,
     lastMs: nowMs,
   } as const;
-  const period = { sentMs: nowMs, fromMs: nowMs, toMs: nowMs };
-  return { node, stream: `forged-${port}`, sequence: 1, ...period, trustedResolvers: [], flows: [flow], gaps: [] };
+  const period = { sentMs: nowMs, fromMs: nowMs, toMs: nowMs, completeMs: nowMs };
+  return {
+    node,
+    stream: `forged-${port}`,
+    sequence: 1,
+    ...period,
+    trustedResolvers: [],
+    flows: [flow],
+    repeats: [],
+    gaps: [],
+  };
 }
 
 function peerOf(name: string, node: string, address: string): FlowPeer {
@@ -79,7 +88,7 @@ export async function forgeFlows(testbed: HostileNodeTestbed): Promise<void> {
       { token, upload: uploadOf(HOSTILE_NODE, attacker, PORTS.control) },
     ];
     const forgery: Forgery = {
-      url: `https://${hosts["node-2"].address(4)}:${UPLOAD_PORT}/v1/flows`,
+      url: `https://${hosts["node-2"].address(4)}:${UPLOAD_PORT}/v2/flows`,
       cert,
       key,
       uploads,
@@ -88,7 +97,7 @@ export async function forgeFlows(testbed: HostileNodeTestbed): Promise<void> {
     const output = await cluster.node(HOSTILE_NODE).sandbox.run(forger, JSON.stringify(forgery));
     const statuses = JSON.parse(output) as number[];
     for (const status of statuses.slice(0, 2)) assert.ok(status === 401 || status === 403, `Statuses: ${output}`);
-    assert.equal(statuses.at(-1), 204, `Statuses: ${output}`);
+    assert.equal(statuses.at(-1), 200, `Statuses: ${output}`);
   });
 
   const believed = (await testbed.flows()).flows.filter(({ unverified }) => !unverified);

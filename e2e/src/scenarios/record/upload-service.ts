@@ -63,7 +63,7 @@ export class UploadService {
     const address = [...this.endpoints][this.#uploads++ % this.endpoints.size];
     if (address === undefined) throw new Error("No replica is running");
     const trap = this.#trap;
-    const { flows, repeats = [] } = JSON.parse(String(body)) as FlowUpload;
+    const { flows, repeats } = JSON.parse(String(body)) as FlowUpload;
     if (trap !== undefined && flows.some(({ port }) => port === trap.port)) {
       // This replica may not know the tickets, and would then commit nothing. The agent sends the flows again, whole.
       if (repeats.length > 0) return void response.writeHead(409).end();

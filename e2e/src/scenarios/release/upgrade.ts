@@ -136,7 +136,8 @@ export async function upgradeAndRollBack(
   const rollback = await replace(cluster, { from: current, to: earlier, held }, () =>
     followGuide(cluster, "roll-back", { variables, flags: HELM_TIMEOUT }),
   );
-  // Enforcement has been checked with the migrated database, which the earlier manager cannot read.
+  // The earlier manager must read both the database that the current one has written and the backup.
+  await expectHistory(cluster, history);
   await copyVolume(cluster, "restore");
   await expectHistory(cluster, history);
   await expectTunedLimit(cluster);

@@ -164,7 +164,7 @@ async function uploadFlows(): Promise<void> {
     flow(auditor.far, web.own, 0),
     flow(web.own, { address: "198.51.100.7" }, 0, { domain: "api.example.com" }),
   ].map((each) => ({ ...each, firstMs: nowMs, lastMs: nowMs }));
-  const period = { sentMs: nowMs, fromMs: nowMs - 600_000, toMs: nowMs };
+  const period = { sentMs: nowMs, fromMs: nowMs - 600_000, toMs: nowMs, completeMs: nowMs };
   const upload: FlowUpload = {
     node: "elm",
     stream: "s",
@@ -172,14 +172,15 @@ async function uploadFlows(): Promise<void> {
     ...period,
     trustedResolvers: [],
     flows,
+    repeats: [],
     gaps: [],
   };
   const { certFile, keyFile } = certificates.client;
   const tls = { cert: readFileSync(certFile), key: readFileSync(keyFile), rejectUnauthorized: false };
   const options = { ...tls, method: "POST", agent: false, headers: { "content-type": "application/json" } };
-  const sent = request(`https://127.0.0.1:${manager.ports.uploads}/v1/flows`, options).end(JSON.stringify(upload));
+  const sent = request(`https://127.0.0.1:${manager.ports.uploads}/v2/flows`, options).end(JSON.stringify(upload));
   const [response] = (await once(sent, "response")) as [IncomingMessage];
-  assert.equal(response.statusCode, 204, await text(response));
+  assert.equal(response.statusCode, 200, await text(response));
 }
 
 describe("a tenant", { skip: skipWithoutKube() || skipWithoutServiceProxy() }, () => {

@@ -136,7 +136,7 @@ export class FlowUploader {
         this.#tickets.forget(encoded, result.staleRepeats);
         continue;
       }
-      if (result.status === "stored" && result.receipt !== undefined) {
+      if (result.status === "stored") {
         this.#tickets.remember(encoded, result.receipt.tickets);
         spool.clockOffsetMs = result.receipt.clockOffsetMs;
       }

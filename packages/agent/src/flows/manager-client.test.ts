@@ -22,6 +22,8 @@ async function upload(env: Record<string, string>): Promise<string> {
   return "problem" in result ? `${result.status}: ${result.problem.message}. ${result.problem.remedy}` : result.status;
 }
 
+const RECEIPT = { staleRepeats: [], tickets: [], clockOffsetMs: 0 };
+
 test("an upload carries the manager's token only to a server with Typha's identity", async (t) => {
   const directory = tempDirectory();
   const file = (name: string, content: string): string => {
@@ -31,10 +33,11 @@ test("an upload carries the manager's token only to a server with Typha's identi
   const authority = new CertificateAuthority();
   const [own, client] = [authority.issue({ commonName: "typha" }), authority.issue({ commonName: "agent" })];
   const tokens: unknown[] = [];
-  let status = 204;
+  let status = 200;
+  let body = JSON.stringify(RECEIPT);
   const server = createServer({ ...own, requestCert: true }, (request, response) => {
     tokens.push(request.headers.authorization);
-    response.writeHead(status).end();
+    response.writeHead(status).end(body);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
@@ -51,8 +54,10 @@ test("an upload carries the manager's token only to a server with Typha's identi
   assert.equal(await upload(env), "stored");
   assert.match(await upload({ ...env, FELIX_TYPHACN: "typha2" }), /^retry: .*identity mismatch/);
   assert.deepEqual(tokens, ["Bearer for-manager"]);
+  body = "";
   for (const [code, outcome] of [
     [200, /^retry: .*HTTP 200/],
+    [204, /^retry: .*HTTP 204/],
     [400, /^refused/],
     [401, /^retry: .*HTTP 401.*ManagerTokenFile/],
     [503, /^retry: .*HTTP 503/],
@@ -61,14 +66,15 @@ test("an upload carries the manager's token only to a server with Typha's identi
     assert.match(await upload(env), outcome);
   }
 
-  await t.test("uploads share a connection, and a manager without the path for repeats gets whole flows", async () => {
+  await t.test("uploads share a connection, and a manager that refuses the repeats gets whole flows", async () => {
     let connections = 0;
     server.on("secureConnection", () => connections++);
     using reused = clientFor(env);
-    status = 404;
+    status = 409;
     assert.deepEqual(await reused.upload(() => "{}", true), { status: "stale", staleRepeats: [] });
-    status = 204;
-    assert.deepEqual([await reused.upload(() => "{}"), connections], [{ status: "stored" }, 1]);
+    status = 200;
+    body = JSON.stringify(RECEIPT);
+    assert.deepEqual([await reused.upload(() => "{}"), connections], [{ status: "stored", receipt: RECEIPT }, 1]);
   });
 });
 
@@ -95,7 +101,9 @@ test("an agent uploads to a manager with its own CA or with Typha's certificate,
     [managerCa, "manager2", /^retry: .*identity mismatch/],
     [otherCa, "manager", /^retry: .*ManagerCAFile/],
   ] as const) {
-    const server = createServer(authority.issue({ commonName }), (_, response) => response.writeHead(204).end());
+    const server = createServer(authority.issue({ commonName }), (_, response) =>
+      response.end(JSON.stringify(RECEIPT)),
+    );
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.after(() => server.close());
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;

@@ -19,6 +19,7 @@ import { kubernetesOf } from "../source/datastore-writer.ts";
 import type { SourceOptions } from "../source/source.ts";
 
 const UPLOAD_PORT = 5474;
+const UPLOAD_PATH = "/v2/flows";
 /** Name of the upload port in the manager's Service. */
 const PORT_NAME = "uploads";
 /** Time to open a TCP connection to the manager, after which the upload attempt fails. */
@@ -44,8 +45,7 @@ type Discovery = ReturnType<ReturnType<typeof typhaDiscovery>>;
 
 /** The result of one attempt. An upload that was stored or refused must not be sent again. */
 export type UploadResult =
-  /** A manager of release 0.1 gives no receipt. */
-  | { readonly status: "stored"; readonly receipt?: UploadReceipt }
+  | { readonly status: "stored"; readonly receipt: UploadReceipt }
   /** Nothing was stored. These repeats, or all if the list is empty, must be sent again as whole flows. */
   | { readonly status: "stale"; readonly staleRepeats: readonly number[] }
   | { readonly status: "refused" | "retry"; readonly problem: NodeProblem };
@@ -90,18 +90,15 @@ export class ManagerClient {
       servers = await this.#discovery.servers.list();
       const server = servers[this.#turn % servers.length];
       if (server === undefined) throw new Error("it has no endpoints");
-      const path = hasRepeats ? "/v2/flows" : "/v1/flows";
       const { status, text } = await withTimeout(clock, REQUEST_TIMEOUT_MS, (signal) =>
-        this.#post(server, path, body, signal),
+        this.#post(server, body, signal),
       );
       const receipt = parseReceipt(text);
-      if (status === 204 || (status === 200 && receipt !== undefined)) {
+      if (status === 200 && receipt !== undefined) {
         this.isExpected = true;
-        return { status: "stored", ...(receipt && { receipt }) };
+        return { status: "stored", receipt };
       }
-      // A manager of release 0.1 lacks the path for repeats.
-      if (hasRepeats && (status === 409 || status === 404))
-        return { status: "stale", staleRepeats: receipt?.staleRepeats ?? [] };
+      if (hasRepeats && status === 409) return { status: "stale", staleRepeats: receipt?.staleRepeats ?? [] };
       this.#turn++;
       const remedy = status === 401 || status === 403 ? REMEDIES.token : REMEDIES.manager;
       const outcome = FINAL_STATUSES.has(status) ? "refused" : "retry";
@@ -137,7 +134,7 @@ export class ManagerClient {
     return startDiscovery();
   }
 
-  /** Accepts the manager's identity, and also Typha's, which a manager of release 0.1 presents. */
+  /** Accepts the manager's identity, and also Typha's, which the chart of release 0.2.0 can give to the manager. */
   async #tlsOptions(typha: TLSMaterial): Promise<ConnectionOptions> {
     const { ManagerCAFile, ManagerCN } = this.#options.config;
     const ca = ManagerCAFile === "" ? typha.ca : [typha.ca, await readFile(ManagerCAFile)].join("\n");
@@ -165,7 +162,6 @@ export class ManagerClient {
 
   async #post(
     { host, port }: ServerAddress,
-    path: string,
     body: () => string,
     signal: AbortSignal,
   ): Promise<{ status: number; text: string }> {
@@ -173,7 +169,7 @@ export class ManagerClient {
     const tls = await typhaTls({ ...config, TyphaTokenFile: config.ManagerTokenFile })?.();
     const secure = tls && (await this.#tlsOptions(tls));
     const headers = { "content-type": "application/json", ...(tls?.token && { authorization: `Bearer ${tls.token}` }) };
-    const options = { host, port, path, method: "POST", headers, signal, timeout: CONNECT_TIMEOUT_MS };
+    const options = { host, port, path: UPLOAD_PATH, method: "POST", headers, signal, timeout: CONNECT_TIMEOUT_MS };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const request = secure
         ? httpsRequest({ ...options, agent: this.#httpsAgent(secure) })

@@ -39,7 +39,7 @@ export function ConnectionDetails({ connection }: { readonly connection: Connect
   const facts = [
     allowed > 0 && formatQuantity(allowed, "connection"),
     denied > 0 && `${formatQuantity(denied, "sampled packet")} denied`,
-    flows.some(({ undated }) => undated) && "undated traffic from before the upgrade",
+    flows.some(({ undated }) => undated) && "undated traffic",
     flows.some(({ isOpen }) => isOpen) && "found open",
     service && `through Service ${service.name ?? service.address}`,
     latest.domain && `resolved from ${latest.domain}`,

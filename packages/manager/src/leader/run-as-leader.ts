@@ -5,7 +5,6 @@ import type { Context } from "../context.ts";
 import { type ClusterAccess, whileElected } from "./lease.ts";
 import type { TaskHealth } from "./task-health.ts";
 
-/** The chart of version 0.1 has a Lease `bulrush-manager`. Helm 3 could not roll back to it if one of that name existed. */
 const LEASE = "bulrush-leader";
 /** Above the status writer's own limit, so that its writes never delay the renewal of the Lease. */
 const REQUESTS_PER_SECOND = 200;

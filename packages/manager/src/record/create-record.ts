@@ -67,7 +67,7 @@ export function createRecord(
 
   return {
     store(upload) {
-      const flows = upload.flows.length + (upload.repeats?.length ?? 0);
+      const flows = upload.flows.length + upload.repeats.length;
       // An async function would keep the parsed upload in memory until the commit.
       return writes.store(upload).then((receipt) => {
         if (receipt.staleRepeats.length === 0) stored.inc(flows);

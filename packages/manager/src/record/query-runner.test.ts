@@ -31,7 +31,16 @@ test("an answer has today's verdict for each denial, and names the API server", 
     flow(pod("shop/web-1", "10.0.1.2").own, { address: "192.0.2.1" }, 0, { ...denied, port }),
   );
   const sender = { node: "a", stream: "", sequence: 1, isAuthenticated: true, trustedResolvers: [] };
-  await record.store({ ...sender, sentMs: atMs, fromMs: atMs, toMs: atMs, flows, gaps: [] });
+  await record.store({
+    ...sender,
+    sentMs: atMs,
+    fromMs: atMs,
+    toMs: atMs,
+    completeMs: atMs,
+    flows,
+    repeats: [],
+    gaps: [],
+  });
   const answer = await record.query({}, { signal: t.signal });
   const rows = answer.flows.map(({ port, destination, denial }) => [
     port,

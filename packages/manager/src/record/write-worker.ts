@@ -12,7 +12,6 @@ function writerFor(location: Location): Writer {
 }
 
 workerpool.worker({
-  migrateStep: (location: Location, nowMs: number) => writerFor(location).migrateStep(nowMs),
   commit: (location: Location, batch: Omit<Batch, "uploads">, uploads: readonly string[]) =>
     writerFor(location).commit({ ...batch, uploads: uploads.map((json) => JSON.parse(json) as Upload) }),
   cleanUpStep: (location: Location, nowMs: number) => writerFor(location).cleanUpStep(nowMs),

@@ -126,8 +126,8 @@ export class RecordRig {
   /** Commits an upload that covers the time until now, and returns it with its receipt. */
   async upload(node: string, flows: readonly UploadedFlow[], fields: Partial<Upload> = {}): Promise<Upload & Receipt> {
     const identity = { node, stream: "", sequence: ++RecordRig.#sequence, isAuthenticated: true };
-    const times = { sentMs: 0, fromMs: ms(0), toMs: ms(this.#second) };
-    const upload = { ...identity, ...times, trustedResolvers: [], flows, gaps: [], ...fields };
+    const times = { sentMs: 0, fromMs: ms(0), toMs: ms(this.#second), completeMs: ms(this.#second) };
+    const upload = { ...identity, ...times, trustedResolvers: [], flows, repeats: [], gaps: [], ...fields };
     const { receipts } = await this.commit(upload);
     return { ...upload, staleRepeats: [], tickets: [], ...receipts[0] };
   }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { globSync, readFileSync, statSync } from "node:fs";
+import { existsSync, globSync, readFileSync, statSync } from "node:fs";
 import { pushAll } from "@bulrush/base";
-import type { FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
-import { DAY_SECS, flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
+import type { Location } from "../record/storage/database.ts";
+import { flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
 import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
 
 const LIMIT_BYTES = 6 * 1024 * 1024;
@@ -42,7 +42,7 @@ const FLOODS: Record<string, (rig: RecordRig, round: number) => Promise<unknown>
   },
 };
 
-/** Registers the tests of the record's size and of its upgrade. */
+/** Registers the tests of the record's size and of its format. */
 export function storageSuite(it: RecordTest): void {
   for (const [subject, flood] of Object.entries(FLOODS))
     it(
@@ -91,38 +91,57 @@ export function storageSuite(it: RecordTest): void {
     ]);
   });
 
-  it("a database of release 0.1 keeps every connection, and its totals get no times", async (start, location) => {
-    const fixture = (extension: string): string =>
-      readFileSync(new URL(`release-0.1.${extension}`, import.meta.url), "utf8");
-    const nowSecs = 3 * DAY_SECS + 20;
-    const interrupted = new RecordRig(location, nowSecs, []);
-    for (const statement of fixture("sql").trim().split(";\n")) await interrupted.sql(statement);
-    for (const _ of range(3)) await interrupted.writer.migrateStep(ms(nowSecs));
-    await interrupted.writer.close();
-    await assert.rejects(interrupted.query(), /being upgraded/);
-
-    const rig = await start(nowSecs, WEB.update, DB.update);
-    const before = JSON.parse(fixture("json")) as FlowRecord;
-    const after = await rig.query();
-    const asSet = (flows: readonly RecordedFlow[]): Set<object> =>
-      new Set(flows.map(({ denial: _denial, ...fields }) => fields));
-    assert.deepEqual(asSet(after.flows), asSet(before.flows));
+  it("a new database lists the migrations that release 0.2.0 requires after a rollback", async (start) => {
+    const rig = await start(0);
+    const rows = await rig.sql<{ name: string }>("SELECT name FROM kysely_migration ORDER BY name");
     assert.deepEqual(
-      [after.fromMs, after.gaps, new Set(after.coverage)],
-      [before.fromMs, before.gaps, new Set(before.coverage)],
+      rows.map(({ name }) => name),
+      ["001", "002"],
     );
-
-    // The flow to port 80 had 10,001 connections on the first day, and one on the fourth.
-    const counts = async (fromDay: number, toDay: number): Promise<unknown[]> => {
-      const { flows } = await rig.query({ sinceMs: ms(fromDay * DAY_SECS), untilMs: ms(toDay * DAY_SECS) });
-      return flows.map(({ count, undated }) => [count, undated?.count]);
-    };
-    assert.deepEqual([await counts(1, 2), await counts(3, 4)], [[[0, 10_002]], [[1, 10_001]]]);
-
-    const next = [flow(WEB.own, DB.far, nowSecs)];
-    for (const sequence of [7, 8]) await rig.at(nowSecs + 5).upload("a", next, { stream: "last", sequence });
-    const settled = await rig.settle();
-    assert.ok(settled.includes("shop/web > shop/db:80 10003/10003"), "a retry counts once, and in the imported row");
-    assert.ok(settled.includes("shop/web > ?:99 1/1"), "a flow that waited for its names is kept");
   });
+
+  it("a database that is older than release 0.2.0 is refused and left untouched", async (_start, location) => {
+    const rig = new RecordRig(location, 0, []);
+    await rig.sql("CREATE TABLE kysely_migration (name text PRIMARY KEY, timestamp text)");
+    await rig.sql("INSERT INTO kysely_migration VALUES ('001', '2027-01-02T00:00:00.000Z')");
+    for (const table of ["tenures", "flows"]) {
+      await rig.sql(`CREATE TABLE ${table} (id text PRIMARY KEY, json text)`);
+      await rig.sql(`INSERT INTO ${table} VALUES ('a', '{}')`);
+    }
+    await assertRefused(location);
+  });
+
+  it("a database that release 0.2.0 has partly converted is refused and left untouched", async (start, location) => {
+    const rig = await start(0, WEB.update, DB.update);
+    await rig.at(10).upload("a", [flow(WEB.own, DB.far, 1)]);
+    await rig.sql("UPDATE record_state SET is_importing = 1");
+    await assertRefused(location);
+  });
+}
+
+async function assertRefused(location: Location): Promise<void> {
+  const refusal = /older than release 0\.2\.0\. Run a manager of 0\.2\.0/;
+  const rig = new RecordRig(location, 20, [GUEST.update]);
+  const before = await dumpTables(rig, location);
+  try {
+    await assert.rejects(rig.commit(), refusal);
+    await assert.rejects(rig.query(), refusal);
+    await assert.rejects(rig.commit(), refusal, "a retry must not begin a new record");
+  } finally {
+    await rig.writer.close();
+  }
+  assert.deepEqual(await dumpTables(rig, location), before);
+  assert.ok(!existsSync(`${location.file}.corrupt`));
+}
+
+/** Returns the rows of every table, by its name. */
+async function dumpTables(rig: RecordRig, { url }: Location): Promise<Map<string, unknown[]>> {
+  const tables = await rig.sql<{ name: string }>(
+    url === ""
+      ? "SELECT name FROM sqlite_schema WHERE type = 'table'"
+      : "SELECT tablename AS name FROM pg_tables WHERE schemaname = current_schema()",
+  );
+  const rows = new Map<string, unknown[]>();
+  for (const { name } of tables) rows.set(name, await rig.sql(`SELECT * FROM ${name}`));
+  return rows;
 }

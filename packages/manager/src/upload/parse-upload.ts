@@ -57,10 +57,10 @@ export function normalizeUpload(upload: FlowUpload, offsetMs: number, latestMs: 
   return {
     ...upload,
     ...shiftPeriod(upload, shift),
-    ...(completeMs !== undefined && { completeMs: shift(completeMs) }),
+    completeMs: shift(completeMs),
     ...(storedSinceMs !== undefined && { storedSinceMs: shift(storedSinceMs) }),
     flows: upload.flows.map((flow) => normalizeFlow(flow, shift)),
-    ...(repeats && { repeats: repeats.map((repeat) => normalizeRepeat(repeat, shift)) }),
+    repeats: repeats.map((repeat) => normalizeRepeat(repeat, shift)),
     gaps,
   };
 }

@@ -25,8 +25,17 @@ const clock = { ...systemClock({ keepAlive: true }), nowMs: () => NOW_MS };
 function uploadOf(node: string, fields: object = {}, nowMs = NOW_MS): string {
   const times = { firstMs: nowMs - 9000, lastMs: nowMs - 9000 };
   const flows = [flow(WEB.own, { address: "203.0.113.1" }, 0, { ...times, ...fields })];
-  const period = { sentMs: nowMs, fromMs: nowMs - 9000, toMs: nowMs };
-  return JSON.stringify({ node, stream: "s", sequence: 1, ...period, trustedResolvers: [], flows, gaps: [] });
+  const period = { sentMs: nowMs, fromMs: nowMs - 9000, toMs: nowMs, completeMs: nowMs };
+  return JSON.stringify({
+    node,
+    stream: "s",
+    sequence: 1,
+    ...period,
+    trustedResolvers: [],
+    flows,
+    repeats: [],
+    gaps: [],
+  });
 }
 
 /** Serves uploads with TLS. A token is the name of its node. */
@@ -45,7 +54,7 @@ async function serve(t: TestContext, store: (upload: Upload) => Promise<void>) {
     const files = commonName && authority.issue({ commonName });
     const client = files && { cert: readFileSync(files.certFile), key: readFileSync(files.keyFile) };
     const headers = { "content-type": "application/json", authorization: token };
-    const target = { host: "127.0.0.1", port, path: "/v1/flows", method: "POST", agent: false };
+    const target = { host: "127.0.0.1", port, path: "/v2/flows", method: "POST", agent: false };
     const sent = request({ ...target, ...client, ca: readFileSync(caFile), headers }).on("error", () => {});
     const [response] = (await once(sent.end(body), "response")) as [IncomingMessage];
     return response.resume().statusCode;
@@ -66,7 +75,7 @@ test("an upload needs the agents' certificate and its own node's token, and vali
     await post(uploadOf("n1", { destination: { address: "0.0.0.0/0" } })),
     await post(uploadOf("n1", { domain: "\u001b[2J", count: 2 ** 50 })),
   ];
-  assert.deepEqual(statuses, [403, 403, 401, 403, 400, 400, 400, 400, 204]);
+  assert.deepEqual(statuses, [403, 403, 401, 403, 400, 400, 400, 400, 200]);
   assert.deepEqual(
     stored.flatMap(({ flows }) => flows.flatMap(({ domain, count }) => [domain, count])),
     ["\\u001b[2J", 2 ** 32],
@@ -81,9 +90,9 @@ test("a node has one upload in progress, and keeps no other node waiting", async
   });
   const first = post(uploadOf("n1"));
   await entered.promise;
-  assert.deepEqual([await post(uploadOf("n1")), await post(uploadOf("n2"), "n2")], [429, 204]);
+  assert.deepEqual([await post(uploadOf("n1")), await post(uploadOf("n2"), "n2")], [429, 200]);
   release.resolve();
-  assert.equal(await first, 204);
+  assert.equal(await first, 200);
 });
 
 test("a wrong clock is corrected once a retry has confirmed it", async (t) => {
@@ -91,7 +100,7 @@ test("a wrong clock is corrected once a retry has confirmed it", async (t) => {
   const post = await serve(t, async (upload) => void stored.push(upload));
   const late = () => post(uploadOf("n1", {}, NOW_MS - 3_600_000));
   assert.equal(await late(), 503);
-  assert.equal(await late(), 204);
+  assert.equal(await late(), 200);
   assert.equal(stored[0]?.toMs, NOW_MS);
 });
 
@@ -100,6 +109,7 @@ test("a manager reports an unusable StateDir, records and exports once it is rep
   writeFileSync(stateDir, "");
   const env = { MANAGER_STATEDIR: stateDir, MANAGER_FLOWLOGSFILEENABLED: "true", MANAGER_FLOWLOGSFILEDIRECTORY: logs };
   const { record, uploadsListening } = startTestManager(t, { clock }, env);
+  // Agents of release 0.2.0 also use this path.
   const url = `http://127.0.0.1:${(await uploadsListening).port}/v1/flows`;
   const post = async (headers: Record<string, string> = { "content-type": "application/json" }) =>
     (await fetch(url, { method: "POST", headers, body: uploadOf("a") })).status;
@@ -109,7 +119,7 @@ test("a manager reports an unusable StateDir, records and exports once it is rep
   assert.deepEqual([await post(), record.problems().map(({ kind }) => kind)], [503, ["FlowStorageFailing"]]);
 
   rmSync(stateDir);
-  for (const _ of [1, 2]) await waitFor("the upload is stored", async () => (await post()) === 204);
+  for (const _ of [1, 2]) await waitFor("the upload is stored", async () => (await post()) === 200);
   assert.deepEqual([lines(await query()), record.problems()], [["shop/web > 203.0.113.1:80 1/1"], []]);
   await waitFor("the flow is exported", () => {
     const exported = JSON.parse(readFileSync(join(logs, "flows.log"), "utf8")) as RecordedFlow;

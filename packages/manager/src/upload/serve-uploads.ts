@@ -31,13 +31,10 @@ interface Arrival {
   /** Undefined without node identity. */
   readonly node: string | undefined;
   readonly atMs: number;
-  done?: Promise<UploadReceipt | undefined>;
+  done?: Promise<UploadReceipt>;
 }
 
-/**
- * An upload with repeats uses the second path. A manager of release 0.1 has only the first, and would acknowledge
- * repeats without storing them.
- */
+/** The paths are equivalent. An agent of release 0.2.0 uses the first for an upload without repeats. */
 const UPLOAD_PATHS = ["/v1/flows", "/v2/flows"];
 
 /** Serves the uploads, and the routes that `addRoutes` adds, which need no client certificate. */
@@ -66,8 +63,7 @@ export function serveUploads(
     return confirmedMs;
   }
 
-  /** Resolves with the receipt, or with undefined for an agent of release 0.1, which accepts only an empty response. */
-  async function store(text: string, { node, atMs }: Arrival): Promise<UploadReceipt | undefined> {
+  async function store(text: string, { node, atMs }: Arrival): Promise<UploadReceipt> {
     const parsed = parseUpload(text);
     if (node !== undefined && parsed.node !== node)
       throw httpError(403, `The token is for node ${node}, not for ${parsed.node}`);
@@ -75,11 +71,10 @@ export function serveUploads(
     const upload = normalizeUpload(parsed, clockOffsetMs, atMs + MAX_SKEW_MS);
     const waitMs = latestTimeIn(upload) + SETTLE_MS - clock.nowMs();
     if (waitMs > 0) await sleep(clock, waitMs);
-    const wantsReceipt = upload.repeats !== undefined;
     // Awaiting the commit here would keep the parsed upload in memory.
     return record
       .store({ ...upload, isAuthenticated: node !== undefined })
-      .then((receipt) => (wantsReceipt ? { ...receipt, clockOffsetMs } : undefined));
+      .then((receipt) => ({ ...receipt, clockOffsetMs }));
   }
 
   const app = createHttpApp(logger);
@@ -119,7 +114,6 @@ export function serveUploads(
         const arrival = arrivals.get(request) as Arrival;
         arrival.done = store(String(request.body), arrival);
         const receipt = await arrival.done;
-        if (receipt === undefined) return reply.code(204).send();
         return reply.code(receipt.staleRepeats.length > 0 ? 409 : 200).send(receipt);
       });
     // The record reports its own failures once, and not for every upload.
@@ -145,7 +139,7 @@ export function serveUploads(
   });
 }
 
-function latestTimeIn({ flows, repeats = [] }: FlowUpload): number {
+function latestTimeIn({ flows, repeats }: FlowUpload): number {
   let latestMs = 0;
   for (const { lastMs } of flows) latestMs = Math.max(latestMs, lastMs);
   for (const [, , , lastMs] of repeats) latestMs = Math.max(latestMs, lastMs);

@@ -103,7 +103,7 @@ async function findAwaitedLeases({ db, nowMs }: Transaction, leases: LeaseIndex)
 }
 
 /** Returns the row for some flows of a report, which must wait for their names. */
-export function pendingRow(source: NodeReport, flows: readonly UploadedFlow[], nowMs: number): PendingReportRow {
+function pendingRow(source: NodeReport, flows: readonly UploadedFlow[], nowMs: number): PendingReportRow {
   const { node, isAuthenticated, trustedResolvers } = source;
   const report = JSON.stringify({ node, isAuthenticated, trustedResolvers, flows } satisfies NodeReport);
   const firstMs = minOf(flows.map((flow) => flow.firstMs));

@@ -14,6 +14,7 @@ import { explainDenials } from "../denials/explain-denials.ts";
 import { cutoffsAt } from "../storage/buckets.ts";
 import { chunks } from "../storage/chunks.ts";
 import type { Database } from "../storage/database.ts";
+import { checkSupported } from "../storage/migrations.ts";
 import { recordStartMs } from "../storage/transaction.ts";
 import { readCoverage, readGaps } from "./coverage.ts";
 import type { LoadedFlow } from "./load-flows.ts";
@@ -35,11 +36,11 @@ export interface ReadResult {
   readonly replays: ReadonlyMap<number, RecordedFlow>;
 }
 
-/** Rejects while the record of release 0.1 is being imported, because a part of it would look complete. */
+/** Rejects if the database cannot be read, or if its format is too old. */
 export async function readRecord(db: Database, request: ReadRequest): Promise<ReadResult> {
   const { query, nowMs } = request;
+  await checkSupported(db);
   const state = await db.selectFrom("record_state").selectAll().executeTakeFirstOrThrow();
-  if (state.is_importing) throw new Error("it is being upgraded, which takes a few minutes for a million flows");
   const view = { db, state, nowMs };
   const period = countedPeriod(query, nowMs);
   const selected = await selectFlows(db, request, period);

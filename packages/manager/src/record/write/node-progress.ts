@@ -1,6 +1,6 @@
 /** Tracks how far each node has uploaded. That makes a retried upload count once, and shows the time that is missing. */
 import { pushAll } from "@bulrush/base";
-import { type FlowGap, type FlowUpload, MAX_REPEAT_DELAY_MS } from "@bulrush/proto/flows";
+import type { FlowGap, FlowUpload } from "@bulrush/proto/flows";
 import type { NodeRow } from "../storage/schema.ts";
 import { loadRows, saveRows } from "../storage/sql.ts";
 import { recordStartMs, type Transaction } from "../storage/transaction.ts";
@@ -51,7 +51,7 @@ export class NodeProgress {
     if (!this.#nodes.has(upload.node) && storedSinceMs < state.created_ms - CLOCK_SLACK_MS)
       state.lost_from_ms ??= storedSinceMs;
 
-    const node = this.#nodes.get(upload.node) ?? this.add(upload.node, upload.fromMs);
+    const node = this.#nodes.get(upload.node) ?? this.#add(upload.node, upload.fromMs);
     const otherStreams = (JSON.parse(node.streams) as Streams).filter(([id]) => id !== upload.stream);
     node.streams = JSON.stringify([...otherStreams, [upload.stream, upload.sequence]].slice(-MAX_STREAMS));
     if (upload.fromMs > node.uploaded_ms) {
@@ -67,14 +67,12 @@ export class NodeProgress {
     const stated = upload.gaps.map((gap) => ({ ...gap, node: node.name }));
     pushAll(this.gaps, stated);
     node.uploaded_ms = Math.max(node.uploaded_ms, upload.toMs);
-    // An agent of release 0.1 does not say how old its repeats are.
-    const { completeMs = upload.toMs - MAX_REPEAT_DELAY_MS } = upload;
-    node.complete_ms = Math.max(node.complete_ms, Math.min(completeMs, upload.toMs));
+    node.complete_ms = Math.max(node.complete_ms, Math.min(upload.completeMs, upload.toMs));
     return node.id;
   }
 
   /** Adds a node whose first upload starts at `fromMs`. */
-  add(name: string, fromMs: number): NodeRow {
+  #add(name: string, fromMs: number): NodeRow {
     const { state } = this.#tx;
     const startMs = recordStartMs(state);
     const isFirstWave = fromMs - startMs < FIRST_WAVE_MS;

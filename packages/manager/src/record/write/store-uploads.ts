@@ -100,7 +100,7 @@ async function checkRepeats(db: Database, uploads: readonly Upload[], tickets: T
   const byUpload = new Map<Upload, (Ticket | undefined)[]>();
   const flowIds = new Set<number>();
   for (const upload of uploads) {
-    const own = (upload.repeats ?? []).map((repeat) => tickets.check(upload.node, repeat));
+    const own = upload.repeats.map((repeat) => tickets.check(upload.node, repeat));
     byUpload.set(upload, own);
     for (const ticket of own) if (ticket !== undefined) flowIds.add(ticket.flowId);
   }
@@ -126,7 +126,7 @@ async function storeRepeats(
   const endUses: EndUse[] = [];
   for (const [upload, nodeId] of nodeIds) {
     const tickets = checked.tickets.get(upload) ?? [];
-    for (const [index, [, count, firstMs, lastMs]] of (upload.repeats ?? []).entries()) {
+    for (const [index, [, count, firstMs, lastMs]] of upload.repeats.entries()) {
       const { flowId, serials, isOpen, isDenial } = tickets[index] as Ticket;
       observations.push({ flowId, nodeId, count: isOpen ? 0 : count, isOpen, isDenial, firstMs, lastMs });
       if (!checked.flowsWithSeveralLabelSets.has(flowId)) continue;
