@@ -59,8 +59,6 @@ export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<P
   const files = await readConfigs(confDir);
   const foreign = files.filter(({ name }) => !isOwn(name));
   if (foreign[0] === undefined) return { state: "empty" };
-  // Version 0.1.0 also copied Multus's configuration, which made Multus delegate to itself.
-  await editForeignConfigs(confDir, withoutNesting);
 
   const primary = foreign.find((file) => !isDelegating(file) && !isIstioCopy(file, foreign) && !leadsToGate(file.text));
   if (primary === undefined) {
@@ -250,23 +248,11 @@ function withoutDeletedCopy(config: unknown, files: readonly ConfigFile[]): unkn
 
 /** Returns a configuration or a list without the gate, at any depth. */
 function withoutGate(config: unknown): unknown {
-  const flat = withoutNesting(config);
-  if (!isObject(flat)) return flat;
-  const { delegates, plugins } = flat;
-  if (Array.isArray(delegates)) return { ...flat, delegates: delegates.map(withoutGate) };
-  if (!Array.isArray(plugins)) return flat;
-  return { ...flat, plugins: plugins.filter((plugin) => typeOf(plugin) !== GATE_PLUGIN).map(withoutGate) };
-}
-
-/** Returns a configuration or a list in which a plugin that delegates to itself has the innermost delegates. */
-function withoutNesting(config: unknown): unknown {
   if (!isObject(config)) return config;
-  const { delegates, plugins, type } = config;
-  if (Array.isArray(plugins)) return { ...config, plugins: plugins.map(withoutNesting) };
-  const delegate: unknown = Array.isArray(delegates) ? delegates[0] : undefined;
-  const inner: unknown = isObject(delegate) && Array.isArray(delegate["plugins"]) ? delegate["plugins"][0] : undefined;
-  if (!isObject(inner) || inner["type"] !== type || !Array.isArray(inner["delegates"])) return config;
-  return withoutNesting({ ...config, delegates: inner["delegates"] });
+  const { delegates, plugins } = config;
+  if (Array.isArray(delegates)) return { ...config, delegates: delegates.map(withoutGate) };
+  if (!Array.isArray(plugins)) return config;
+  return { ...config, plugins: plugins.filter((plugin) => typeOf(plugin) !== GATE_PLUGIN).map(withoutGate) };
 }
 
 function copyNameOf({ name }: ConfigFile): string {

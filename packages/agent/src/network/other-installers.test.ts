@@ -108,17 +108,11 @@ class Host {
   }
 }
 
-const RESTARTED_UNDER_010 = ["other", "0.1.0", "other", "0.1.0", "other", "0.1.0"];
+/** Istio has moved to the copy, but its entry is before the gate, which hides that move until Istio restarts. */
+const HIDDEN_MOVE = ["other", "copy", "other", "copy"];
 
-/** The sequences of events on the node before the upgrade. */
-const HISTORIES = [
-  [],
-  ["0.1.0"],
-  ["0.1.0", "other"],
-  ["0.1.0", "other", "0.1.0"],
-  ["other", "0.1.0"],
-  RESTARTED_UNDER_010,
-];
+/** The agent makes no copy of a file that has Istio's entry, but release 0.2.0 keeps one that it finds. */
+const ISTIO_HISTORIES = [[], ["other", "copy"], [...HIDDEN_MOVE, "other"]];
 
 /** `picked` is the file that a running installer took for the primary network. */
 interface Installer {
@@ -127,7 +121,7 @@ interface Installer {
   readonly isStatic?: boolean;
   /** Whether it writes a file of its own that sorts first, so that it reaches the gate only if it picked the copy. */
   readonly hasOwnFile?: boolean;
-  /** Replaces {@link HISTORIES}. */
+  /** The sequences of events on the node before the agent starts. The default is a new node. */
   readonly histories?: readonly string[][];
   /** Whether its pod can be replaced without `stop`. */
   readonly canLeaveFiles?: boolean;
@@ -180,8 +174,6 @@ function istio(followsFirst: boolean): Installer {
 /** With `istioOwnedCNIConfig`, Istio keeps its own copy of the first other file, and rewrites it until it sorts first. */
 const ISTIO_WITH_OWN_FILE: Installer = {
   type: "istio-cni",
-  // Version 0.1.0 kept Istio rewriting this file, so there is no settled state to upgrade from.
-  histories: [[]],
   hasOwnFile: true,
   canLeaveFiles: true,
   start: (host) => host.names().find((name) => name !== ISTIO_OWNED) ?? "",
@@ -200,12 +192,8 @@ const INSTALLERS: Record<string, Installer> = {
   "Multus's thin plugin": { ...multus(MULTUS, (host, picked) => ({ delegates: [host.read(picked)] })), isStatic: true },
   "Multus's thick plugin": THICK_MULTUS,
   "istio-cni with its own file": ISTIO_WITH_OWN_FILE,
-  "istio-cni": {
-    ...istio(false),
-    // Version 0.1.0 moved Istio's entry back before the gate, which hides the file that Istio picked until it restarts.
-    histories: HISTORIES.map((history) => (history === RESTARTED_UNDER_010 ? [...history, "other"] : history)),
-  },
-  "an older istio-cni": istio(true),
+  "istio-cni": { ...istio(false), histories: ISTIO_HISTORIES },
+  "an older istio-cni": { ...istio(true), histories: ISTIO_HISTORIES },
   "linkerd-cni": {
     type: "linkerd-cni",
     start: () => "",
@@ -220,16 +208,11 @@ const INSTALLERS: Record<string, Installer> = {
   },
 };
 
-/** One pass of version 0.1.0, which copied the first other file and deleted its other copies. */
-function passOfVersion010(host: Host): void {
-  const isCopy = (name: string): boolean => name.includes(GATE);
-  const source = host.names().find((name) => !isCopy(name)) ?? "";
-  const name = source.replace(/\.\w+$/, `-${GATE}.conflist`);
-  const original = host.read(source);
+/** Copies the primary network with all of its plugins, and appends the gate. */
+function copyPrimary(host: Host): void {
+  const original = host.read(PRIMARY);
   const gate = { type: GATE, gateFile: host.config.CNIGateFile };
-  const plugins = [...(original.plugins ?? [original]), gate];
-  host.write(name, { cniVersion: "0.3.1", name: original.name ?? "", plugins });
-  for (const other of host.names()) if (isCopy(other) && other !== name) rmSync(host.path(other));
+  host.write(COPY, { ...original, plugins: [...(original.plugins ?? []), gate] });
   writeFileSync(host.executable(GATE), "");
 }
 
@@ -259,7 +242,7 @@ function stateAfter(host: Host, installer: Installer, history: readonly string[]
   let picked: string | undefined;
   for (const step of history) {
     if (step === "other") picked = install(host, installer);
-    else passOfVersion010(host);
+    else copyPrimary(host);
     if (picked !== undefined) picked = installer.react?.(host, picked) ?? picked;
   }
   return { files: host.save(), picked, isEnabled: false, isGateCached: false };
@@ -337,7 +320,7 @@ describe("the gate beside another CNI installer", { timeout: 120_000 }, () => {
   for (const [title, installer] of Object.entries(INSTALLERS))
     test(`calls every plugin once in any order of events with ${title}`, async () => {
       const host = new Host(tempDirectory());
-      const { histories = HISTORIES } = installer;
+      const { histories = [[]] } = installer;
       const queue = histories.map((history) => ({
         state: stateAfter(host, installer, history),
         path: history,
@@ -380,9 +363,9 @@ describe("the gate beside another CNI installer", { timeout: 120_000 }, () => {
     assert.deepEqual(host.calls().slice(1), TEMPLATE.plugins);
   });
 
-  test("still calls Istio after an uninstall if version 0.1.0 has hidden that Istio picked the copy", async () => {
+  test("still calls Istio after an uninstall if the copy does not show that Istio picked it", async () => {
     const host = new Host(tempDirectory());
-    stateAfter(host, istio(false), RESTARTED_UNDER_010);
+    stateAfter(host, istio(false), HIDDEN_MOVE);
     await removeCniFiles(host.config);
     assert.deepEqual(
       host.calls().map(({ type }) => type),
