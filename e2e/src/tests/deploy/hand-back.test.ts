@@ -37,7 +37,7 @@ interface Rules {
 interface Case {
   /** What the tool deployed before the trial. Absent for a new policy. */
   readonly owned?: Rules;
-  readonly end: "confirm" | "confirm-0.1" | "rollback" | "deadline";
+  readonly end: "confirm" | "confirm-with-kubectl" | "rollback" | "deadline";
   /** The tool's next two deployments. */
   readonly next: readonly [Rules, Rules];
 }
@@ -53,11 +53,11 @@ const CASES: Readonly<Record<string, Case>> = {
   uncommitted: { owned: OLD, end: "confirm", next: [NO_INGRESS, NO_EGRESS] },
   "rolled-back": { owned: OLD, end: "rollback", next: [NO_INGRESS, NO_EGRESS] },
   expired: { owned: OLD, end: "deadline", next: [NO_EGRESS, NO_INGRESS] },
-  legacy: { owned: OLD, end: "confirm-0.1", next: [NO_INGRESS, NO_EGRESS] },
+  manual: { owned: OLD, end: "confirm-with-kubectl", next: [NO_INGRESS, NO_EGRESS] },
   "new-committed": { end: "confirm", next: [TRIED, NO_INGRESS] },
   "new-rolled-back": { end: "rollback", next: [TRIED, NO_EGRESS] },
   "new-expired": { end: "deadline", next: [TRIED, NO_EGRESS] },
-  "new-legacy": { end: "confirm-0.1", next: [TRIED, NO_EGRESS] },
+  "new-manual": { end: "confirm-with-kubectl", next: [TRIED, NO_EGRESS] },
 };
 
 const TOOLS = [
@@ -155,8 +155,8 @@ describe("handing a policy back", { skip: skipWithoutKube() }, () => {
     assert.deepEqual(stored.map(contentOf), items.map(contentOf));
   }
 
-  /** Release 0.1 removed the annotations, and left the owners as they were. */
-  async function confirmAsRelease01(items: readonly KubeObject[]): Promise<void> {
+  /** Removes the annotations, and leaves the owners as they are. */
+  async function confirmWithKubectl(items: readonly KubeObject[]): Promise<void> {
     const annotations = { [DEADLINE]: null, [PREVIOUS]: null };
     for (const item of items) await kube.admin.patch(item, { metadata: { annotations } });
   }
@@ -191,8 +191,8 @@ describe("handing a policy back", { skip: skipWithoutKube() }, () => {
       const pending = policies(namespace, "pending", TRIED);
       await bulrushctl(TRY, [...select(() => TRIED), ...pending]);
       await bringDeadlineForward(endingIn("deadline"));
-      await confirmAsRelease01(endingIn("confirm-0.1"));
-      await bulrushctl("confirm -f -", [...endingIn("confirm"), ...endingIn("confirm-0.1")]);
+      await confirmWithKubectl(endingIn("confirm-with-kubectl"));
+      await bulrushctl("confirm -f -", [...endingIn("confirm"), ...endingIn("confirm-with-kubectl")]);
       await bulrushctl("rollback -f -", endingIn("rollback"));
       const expectEvents = async (): Promise<void> => {
         const events = await run(kubectlBinary, ["get", "events", "--field-selector=reason=Reverted"]);

@@ -217,13 +217,18 @@ test("apply names the changes that a rollback keeps", async (t) => {
   assert.match(err, /a rollback keeps them: Tier new(,| and) StagedGlobalNetworkPolicy next\.\n/);
 });
 
-test("a draft's shared policy is written last and rolled back first", async (t) => {
+test("a draft's Calico policy is written last and rolled back first", async (t) => {
   const { run, tryOut } = setUp(t);
   const labels = { "app.kubernetes.io/created-by": "bulrush-suggest" };
   const header = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", spec: { podSelector: {} } };
-  const items = ["cart", "shared-dns", "web"].map((name) => ({ ...header, metadata: { name, labels } }));
+  const calico = { ...header, apiVersion: "projectcalico.org/v3", spec: { selector: "all()" } };
+  const items = [
+    { ...header, metadata: { name: "cart", labels } },
+    { ...calico, metadata: { name: "cart-domains", labels } },
+    { ...header, metadata: { name: "web", labels } },
+  ];
   const names = ({ out }: { out: string }) => out.match(/[\w-]+(?= )/g);
   const applied = await tryOut(JSON.stringify({ apiVersion: "v1", kind: "List", items }));
-  assert.deepEqual(names(applied), ["cart", "web", "shared-dns"]);
-  assert.deepEqual(names(await run("rollback")), ["shared-dns", "cart", "web"]);
+  assert.deepEqual(names(applied), ["cart", "web", "cart-domains"]);
+  assert.deepEqual(names(await run("rollback")), ["cart-domains", "cart", "web"]);
 });

@@ -122,7 +122,7 @@ export async function removeDeadline(
   return retryConflicts<Action>(async () => {
     const stored = await writer.get(idOf(seen), signal);
     if (!stored || !isEquivalent(stored.resource, seen.resource)) throw inputError("Another write has just changed it");
-    // Bulrush may also own the fields of a policy without a deadline, such as one that release 0.1 confirmed.
+    // Bulrush may also own the fields of a policy without a deadline, such as one that was confirmed with kubectl.
     if (writer.confirm) await writer.confirm(idOf(stored), stored.revision, signal);
     else if (isPending) await writer.update(withRollback(stored.resource, undefined), stored.revision, signal);
     return isPending ? "confirmed" : "unchanged";

@@ -1,7 +1,4 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { startTestManager } from "@bulrush/manager/testing";
 import type { IsolationView } from "@bulrush/proto/admin";
@@ -75,19 +72,12 @@ test("status shows the isolated workloads of each namespace, the most open first
   assert.match(await status("-owide"), /^closed +1 +1 +1$/m);
 });
 
-test("isolation is unknown, and status succeeds, if the manager is absent, older or not in sync", async (t) => {
+test("isolation is unknown, and status succeeds, if the manager is absent or not in sync", async (t) => {
   const typha = await runTypha(t);
   typha.connectAgent("node-a");
-  const older = createServer(({ url }, response) => {
-    if (url === "/api/v1/manager") response.end(JSON.stringify({ version: "0.1.0", storage: "SQLite", problems: [] }));
-    else response.writeHead(404).end();
-  }).listen(0, "127.0.0.1");
-  t.after(() => void older.close());
-  await once(older, "listening");
   const loading = startTestManager(t, {}, { MANAGER_TYPHAADDR: "127.0.0.1:1" });
   for (const [port, reason] of [
     [1, "no manager responds"],
-    [(older.address() as AddressInfo).port, "upgrade the manager"],
     [(await loading.apiListening)?.port, "not in sync"],
   ]) {
     const argv = ["status", "--wait", "--admin", typha.admin];

@@ -16,9 +16,7 @@ export async function readIsolation(manager: AdminClient | undefined): Promise<I
   if (manager === undefined) return { view: null, reason: "no manager responds" };
   const read = async (): Promise<Isolation> => {
     const response = await manager.open(ROUTES.isolation.url);
-    if (response.statusCode !== 404) return { view: await readJson<IsolationView>(response) };
-    response.resume();
-    return { view: null, reason: "upgrade the manager to see it" };
+    return { view: await readJson<IsolationView>(response) };
   };
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   return abortable(read(), signal).catch((error: unknown) => ({

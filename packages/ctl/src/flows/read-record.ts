@@ -108,11 +108,7 @@ function assumeInPeriod(flow: RecordedFlow): RecordedFlow {
 
 /** Returns the warnings about a young or lost record. With --since, such time is a gap instead. */
 export function defaultPeriodWarnings(record: Omit<SavedRecord, "flows">, args: Arguments): string[] {
-  const sinceMs = timeOption(args, "since");
-  if (sinceMs === undefined) return recordWarnings(record);
-  const isOfEarlierRelease = record.recordStartMs === undefined && !args.has("flows");
-  if (!isOfEarlierRelease || record.fromMs <= sinceMs) return [];
-  return ["The record began after --since. A manager of release 0.1 does not count that time as a gap"];
+  return args.has("since") ? [] : recordWarnings(record);
 }
 
 /** Returns a sentence that says up to when the counts are complete, or nothing if they all are. */

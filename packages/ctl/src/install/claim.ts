@@ -12,8 +12,8 @@ import { connect, FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
 const NAME = "bulrush-manager";
 const DEFAULT_SIZE = "10Gi";
 /**
- * Version 0.1 had the claim in its manifest. Once the chart no longer renders it, Helm and Argo CD delete the claim of that
- * name unless the live object has these annotations, even if the hook has only just created it.
+ * An earlier revision can have the claim in its manifest. Once the chart no longer renders it, Helm and Argo CD delete the
+ * claim of that name unless the live object has these annotations, even if the hook has only just created it.
  */
 const KEEP = {
   "helm.sh/resource-policy": "keep",

@@ -14,11 +14,10 @@ export function groupByDependencyOrder(resources: readonly Resource[]): readonly
 
 /**
  * The first policy that selects a pod isolates it, so a pod with several policies lacks some rules between two writes
- * in any order. It lacks the fewest if its own policy comes first. Only the drafts of release 0.1 have shared policies.
+ * in any order. It lacks the fewest if a draft's Kubernetes policy comes before its Calico policy.
  */
 function rankOf(resource: Resource): number {
   if (resource.kind === "Namespace") return 0;
   if (REFERENCED_KINDS.includes(resource.kind)) return 1;
-  if (!isDraft(resource)) return 2;
-  return /\bshared\b/.test(resource.metadata.name) ? 4 : isCalicoVersion(resource.apiVersion) ? 3 : 2;
+  return isDraft(resource) && isCalicoVersion(resource.apiVersion) ? 3 : 2;
 }

@@ -1,7 +1,8 @@
 /**
- * Bulrush 0.1 stored `autoCreate` and ignored it. If an upgrade made host endpoints appear, a global policy that selects
- * `all()` could cut off every node. Initialization sees the datastore before the new release enforces it, so it decides
- * once whether `autoCreate` is safe to honor, and records that where no deployment tool overwrites it.
+ * A datastore can have an `autoCreate` that nothing has acted on, as when Calico's controller did not run. If host
+ * endpoints then appeared, a global policy that selects `all()` could cut off every node. Initialization sees the
+ * datastore before Bulrush enforces it, so it decides once whether `autoCreate` is safe to honor, and records that where
+ * no deployment tool overwrites it.
  */
 import type { ResourceId } from "@bulrush/convert";
 import {

@@ -18,7 +18,7 @@ export interface SyncerKind {
   readonly isDispensable?: true;
 }
 
-/** Roles that were written for Bulrush 0.1 do not cover this kind. It has no key in the stream. */
+/** Only automatic host endpoints need this kind, so a custom role may omit it. It has no key in the stream. */
 const CONTROLLERS: SyncerKind = {
   kind: "KubeControllersConfiguration",
   convert: convertControllersConfiguration,

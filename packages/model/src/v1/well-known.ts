@@ -30,7 +30,7 @@ export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresse
 
 /**
  * The annotation that Bulrush sets on a workload endpoint whose addresses were removed because something else has or
- * claims one, unless it is "disputed". Other nodes may take the pod for that rival. Typha 0.1 does not set it.
+ * claims one, unless it is "disputed". Other nodes may take the pod for that rival.
  */
 export const CONTESTED_ADDRESSES_ANNOTATION = "bulrush.io/contested-addresses";
 

@@ -84,18 +84,6 @@ test("compareWith() lets other work run after a large value, and still compares 
   assert.deepEqual([sequence, differing, cache.head.sequence], [before, [], before + 1]);
 });
 
-test("compareWith() ignores submitted annotations that no stream has, but not those that agents read", async () => {
-  const cache = emptyCache();
-  const path = "/calico/resources/v3/projectcalico.org/nodes/node-a";
-  cache.publish({ updates: [{ ...settingUpdate("node=1@1"), path, value: STORED } as unknown as Update], nowMs: 1 });
-  const differing = async (annotations: object): Promise<readonly string[]> => {
-    const kvs = [{ path, includes: { metadata: { name: "node-a", annotations } } }];
-    return (await compareWith(cache, { syncer: "felix", kvs })).differing;
-  };
-  assert.deepEqual(await differing({ "example.com/owner": "shop" }), []);
-  assert.deepEqual(await differing({ "projectcalico.org/BulrushNetworking": "BGP" }), [path]);
-});
-
 test("compareWith() lists a resource that has text or a list in place of an object", async () => {
   const cache = emptyCache();
   const path = "/calico/resources/v3/projectcalico.org/nodes/node-a";

@@ -1,6 +1,5 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { passThrough } from "@bulrush/convert";
-import { isObject, parseKey, plainValue, type Policy, type Resource, type Value } from "@bulrush/model";
+import { isObject, parseKey, plainValue, type Policy, type Value } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { ComparedKV, CompareRequest, CompareResponse } from "@bulrush/proto/admin";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -45,20 +44,8 @@ function formsOf(path: string, value: unknown, nowMs: number): unknown[] {
 }
 
 function matches(kv: ComparedKV, cached: unknown): boolean {
-  if ("includes" in kv)
-    return cached !== undefined && isSubset(sentParts(kv.path, kv.includes), plainValue(cached as Value));
+  if ("includes" in kv) return cached !== undefined && isSubset(kv.includes, plainValue(cached as Value));
   return kv.hash === (cached === undefined ? null : hashOf(kv.path, cached));
-}
-
-/** Drops the parts of a resource that no stream has, such as most annotations. bulrushctl 0.1.0 submits them. */
-function sentParts(path: string, resource: unknown): unknown {
-  const key = parseKey(path);
-  if (key?.type !== "Resource" || !isObject(resource) || !isObject(resource["metadata"])) return resource;
-  // `passThrough` expects a validated resource. It would split a long text or list into millions of entries.
-  const parts = [resource["metadata"]["annotations"], resource["spec"], resource["status"]];
-  if (!parts.every((part) => isObject(part ?? {}))) return resource;
-  const [sent] = passThrough(resource as unknown as Resource, key);
-  return sent?.value;
 }
 
 /** `wait` sends the same request until it succeeds, and hashing a large blocklist takes most of a second. */

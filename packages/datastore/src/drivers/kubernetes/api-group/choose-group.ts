@@ -78,7 +78,7 @@ export function lockedGroupInUse(
   return isLockedAlone ? recorded : undefined;
 }
 
-/** Returns the group that was in use last. Without a record, it is the one that Calico and Bulrush 0.1.0 read. */
+/** Returns the group that was in use last. Without a record, it is the one that Calico reads. */
 export function recordedGroup({ [CALICO_CRD_V1]: v1, [CALICO_V3]: v3 }: BothGroups): CalicoGroupVersion {
   if (v3.inUseSinceMs === undefined) return CALICO_CRD_V1;
   // Equal records mean that one ClusterInformation was copied from the other. The older one is the original.

@@ -57,7 +57,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "the old group was unlocked after a migration": { v1: RECORDED, v3: MIGRATED, want: [V3, V1] },
   "both are ready and one is recorded": { v1: READY, v3: RECORDED, want: [V3, V1] },
   "the record was copied": { v1: information(true, RECORD, 2022), v3: RECORDED, want: [V3, V1] },
-  "0.1.0 initialized both": { v1: information(true, {}, 2022), v3: READY, want: [V1, V3] },
+  "both initialized without a record": { v1: information(true, {}, 2022), v3: READY, want: [V1, V3] },
   "both are ready while a process runs": { v1: READY, v3: READY, previous: V3, want: [V3, V1] },
   "Calico's API server runs": { v1: FORBIDDEN, v3: FORBIDDEN, responses: AGGREGATED, want: [V1] },
   "Calico's API server is down": { v1: READY, v3: DOWN, responses: { [`/apis/${V3}`]: DOWN }, want: [V1] },
