@@ -31,7 +31,7 @@ rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [tiers]
     verbs: [get, create]
-  # Finds out whether an earlier release ignored autoCreate.
+  # Finds out whether autoCreate is safe to honor.
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [kubecontrollersconfigurations]
     resourceNames: [default]

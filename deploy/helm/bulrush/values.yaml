@@ -192,9 +192,6 @@ manager:
   webhookToken: ""
   # PEM. If set, you provide the Secrets bulrush-manager-webhook-certs and bulrush-manager-webhook-token.
   webhookCaBundle: ""
-  # Serve uploads with Typha's certificate, which agents of release 0.1 require. A compromised manager can then pose as
-  # Typha, so the hardened profile refuses this. See docs/how-to/upgrade.md#upgrade-from-01.
-  useTyphaCertificate: false
   # DEBUG, INFO, WARNING, ERROR or FATAL.
   logLevel: INFO
   # Other settings, as environment variables. An entry replaces the chart's entry of the same name.

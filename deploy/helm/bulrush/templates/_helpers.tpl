@@ -183,7 +183,7 @@ readinessProbe:
       {{- end }}
 {{- end }}
 
-{{/* Non-empty with the hardened profile, which is recognized by two values that it has set since 0.1.0. */}}
+{{/* Non-empty with the hardened profile, which is recognized by two of its values. */}}
 {{- define "bulrush.isHardened" -}}
 {{ if and .Values.agent.terminateDeniedConnections .Values.admissionPolicies.mirrorPodConsent }}true{{ end }}
 {{- end }}

@@ -30,7 +30,7 @@ advise:
 {{- define "bulrush.webhook.failsClosed" -}}
 {{- $failClosed := .Values.webhook.failClosed }}
 {{- if kindIs "invalid" $failClosed }}
-  {{- /* An upgrade reuses the hardened values of 0.1.0, which lack this value. */}}
+  {{- /* The hardened values that an upgrade reuses can lack this value. */}}
   {{- $failClosed = include "bulrush.isHardened" . }}
 {{- end }}
 {{- if $failClosed }}true{{ end }}

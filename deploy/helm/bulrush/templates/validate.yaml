@@ -16,9 +16,6 @@
 {{- if and .Values.webhook.token (eq (toString .Values.webhook.token) (toString .Values.manager.webhookToken)) }}
   {{- fail "manager.webhookToken must differ from webhook.token" }}
 {{- end }}
-{{- if and .Values.manager.useTyphaCertificate (include "bulrush.isHardened" .) }}
-  {{- fail "manager.useTyphaCertificate lets the manager pose as Typha, so it cannot be combined with the hardened profile (agent.terminateDeniedConnections and admissionPolicies.mirrorPodConsent)" }}
-{{- end }}
 
 {{- $mode := include "bulrush.networking" . }}
 {{- $networking := eq $mode "bgp" | ternary "networking.mode=bgp" "networking.enabled" }}

@@ -279,7 +279,7 @@ test("only startupTaint.enabled lets the agent, and no hook, patch Nodes", async
   for (const [value, isEnabled] of [
     ["startupTaint.enabled=true", true],
     ["startupTaint.enabled=false", false],
-    // The values that an upgrade from 0.1.0 reuses.
+    // The values that an upgrade can reuse.
     ["startupTaint=null", false],
   ] as const) {
     const objects = await render([`--set=networking.enabled=true,${value}`]);
@@ -384,7 +384,7 @@ test("both webhooks fail open, and only the manager's sees deletions", async () 
   }
 });
 
-test("only the hardened profile requires validation, also with the values that an upgrade from 0.1.0 reuses", async () => {
+test("only the hardened profile requires validation, also with the values that an upgrade can reuse", async () => {
   const isRequired = async (...args: string[]): Promise<boolean> =>
     JSON.stringify(await render(args)).includes("require-validation.bulrush.io");
   const reused = "--set=agent.terminateDeniedConnections=true,admissionPolicies.mirrorPodConsent=true";
@@ -393,23 +393,10 @@ test("only the hardened profile requires validation, also with the values that a
   assert.equal(await isRequired(reused, "--set=webhook.failClosed=false"), false);
 });
 
-test("manager.useTyphaCertificate gives the manager Typha's certificate, and none of its webhook's Secrets", async () => {
-  const pems = [
-    ...["typha.cert", "typha.caBundle", "node.cert"].map((field) => `certs.${field}=-----BEGIN CERTIFICATE-----`),
-    ...["typha.key", "node.key"].map((field) => `certs.${field}=-----BEGIN PRIVATE KEY-----`),
-  ].join();
-  for (const from of ["generated", "cert-manager", "existing", `values,${pems}`]) {
-    const objects = await render([`--set=manager.useTyphaCertificate=true,certs.from=${from}`]);
-    const { volumes = [] } = podsOf(objects).get("bulrush-manager") ?? {};
-    assert.equal(volumes.find(({ name }) => name === "tls")?.secret?.secretName, "typha-certs", from);
-    const shared = secretsOf(objects, "bulrush-manager").intersection(secretsOf(objects, "calico-typha"));
-    assert.deepEqual(shared, new Set(["typha-certs"]), from);
-  }
-});
-
-test("the hardened profile refuses manager.useTyphaCertificate", async () => {
-  const args = [`--values=${join(CHART, "values/hardened.yaml")}`, "--set=manager.useTyphaCertificate=true"];
-  await assert.rejects(render(args), /manager.useTyphaCertificate.*hardened profile/);
+test("accepts and ignores removed values, which an upgrade can reuse", async () => {
+  const removed = "--set=manager.useTyphaCertificate=true,typha.autoscaler.enabled=true";
+  for (const profile of [[], [`--values=${join(CHART, "values/hardened.yaml")}`]])
+    assert.deepEqual(await render([...profile, removed]), await render(profile));
 });
 
 test("refuses as a hostPort every port that a pod of the release declares or is probed at, except the servers' metrics", async () => {
@@ -449,7 +436,7 @@ test("the hooks may write only Bulrush's CRDs and DaemonSet", async () => {
   assert.deepEqual(namesFor("Role", "bulrush-cleanup", "daemonsets"), [["bulrush-node-cleanup"]]);
 });
 
-test("the hardened profile always fails closed, also with the values that an upgrade from 0.1.0 reuses", async () => {
+test("the hardened profile always fails closed, also with the values that an upgrade can reuse", async () => {
   const failsClosed = async (...args: string[]): Promise<boolean> =>
     JSON.stringify(find(await render(args), "DaemonSet", "bulrush-agent")).includes("FELIX_ALWAYSFAILCLOSED");
   const reused =
@@ -581,8 +568,7 @@ test("Typha may scale only its own Deployment, and only without typha.replicas",
     resourceNames: ["calico-typha"],
     verbs: ["get", "update"],
   };
-  // An upgrade from 0.1 may reuse the autoscaler's value.
-  assert.deepEqual(await scaling("nodeCount=600,typha.autoscaler.enabled=true"), [undefined, "calico-typha", [rule]]);
+  assert.deepEqual(await scaling("nodeCount=600"), [undefined, "calico-typha", [rule]]);
   assert.deepEqual(await scaling("typha.replicas=2"), [2, undefined, []]);
 });
 

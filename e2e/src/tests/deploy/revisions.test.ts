@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
+import { EARLIER } from "../../harness/earlier-release.ts";
 import { kubeBinaries, skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -16,7 +17,6 @@ import { helm3Binary, helmBinary, kubectlBinary, kubernetesDirectory } from "../
 import { CHART, find, parseObjects, render } from "./chart.ts";
 import { runHook, withHooks } from "./run-hook.ts";
 
-const VERSION_0_1 = "e0c904f0";
 const namespace = "kube-system";
 const QUICK = "--set=admissionPolicies.enabled=false,cleanupOnUninstall=false";
 const CLAIM = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "bulrush-manager", namespace } };
@@ -165,26 +165,48 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       await assertNoDrift();
     });
 
-    for (const revisions of [1, 2])
-      test(`an upgrade from revision ${revisions} of 0.1.0 keeps the volume, and can be rolled back`, async (t) => {
+    /** Installs the earlier release in two revisions. Unless `owner` is "hook", the second has the claim in its manifest. */
+    async function installEarlier(owner: string): Promise<void> {
+      await kubectl("delete", "pvc", "--all");
+      const args = [
+        "upgrade",
+        "--install",
+        "bulrush",
+        await chartOf(EARLIER.commit),
+        QUICK,
+        "--set=skipPreflight=true",
+      ];
+      await helm(...args);
+      if (owner !== "hook") {
+        const annotations = { "meta.helm.sh/release-name": "bulrush", "meta.helm.sh/release-namespace": namespace };
+        await kube.admin.patch(CLAIM, {
+          metadata: { annotations, labels: { "app.kubernetes.io/managed-by": "Helm" } },
+        });
+        await kubectl("annotate", "--overwrite", "deployment/bulrush-manager", `bulrush.io/claim-owner=${owner}`);
+      }
+      await run(binary, ...args, "--no-hooks");
+      const manifest = parseObjects(await run(binary, "get", "manifest", "bulrush"));
+      const hasClaim = manifest.some(({ kind }) => kind === CLAIM.kind);
+      assert.equal(hasClaim, owner !== "hook");
+    }
+
+    // Only a release without server-side apply can own the claim.
+    const isHelm3 = binary === helm3Binary;
+    for (const owner of isHelm3 ? ["hook", "release", "release-without-class"] : ["hook"])
+      test(`an upgrade from ${EARLIER.version} and its rollback keep a volume whose owner is "${owner}"`, async (t) => {
         t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
-        await kubectl("delete", "pvc", "--all");
-        const earlier = await chartOf(VERSION_0_1);
-        for (let count = 0; count < revisions; count++)
-          await run(binary, "upgrade", "--install", "bulrush", earlier, QUICK, "--no-hooks");
+        await installEarlier(owner);
         const uid = await claimUid();
         assert.ok(uid);
-        await deploy();
+        await deploy("--reuse-values");
         await deploy("--no-hooks");
-        await run(binary, "rollback", "bulrush", String(revisions), "--no-hooks");
+        await run(binary, "rollback", "bulrush", "2", "--no-hooks");
         assert.equal(await claimUid(), uid);
-        await kubectl("get", "lease/bulrush-manager");
       });
 
-    test("an upgrade from 0.1.0 replaces a deleted claim once it is gone", async (t) => {
+    test("an upgrade replaces a deleted claim once it is gone", async (t) => {
       t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
-      await kubectl("delete", "pvc", "--all");
-      await run(binary, "install", "bulrush", await chartOf(VERSION_0_1), QUICK, "--no-hooks");
+      await installEarlier(isHelm3 ? "release" : "hook");
       await kube.admin.patch(CLAIM, { metadata: { finalizers: ["example.com/in-use"] } });
       await kubectl("delete", "pvc/bulrush-manager", "--wait=false");
       const objects = await render([QUICK, "--set=manager.storage.type=volume"]);
@@ -198,7 +220,7 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       assert.ok(await claimUid());
     });
 
-    test("a sync without Helm keeps Argo CD from pruning the claim of 0.1.0", async () => {
+    test("a sync without Helm keeps Argo CD from pruning the claim", async () => {
       const objects = await render([QUICK, `--values=${join(CHART, "values/gitops.yaml")}`]);
       assert.ok(!objects.some(({ kind }) => kind === "Lease" || kind === CLAIM.kind));
       const { code, output } = await runHook(kube, objects, "bulrush-initialize");

@@ -20,7 +20,6 @@ import { runHook, withHooks } from "./run-hook.ts";
 
 /** The release name 456 and the namespace 123 would parse as numbers if a template left them unquoted. */
 const [RELEASE, NAMESPACE] = ["456", "123"];
-/** The generated objects that release 0.1 lacks. */
 const MANAGER_OBJECTS = ["certs", "webhook-certs", "webhook-token"]
   .map((name) => `secret/bulrush-manager-${name}`)
   .concat("configmap/bulrush-manager-ca");
@@ -76,7 +75,7 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
         const owners = await kubectl("get", ...GENERATED, "-o=jsonpath={..ownerReferences[*].name}");
         assert.deepEqual(owners.split(" "), Array<string>(GENERATED.length).fill("bulrush-typha"));
 
-        // As in an upgrade from 0.1, the manager's objects are added without the key of Typha's CA.
+        // The manager's objects are replaced without the key of Typha's CA.
         const typhaFiles = (): Promise<string> =>
           kubectl("get", ...GENERATED.filter((id) => !MANAGER_OBJECTS.includes(id)), "-o=jsonpath={..data}");
         const original = await typhaFiles();

@@ -114,7 +114,7 @@ resources:
 {{- end }}
 {{- $alwaysFailClosed := .Values.agent.alwaysFailClosed }}
 {{- if kindIs "invalid" $alwaysFailClosed }}
-{{- /* An upgrade reuses the hardened values of 0.1.0, which lack this value. */}}
+{{- /* The hardened values that an upgrade reuses can lack this value. */}}
 {{- $alwaysFailClosed = and .Values.agent.terminateDeniedConnections .Values.admissionPolicies.mirrorPodConsent }}
 {{- end }}
 {{- if $alwaysFailClosed }}

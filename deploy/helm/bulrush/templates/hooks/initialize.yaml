@@ -11,7 +11,7 @@ would add a second API group next to the one that holds Calico's policies.
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [tiers]
   verbs: [get, create]
-# Finds out whether an earlier release ignored autoCreate.
+# Finds out whether autoCreate is safe to honor.
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [kubecontrollersconfigurations]
   resourceNames: [default]

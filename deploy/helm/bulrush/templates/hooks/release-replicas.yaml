@@ -6,7 +6,7 @@ right to patch the Deployment, so it runs only when an owner could cause a reset
 {{- $isAuto := include "bulrush.typha.scalesItself" . }}
 {{- $events := list }}
 {{- if not (include "bulrush.seesCluster" .) }}
-  {{- /* For Argo CD. Version 0.1 derived a count from nodeCount. */}}
+  {{- /* For Argo CD, whose previous sync may have stated a count. */}}
   {{- if and $isAuto (int .Values.nodeCount) }}{{ $events = list "pre-upgrade" }}{{ end }}
 {{- else if and $live.isApplied $isAuto (include "bulrush.typha.replicas" .) }}
   {{- /* This revision repeats the current count. Once Helm no longer owns it, the next revision can omit it. */}}

@@ -20,22 +20,16 @@ the record. It resolves to ephemeral in "helm template", which cannot see the cl
 {{/*
 What manages the claim. Its class and size cannot be rolled back, so that is normally "hook".
 
-Version 0.1 had the claim in its manifest. Without server-side apply, Helm can roll back to such a revision only from one
-that has the claim too, and that states its class only if the target does. Such a release therefore keeps the claim, as
-"release" or "release-without-class", until the claim is deleted.
+A revision of 0.2.0 can have the claim in its manifest, and then records "release" or "release-without-class". Helm 3 can
+roll back to such a revision only from one that has the claim too, and that states its class only if the target does.
+The release therefore keeps the recorded owner until the claim is deleted.
 */}}
 {{- define "bulrush.manager.claimOwner" -}}
-{{- $installed := dig "metadata" "annotations" dict (lookup "apps/v1" "Deployment" .Release.Namespace "bulrush-manager") }}
-{{- $claim := (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager").metadata | default dict }}
-{{- $fields := toJson $claim.managedFields }}
-{{- if not (dig "annotations" "meta.helm.sh/release-name" "" $claim) }}hook
-{{- else if hasKey $installed "bulrush.io/claim-owner" }}{{ get $installed "bulrush.io/claim-owner" }}
-{{- else if or (ne (get $installed "bulrush.io/storage") "volume") (contains `"operation":"Apply"` $fields) }}hook
-{{- else }}
-  {{- /* Version 0.1 left a default class out of only the revision that created the claim. */}}
-  {{- $installedAt := dig "metadata" "creationTimestamp" "" (lookup "v1" "ServiceAccount" .Release.Namespace "bulrush-manager") }}
-  {{- $followsCreation := and (eq .Release.Revision 2) (ge $claim.creationTimestamp $installedAt) }}
-  {{- and $followsCreation (not (contains "f:storageClassName" $fields)) | ternary "release-without-class" "release" }}
+{{- $deployment := lookup "apps/v1" "Deployment" .Release.Namespace "bulrush-manager" }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager" }}
+{{- if dig "metadata" "annotations" "meta.helm.sh/release-name" "" $claim }}
+  {{- dig "metadata" "annotations" "bulrush.io/claim-owner" "hook" $deployment }}
+{{- else }}hook
 {{- end }}
 {{- end }}
 

@@ -1,4 +1,4 @@
-{{- /* Only for a claim that version 0.1 created: see bulrush.manager.claimOwner. Otherwise, the initialize hook creates it. */ -}}
+{{- /* Only for a claim that the release already owns: see bulrush.manager.claimOwner. Otherwise, the initialize hook creates it. */ -}}
 {{- $owner := include "bulrush.manager.claimOwner" . }}
 {{- if ne $owner "hook" }}
 {{- $storage := .Values.manager.storage }}

@@ -88,7 +88,7 @@ spec:
             {{- end }}
       volumes:
         - name: tls
-          secret: {secretName: {{ if $manager.useTyphaCertificate }}typha-certs{{ else }}bulrush-manager-certs{{ end }}, defaultMode: 288} # 0440
+          secret: {secretName: bulrush-manager-certs, defaultMode: 288} # 0440
         {{- include "bulrush.tlsVolume" (list . "node-certs") | replace "- name: tls" "- name: client-tls" | nindent 8 }}
         {{- include "bulrush.tokenVolume" (dict "token" "bulrush-admin" "typha" "bulrush-typha") | nindent 8 }}
         {{- if $hasWebhook }}

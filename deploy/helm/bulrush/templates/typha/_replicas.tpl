@@ -13,8 +13,6 @@ The installed Deployment, as YAML. Empty if there is none.
 {{- define "bulrush.typha.live" -}}
 {{- with lookup "apps/v1" "Deployment" .Release.Namespace "calico-typha" }}
   {{- $hadCount := not (dig "metadata" "annotations" "bulrush.io/replicas-omitted" "" .) }}
-  {{- /* Version 0.1 omitted the count if it ran this autoscaler. */}}
-  {{- if lookup "apps/v1" "Deployment" $.Release.Namespace "calico-typha-autoscaler" }}{{ $hadCount = false }}{{ end }}
   {{- $live := dict "replicas" .spec.replicas "wouldReset" $hadCount }}
   {{- $canApply := not (hasPrefix "v3" $.Capabilities.HelmVersion.Version) }}
   {{- range .metadata.managedFields }}
