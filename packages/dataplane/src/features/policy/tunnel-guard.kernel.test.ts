@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { closing } from "@bulrush/base";
+import { openConntrack } from "@bulrush/netlink";
 import { LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
@@ -420,6 +422,8 @@ kernelTests(import.meta.filename, () => {
     ]);
     await lab.start(NODES, { TerminateDeniedConnections: "true" });
     await waitFor("the denied flows are gone", async () => (await denied()).length === 0);
-    assert.match(lab.run("cat /proc/net/nf_conntrack"), /src=192\.168\.7\.2 dst=192\.168\.7\.1 sport=\d+ dport=8472/);
+    using conntrack = closing(openConntrack());
+    const tunnelFlows = conntrack.flows().filter(({ original }) => original.destinationPort === 8472);
+    assert.ok(tunnelFlows.some(({ original }) => original.source === elm && original.destination === oak));
   });
 });
