@@ -378,8 +378,16 @@ const NETWORKING = settings(
     DeviceRouteSourceAddressIPv6: { type: felix.address(6), doc: "Preferred source address of IPv6 workload routes." },
     IPv4NormalRoutePriority: { type: felix.routePriority, default: 1024, doc: "Metric of IPv4 workload routes." },
     IPv6NormalRoutePriority: { type: felix.routePriority, default: 1024, doc: "Metric of IPv6 workload routes." },
-    NftablesRefreshInterval: { type: seconds(), default: 180, doc: "Resync interval of nftables; 0 disables it." },
-    IpsetsRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of IP sets; 0 disables it." },
+    NftablesRefreshInterval: {
+      type: felix.secondsOrAuto,
+      default: "auto",
+      doc: "Resync interval of nftables. Changes that the kernel reports are repaired at once, so `auto` resyncs hourly, or every 90 s after a failure.",
+    },
+    IpsetsRefreshInterval: {
+      type: felix.secondsOrAuto,
+      default: "auto",
+      doc: "Like `NftablesRefreshInterval`, because one resync covers rules and IP sets. The shorter explicit interval applies. Set both to 0 to disable the resync.",
+    },
     RouteRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of routes; 0 disables it." },
     InterfaceRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of interfaces; 0 disables it." },
   },

@@ -13,7 +13,7 @@ import {
 } from "../field.ts";
 import { invalid } from "../invalid-value.ts";
 import type { SettingType } from "../setting.ts";
-import { int, listOf, matching, oneOf, optional, refine, stringType, text } from "../types.ts";
+import { int, listOf, matching, oneOf, optional, refine, stringType, text, seconds } from "../types.ts";
 
 const UINT32_MAX = 0xffff_ffff;
 /** Routing tables in all ranges together. A setting with more is invalid. */
@@ -216,3 +216,10 @@ export const dnsServer = refine(
   (server) => parseAddress(server) !== undefined || /^k8s-service:[a-z0-9-]+\/[a-z0-9-]+$/.test(server),
   "is neither an IP address nor k8s-service:NAMESPACE/NAME",
 );
+
+/** An interval in seconds, or "auto" to let the agent choose. A FelixConfiguration omits its field for that. */
+export const secondsOrAuto: SettingType<number | "auto"> = {
+  ...seconds(),
+  label: "seconds or auto",
+  parse: (input, context) => (input.toLowerCase() === "auto" ? "auto" : seconds().parse(input, context)),
+};

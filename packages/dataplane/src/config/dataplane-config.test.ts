@@ -13,10 +13,7 @@ describe("dataplaneConfig()", () => {
     assert.equal(config.VXLANPort, 4789);
     assert.equal(config.DeviceRouteProtocol, 3);
     assert.deepEqual(config.routePriority, { 4: 1024, 6: 1024 });
-    assert.deepEqual(
-      [config.nftablesRefreshMs, config.ipsetsRefreshMs, config.routeRefreshMs],
-      [180_000, 90_000, 90_000],
-    );
+    assert.deepEqual([config.nftablesRefreshMs, config.routeRefreshMs], [undefined, 90_000]);
     assert.equal(config.LogPrefix, "calico-packet");
     assert.equal(config.LogActionRateLimit, undefined);
     assert.deepEqual(config.marks, {

@@ -1,3 +1,4 @@
+import { minOf } from "@bulrush/base";
 import { FELIX_TABLE, type FelixConfig, isStandalone } from "@bulrush/config";
 import type { MissingFeatures } from "./kernel-features.ts";
 
@@ -97,8 +98,8 @@ export function dataplaneConfig(settings: FelixConfig) {
     wireguardDevice: byFamily(settings.WireguardInterfaceName, settings.WireguardInterfaceNameV6),
     wireguardTables: wireguardTables(settings),
     wireguardKeepaliveSeconds: Math.max(0, Math.round(settings.WireguardPersistentKeepAlive)),
-    nftablesRefreshMs: toMs(settings.NftablesRefreshInterval),
-    ipsetsRefreshMs: toMs(settings.IpsetsRefreshInterval),
+    /** Undefined for "auto". */
+    nftablesRefreshMs: nftablesRefreshMs(settings),
     routeRefreshMs: toMs(settings.RouteRefreshInterval),
     interfaceRefreshMs: toMs(settings.InterfaceRefreshInterval),
   };
@@ -111,6 +112,14 @@ function byFamily<T>(ipv4: T, ipv6: T): Readonly<Record<4 | 6, T>> {
 
 function toMs(seconds: number): number {
   return Math.max(0, seconds * 1000);
+}
+
+/** One dump reads both chains and IP sets, so the shorter interval applies, and it takes both settings to disable it. */
+function nftablesRefreshMs({ IpsetsRefreshInterval, NftablesRefreshInterval }: FelixConfig): number | undefined {
+  const intervals = [NftablesRefreshInterval, IpsetsRefreshInterval];
+  const enabled = intervals.filter((seconds): seconds is number => seconds !== "auto" && seconds > 0);
+  if (enabled.length > 0) return toMs(minOf(enabled));
+  return intervals.includes("auto") ? undefined : 0;
 }
 
 /** Returns WireGuard's IPv4 and IPv6 routing tables: the first two configured, unreserved tables, or else 1 and 2. */

@@ -23,8 +23,10 @@ export interface InterfaceMonitorOptions {
   readonly onEventsLost: () => void;
   /** Called immediately, without debouncing, when a route changes or an interface loses an address. */
   readonly onRouteEvent: (event: RouteChange | AddressRemoval) => void;
-  /** Called when an FDB entry is added, changed or removed. */
-  readonly onForwardingEntry?: (entry: Neighbor) => void;
+  /** Called when a neighbor or FDB entry is added, changed or removed. */
+  readonly onNeighborEvent?: (entry: Neighbor) => void;
+  /** Called immediately when an address is added, changed or removed, even on an excluded interface. */
+  readonly onAddressEvent?: (address: InterfaceAddress) => void;
   readonly onFatal: (error: Error) => void;
 }
 
@@ -139,10 +141,12 @@ export class InterfaceMonitor {
           break;
         case "address":
           this.#onAddress(event.address);
+          this.#options.onAddressEvent?.(event.address);
           break;
         case "address-removed":
           this.#onAddressRemoved(event.address);
           this.#touchAfterLoss(event.address);
+          this.#options.onAddressEvent?.(event.address);
           this.#options.onRouteEvent({ kind: "address-removed", address: event.address });
           break;
         case "route":
@@ -151,7 +155,7 @@ export class InterfaceMonitor {
           break;
         case "neighbor":
         case "neighbor-removed":
-          if (event.neighbor.forwarding === true) this.#options.onForwardingEntry?.(event.neighbor);
+          this.#options.onNeighborEvent?.(event.neighbor);
           break;
         default:
           unreachable(event);

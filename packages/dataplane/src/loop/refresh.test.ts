@@ -12,7 +12,7 @@ describe("periodic refresh", () => {
 
   beforeEach(() => {
     host = singlePodHost();
-    dataplane = host.start();
+    dataplane = host.start({ NftablesRefreshInterval: "90" });
   });
 
   beforeEach(async () => {
@@ -135,5 +135,45 @@ describe("periodic refresh", () => {
     await host.settle();
     assert.equal(host.routes.listing().length, 2);
     assert.equal(host.status?.counters.drift.route, 1);
+  });
+});
+
+describe("the nftables refresh interval", () => {
+  for (const [settings, seconds] of [
+    [{}, 3600],
+    [{ IpsetsRefreshInterval: "0" }, 3600],
+    [{ IpsetsRefreshInterval: "90" }, 90],
+    [{ NftablesRefreshInterval: "180" }, 180],
+    [{ NftablesRefreshInterval: "4000" }, 4000],
+    [{ IptablesRefreshInterval: "30" }, 30],
+    [{ NftablesRefreshInterval: "20", IpsetsRefreshInterval: "40" }, 20],
+    [{ NftablesRefreshInterval: "none", IpsetsRefreshInterval: "40" }, 40],
+  ] as const)
+    it(`is ${seconds} s with the settings ${JSON.stringify(settings)}`, async () => {
+      const host = singlePodHost();
+      await host.send(host.start(settings), ...INITIAL_MESSAGES);
+      for (let i = 0; i < 2; i++) {
+        const { reads } = host.nft;
+        await host.advance((seconds - 1) * 1000);
+        assert.equal(host.nft.reads, reads);
+        await host.advance(1000);
+        assert.ok(host.nft.reads > reads);
+      }
+    });
+
+  it("is 90 s by default after a failed read, until a read succeeds", async () => {
+    const host = singlePodHost();
+    const dataplane = host.start();
+    await host.send(dataplane, ...INITIAL_MESSAGES);
+    host.nft.edit((transaction) => transaction.flushChain(CALICO, "filter-cali-tw-calia"));
+    host.nft.failReads(readError());
+    dataplane.resync();
+    await host.advance(1000);
+    assert.notEqual(host.rulesetDiff(INITIAL_MESSAGES), "");
+    await host.advance(90_000);
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
+    const { reads } = host.nft;
+    await host.advance(180_000);
+    assert.equal(host.nft.reads, reads);
   });
 });

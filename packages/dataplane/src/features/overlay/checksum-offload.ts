@@ -9,7 +9,7 @@ import type { Tunnel } from "./tunnel-check.ts";
  * Keeps transmit checksum offload off on the tunnel devices if `ChecksumOffloadBroken` is set. Some NIC drivers corrupt
  * the checksums of encapsulated packets. Like Felix, it never turns offload back on.
  *
- * Each apply reads the devices again. The tunnels request an apply every 10 s, which bounds the duration of drift.
+ * Each apply reads the devices again. The kernel reports a change of offload as a link event, which causes an apply.
  */
 export class ChecksumOffload implements Reconciler {
   readonly #tunnels: readonly Tunnel[];

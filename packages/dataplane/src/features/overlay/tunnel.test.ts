@@ -248,6 +248,12 @@ describe("VXLAN", () => {
       await host.advance(1000);
     });
 
+    function addStray(): void {
+      const neighbor = { device: device()?.index ?? 0, address: "10.9.9.4", mac: MAC_B, state: 0x80 };
+      host.routes.putNeighbor(neighbor);
+      host.routes.emit({ kind: "neighbor", neighbor });
+    }
+
     it("consist of one neighbor and one FDB entry per peer", () => {
       assert.deepEqual(host.routes.neighborListing(), [
         `10.65.1.0 dev vxlan.calico ${MAC_B}`,
@@ -269,7 +275,7 @@ describe("VXLAN", () => {
       ]);
     });
 
-    it("are checked every 20 s instead of every 10 s when there are 1,000 peers", async () => {
+    it("are checked at most every 20 s instead of every 10 s when there are 1,000 peers", async () => {
       const peers = Array.from({ length: 998 }, (_, i) => {
         const [high, low] = [10 + Math.floor(i / 90), 10 + (i % 90)];
         return tunnelEndpoint(`node-${i}`, `10.70.${high}.${low}, 66:00:00:00:${high}:${low}, 172.17.${high}.${low}`);
@@ -277,7 +283,7 @@ describe("VXLAN", () => {
       await host.send(dataplane, ...peers);
       await host.advance(1000);
       const hasStray = (): boolean => host.routes.neighborListing().some((line) => line.startsWith("10.9.9.4"));
-      host.routes.putNeighbor({ device: device()?.index ?? 0, address: "10.9.9.4", mac: MAC_B, state: 0x80 });
+      addStray();
       await host.advance(11_000);
       assert.equal(hasStray(), true);
       await host.advance(10_000);
@@ -289,7 +295,7 @@ describe("VXLAN", () => {
       host.routes.putNeighbor({ device: index, address: "10.9.9.1", mac: MAC_B, state: 2 });
       host.routes.putNeighbor({ device: index, address: "10.9.9.2", state: 0x80 });
       host.routes.putNeighbor({ device: 2, address: "10.9.9.3", mac: MAC_B, state: 0x80 });
-      host.routes.putNeighbor({ device: index, address: "10.9.9.4", mac: MAC_B, state: 0x80 });
+      addStray();
       await host.advance(11_000);
       const remaining = host.routes.neighborListing().filter((line) => line.startsWith("10.9.9."));
       assert.deepEqual(

@@ -1,6 +1,6 @@
 import { messageOf, pushAll, setOrDelete } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import { hasErrno, isNotFound, type OperationFailure, type RouteOperation } from "@bulrush/netlink";
+import { hasErrno, type InterfaceAddress, isNotFound, type Neighbor, type OperationFailure, type RouteOperation } from "@bulrush/netlink";
 import type { ToDataplane, VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -16,7 +16,7 @@ import type { Underlay } from "./underlay.ts";
 import { planVxlanDevice, type VxlanDevice } from "./vxlan-device.ts";
 import { planPeers, verifyPeers, type VxlanPeer } from "./vxlan-peers.ts";
 
-/** Interval between resyncs of the VXLAN device. */
+/** Minimum interval between the resyncs that notifications cause. Our own writes are notified too. */
 const RESYNC_INTERVAL_MS = 10_000;
 /**
  * Reading the entries of 5,000 peers takes about 50 ms of CPU time, so the interval between their resyncs grows
@@ -30,7 +30,7 @@ const RETRY_MS = 1000;
  *
  *     unknown ──Encapsulation──> disabled: delete an existing device
  *                           └──> enabled: no local tunnel endpoint ──> same as disabled
- *                                         endpoint and parent device known ──> configure; resync every 10 s
+ *                                         endpoint and parent device known ──> configure; resync after a notification
  */
 export class VxlanTunnel implements Reconciler {
   readonly #family: Family;
@@ -42,6 +42,8 @@ export class VxlanTunnel implements Reconciler {
   #localEndpoint: VxlanPeer | undefined;
   #enabled: boolean | undefined;
   #isDirty = true;
+  /** Set from a notification about the device, or a refresh, until both the device and its entries are checked. */
+  #needsCheck = false;
   #nextCheckMs = 0;
   #nextPeerCheckMs = 0;
   /** Set if the last scan did not find the peers' entries as they should be. */
@@ -90,11 +92,31 @@ export class VxlanTunnel implements Reconciler {
     }
   }
 
+  onInterfaceEvent(name: string): void {
+    if (name === this.deviceName) this.#needsCheck = true;
+  }
+
+  onAddressEvent({ device }: InterfaceAddress): boolean {
+    return this.#onDeviceEvent(device);
+  }
+
+  onNeighborEvent({ device }: Neighbor): boolean {
+    return this.#onDeviceEvent(device);
+  }
+
+  /** Returns true if an apply must run to schedule the check. */
+  #onDeviceEvent(index: number): boolean {
+    if (this.#needsCheck || index !== this.#interfaces.get(this.deviceName)?.index) return false;
+    this.#needsCheck = true;
+    return true;
+  }
+
   queueResync(): void {
     this.#isDirty = true;
   }
 
   refresh(): void {
+    this.#needsCheck = true;
     this.#nextCheckMs = 0;
     this.#nextPeerCheckMs = 0;
   }
@@ -118,14 +140,16 @@ export class VxlanTunnel implements Reconciler {
 
   apply(context: ApplyContext): void {
     if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return;
-    if (this.#isDirty || this.#doubtsPeers || context.nowMs >= this.#nextCheckMs) this.#sync(context);
-    if (this.#enabled) context.requeueAt(this.#nextCheckMs);
+    const isCheckDue = this.#needsCheck && context.nowMs >= this.#nextCheckMs;
+    if (this.#isDirty || this.#doubtsPeers || isCheckDue) this.#sync(context);
+    if (this.#enabled && (this.#needsCheck || this.#isDirty)) context.requeueAt(this.#nextCheckMs);
   }
 
   #sync(context: ApplyContext): void {
     const access = context.kernel.routes;
     this.#deviceFault = undefined;
     if (this.#isDirty || this.#doubtsPeers || context.nowMs >= this.#nextPeerCheckMs) {
+      this.#needsCheck = false;
       this.#nextPeerCheckMs = context.nowMs + this.#peers.size * PEER_RESYNC_MS_PER_PEER;
       if (!this.#isDirty && !this.#doubtsPeers) this.#scanPeers(access);
     }

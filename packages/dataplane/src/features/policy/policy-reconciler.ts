@@ -8,6 +8,9 @@ import { type ProgrammerOptions, RulesetProgrammer } from "../../kernel/nftables
 import { RulesetManagers } from "./managers/ruleset-managers.ts";
 import { layered } from "./render/layer.ts";
 
+/** The default time between read-backs while the drift watch works. They only guard against a fault of the watch. */
+const WATCHED_REFRESH_MS = 3_600_000;
+
 /** Renders the nftables ruleset, writes it to the kernel and repairs changes made by other processes. */
 export class PolicyReconciler implements Reconciler {
   readonly managers: RulesetManagers;
@@ -19,12 +22,15 @@ export class PolicyReconciler implements Reconciler {
   readonly onDomainSetWritable: Listeners<void> = new Listeners();
   readonly #watch: DriftWatch;
   #failedObjects: ReadonlySet<string> = new Set();
+  /** The monotonic time at which the last read-back was requested. */
+  #resyncedAtMs: number;
 
   constructor(
     host: Host,
     gaps: Required<Pick<ProgrammerOptions, "onGap" | "hasOtherEnforcer" | "recordFirstInstall">>,
   ) {
     this.#host = host;
+    this.#resyncedAtMs = host.clock.monotonicMs();
     this.managers = new RulesetManagers(host);
     const tables = this.managers.allTables.filter(({ family }) => !host.config.missingFeatures.has(family));
     this.#watch = new DriftWatch({
@@ -56,7 +62,17 @@ export class PolicyReconciler implements Reconciler {
     this.managers.onUpdate(message);
   }
 
+  /** A read-back blocks updates, for 200 ms on a node with 100 pods, so by default it needs a reason. */
+  refresh(): void {
+    const { clock, config } = this.#host;
+    const isConfigured = config.nftablesRefreshMs !== undefined;
+    const hasFailure = !this.#watch.isWatching || this.programmer.hasSkippedRefresh || this.#failedObjects.size > 0;
+    const isOverdue = clock.monotonicMs() - this.#resyncedAtMs >= WATCHED_REFRESH_MS;
+    if (isConfigured || hasFailure || isOverdue) this.queueResync();
+  }
+
   queueResync(): void {
+    this.#resyncedAtMs = this.#host.clock.monotonicMs();
     this.programmer.queueRefresh();
     for (const table of this.managers.allTables) table.retryFailed();
   }

@@ -22,8 +22,8 @@ export class TunnelDiscovery implements Reconciler {
     return event.kind !== "address-removed" && this.#onPeerChange(event.route.device);
   }
 
-  onForwardingEvent({ device }: Neighbor): boolean {
-    return this.#onPeerChange(device);
+  onNeighborEvent({ device, forwarding }: Neighbor): boolean {
+    return forwarding === true && this.#onPeerChange(device);
   }
 
   queueResync(): void {

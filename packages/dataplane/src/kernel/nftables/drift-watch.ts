@@ -35,6 +35,11 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     this.#options = options;
   }
 
+  /** False if the subscription has failed. Lost notifications do not count, because they cause a read-back. */
+  get isWatching(): boolean {
+    return this.#watch !== undefined;
+  }
+
   start(): void {
     const { kernel, log, tables } = this.#options;
     const onWatchError = (error: unknown): void => {

@@ -136,6 +136,7 @@ export class RulesetProgrammer {
   /** Undefined until the first `apply()`. */
   #isFirstInstall: boolean | undefined;
   #refreshDue = false;
+  #hasSkippedRefresh = false;
   /** True if packets may be bypassing policy and the write that restores the rules has not succeeded yet. */
   #hasGap = false;
   /** The maximum size of each part of a split transaction. Reset once the ruleset is written. */
@@ -159,9 +160,15 @@ export class RulesetProgrammer {
     return this.#largeSets.nextStepAtMs;
   }
 
+  /** True if a read has failed since the last {@link queueRefresh}, so that drift may remain. */
+  get hasSkippedRefresh(): boolean {
+    return this.#hasSkippedRefresh;
+  }
+
   /** Makes the next {@link apply} also read the tables back from the kernel and repair any drift. */
   queueRefresh(): void {
     this.#refreshDue = true;
+    this.#hasSkippedRefresh = false;
   }
 
   /**
@@ -248,6 +255,7 @@ export class RulesetProgrammer {
       plan = this.#planFromKernel(differing);
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
+      this.#hasSkippedRefresh = true;
       this.#options.log("warn", "Failed to read nftables ruleset; skipping refresh", { error: messageOf(error) });
       return;
     }

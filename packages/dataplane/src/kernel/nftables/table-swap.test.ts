@@ -54,7 +54,7 @@ describe("a table rebuild", () => {
   beforeEach(async () => {
     host = new FakeHost();
     host.routes.setLink(5, "calia");
-    dataplane = host.start();
+    dataplane = host.start({ NftablesRefreshInterval: "90" });
     await host.send(dataplane, ...FIXTURE);
     await host.advance(1000);
     history = [];
