@@ -1,4 +1,4 @@
-import { type FSWatcher, lstatSync, readFileSync, watch } from "node:fs";
+import { type FSWatcher, lstatSync, readFileSync, statSync, watch } from "node:fs";
 import { join } from "node:path";
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
 import { listDirectory } from "@bulrush/base/files";
@@ -68,8 +68,9 @@ export class ResultCache {
     // Watch again on every tick, because the directory may have been replaced.
     const previous = this.#watcher;
     try {
-      this.#watcher = watch(directory, { persistent: false }, (_event, name) => this.#onChange(name));
-      this.#watcher.on("error", () => {});
+      const onChange = (_event: string, name: string | null): void => this.#onChange(name);
+      this.#watcher = isMissing(directory) ? undefined : watch(directory, { persistent: false }, onChange);
+      this.#watcher?.on("error", () => {});
     } catch {
       this.#watcher = undefined;
     }
@@ -102,7 +103,7 @@ export class ResultCache {
     const { directory, logger, onResults } = this.#options;
     let results: LiveResult[];
     try {
-      const names = new Set(listDirectory(directory));
+      const names = new Set(isMissing(directory) ? [] : listDirectory(directory));
       for (const name of this.#files.keys()) if (!names.has(name)) this.#files.delete(name);
       for (const name of names) if (!this.#files.has(name)) this.#readFile(name);
       results = this.#liveResults();
@@ -160,6 +161,11 @@ export class ResultCache {
     this.#live = live;
     return [...live.values()];
   }
+}
+
+/** A host without the directory polls for it, and an exception costs much more than this check. */
+function isMissing(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false }) === undefined;
 }
 
 /** The kernel's state during one read. */

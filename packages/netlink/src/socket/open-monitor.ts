@@ -21,8 +21,11 @@ export const NETLINK_ADD_MEMBERSHIP = 1;
 const NETLINK_DROP_MEMBERSHIP = 2;
 
 const RECEIVE_BUFFER_BYTES = 8 * 1024 * 1024;
-/** Timeout of the blocking read. It bounds the shutdown delay if the wake-up from `close` is lost. */
-const READ_TIMEOUT_MS = 1000;
+/**
+ * Timeout of the blocking read. A thread cannot exit during the read, so this bounds the delay if it crashes without
+ * calling `close`, or if the wake-up is lost. Each timeout costs an idle process about five context switches.
+ */
+const READ_TIMEOUT_MS = 5000;
 const BURST_DATAGRAMS = 512;
 /** Maximum number of datagrams to drain after an overflow. Exceeds the receive buffer's capacity. */
 const DRAIN_DATAGRAMS = 1_000_000;
