@@ -11,11 +11,11 @@ import { endpoint, policies, sets } from "./fixture.ts";
 const SIZES = { sets: 2000, members: 50, policies: 1000 } as const;
 const ENDPOINTS = 500;
 const POLICIES_PER_ENDPOINT = 50;
-const REFRESH_S = 90;
+const REFRESH_S = 3600;
 
 /**
  * Measures a dual-stack host with many workloads and policies: the first apply, a restart without changes, and the idle
- * CPU use of the 90 s refresh.
+ * CPU use of the hourly refresh.
  */
 export async function largeHost({ print, quick }: BenchOptions): Promise<void> {
   const divisor = quick ? 5 : 1;

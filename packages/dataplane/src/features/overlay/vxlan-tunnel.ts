@@ -1,6 +1,13 @@
 import { messageOf, pushAll, setOrDelete } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import { hasErrno, type InterfaceAddress, isNotFound, type Neighbor, type OperationFailure, type RouteOperation } from "@bulrush/netlink";
+import {
+  hasErrno,
+  type InterfaceAddress,
+  isNotFound,
+  type Neighbor,
+  type OperationFailure,
+  type RouteOperation,
+} from "@bulrush/netlink";
 import type { ToDataplane, VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
