@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
+import { NFT_ERROR_CODES, NftError } from "@bulrush/nftables";
 import type { LocalDataplane } from "../api/handle.ts";
 import type { FakeHost } from "../testing/fake-host.ts";
 import { CALICO, INITIAL_MESSAGES, readError, singlePodHost } from "../testing/single-pod-fixture.ts";
@@ -160,6 +161,21 @@ describe("the nftables refresh interval", () => {
         assert.ok(host.nft.reads > reads);
       }
     });
+
+  it("is 90 s by default while the kernel has rejected a policy", async () => {
+    const host = singlePodHost();
+    const operation = "add-rule ip calico filter-cali-pi-np/default/p";
+    const failures = [{ index: 0, operation, errno: 12, errnoName: "ENOMEM" }];
+    const dataplane = host.start();
+    await host.send(dataplane, ...INITIAL_MESSAGES.slice(0, -1));
+    host.nft.failRuns(new NftError("Refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction", failures }), 3);
+    void dataplane.send(INITIAL_MESSAGES.slice(-1));
+    await host.settle();
+    await host.advance(1000);
+    assert.equal(host.status?.rejectedPolicies?.length, 1);
+    await host.advance(90_000);
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
+  });
 
   it("is 90 s by default after a failed read, until a read succeeds", async () => {
     const host = singlePodHost();
