@@ -5,7 +5,11 @@ import { join, relative } from "node:path";
 import { test } from "node:test";
 
 const REEXEC_ENV = "BULRUSH_KERNEL_TESTS";
-const USER_NAMESPACE = ["--user", "--map-root-user"];
+/**
+ * A second unshare(1) creates the other namespaces. If a network namespace is created before root is mapped, its files
+ * in /proc/net belong to the machine's root, and an ordinary user cannot read those of netfilter.
+ */
+const USER_NAMESPACE = ["--user", "--map-root-user", "unshare"];
 const NAMESPACES = ["--net", "--mount"];
 const PATH = `${process.env["PATH"] ?? ""}:/usr/sbin:/sbin`;
 const PROGRAMS = ["unshare", "mount", "ip", "tc", "nft", "sysctl"];

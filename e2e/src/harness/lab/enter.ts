@@ -21,7 +21,8 @@ const CONTROL_PIPE_FD = 3;
 /** Options of unshare(1) for a PID namespace whose processes are all killed when its PID 1 exits. */
 export const PID_NAMESPACE: readonly string[] = ["--pid", "--fork", "--kill-child=SIGKILL"];
 const ROOT_NAMESPACES = ["--net", "--mount", ...PID_NAMESPACE];
-const LAB_NAMESPACES = ["--user", "--map-root-user", ...ROOT_NAMESPACES];
+/** Root is mapped first, so that it owns the files in /proc/net. */
+const LAB_NAMESPACES = ["--user", "--map-root-user", "unshare", ...ROOT_NAMESPACES];
 
 /** Returns the reason why this machine cannot create a lab, or undefined if it can. */
 export function labProblem(): string | undefined {

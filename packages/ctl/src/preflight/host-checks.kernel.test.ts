@@ -22,6 +22,8 @@ const device = (name: string): string => `ip link add ${name} type veth peer nam
 kernelTests(import.meta.filename, () => {
   const sh = (script: string): string => execSync(`set -e; ${script}`, { encoding: "utf8", stdio: "pipe" });
   const directory = tempDirectory();
+  // Only the machine's root can open the default lock file of iptables-legacy.
+  process.env["XTABLES_LOCKFILE"] = join(tempDirectory(), "xtables.lock");
   const setCni = (...types: string[]): void =>
     writeFileSync(join(directory, "10-a.conflist"), JSON.stringify({ plugins: types.map((type) => ({ type })) }));
 
