@@ -75,7 +75,7 @@ test("sends an update to the dataplane and acknowledges it to the source", async
   await rig.source.onSequence(5);
   // The dataplane receives a sequence number only after the messages that precede it, so let the queued send finish.
   await rig.clock.advance(0);
-  assert.deepEqual(names(rig.dataplane.sent), ["IPSetDeltaUpdate"]);
+  assert.deepEqual(names(rig.dataplane.sent), ["IPSetDeltaUpdate", "AddressNotices"]);
   assert.deepEqual(rig.dataplane.marks, [4, 5]);
   rig.dataplane.events?.onApplied?.(5);
   assert.deepEqual(rig.acks, [5]);

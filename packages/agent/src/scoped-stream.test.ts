@@ -166,3 +166,16 @@ test("remembers that the cluster has no policy when it restarts without Typha", 
   });
   await rig.agent.stop();
 });
+
+test("without a scope, reports the addresses that remote pods gained while the agent was down", async () => {
+  const known = pod("other", "web", "10.0.1.1");
+  const rig = await restarted([known]);
+  await rig.started;
+  await rig.sync([known, pod("other", "heir", "10.0.1.2")]);
+  await rig.clock.advance(100);
+  assert.deepEqual(
+    rig.dataplane.sent.filter(({ msg }) => msg === "AddressNotices"),
+    [{ msg: "AddressNotices", owned: ["10.0.1.2"], vacant: [] }],
+  );
+  await rig.agent.stop();
+});

@@ -67,7 +67,7 @@ export interface Violation {
  *
  * - `rollback`: no node enforces an older version of an object than it has enforced.
  * - `leak` and `drop`: a flow that is denied before and after a change never passes, and an allowed one never drops.
- * - `address reuse`: at a checkpoint, no connection to the previous owner of an address is left.
+ * - `address reuse`: at a checkpoint, no denied connection of the previous owner of an address is left.
  * - `convergence`: at a checkpoint, every node enforces the latest versions.
  */
 export function validate(history: History): Violation[] {

@@ -42,7 +42,7 @@ describe("address changes without a scope", () => {
     ["a replaced local pod", LOCAL, [[pod("a", X, { uid_hash: 2 }, HOST)]], [RELEASED, REASSIGNED]],
     ["a local pod's address that moves to another host", LOCAL, [[A]], [RELEASED, REASSIGNED]],
     ["an endpoint that loses its address", [A], [[pod("a", X, { ipv4_nets: [] })]], [VACANT]],
-    ["a changed address", [A], [[pod("a", Y)]], [VACANT]],
+    ["a changed address", [A], [[pod("a", Y)]], [`owned ${Y}`, VACANT]],
     ["a new UID", [A], [[pod("a", X, { uid_hash: 2 })]], [OWNED]],
     ["a new UID without an address", [A], [[pod("a", X, { ...noAddress, uid_hash: 2 })]], [VACANT]],
     ["an address that moves to another pod", [A], [[pod("b", X)]], [OWNED]],
@@ -50,7 +50,6 @@ describe("address changes without a scope", () => {
     ["an address that returns after another pod had it", [A], [[pod("b", X)], [A]], [OWNED]],
     ["an empty status", [A], [[EMPTY]], []],
     ["a label change", [A], [[pod("a", X, { labels: labelMap({ app: "x" }) })]], []],
-    ["an added address", [A], [[pod("a", X, { ipv6_nets: [`${X6}/128`] })]], []],
     ["a pod that is sent again after its deletion", [A], [[], [A]], []],
     ["a pod whose UID becomes known", [workload("a", { ipv4_nets: [`${X}/32`] }, "far")], [[A]], []],
   ];
@@ -85,6 +84,15 @@ describe("address changes without a scope", () => {
       harness.setState(state);
       assert.deepEqual(flush(harness), expected);
     });
+
+  it("reports the addresses that a remote pod gains, whose earlier owner this graph may never have seen", () => {
+    const harness = start([]);
+    flush(harness);
+    harness.setState([A]);
+    assert.deepEqual(flush(harness), [OWNED]);
+    harness.setState([pod("a", X, { ipv6_nets: [`${X6}/128`] })]);
+    assert.deepEqual(flush(harness), [`owned ${X6}`]);
+  });
 
   it("reports the next owner of a released address once", () => {
     const harness = start([A]);

@@ -26,7 +26,7 @@ type Singleton =
  *   4  IP set deltas             12 accounts, namespaces     20 Encapsulation
  *   5  policies                  13 route removes            21 global BGP configuration
  *   6  profiles                  14 VTEP removes             22 service removes, updates
- *   7  endpoint updates          15 VTEP updates             23 released addresses
+ *   7  endpoint updates          15 VTEP updates             23 released addresses, address notices
  *   8  endpoint removes          16 route updates
  * ```
  *
