@@ -151,7 +151,27 @@ describe("IpipDevice", () => {
     await dataplane.stop();
   });
 
-  it("restores a removed address on the periodic resync and records the repair", async () => {
+  it("does not read an unchanged device between route refreshes", async (t) => {
+    start();
+    await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
+    await host.advance(15_000);
+    const { mock } = t.mock.method(host.routes, "link");
+    await host.advance(60_000);
+    assert.equal(mock.calls.filter((call) => call.arguments[0] === "tunl0").length, 0);
+    await dataplane.stop();
+  });
+
+  it("removes a foreign address even if InterfaceExclude names the device", async () => {
+    start({ InterfaceExclude: "tunl0" });
+    await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
+    await host.advance(15_000);
+    host.routes.addAddress(device()?.index ?? 0, "203.0.113.80/32");
+    await host.advance(11_000);
+    assert.deepEqual(addresses(), ["10.65.0.0/32"]);
+    await dataplane.stop();
+  });
+
+  it("restores a removed address and records the repair", async () => {
     start();
     await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
     await host.advance(1000);

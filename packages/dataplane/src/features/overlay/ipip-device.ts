@@ -1,6 +1,6 @@
 import { pushAll } from "@bulrush/base";
 import { areWithin } from "@bulrush/ip";
-import { hasErrno, type Link, type RouteOperation } from "@bulrush/netlink";
+import { hasErrno, type InterfaceAddress, type Link, type RouteOperation } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -14,7 +14,7 @@ import { isOwnIpipAddress } from "../policy/render/tunnel-rules.ts";
 import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
 import type { Underlay } from "./underlay.ts";
 
-/** Interval between resyncs of the IPIP device. */
+/** Minimum interval between the resyncs that notifications cause. Our own writes are notified too. */
 const RESYNC_INTERVAL_MS = 10_000;
 
 /** Errors from link creation that mean the kernel does not support IPIP. */
@@ -26,10 +26,11 @@ const FOREIGN_ADDRESS = `Removing an address in no IP pool from ${IPIP_DEVICE}; 
  * Reconciles the IPIP device's link state, MTU and tunnel address, whether Bulrush or BIRD programs the routes.
  *
  *     unknown ──Encapsulation──> disabled: remove former tunnel addresses from an existing device
- *                           └──> enabled: create and configure the device; resync every 10 s
+ *                           └──> enabled: create and configure the device; resync after a notification
  */
 export class IpipDevice implements Reconciler {
   readonly #config: DataplaneConfig;
+  readonly #interfaces: Interfaces;
   readonly #underlay: Underlay;
   /** This node's IPIP tunnel addresses, as CIDRs. There is more than one only while the address is changing. */
   readonly #addresses = new Set<string>();
@@ -42,12 +43,15 @@ export class IpipDevice implements Reconciler {
   #isDirty = true;
   /** A resync is pending. If the desired state is unchanged, any difference that the resync finds is drift. */
   #isResyncDue = false;
+  /** Set from a notification about the device until the next resync, and while the kernel lacks IPIP. */
+  #needsCheck = false;
   #nextCheckMs = 0;
   #isUnsupported = false;
   #error: string | undefined;
 
   constructor(config: DataplaneConfig, interfaces: Interfaces, underlay: Underlay) {
     this.#config = config;
+    this.#interfaces = interfaces;
     this.#underlay = underlay;
     interfaces.onChange.add((name) => {
       if (name === IPIP_DEVICE) this.#isResyncDue = true;
@@ -84,15 +88,25 @@ export class IpipDevice implements Reconciler {
     return this.#addresses.size === 0 ? { cause: "no-tunnel-address" } : undefined;
   }
 
+  onInterfaceEvent(name: string): void {
+    if (name === IPIP_DEVICE) this.#needsCheck = true;
+  }
+
+  onAddressEvent({ device }: InterfaceAddress): boolean {
+    if (device !== this.#interfaces.get(IPIP_DEVICE)?.index) return false;
+    this.#needsCheck = true;
+    return true;
+  }
+
   queueResync(): void {
     this.#isResyncDue = true;
   }
 
   apply(context: ApplyContext): void {
     if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return;
-    if (this.#isDirty || this.#isResyncDue || (this.#enabled && context.nowMs >= this.#nextCheckMs))
-      this.#sync(context);
-    if (this.#enabled) context.requeueAt(this.#nextCheckMs);
+    const isCheckDue = this.#enabled && this.#needsCheck && context.nowMs >= this.#nextCheckMs;
+    if (this.#isDirty || this.#isResyncDue || isCheckDue) this.#sync(context);
+    if (this.#enabled && this.#needsCheck) context.requeueAt(this.#nextCheckMs);
   }
 
   #sync(context: ApplyContext): void {
@@ -116,6 +130,7 @@ export class IpipDevice implements Reconciler {
         context.log("warn", FOREIGN_ADDRESS, { address: operation.address.address });
     if (!this.#isDirty && !isUnsupported && !this.#isUnsupported) context.repaired(deviceDrift(IPIP_DEVICE, written));
     this.#isResyncDue = false;
+    this.#needsCheck = isUnsupported;
     this.#isDirty = context.hasFailed;
     this.#isUnsupported = isUnsupported;
     this.#error = context.failures[0]?.cause;
