@@ -139,6 +139,14 @@ describe("released addresses", () => {
       assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
     });
 
+  it("keeps the allowed connections of a released address that moves to another host before its sweep", async () => {
+    await host.send(dataplane, released(["10.65.9.1"]));
+    await host.send(dataplane, released([X]));
+    await host.send(dataplane, notice("owned", X));
+    await host.advance(1000);
+    assert.deepEqual(host.flows.tracked, [TCP, BYSTANDER]);
+  });
+
   it("keeps the allowed flows of a local pod whose address a late notice calls vacant", async () => {
     await host.send(dataplane, notice("vacant", LOCAL));
     assert.deepEqual(host.flows.tracked, [TCP, UDP, BYSTANDER]);
@@ -291,6 +299,9 @@ describe("released addresses", () => {
         for (const address of [Y, NEW]) await host.send(dataplane, released([address]));
       },
       "on another host": () => host.send(dataplane, notice("vacant", NEW)),
+      "on another host, whose notice awaits its sweep": async () => {
+        for (const address of [Y, NEW]) await host.send(dataplane, notice("vacant", address));
+      },
       "from before a restart": () => restartWith([LOOKUP]),
       "that the running scan has not reached": () => restartWith([...Array.from({ length: 1000 }, () => UDP), LOOKUP]),
       "that a failed scan missed": () => {
