@@ -32,26 +32,35 @@ export function acceptsLightClients({ name }: Stack): boolean {
   return name !== "earlier";
 }
 
+/**
+ * The command that starts the clients at each priority. `idle` yields the cores at once to the measured processes. On
+ * saturated cores it can starve the clients until Typha disconnects them, whereas `low` leaves them a small share.
+ */
+const PRIORITY_COMMANDS = {
+  normal: ["chrt", "--other", "0"],
+  low: ["nice", "--adjustment=10"],
+  idle: ["chrt", "--idle", "0"],
+} as const;
+
+type Priority = keyof typeof PRIORITY_COMMANDS;
+
 /** A process whose clients read the streams of other nodes from a stack's Typha, and store nothing. */
 export class LightClients {
   readonly #child;
 
-  /**
-   * @param isBackground Whether the clients are only load. They then connect one by one, and run in the idle scheduling
-   * class, which yields the cores at once to the measured processes.
-   */
-  constructor({ kube }: BenchTestbed, stack: Stack, nodes: readonly number[], isBackground: boolean) {
+  /** @param priority Below `normal`, the clients are only load, and connect one by one. */
+  constructor({ kube }: BenchTestbed, stack: Stack, nodes: readonly number[], priority: Priority) {
     const plan: ClientsPlan = {
       isCalico: stack.name === "calico",
       port: stack.syncPort,
       tls: clientTlsParameters(stack.tls.client),
       keyFile: kube.files.serviceAccountKey,
       hostnames: nodes.map(nodeName),
-      dialIntervalMs: isBackground ? 20 : 0,
+      dialIntervalMs: priority === "normal" ? 0 : 20,
     };
     const node = [process.execPath, "--conditions=bulrush-source", join(import.meta.dirname, "clients.ts")];
     const options = { ipc: true, stderr: "inherit", reject: false } as const;
-    this.#child = execa(options)`chrt ${isBackground ? "--idle" : "--other"} 0 ${node} ${JSON.stringify(plan)}`;
+    this.#child = execa(options)`${PRIORITY_COMMANDS[priority]} ${node} ${JSON.stringify(plan)}`;
   }
 
   /** Sets the nice value of the clients' main thread. */

@@ -201,7 +201,7 @@ load.use(await addReplicas(testbed, typhaReplicas("bulrush", nodes) - 1));
 const clients = stacks.filter(acceptsLightClients).map((stack) => {
   // Calico's agent needs its Typha here even if an install of this size has none.
   const share = Math.ceil(nodes / (typhaReplicas(stack.name, nodes) || nodes));
-  return load.use(new LightClients(testbed, stack, otherNodes(testbed, share - 1), true));
+  return load.use(new LightClients(testbed, stack, otherNodes(testbed, share - 1), "idle"));
 });
 await Promise.all(clients.map((each) => each.run("connect")));
 

@@ -203,7 +203,7 @@ async function measureStatusReports(stack: Stack, clients: LightClients): Promis
 async function measureFanOut(stack: Stack): Promise<Measurement[]> {
   for (const each of stacks) await each.stop();
   for (const role of stack.roles) await stack.start(role);
-  await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), true);
+  await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), "idle");
   await clients.run("connect");
   const bytesBefore = stack.syncBytes();
   const timed = new TimedChurn(testbed, stack, remote, EVENTS_PER_SECOND);

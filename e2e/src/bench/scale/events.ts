@@ -75,7 +75,7 @@ function startChurn(testbed: BenchTestbed): AsyncDisposable {
 /** Creates and deletes pods that may send DNS queries to all namespaces. The control's rule names the DNS pods. */
 export async function* shortLivedPods(testbed: BenchTestbed): AsyncIterable<Result> {
   const nodes = otherNodes(testbed, ROUNDS);
-  await using clients = new LightClients(testbed, testbed.stacks[0], nodes, false);
+  await using clients = new LightClients(testbed, testbed.stacks[0], nodes, "normal");
   await clients.run("connect");
   const run = async (namespace: string, peer: object): Promise<number[]> => {
     const egress = [{ to: [{ namespaceSelector: {}, ...peer }], ports: [{ protocol: "UDP", port: 53 }] }];
@@ -101,8 +101,8 @@ export async function* wideReconnects(testbed: BenchTestbed): AsyncIterable<Resu
   const nodes = all.slice(1);
   await testbed.write(widePods(all));
   await testbed.waitForApiServer();
-  await using resident = new LightClients(testbed, stack, all.slice(0, 1), false);
-  await using clients = new LightClients(testbed, stack, nodes, false);
+  await using resident = new LightClients(testbed, stack, all.slice(0, 1), "normal");
+  await using clients = new LightClients(testbed, stack, nodes, "normal");
   for (const each of [resident, clients]) await each.run("connect");
   const run = async (): Promise<number[]> => {
     const costs = [];
@@ -134,7 +134,7 @@ export async function* namespaceLabels(testbed: BenchTestbed): AsyncIterable<Res
     stored("namespaces", "v1", "Namespace", { name, labels: { ...nameLabel(name), shared: "yes" } }),
   );
   await testbed.write([policy]);
-  await using clients = new LightClients(testbed, stack, otherNodes(testbed, 500), true);
+  await using clients = new LightClients(testbed, stack, otherNodes(testbed, 500), "idle");
   await costOf(testbed, () => clients.run("connect"));
   await clients.run("wait");
 
@@ -161,7 +161,7 @@ export async function* storm(testbed: BenchTestbed): AsyncIterable<Result> {
   const nodes = otherNodes(testbed, 1000);
   await testbed.write(widePods(nodes.filter((node) => node % 5 === 1)));
   await costOf(testbed, () => testbed.waitForApiServer());
-  await using clients = new LightClients(testbed, stack, nodes, false);
+  await using clients = new LightClients(testbed, stack, nodes, "normal");
   // In a cluster, neither would share its cores with the API server, whose garbage collection takes both for many seconds.
   using priorities = new DisposableStack();
   priorities.defer(() => stack.setPriority("typha", 0));

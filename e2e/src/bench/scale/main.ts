@@ -210,7 +210,7 @@ for (const role of stack.roles) await measureStart("typical", role);
 await waitUntilSettled();
 stack.setPriority("manager", 10);
 {
-  await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), true);
+  await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), "low");
   await phase("typical", async () => {
     await measureDisconnects("typical", "while connecting: ", () => clients.attempt("connect"));
     await measureDisconnects("typical", "", async () => {
