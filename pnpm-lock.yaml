@@ -92,6 +92,9 @@ importers:
       '@bulrush/console':
         specifier: workspace:*
         version: link:../packages/console
+      '@bulrush/control-plane':
+        specifier: workspace:*
+        version: link:../packages/control-plane
       '@bulrush/convert':
         specifier: workspace:*
         version: link:../packages/convert
@@ -818,6 +821,9 @@ importers:
       pg:
         specifier: 8.23.1
         version: 8.23.1
+      pg-connection-string:
+        specifier: 2.14.1
+        version: 2.14.1
       rotating-file-stream:
         specifier: 3.2.10
         version: 3.2.10

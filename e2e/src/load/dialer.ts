@@ -1,14 +1,14 @@
 import { connect as connectTcp, isIP, type Socket } from "node:net";
-import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { formatServerAddress, type ServerAddress, type TLSMaterial, tlsOptions } from "@bulrush/sync-client";
 import { SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 
 /** Opens connections to sync servers, sharing one TLS context among them. */
 export class Dialer {
-  readonly #tls: { readonly material: TLSMaterial; readonly context: SecureContext } | undefined;
+  readonly #tls: ConnectionOptions | undefined;
 
   constructor(material: TLSMaterial | undefined) {
-    this.#tls = material && { material, context: createSecureContext({ ...material, minVersion: "TLSv1.2" }) };
+    this.#tls = material && tlsOptions(material);
   }
 
   get isSecure(): boolean {
@@ -19,17 +19,7 @@ export class Dialer {
   dial(address: ServerAddress, onReady: () => void): Socket {
     const { host, port } = address;
     if (this.#tls === undefined) return connectTcp({ host, port, noDelay: true }, onReady);
-    const { checkServerIdentity } = tlsOptions(this.#tls.material);
-    const socket = connectTls(
-      {
-        host,
-        port,
-        servername: isIP(host) === 0 ? host : "",
-        secureContext: this.#tls.context,
-        ...(checkServerIdentity && { checkServerIdentity }),
-      },
-      onReady,
-    );
+    const socket = connectTls({ ...this.#tls, host, port, servername: isIP(host) === 0 ? host : "" }, onReady);
     return socket.setNoDelay(true);
   }
 

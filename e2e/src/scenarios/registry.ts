@@ -34,6 +34,7 @@ import type { Scenario } from "./scenario.ts";
 import { sharedClusters } from "./shared-clusters.ts";
 import { soak } from "./soak/scenario.ts";
 import { tunnelAddress } from "./tunnel-address.ts";
+import { versionSkew } from "./version-skew.ts";
 
 /** Every scenario, in the order in which `--list` shows them. */
 export const SCENARIOS: readonly Scenario[] = [
@@ -47,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   liveConfig,
   revocation,
   direct,
+  versionSkew,
   policyOnly,
   tunnelAddress,
   datastoreSame,

@@ -141,3 +141,10 @@ test("no private key is committed", { skip: skipWithoutGit }, async () => {
     .filter((file) => existsSync(file) && hasPrivateKey(readFileSync(file)));
   assert.deepEqual(found, [], "Generate keys at test time, with CertificateAuthority from @bulrush/testkit");
 });
+
+test("only base/tls builds a TLS context", async () => {
+  const pattern = "createSecureContext|setSecureContext|createSsl";
+  const sources = ["packages/*.ts", "proto/*.ts", ":!*.test.ts", ":!*/testing/*", ":!*/bench/*"];
+  const { stdout } = await run`git grep --untracked -lE ${pattern} -- ${sources}`;
+  assert.equal(stdout, "packages/base/src/tls.ts");
+});

@@ -1,5 +1,5 @@
 import { Backoff, hasCode, messageOf, sleep } from "@bulrush/base";
-import { listAll, openWatch } from "@bulrush/kube";
+import { followChanges, listAll } from "@bulrush/kube";
 import { fieldsOf, type JsonObject } from "@bulrush/model";
 import type { PasswordLookup } from "./config/resources.ts";
 import type { Context } from "./context.ts";
@@ -86,14 +86,12 @@ export class Secrets {
       try {
         const { items, revision } = await listAll(await kube(), collection, signal, fieldsOf);
         set(items[0]);
-        const watch = await openWatch(await kube(), collection, { revision, signal });
-        secret.error = undefined;
-        for await (const events of watch) {
-          for (const event of events) {
-            if (event.type === "error") throw event.error;
-            if (event.type !== "bookmark") set(event.type === "deleted" ? undefined : event.object);
-            backoff.reset();
-          }
+        const onOpen = (): void => {
+          secret.error = undefined;
+        };
+        for await (const events of followChanges(await kube(), collection, { revision, signal, clock, onOpen })) {
+          for (const { type, object } of events) set(type === "deleted" ? undefined : object);
+          backoff.reset();
         }
       } catch (error) {
         secret.error = error;

@@ -28,26 +28,28 @@ function start() {
   return { cluster, clock, check };
 }
 
-test("each check accepts only the tokens that it is meant for", async () => {
-  const { cluster, check } = start();
-  const token = await cluster.issue(ADMIN, ADMIN_AUDIENCE);
-  const other = `${ADMIN}2`;
-  for (const [name, header, ...expected] of [
-    ["the administrator", `Bearer ${token}`, ADMIN, ADMIN, ADMIN],
-    ["a scheme in lower case", `bearer ${token}`, ADMIN, ADMIN, ADMIN],
-    ["another user", `Bearer ${await cluster.issue(other, ADMIN_AUDIENCE)}`, 403, other, other],
-    ["a token for the API server", `Bearer ${await cluster.issue(ADMIN, API_AUDIENCE)}`, ADMIN, ADMIN, 401],
-    ["another audience", `Bearer ${await cluster.issue(ADMIN, `${ADMIN_AUDIENCE}2`)}`, 401, 401, 401],
-    ["a forged token", `Bearer ${await cluster.forge(ADMIN, ADMIN_AUDIENCE)}`, 401, 401, 401],
-    ["a prefix of the token", `Bearer ${token.slice(0, -4)}`, 401, 401, 401],
-    ["another scheme", `NotBearer ${token}`, 401, 401, 401],
-    ["text after the token", `Bearer ${token} x`, 401, 401, 401],
-    ["no token", "", 401, 401, 401],
-  ] as const) {
-    const methods = ["authorize", "authenticate", "authenticateSigned"] as const;
-    assert.deepEqual(await Promise.all(methods.map((method) => check(method, header))), expected, name);
-  }
-});
+for (const publishesKeys of [true, false])
+  test(`each check accepts only the tokens that it is meant for, ${publishesKeys ? "with" : "without"} a key set`, async () => {
+    const { cluster, check } = start();
+    cluster.publishesKeys = publishesKeys;
+    const token = await cluster.issue(ADMIN, ADMIN_AUDIENCE);
+    const other = `${ADMIN}2`;
+    for (const [name, header, ...expected] of [
+      ["the administrator", `Bearer ${token}`, ADMIN, ADMIN, ADMIN],
+      ["a scheme in lower case", `bearer ${token}`, ADMIN, ADMIN, ADMIN],
+      ["another user", `Bearer ${await cluster.issue(other, ADMIN_AUDIENCE)}`, 403, other, other],
+      ["a token for the API server", `Bearer ${await cluster.issue(ADMIN, API_AUDIENCE)}`, ADMIN, ADMIN, 401],
+      ["another audience", `Bearer ${await cluster.issue(ADMIN, `${ADMIN_AUDIENCE}2`)}`, 401, 401, 401],
+      ["a forged token", `Bearer ${await cluster.forge(ADMIN, ADMIN_AUDIENCE)}`, 401, 401, 401],
+      ["a prefix of the token", `Bearer ${token.slice(0, -4)}`, 401, 401, 401],
+      ["another scheme", `NotBearer ${token}`, 401, 401, 401],
+      ["text after the token", `Bearer ${token} x`, 401, 401, 401],
+      ["no token", "", 401, 401, 401],
+    ] as const) {
+      const methods = ["authorize", "authenticate", "authenticateSigned"] as const;
+      assert.deepEqual(await Promise.all(methods.map((method) => check(method, header))), expected, name);
+    }
+  });
 
 test("a missing token, or a forged one on the public port, causes no review", async () => {
   const { cluster, check } = start();
@@ -75,16 +77,15 @@ test("admits nobody if either review fails", async () => {
   }
 });
 
-for (const [name, tokenOf, skipRateLimit] of [
-  ["invalid tokens", async (_: FakeCluster, i: number) => `invalid-${i}`, false],
+for (const [name, tokenOf] of [
+  ["invalid tokens", async (_: FakeCluster, i: number) => `invalid-${i}`],
   [
     "one namespace's ServiceAccounts",
     (cluster: FakeCluster, i: number) => cluster.issue(`system:serviceaccount:ops2:${i}`, ADMIN_AUDIENCE),
-    true,
   ],
 ] as const)
   test(`a flood of ${name} from the same address does not lock out the administrator`, async () => {
-    const { cluster, check } = start();
+    const { cluster, clock, check } = start();
     const release = cluster.stall();
     const tokens = await Promise.all(Array.from({ length: 17 }, (_, i) => tokenOf(cluster, i)));
     const flood = tokens.map((token) => check("authenticate", `Bearer ${token}`));
@@ -94,9 +95,6 @@ for (const [name, tokenOf, skipRateLimit] of [
     release();
     assert.equal(await admin, ADMIN);
     assert.equal((await Promise.all(flood)).filter((result) => result === 429).length, 2);
-    assert.deepEqual(
-      cluster.reviews.map((review) => review.skipRateLimit),
-      [...Array.from({ length: 16 }, () => skipRateLimit), true],
-    );
+    await clock.advance(4000);
     assert.equal(await check("authenticate", "Bearer later"), 401, "a finished review frees its slot");
   });

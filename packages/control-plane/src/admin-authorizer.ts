@@ -1,18 +1,12 @@
-import { type Clock, messageOf, putRecent } from "@bulrush/base";
+import { decodeJwt } from "jose";
+import { type Clock, messageOf } from "@bulrush/base";
 import type { KubeFetch } from "@bulrush/kube";
-import { typedApi } from "@bulrush/kube/client-node";
 import { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "@bulrush/proto/admin";
-import { FairPool } from "@bulrush/runtime";
-import {
-  type AccessReviewer,
-  ADMIN_PERMISSION,
-  REVIEW_CACHE_MS,
-  REVIEW_TIMEOUT_MS,
-  type UserInfo,
-} from "./access-reviewer.ts";
+import { type AccessReviewer, ADMIN_PERMISSION, REVIEW_CACHE_MS } from "./access-reviewer.ts";
+import { type TokenDecision, TokenReviewer } from "./token-reviewer.ts";
 import { bearerToken, type TokenVerifier } from "./token-verifier.ts";
 
-type Decision = { readonly user: UserInfo } | { readonly status: 401 | 403 | 429 | 503; readonly error: string };
+type Decision = TokenDecision | { readonly status: 403; readonly error: string };
 
 interface Options {
   readonly fetch: KubeFetch;
@@ -25,20 +19,17 @@ interface Options {
 
 /** Concurrent token reviews. A further one is refused, or replaces one of the namespace or address with the most. */
 const MAX_REVIEWS = 16;
-/** Cached authenticated tokens. Beyond this number, the oldest is evicted. */
-const MAX_CACHED = 256;
-const BUSY: Decision = { status: 429, error: "Too many pending token reviews; try again" };
 
 /** Authenticates admin API requests with a TokenReview and authorizes them with a SubjectAccessReview. */
 export class AdminAuthorizer {
   /** The WWW-Authenticate header of a 401 response. The realm tells bulrushctl where to request a token. */
   readonly challenge: string;
   readonly #options: Options;
-  readonly #reviews = new FairPool<AbortController>(MAX_REVIEWS);
-  readonly #users = new Map<string, { readonly user: UserInfo; readonly untilMs: number }>();
+  readonly #tokens: TokenReviewer;
 
   constructor(options: Options) {
     this.#options = options;
+    this.#tokens = new TokenReviewer({ ...options, maxReviews: MAX_REVIEWS, cacheMs: REVIEW_CACHE_MS });
     this.challenge = `Bearer realm="${options.namespace}"`;
   }
 
@@ -60,60 +51,40 @@ export class AdminAuthorizer {
 
   /** Like {@link authorize}, but accepts any user. */
   async authenticate(authorization: string | undefined, address: string): Promise<Decision> {
-    const { clock, verifier } = this.#options;
     const token = bearerToken(authorization);
     if (token === undefined) return this.#unauthenticated("A bearer token is required");
-    const cached = this.#users.get(token);
-    if (cached !== undefined && clock.monotonicMs() < cached.untilMs) return cached;
-
-    // Share the concurrent token reviews fairly between callers. A caller with a validly signed token is identified by
-    // the token's namespace, because all loopback clients have the same address. Such a caller also skips the rate
-    // limit, so a flood of invalid tokens cannot delay it.
-    const claims = await verifier.verify(token, ADMIN_AUDIENCE).catch(() => undefined);
-    const review = new AbortController();
-    const evicted = this.#reviews.offer(claims?.sub?.replace(/:[^:]*$/, "") ?? address, review);
-    if (evicted === review) return BUSY;
-    evicted?.abort();
-    try {
-      return await this.#review(token, claims !== undefined, review.signal);
-    } catch (error) {
-      return review.signal.aborted ? BUSY : { status: 503, error: `Failed to review the token: ${messageOf(error)}` };
-    } finally {
-      this.#reviews.delete(review);
-    }
+    // A caller with a validly signed token is identified by the token's namespace, because all loopback clients have
+    // the same address.
+    const claims = await this.#options.verifier.verify(token, ADMIN_AUDIENCE).catch(() => undefined);
+    const caller = claims?.sub?.replace(/:[^:]*$/, "") ?? address;
+    // Ordinary user tokens are issued for the API server's own audience.
+    const audience = claimsAdminAudience(token) ? ADMIN_AUDIENCE : undefined;
+    const decision = await this.#tokens.review(token, audience, caller);
+    return "status" in decision && decision.status === 401 ? this.#unauthenticated(decision.error) : decision;
   }
 
-  async #review(token: string, hasAdminAudience: boolean, signal: AbortSignal): Promise<Decision> {
-    const { fetch, clock } = this.#options;
-    // An empty `audiences` list selects the API server's own audience, for which ordinary user tokens are issued.
-    const audiences = hasAdminAudience ? [ADMIN_AUDIENCE] : [];
-    const api = await typedApi(fetch, "AuthenticationV1Api", {
-      op: "Create TokenReview",
-      timeoutMs: REVIEW_TIMEOUT_MS,
-      skipRateLimit: hasAdminAudience,
-      signal,
-    });
-    const body = { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", spec: { token, audiences } };
-    const { status } = await api.createTokenReview({ body });
-    const { authenticated, user } = status ?? {};
-    if (authenticated !== true || user === undefined)
-      return this.#unauthenticated("The token is invalid or has expired");
-    putRecent(this.#users, token, { user, untilMs: clock.monotonicMs() + REVIEW_CACHE_MS }, MAX_CACHED);
-    return { user };
-  }
-
-  /** Like {@link authenticate}, for a port that anyone can reach: a forged token causes no request to the API server. */
+  /**
+   * Like {@link authenticate}, for a port that anyone can reach. It accepts only the admin audience. If the cluster
+   * publishes its signing keys, a forged token causes no review.
+   */
   async authenticateSigned(authorization: string, address: string): Promise<Decision> {
-    try {
-      await this.#options.verifier.verify(bearerToken(authorization) ?? "", ADMIN_AUDIENCE);
-    } catch {
+    const token = bearerToken(authorization) ?? "";
+    if (!claimsAdminAudience(token) || (await this.#options.verifier.isForged(token)))
       return { status: 401, error: `A valid ServiceAccount token with audience ${ADMIN_AUDIENCE} is required` };
-    }
     return this.authenticate(authorization, address);
   }
 
   #unauthenticated(reason: string): Decision {
     const command = `kubectl -n ${this.#options.namespace} create token ${ADMIN_SERVICE_ACCOUNT} --audience ${ADMIN_AUDIENCE}`;
     return { status: 401, error: `${reason}. To get a token, run: ${command}` };
+  }
+}
+
+/** Reads the audience without verifying the token. It only selects the audience that the review must confirm. */
+function claimsAdminAudience(token: string): boolean {
+  try {
+    return [decodeJwt(token).aud].flat().includes(ADMIN_AUDIENCE);
+  } catch {
+    return false;
   }
 }

@@ -3,7 +3,14 @@ import type { KubeFetch, KubeTransport } from "@bulrush/kube";
 import { AccessReviewer } from "./access-reviewer.ts";
 import { AdminAuthorizer } from "./admin-authorizer.ts";
 import { identifyNode, type NodeIdentity } from "./node-identity.ts";
+import { TokenReviewer } from "./token-reviewer.ts";
 import { TokenVerifier } from "./token-verifier.ts";
+
+/**
+ * The reviews of agents' tokens, which have slots of their own so that the admin API cannot take them. Every upload has
+ * a token, so an accepted one is cached for as long as a kubelet caches its reviews.
+ */
+const AGENT_REVIEWS = { maxReviews: 32, cacheMs: 120_000 };
 
 interface AuthSettings {
   readonly AdminAuthentication: string;
@@ -17,8 +24,8 @@ export interface Auth {
   readonly connect: () => Promise<KubeTransport>;
   /** Sends a request to the API server, over the transport that `close` closes. */
   readonly fetch: KubeFetch;
-  /** Authenticates an agent by its Authorization header. */
-  readonly identifyNode: ((header: string | undefined) => Promise<NodeIdentity>) | undefined;
+  /** Authenticates an agent by its Authorization header. `address` is its IP address. */
+  readonly identifyNode: ((header: string | undefined, address: string) => Promise<NodeIdentity>) | undefined;
   readonly reviewer: AccessReviewer;
   readonly authorizer: AdminAuthorizer | undefined;
   readonly start: (stopping: AbortSignal) => void;
@@ -55,6 +62,7 @@ export function createAuth(
   const fetch: KubeFetch = async (request) => (transport ?? (await connect())).fetch(request);
   const verifier = new TokenVerifier(fetch, clock);
   const reviewer = new AccessReviewer(fetch, clock);
+  const authenticators = { verifier, reviewer: new TokenReviewer({ fetch, clock, ...AGENT_REVIEWS }) };
   const userOf = (name: string): string => `system:serviceaccount:${namespace}:${name}`;
   const manager = config.ManagerServiceAccount ? userOf(config.ManagerServiceAccount) : undefined;
   const agents = { user: userOf(account), manager, ...tokens };
@@ -62,7 +70,8 @@ export function createAuth(
   return {
     connect,
     fetch,
-    identifyNode: account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, agents, header),
+    identifyNode:
+      account === "" ? undefined : (header, address) => identifyNode(authenticators, agents, header, address),
     reviewer,
     authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, reviewer, clock, namespace }) : undefined,
     start(stopping: AbortSignal): void {

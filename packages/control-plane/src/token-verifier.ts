@@ -1,5 +1,5 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTPayload, jwtVerify } from "jose";
-import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { type Clock, hasCode, messageOf, sleep } from "@bulrush/base";
 import { KubeError, type KubeFetch } from "@bulrush/kube";
 
 const REFRESH_INTERVAL_MS = 60_000;
@@ -28,7 +28,10 @@ export class TokenVerifier {
   readonly #fetch: KubeFetch;
   readonly #clock: Clock;
   #keys = createLocalJWKSet({ keys: [] });
+  #hasKeys = false;
   #keysProblem: string | undefined;
+  /** False if the API server has no keys to publish, which is the case if its issuer is no HTTPS URL. */
+  #publishesKeys = true;
   #lastOutageMs = -Infinity;
   /**
    * Monotonic time at which the API server was last known to be healthy. After an outage, this time is not updated
@@ -50,13 +53,14 @@ export class TokenVerifier {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#refresh();
-      const delayMs = this.#keysProblem === undefined ? REFRESH_INTERVAL_MS : REQUEST_TIMEOUT_MS;
+      const isRetryDue = this.#keysProblem !== undefined && this.#publishesKeys;
+      const delayMs = isRetryDue ? REQUEST_TIMEOUT_MS : REFRESH_INTERVAL_MS;
       await sleep(this.#clock, delayMs, signal).catch(() => {});
     }
   }
 
   /** Returns the claims of a token. Rejects if its signature, audience or validity period is wrong. */
-  async verify(token: string, audience: string): Promise<JWTPayload> {
+  async verify(token: string, audience?: string): Promise<JWTPayload> {
     try {
       return await this.#verifyOffline(token, audience);
     } catch (error) {
@@ -72,10 +76,22 @@ export class TokenVerifier {
     });
   }
 
-  async #verifyOffline(token: string, audience: string): Promise<JWTPayload> {
+  /** Returns whether the cluster's keys show that it did not sign a token. Without any keys, returns false. */
+  async isForged(token: string): Promise<boolean> {
+    try {
+      await this.verify(token);
+      return false;
+    } catch (error) {
+      // The claims are checked only after the signature.
+      const isSigned = error instanceof errors.JWTExpired || error instanceof errors.JWTClaimValidationFailed;
+      return this.#hasKeys && !isSigned;
+    }
+  }
+
+  async #verifyOffline(token: string, audience: string | undefined): Promise<JWTPayload> {
     const outageSecs = this.#isInGrace() ? (this.#clock.monotonicMs() - this.#lastHealthyMs) / 1000 : 0;
     const { payload } = await jwtVerify(token, this.#keys, {
-      audience,
+      ...(audience !== undefined && { audience }),
       requiredClaims: ["exp", "sub"],
       currentDate: new Date(this.#clock.nowMs()),
       clockTolerance: Math.min(CLOCK_SKEW_SECS + outageSecs, Number.MAX_SAFE_INTEGER),
@@ -100,8 +116,10 @@ export class TokenVerifier {
   async #loadKeys(): Promise<void> {
     try {
       this.#keys = createLocalJWKSet((await this.#get("/openid/v1/jwks")) as JSONWebKeySet);
+      this.#hasKeys = true;
       this.#keysProblem = undefined;
     } catch (error) {
+      this.#publishesKeys = !hasCode(error, "KUBE_NOT_FOUND");
       this.#keysProblem = `Cannot load the cluster's signing keys: ${messageOf(error)}`;
     }
   }

@@ -156,7 +156,7 @@ test("arbitrary JSON in an etcd entry never causes an exception or invalid outpu
         writeValue(kind, { ...mutated, metadata: { name: resourceName } }).toString(),
       ];
       for (const text of stored) {
-        const entry = { key: Buffer.from(key), value: Buffer.from(text), create_revision: 1, mod_revision: 1 };
+        const entry = { key: Buffer.from(key), value: Buffer.from(text), create_revision: 1n, mod_revision: 1n };
         const item = readItem(kind, entry);
         if (item !== undefined) assertConverts(item);
       }

@@ -30,7 +30,9 @@ export type DatastoreConfig = (FileDatastoreConfig | KubernetesDatastoreConfig |
  */
 export function datastoreConfigFromEnvironment(env: Env, prefix: "TYPHA_" | "FELIX_" | "" = ""): DatastoreConfig {
   const budget = budgetFromEnvironment(env);
-  return { ...connectionFromEnvironment(env, prefix), ...(budget && { budget }) };
+  const connection = connectionFromEnvironment(env, prefix);
+  const hasUser = prefix === "" && connection.type === "kubernetes";
+  return { ...connection, ...(hasUser && { userEnv: proxyVariables(env) }), ...(budget && { budget }) };
 }
 
 /**
@@ -48,6 +50,10 @@ export function budgetFromEnvironment(env: Env): Budget | undefined {
     throw badConfig(`${BUDGET_VARIABLE} has "${part}", expected NAME=NUMBER with one of ${COUNTS.join(", ")}`);
   });
   return { ...DEFAULT_BUDGET, ...Object.fromEntries(limits) };
+}
+
+function proxyVariables(env: Env): Env {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => /^(?:https?|no)_proxy$/i.test(name)));
 }
 
 function connectionFromEnvironment(env: Env, prefix: string): DatastoreConfig {

@@ -185,6 +185,45 @@ test("runs a relative exec plugin with KUBERNETES_EXEC_INFO, unless there is a s
   assert.equal((await echo(kubeconfig({ token: "static", exec: { command: "false" } }))).token, "static");
 });
 
+/** Returns a user whose plugin prints the number of its run as the token, and `expired` in the run `expiredRun`. */
+function countingPlugin(name: string, status: string, expiredRun = 0): object {
+  const script = `echo >>${name}; n=$(wc -l <${name}); [ $n = ${expiredRun} ] && n=expired; printf '{"status":{"token":"%s"${status}}}' $n`;
+  return { exec: { command: "sh", args: ["-c", `cd ${directory}; ${script}`] } };
+}
+
+test("runs a plugin once for all clients and concurrent requests, and again when its credential expires", async () => {
+  const expiry = new Date(clock.nowMs() + 5000).toISOString();
+  const settings = kubeconfig(countingPlugin("expiring", `,"expirationTimestamp":"${expiry}"`));
+  const [first, second] = [await open(settings), await open(settings)];
+  const tokens = (await Promise.all([first(), first(), second()])).map(({ token }) => token);
+  assert.deepEqual(tokens, ["1", "1", "1"]);
+  await clock.advance(5000);
+  assert.equal((await second()).token, "2");
+});
+
+test("runs a plugin again after a 401, once for all the requests that had the rejected credential", async () => {
+  const request = await open(kubeconfig(countingPlugin("rejected", "", 1)));
+  const results = await Promise.allSettled([request(), request(), request()]);
+  assert.deepEqual(new Set(results.map(({ status }) => status)), new Set(["rejected"]));
+  assert.deepEqual([(await request()).token, (await request()).token], ["2", "2"]);
+});
+
+test("quotes the error of a plugin that has no user", async () => {
+  const user = { exec: { command: "sh", args: ["-c", "echo no session >&2; exit 3"] } };
+  await assert.rejects(echo(kubeconfig(user)), /credential plugin sh failed with exit code 3: no session/);
+});
+
+test("a pod's ServiceAccount ignores the proxy variables, even in a command-line tool", async () => {
+  write("tool-pod/ca.crt", authority.ca);
+  const serviceAccountDirectory = dirname(write("tool-pod/token", "pod"));
+  const inCluster = { host: "api.test", port };
+  const transport = await openTransport(
+    { inCluster, serviceAccountDirectory, userEnv: { HTTPS_PROXY: "proxy:1" } },
+    clock,
+  );
+  assert.equal((await transport.credentials()).proxyUrl, undefined);
+});
+
 test("reloads the kubeconfig after a 401, at most every 10 s", async () => {
   const request = await open(kubeconfig({ token: "expired" }));
   kubeconfig({ token: "renewed" });
@@ -202,7 +241,7 @@ test("reports configuration errors without including credentials", async () => {
     [{ kubeconfigInline: "users: []" }, /no current context/],
     [{ kubeconfigInline: "token: 'secret" }, /kubeconfigInline: invalid YAML at line 1$/],
     [{ kubeconfigInline: "users: [{name: u, user: {token: 1234}}]" }, /users\.0\.user\.token \D+$/],
-    [{ server: "http://x:1" }, /without TLS/],
+    [{ server: "http://x:1", token: "secret" }, /without TLS/],
   ];
   for (const [settings, message] of rows) await assert.rejects(open(settings), { code: "KUBE_BAD_CONFIG", message });
 });

@@ -8,10 +8,14 @@ import type { KubeSettings } from "./settings.ts";
 import { KubeTransport } from "./transport.ts";
 
 const SERVICE_ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount";
+/** How often a command-line tool repeats a request after Retry-After, as in client-go. Servers have their own backoff. */
+const MAX_RETRIES = 10;
 
 /**
  * Creates a transport to the Kubernetes API server without sending a request. The caller must close the transport.
- * @throws KubeError KUBE_BAD_CONFIG, naming the file or setting.
+ * With `userEnv`, it first waits for the kubeconfig's credential plugin, so that no timeout interrupts a sign-in.
+ *
+ * @throws KubeError KUBE_BAD_CONFIG, naming the file or setting; KUBE_UNAUTHORIZED if that sign-in fails.
  */
 export async function openTransport(settings: KubeSettings, clock: Clock): Promise<KubeTransport> {
   const { qps = 5, burst = 100 } = settings;
@@ -22,7 +26,8 @@ export async function openTransport(settings: KubeSettings, clock: Clock): Promi
     await settings.onServers?.([addressOf(credentials.proxyUrl ?? credentials.server)]);
     return credentials;
   };
-  return new KubeTransport({ ...source, current }, clock, throttle);
+  const maxRetries = settings.userEnv === undefined ? 0 : MAX_RETRIES;
+  return new KubeTransport({ ...source, current }, clock, { throttle, maxRetries });
 }
 
 function addressOf(url: string): { host: string; port: number } {
@@ -37,12 +42,22 @@ export function hasKubeconfig(settings: KubeSettings): boolean {
   return withKubeconfig(settings) !== undefined;
 }
 
-/** Returns the default namespace of the kubeconfig's context, if it has one. @throws KubeError KUBE_BAD_CONFIG. */
+/**
+ * Returns the default namespace of the kubeconfig's context, if it has one, or without a kubeconfig that of the pod.
+ * @throws KubeError KUBE_BAD_CONFIG.
+ */
 export async function contextNamespace(settings: KubeSettings): Promise<string | undefined> {
   const resolved = withKubeconfig(settings);
-  if (resolved === undefined) return undefined;
+  if (resolved === undefined) return podNamespace(settings);
   const { loadContext } = await import("./kubeconfig/load.ts");
   return loadContext(resolved).namespace || undefined;
+}
+
+async function podNamespace(settings: KubeSettings): Promise<string | undefined> {
+  const { inCluster, serviceAccountDirectory: directory = SERVICE_ACCOUNT_DIRECTORY } = settings;
+  if (inCluster === undefined) return undefined;
+  const text = await readFile(join(directory, "namespace"), "utf8").catch(() => "");
+  return text.trim() || undefined;
 }
 
 function withKubeconfig(settings: KubeSettings): KubeSettings | undefined {

@@ -1,10 +1,15 @@
 import { readFile } from "node:fs/promises";
 import type { OutgoingHttpHeaders } from "node:http";
 import type { RequestOptions } from "node:https";
+import type { SecureContext } from "node:tls";
+import type { TlsContextOptions } from "@bulrush/base/tls";
 
 /** The address, TLS material and headers of one request. */
 export interface Credentials
-  extends Pick<RequestOptions, "agent" | "auth" | "ca" | "cert" | "key" | "rejectUnauthorized" | "servername"> {
+  extends Pick<RequestOptions, "agent" | "auth" | "rejectUnauthorized" | "servername">,
+    Pick<TlsContextOptions, "ca" | "cert" | "key"> {
+  /** The context for `ca`, `cert` and `key`, which the transport adds. Node.js still pools connections by those. */
+  readonly secureContext?: SecureContext;
   /** The API server's URL, which may have a path prefix. */
   readonly server: string;
   /** The URL of the proxy that `agent` connects to. */
@@ -15,8 +20,8 @@ export interface Credentials
 export interface CredentialSource {
   /** Returns the current credentials. Called for every request, because tokens and certificates rotate. */
   current(): Promise<Credentials>;
-  /** Discards cached credentials after a 401 response. Must not throw. */
-  invalidate?(): void;
+  /** Discards cached credentials after the response 401 to a request that had `rejected`. Must not throw. */
+  invalidate?(rejected: Credentials): void;
 }
 
 /**

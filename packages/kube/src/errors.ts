@@ -69,6 +69,11 @@ export function statusError(op: string, status: number, body: unknown, retryAfte
   const text = typeof message === "string" ? message.trim().slice(0, MAX_MESSAGE_LENGTH) : "";
   const retryAfterMs = 1000 * Number(retryAfter ?? retryAfterSeconds);
   const code = specificCode(status, reason, text, causes) ?? CODE_BY_STATUS[status] ?? "KUBE_FAILED";
+  const isRedirect = status >= 300 && status < 400;
+  if (isRedirect)
+    return new KubeError(code, op, "the server redirects, so set the final URL in the kubeconfig", {
+      data: { status },
+    });
   const data = { status, ...(reason !== undefined && { reason }), ...(retryAfterMs > 0 && { retryAfterMs }) };
   return new KubeError(code, op, text || `HTTP ${status}`, { data });
 }
@@ -87,11 +92,20 @@ function specificCode(status: number, reason: unknown, message: string, causes: 
 const UNREACHABLE = /^E(?:CONN\w+|HOST\w+|NET\w+|PIPE|NOTFOUND|AI_AGAIN|TIMEDOUT)$/;
 
 /** Wraps a socket, DNS or TLS error in a KubeError. Returns an existing KubeError unchanged. */
-export function networkError(op: string, cause: unknown): KubeError {
+export function networkError(op: string, cause: unknown, proxyUrl?: string): KubeError {
   if (cause instanceof KubeError) return cause;
   const first: unknown = cause instanceof AggregateError ? cause.errors[0] : cause;
   const isUnreachable = first instanceof Error && "code" in first && UNREACHABLE.test(String(first.code));
-  return new KubeError(isUnreachable ? "KUBE_UNAVAILABLE" : "KUBE_FAILED", op, messageOf(first), { cause });
+  // The rest of the proxy's URL may have a password.
+  const route = proxyUrl === undefined ? "" : ` (through the proxy ${new URL(proxyUrl).host})`;
+  return new KubeError(isUnreachable ? "KUBE_UNAVAILABLE" : "KUBE_FAILED", op, messageOf(first) + route, { cause });
+}
+
+/** Returns whether a failed request got an answer, if only to its TLS handshake. The caller's own timeout got none. */
+export function hasReachedServer(error: unknown): boolean {
+  if (!(error instanceof KubeError)) return false;
+  const isSilent = error.code === "KUBE_UNAVAILABLE" || error.code === "KUBE_TIMEOUT";
+  return !isSilent || error.data["status"] !== undefined;
 }
 
 /** Calls a decoder, and throws its errors as KUBE_MALFORMED. */

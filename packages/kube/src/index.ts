@@ -1,14 +1,16 @@
 // This entry point loads no third-party library, which saves memory in agents that only use it to discover Typha.
 export { contextNamespace, hasKubeconfig, openTransport } from "./connect.ts";
 export { EncodedPod } from "./encoding/encoded-pod.ts";
-export { KubeError, type KubeErrorCode } from "./errors.ts";
+export { hasReachedServer, KubeError, type KubeErrorCode } from "./errors.ts";
 export {
   type Collection,
   collectionPath,
+  followChanges,
   type Frame,
   type KubeEvent,
   listAll,
   listPages,
+  type ObjectEvent,
   type ObjectPage,
   openWatch,
   operationName,

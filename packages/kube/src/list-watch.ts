@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import { hasCode, messageOf } from "@bulrush/base";
+import { type Clock, hasCode, messageOf } from "@bulrush/base";
 import { fieldsOf, isObject } from "@bulrush/model";
 import { type Codec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { EncodedPod } from "./encoding/encoded-pod.ts";
@@ -35,9 +35,16 @@ export interface Frame {
   readonly decode: (bytes: Buffer) => unknown;
 }
 
+/** A watch event about an object. */
+export interface ObjectEvent {
+  readonly type: "added" | "modified" | "deleted";
+  readonly object: unknown;
+  readonly frame: Frame;
+}
+
 /** A meta/v1 `WatchEvent`. The caller must restart the watch after an error event. */
 export type KubeEvent =
-  | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown; readonly frame: Frame }
+  | ObjectEvent
   | { readonly type: "bookmark"; readonly revision: string }
   | { readonly type: "error"; readonly error: KubeError };
 
@@ -84,6 +91,8 @@ const FIRST_LIMIT = 500;
 const PAGE_OBJECTS = 100;
 /** The encoded size at which a page of a streamed list ends early. */
 const STREAMED_PAGE_BYTES = 1024 * 1024;
+/** A watch that ends sooner is not resumed, so that a server that closes every watch causes no busy loop. */
+const MIN_RESUMED_WATCH_MS = 1000;
 
 /** Returns `/apis/GROUP/VERSION[/namespaces/NAMESPACE]/PLURAL`. */
 export function collectionPath({ apiVersion, plural, namespace }: Collection): string {
@@ -268,6 +277,51 @@ export async function openWatch(
   return readEvents(request.op, body, codec);
 }
 
+/**
+ * Yields the changes after `options.revision`, and resumes a watch that ends or breaks, as behind a proxy with an idle
+ * timeout. It ends when the caller must list again: the revision has expired, or a watch hung or was closed at once. It does
+ * not notice a restore of the datastore during which the API server seemed to stay up.
+ *
+ * @throws KubeError if a watch cannot be opened or reports an error.
+ */
+export async function* followChanges(
+  transport: KubeTransport,
+  collection: Collection,
+  options: Pick<WatchOptions, "revision" | "signal"> & { readonly clock: Clock; readonly onOpen?: () => void },
+): AsyncGenerator<readonly ObjectEvent[], void> {
+  const { clock, signal } = options;
+  let { revision } = options;
+  try {
+    for (let canResume = true; canResume && !signal.aborted; ) {
+      const watch = await openWatch(transport, collection, { revision, signal });
+      const openedAtMs = clock.monotonicMs();
+      options.onOpen?.();
+      let batch = await watch.next();
+      try {
+        for (; !batch.done; batch = await watch.next()) {
+          const changes: ObjectEvent[] = [];
+          for (const event of batch.value) {
+            if (event.type === "error") throw event.error;
+            if (event.type !== "bookmark") changes.push(event);
+            revision = event.type === "bookmark" ? event.revision : resourceVersionOf(event.object) || revision;
+          }
+          yield changes;
+        }
+      } finally {
+        await watch.return("interrupted");
+      }
+      canResume = batch.value !== "idle" && clock.monotonicMs() - openedAtMs >= MIN_RESUMED_WATCH_MS;
+    }
+  } catch (error) {
+    if (!hasCode(error, "KUBE_EXPIRED")) throw error;
+  }
+}
+
+function resourceVersionOf(object: unknown): string {
+  if (object instanceof EncodedPod) return object.revision;
+  return textOf(fieldsOf(fieldsOf(object)["metadata"])["resourceVersion"]);
+}
+
 function usesProtobuf({ apiVersion, plural, allowPartial }: Collection): boolean {
   return allowPartial === true && apiVersion === "v1" && plural === "pods";
 }
@@ -335,10 +389,7 @@ function toEvent(op: string, event: unknown, frame: Frame): KubeEvent {
     case "DELETED":
       return { type: "deleted", object, frame };
     case "BOOKMARK": {
-      const revision =
-        object instanceof EncodedPod
-          ? object.revision
-          : textOf(fieldsOf(fieldsOf(object)["metadata"])["resourceVersion"]);
+      const revision = resourceVersionOf(object);
       if (revision === "") throw new Error("bookmark without a resourceVersion");
       return { type: "bookmark", revision };
     }

@@ -12,6 +12,11 @@ export interface KubeSettings {
   readonly inCluster?: { readonly host: string; readonly port: string };
   /** Directory with the pod's `token` and `ca.crt`. Defaults to /var/run/secrets/kubernetes.io/serviceaccount. */
   readonly serviceAccountDirectory?: string;
+  /**
+   * The proxy variables of a user who runs a command-line tool, which then behaves like kubectl. A kubeconfig gets its
+   * proxy from them, its credential plugin gets the terminal, and requests that a busy server refuses are repeated.
+   */
+  readonly userEnv?: Readonly<Record<string, string | undefined>>;
 
   // The following settings override the kubeconfig.
   readonly context?: string;
@@ -20,7 +25,7 @@ export interface KubeSettings {
   readonly keyFile?: string;
   readonly certFile?: string;
   readonly caFile?: string;
-  /** Skips verification of the server's certificate. Also required to use an `http:` server. */
+  /** Skips verification of the server's certificate. Also required to send credentials to an `http:` server. */
   readonly insecureSkipTlsVerify?: boolean;
 
   /** Sustained requests per second. Default: 5. */

@@ -1,9 +1,12 @@
 import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
+import type { SecureContext } from "node:tls";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import { abortable, type Clock, hasCode, messageOf, readAtMost, sleep, type Throttle } from "@bulrush/base";
+import { createTlsContext, explainCertificateError } from "@bulrush/base/tls";
 import type { Credentials, CredentialSource } from "./credentials.ts";
+import { Dialer, dialingAgents, type DialOptions } from "./dial.ts";
 import { type Codec, jsonCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { decodeResponse, KubeError, networkError, statusError } from "./errors.ts";
 
@@ -40,6 +43,15 @@ interface KubeResponse {
   readonly body: AsyncIterable<Buffer>;
 }
 
+interface TransportOptions {
+  /** The rate limit of requests. By default there is none. */
+  readonly throttle?: Throttle;
+  /** How often `open` repeats a request that gets HTTP 429 or 5xx with Retry-After. Default: 0. */
+  readonly maxRetries?: number;
+}
+
+/** The longest Retry-After delay that `open` waits for. */
+const MAX_RETRY_AFTER_MS = 60_000;
 /** Longest wait for a response to start, and the default wait for each chunk of its body. The request then fails. */
 const TIMEOUT_MS = 60_000;
 /**
@@ -66,12 +78,18 @@ export class KubeTransport {
   /**
    * Node.js keeps a separate connection pool for each TLS certificate, so a rotated certificate gets a new connection.
    */
-  readonly #agents = { http: new http.Agent(POOL), https: new https.Agent(POOL) };
+  readonly #agents: { readonly http: http.Agent; readonly https: https.Agent };
+  readonly #maxRetries: number;
+  #closing = new AbortController();
+  /** The context of the last certificates. Building one parses every trusted CA. */
+  #tls: { readonly material: string; readonly context: SecureContext } | undefined;
 
-  constructor(credentials: CredentialSource, clock: Clock, throttle?: Throttle) {
+  constructor(credentials: CredentialSource, clock: Clock, { throttle, maxRetries = 0 }: TransportOptions = {}) {
     this.#credentials = credentials;
     this.#clock = clock;
     this.#throttle = throttle;
+    this.#maxRetries = maxRetries;
+    this.#agents = dialingAgents(new Dialer(clock), POOL, () => this.#closing.signal);
   }
 
   /** Sends a request and resolves when the response headers arrive, regardless of the status code. */
@@ -80,17 +98,19 @@ export class KubeTransport {
     const waitMs = request.skipRateLimit === true ? 0 : (this.#throttle?.reserve(this.#clock.monotonicMs()) ?? 0);
     if (waitMs > 0) await sleep(this.#clock, waitMs, signal);
     signal.throwIfAborted();
+    // A credential plugin may wait for its user, so the timeout starts afterward.
+    const credentials = await abortable(this.credentials(), signal).catch((cause: unknown) => {
+      signal.throwIfAborted();
+      throw new KubeError("KUBE_UNAUTHORIZED", op, `cannot get credentials: ${messageOf(cause)}`, { cause });
+    });
     const deadline = new AbortController();
     const canceled = AbortSignal.any([signal, deadline.signal]);
     const startTimeoutMs = Math.min(request.timeoutMs ?? TIMEOUT_MS, TIMEOUT_MS);
     const cancelTimer = this.#startTimer(op, startTimeoutMs, deadline);
     try {
-      const credentials = await abortable(this.#credentials.current(), canceled).catch((cause: unknown) => {
-        throw new KubeError("KUBE_UNAUTHORIZED", op, `cannot get credentials: ${messageOf(cause)}`, { cause });
-      });
       const response = await this.#exchange(request, credentials, canceled);
       const { statusCode: status = 0, headers } = response;
-      if (status === 401) this.#credentials.invalidate?.();
+      if (status === 401) this.#credentials.invalidate?.(credentials);
       const isProtobuf = headers["content-type"]?.startsWith(PROTOBUF_MEDIA_TYPE) === true;
       const codec = isProtobuf ? (await import("./encoding/protobuf.ts")).protobufCodec : jsonCodec;
       return {
@@ -103,7 +123,7 @@ export class KubeTransport {
       };
     } catch (error) {
       canceled.throwIfAborted();
-      throw networkError(op, error);
+      throw networkError(op, error, credentials.proxyUrl);
     } finally {
       cancelTimer();
     }
@@ -111,6 +131,18 @@ export class KubeTransport {
 
   /** Like {@link send}, but rejects unless the status is 2xx. */
   async open(request: KubeRequest): Promise<KubeResponse> {
+    for (let retries = 0; ; retries++) {
+      try {
+        return await this.#openOnce(request);
+      } catch (error) {
+        const delayMs = retryDelayMs(error);
+        if (delayMs === undefined || retries >= this.#maxRetries) throw error;
+        await sleep(this.#clock, delayMs, request.signal);
+      }
+    }
+  }
+
+  async #openOnce(request: KubeRequest): Promise<KubeResponse> {
     const response = await this.send(request);
     const { status, codec, retryAfter } = response;
     if (status >= 200 && status < 300) return response;
@@ -148,21 +180,23 @@ export class KubeTransport {
   }
 
   /** Returns the current address and credentials, for a request that this class cannot send, such as a WebSocket. */
-  credentials(): Promise<Credentials> {
-    return this.#credentials.current();
+  async credentials(): Promise<Credentials> {
+    const credentials = await this.#credentials.current();
+    if (credentials.server.startsWith("http:")) return credentials;
+    const { ca, cert, key } = credentials;
+    const material = [ca, cert, key].join("\0");
+    if (this.#tls?.material !== material) this.#tls = { material, context: createTlsContext({ ca, cert, key }) };
+    return { ...credentials, secureContext: this.#tls.context };
   }
 
   /** Closes the pooled connections, including those in use. */
   close(): void {
+    this.#closing.abort(new Error("the client was closed"));
+    this.#closing = new AbortController();
     for (const agent of Object.values(this.#agents)) agent.destroy();
   }
 
-  #exchange(
-    request: KubeRequest,
-    credentials: Credentials,
-    signal: AbortSignal,
-    mayRetry = true,
-  ): Promise<IncomingMessage> {
+  #exchange(request: KubeRequest, credentials: Credentials, signal: AbortSignal): Promise<IncomingMessage> {
     const { server, ...options } = credentials;
     const { method, path, query = {}, body } = request;
     return new Promise((resolve, reject) => {
@@ -177,7 +211,8 @@ export class KubeTransport {
         ...credentials.headers,
       };
       const [protocol, agent] = url.protocol === "http:" ? [http, this.#agents.http] : [https, this.#agents.https];
-      const outgoing = protocol.request(url, { agent, ...options, method, headers });
+      const dial: DialOptions = { dialSignal: signal };
+      const outgoing = protocol.request(url, { agent, ...options, ...dial, method, headers });
       const abort = (): void => {
         outgoing.destroy();
         reject(signal.reason as Error);
@@ -185,6 +220,7 @@ export class KubeTransport {
       signal.addEventListener("abort", abort);
       outgoing.on("close", () => signal.removeEventListener("abort", abort));
       outgoing.on("socket", (socket) => socket.setKeepAlive(true, TCP_KEEPALIVE_MS));
+      outgoing.on("socket", explainCertificateError);
       let hasResponse = false;
       outgoing.on("response", (response) => {
         hasResponse = true;
@@ -192,9 +228,9 @@ export class KubeTransport {
       });
       outgoing.on("error", (error) => {
         if (hasResponse || signal.aborted) return;
-        // The server closed a pooled connection just as we reused it.
+        // The server or a proxy has closed a pooled connection. Each attempt uses up one of those, so the retries end.
         const isStale = outgoing.reusedSocket && (hasCode(error, "ECONNRESET") || hasCode(error, "EPIPE"));
-        if (isStale && mayRetry) resolve(this.#exchange(request, credentials, signal, false));
+        if (isStale) resolve(this.#exchange(request, credentials, signal));
         else reject(error);
       });
       outgoing.end(body);
@@ -230,6 +266,14 @@ export class KubeTransport {
         for (const socket of Object.values(freeSockets).flat()) socket?.destroy();
     });
   }
+}
+
+/** Returns the delay that a busy server has asked for, or undefined if the request must not be repeated. */
+function retryDelayMs(error: unknown): number | undefined {
+  if (!(error instanceof KubeError) || error.code === "KUBE_REVISION_TOO_LARGE") return undefined;
+  const { status, retryAfterMs } = error.data;
+  const isBusy = status === 429 || Number(status) >= 500;
+  return isBusy && typeof retryAfterMs === "number" ? Math.min(retryAfterMs, MAX_RETRY_AFTER_MS) : undefined;
 }
 
 /**

@@ -1,10 +1,12 @@
 import { connect as connectTCP, isIP, type Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { explainCertificateError } from "@bulrush/base/tls";
 import {
   type ClientMessage,
   decodeServerMessage,
   encodeMessage,
+  parseResourceVersion,
   POD_REVISION_HEADER,
   ProtoError,
   SERVER_MESSAGE_LIMITS,
@@ -29,7 +31,7 @@ export interface ConnectionOptions {
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
   /** Receives the value of `POD_REVISION_HEADER`, or 0 without one. Throwing a SyncClientError fails the connection. */
-  onOpen(podRevision: number): void;
+  onOpen(podRevision: bigint): void;
   /** Handles a message. Throwing a SyncClientError or ProtoError fails the connection. */
   onMessage(message: ServerMessage): void;
   /** Called once when the connection fails. No callback follows it. */
@@ -146,6 +148,7 @@ export class Connection {
   #connectTLS(material: TLSMaterial): TLSSocket {
     const { host, port } = this.#options.address;
     const socket = connect({ ...tlsOptions(material), host, port, servername: isIP(host) === 0 ? host : "" });
+    explainCertificateError(socket);
     return socket.once("secureConnect", () => {
       this.#isSecured = true;
     });
@@ -213,7 +216,7 @@ export class Connection {
   }
 
   #listen(socket: WebSocket): void {
-    let podRevision = 0;
+    let podRevision = 0n;
     socket.on("open", () => {
       if (this.#isLost) return;
       this.#cancelDial?.();
@@ -234,7 +237,7 @@ export class Connection {
     });
     // Any bytes are progress: a part of a large message, or the ping of a busy server that has queued our snapshot.
     socket.on("upgrade", (response) => {
-      podRevision = Number(response.headers[POD_REVISION_HEADER]) || 0;
+      podRevision = parseResourceVersion(String(response.headers[POD_REVISION_HEADER]));
       // From here on, the read timeout decides when the server is gone.
       response.socket.setKeepAlive(false);
       // A listener starts the flow of data, so it must not precede that of the ws library.

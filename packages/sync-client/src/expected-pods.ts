@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, minOf, Throttle } from "@bulrush/base";
+import { type CancelTimer, type Clock, Throttle } from "@bulrush/base";
 
 /** A healthy server delivers a write within milliseconds. */
 const OVERDUE_AFTER_MS = 3000;
@@ -12,7 +12,7 @@ const SEARCH_INTERVAL_MS = 8000;
 interface ExpectedPodsOptions {
   readonly clock: Clock;
   /** Returns the revision of pods that the stream has reached. */
-  readonly position: () => number;
+  readonly position: () => bigint;
   /** Returns whether the client could look for another server now. */
   readonly canSearch: () => boolean;
   /** Looks for a server that has `overdueRevision`. */
@@ -26,7 +26,7 @@ interface ExpectedPodsOptions {
  */
 export class ExpectedPods {
   readonly #options: ExpectedPodsOptions;
-  readonly #expected = new Set<{ readonly revision: number; readonly sinceMs: number }>();
+  readonly #expected = new Set<{ readonly revision: bigint; readonly sinceMs: number }>();
   readonly #searches: Throttle;
   #cancelCheck: CancelTimer | undefined;
 
@@ -36,16 +36,19 @@ export class ExpectedPods {
   }
 
   /** The lowest revision that the stream should have reached by now and has not, if any. */
-  get overdueRevision(): number | undefined {
+  get overdueRevision(): bigint | undefined {
     const { clock, position } = this.#options;
-    const overdue = [...this.#expected].filter(
-      ({ revision, sinceMs }) => revision > position() && clock.monotonicMs() - sinceMs >= OVERDUE_AFTER_MS,
-    );
-    return overdue.length === 0 ? undefined : minOf(overdue.map(({ revision }) => revision));
+    const reached = position();
+    let lowest: bigint | undefined;
+    for (const { revision, sinceMs } of this.#expected) {
+      const isOverdue = revision > reached && clock.monotonicMs() - sinceMs >= OVERDUE_AFTER_MS;
+      if (isOverdue && (lowest === undefined || revision < lowest)) lowest = revision;
+    }
+    return lowest;
   }
 
   /** See `SyncClient.expectPod`. */
-  add(revision: number = this.#options.position() + 1): () => void {
+  add(revision: bigint = this.#options.position() + 1n): () => void {
     const expected = { revision, sinceMs: this.#options.clock.monotonicMs() };
     this.#expected.add(expected);
     this.#scheduleCheck();

@@ -239,19 +239,19 @@ test("continues the old stream after a reject while another attempt hangs", asyn
 });
 
 for (const [condition, podRevision] of [
-  ["lacks it too", 40],
+  ["lacks it too", 40n],
   ["states no revision", undefined],
 ] as const)
   test(`stays while a pod is overdue and the other server ${condition}, and moves once that has the pod`, async (t) => {
     const { client, clock, other, peer } = await startFixture(t);
     other.podRevision = podRevision;
-    client.expectPod(41);
+    client.expectPod(41n);
     await clock.advance(3000);
     const probe = await other.accept();
     probe.websocket.on("message", () => assert.fail("The client asked for a snapshot"));
     await probe.closed;
     assert.equal(client.state().phase, "streaming");
-    other.podRevision = 41;
+    other.podRevision = 41n;
     await clock.advance(1000);
     const next = await other.accept();
     await next.next("hello");
@@ -302,7 +302,7 @@ test("dials a new server without a retry delay while another attempt hangs", asy
 
 test("retries a server for an overdue pod while another attempt hangs", async (t) => {
   const { client, clock, dials } = await startStalledMove(t);
-  client.expectPod(41);
+  client.expectPod(41n);
   await clock.advance(4000);
   assert.equal(dials(), 1);
 });

@@ -12,7 +12,7 @@ export interface LinkOptions extends Omit<ConnectionOptions, "onOpen" | "onMessa
    * Called just before the hello message is sent. The client's state must then stay unchanged until the server replies.
    * Throw a SyncClientError to reject the server.
    */
-  onHello(podRevision: number): void;
+  onHello(podRevision: bigint): void;
   /** Called after each message has been processed. */
   onReceived(message: ServerMessage): void;
 }

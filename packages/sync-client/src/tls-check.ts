@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import type { ConnectionOptions } from "node:tls";
 import { hasCode, messageOf } from "@bulrush/base";
+import { createTlsContext, isCertificateError } from "@bulrush/base/tls";
 import { checkIdentity, identityOf, type IdentityRule } from "@bulrush/proto";
 import { SyncClientError, type SyncClientErrorCode } from "./errors.ts";
 import type { TLSMaterial } from "./tls.ts";
@@ -9,7 +10,8 @@ import type { TLSMaterial } from "./tls.ts";
  * Returns `tls.connect` options for mutual TLS. They verify the chain against the configured CA, and then the server's
  * common name or URI SAN instead of its host name.
  *
- * @throws SyncClientError SYNC_CLIENT_TLS_INCOMPLETE if no server identity is configured.
+ * @throws SyncClientError SYNC_CLIENT_TLS_INCOMPLETE if no server identity is configured, or OpenSSL's error for an
+ * invalid certificate or key.
  */
 export function tlsOptions(material: TLSMaterial): ConnectionOptions {
   const { ca, cert, key, serverCN: commonName, serverURISAN: uri } = material;
@@ -20,10 +22,7 @@ export function tlsOptions(material: TLSMaterial): ConnectionOptions {
       "TLS requires the server's expected common name or URI SAN",
     );
   return {
-    ca,
-    cert,
-    key,
-    minVersion: "TLSv1.2",
+    secureContext: createTlsContext({ ca, cert, key }),
     rejectUnauthorized: true,
     checkServerIdentity: (_host, certificate) => {
       const problem = checkIdentity(identityOf(new X509Certificate(certificate.raw)), rule);
@@ -33,25 +32,6 @@ export function tlsOptions(material: TLSMaterial): ConnectionOptions {
     },
   };
 }
-
-/** Node's codes for OpenSSL certificate verification errors (X509_V_ERR_*). */
-const UNTRUSTED: ReadonlySet<string> = new Set([
-  "UNABLE_TO_GET_ISSUER_CERT",
-  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
-  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
-  "DEPTH_ZERO_SELF_SIGNED_CERT",
-  "SELF_SIGNED_CERT_IN_CHAIN",
-  "CERT_SIGNATURE_FAILURE",
-  "CERT_NOT_YET_VALID",
-  "CERT_HAS_EXPIRED",
-  "CERT_CHAIN_TOO_LONG",
-  "CERT_REVOKED",
-  "CERT_UNTRUSTED",
-  "CERT_REJECTED",
-  "INVALID_CA",
-  "INVALID_PURPOSE",
-  "PATH_LENGTH_EXCEEDED",
-]);
 
 /** Returns true if a dial failed because the server accepted the connection and closed it without a response. */
 export function isHangUp(cause: unknown): boolean {
@@ -64,7 +44,7 @@ export function dialError(cause: unknown, serverAddress: string, isSecured: bool
   const code = cause instanceof Error && "code" in cause && typeof cause.code === "string" ? cause.code : "";
   const error = (errorCode: SyncClientErrorCode, summary: string): SyncClientError =>
     new SyncClientError(errorCode, `${summary} ${serverAddress}: ${messageOf(cause)}`, { cause });
-  if (UNTRUSTED.has(code)) return error("SYNC_CLIENT_TLS_UNTRUSTED", "Cannot verify the certificate of server");
+  if (isCertificateError(code)) return error("SYNC_CLIENT_TLS_UNTRUSTED", "Cannot verify the certificate of server");
   // Node reports OpenSSL errors with an ERR_SSL_* code, or as EPROTO with OpenSSL's message during a write.
   const isSSL = code.startsWith("ERR_SSL_") || code === "EPROTO";
   if (isSSL && /\balert\b/i.test(`${code.replaceAll("_", " ")} ${messageOf(cause)}`))

@@ -13,7 +13,7 @@ let trustedCA: CertificateAuthority;
 let untrustedCA: CertificateAuthority;
 let client: Identity;
 before(() => {
-  trustedCA = new CertificateAuthority("ours");
+  trustedCA = CertificateAuthority.intermediate("ours");
   untrustedCA = new CertificateAuthority("foreign");
   client = trustedCA.issue({ commonName: "typha-client" });
 });

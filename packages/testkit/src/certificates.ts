@@ -17,7 +17,7 @@ export interface Identity {
 
 export interface IdentityOptions {
   readonly commonName?: string;
-  /** The certificate subject's organization. Defaults to "bulrush". */
+  /** The certificate subject's organization, or "" for none. Defaults to "bulrush". */
   readonly organization?: string;
   /** Subject alternative names. */
   readonly uri?: string;
@@ -25,33 +25,36 @@ export interface IdentityOptions {
   readonly dnsNames?: readonly string[];
   /** Issue a certificate that expired yesterday. By default, it expires tomorrow. */
   readonly isExpired?: boolean;
+  /** Further lines of an OpenSSL extension file. A later line replaces an earlier one for the same extension. */
+  readonly extensions?: readonly string[];
+  /** The size of an RSA key to use instead of ECDSA. */
+  readonly rsaBits?: number;
 }
 
 /** Issues ECDSA P-256 certificates for servers and clients, using the openssl command. */
 export class CertificateAuthority {
   readonly directory: string = tempDirectory();
   readonly caFile: string = join(this.directory, "ca.pem");
+  readonly keyFile: string = join(this.directory, "ca.key");
   readonly ca: Buffer;
   readonly #days: number;
   #serial = 0;
 
-  /** @param days The lifetime of the certificates that it issues. Its own certificate lasts one day longer. */
-  constructor(name = "Bulrush test CA", days = 1) {
+  /**
+   * @param days The lifetime of the certificates that it issues. Its own certificate lasts one day longer.
+   * @param issuer Makes it an intermediate CA. Its `ca` does not include the issuer's certificate.
+   */
+  constructor(name = "Bulrush test CA", days = 1, issuer?: CertificateAuthority) {
     this.#days = days;
-    this.#openssl(
-      "req",
-      "-x509",
-      ...NEW_KEY,
-      "-days",
-      String(days + 1),
-      "-subj",
-      `/CN=${name}`,
-      "-keyout",
-      "ca.key",
-      "-out",
-      "ca.pem",
-    );
+    const signer = issuer === undefined ? [] : ["-CA", issuer.caFile, "-CAkey", issuer.keyFile];
+    const subject = ["-subj", `/CN=${name}`, "-days", String(days + 1)];
+    this.#openssl("req", "-x509", ...NEW_KEY, ...subject, ...signer, "-keyout", this.keyFile, "-out", this.caFile);
     this.ca = readFileSync(this.caFile);
+  }
+
+  /** Returns a CA that a company's root has issued, and whose users never see that root. */
+  static intermediate(name: string, days = 1): CertificateAuthority {
+    return new CertificateAuthority(name, days, new CertificateAuthority("Example Corp Root", days));
   }
 
   issue(options: IdentityOptions): Identity {
@@ -59,14 +62,15 @@ export class CertificateAuthority {
     const serial = String(++this.#serial);
     const keyFile = join(this.directory, `leaf-${serial}.key`);
     const certFile = join(this.directory, `leaf-${serial}.pem`);
-    const subject = `/O=${organization}${commonName === undefined ? "" : `/CN=${commonName}`}`;
-    this.#openssl("req", ...NEW_KEY, "-subj", subject, "-keyout", keyFile, "-out", "request");
+    const subject = `${organization && `/O=${organization}`}${commonName === undefined ? "" : `/CN=${commonName}`}`;
+    const newKey = options.rsaBits === undefined ? NEW_KEY : ["-newkey", `rsa:${options.rsaBits}`, "-nodes"];
+    this.#openssl("req", ...newKey, "-subj", subject, "-keyout", keyFile, "-out", "request");
 
     const names = [...ips.map((ip) => `IP:${ip}`), ...dnsNames.map((name) => `DNS:${name}`)];
     if (uri !== undefined) names.push(`URI:${uri}`);
     const extensions = ["basicConstraints=CA:FALSE", "extendedKeyUsage=serverAuth,clientAuth"];
     if (names.length > 0) extensions.push(`subjectAltName=${names.join(",")}`);
-    writeFileSync(join(this.directory, "extensions"), extensions.join("\n"));
+    writeFileSync(join(this.directory, "extensions"), [...extensions, ...(options.extensions ?? [])].join("\n"));
     const issuer = [
       "-CA",
       "ca.pem",

@@ -8,6 +8,8 @@ interface FaultProxyOptions {
   readonly listenPort?: number;
   /** Opens the upstream connection. By default, connects to the target port on 127.0.0.1. */
   readonly dial?: (port: number) => Socket;
+  /** Closes a connection that carries no data for this long, as a load balancer does. By default, none is closed. */
+  readonly idleTimeoutMs?: number;
 }
 
 /** A TCP proxy that injects network faults between clients and one server. */
@@ -16,6 +18,8 @@ export class FaultProxy {
   targetPort: number | undefined;
   /** Total bytes received from the server. */
   servedBytes = 0;
+  /** Number of connections that were closed after `idleTimeoutMs`. */
+  idleTimeouts = 0;
   #mode: "forward" | "refuse" | "black-hole" = "forward";
   readonly #listener = createServer({ noDelay: true });
   readonly #clients = new Set<Socket>();
@@ -27,7 +31,15 @@ export class FaultProxy {
     const { listenHost = "127.0.0.1", listenPort = 0, dial = (port) => connect(port, "127.0.0.1") } = options;
     const proxy = new FaultProxy();
     proxy.targetPort = targetPort;
-    proxy.#listener.on("connection", (client) => proxy.#accept(client, dial));
+    proxy.#listener.on("connection", (client) => {
+      client.setTimeout(options.idleTimeoutMs ?? 0, () => {
+        // A connection that has fallen silent stands for a path that tells neither side anything.
+        if (proxy.#silenced.has(client)) return;
+        proxy.idleTimeouts++;
+        client.destroy();
+      });
+      proxy.#accept(client, dial);
+    });
     await once(proxy.#listener.listen(listenPort, listenHost), "listening");
     return proxy;
   }

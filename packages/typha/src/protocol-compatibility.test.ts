@@ -63,7 +63,7 @@ const bytesOf = (frame: string): Buffer => Buffer.from(frame, "base64");
 async function runServer(batches: Batches, index: number, [hello = "", ...replies]: readonly string[]) {
   const clock = new ManualClock(1_000_000);
   const kind = new FakeKind();
-  kind.progress.position = { kind: kind.kind, revision: [index + 1], digest: { count: 2, modified: [1] } };
+  kind.progress.position = { kind: kind.kind, revision: [BigInt(index + 1)], digest: { count: 2, modified: [1n] } };
   const epoch = must(EPOCHS[index], "an epoch");
   const { cache, server } = memoryServer(clock, { epoch, hasScopes: index === MOVED, kinds: [kind] });
   for (const updates of batches.slice(0, index + 1))

@@ -228,8 +228,12 @@ const UNSENDABLE: readonly (readonly [string, KV, ProtoErrorCode])[] = [
   ["contains a date", kvOf({ a: new Date(0) }), "PROTO_MALFORMED"],
   ["has a path that is too long", kvOf(1, `/${"x".repeat(2048)}`), "PROTO_BAD_FIELD"],
   ["has no path", kvOf(1, ""), "PROTO_BAD_FIELD"],
-  ["has a revision that is too long", { ...kvOf(1), revision: "1".repeat(257) }, "PROTO_BAD_FIELD"],
 ];
+
+test("encodeMessage() truncates a KV's revision, so that its length blocks no update", () => {
+  const message = decodeServerMessage(encodeMessage(deltaOf([{ ...kvOf(1), revision: "x".repeat(257) }])));
+  assert.partialDeepStrictEqual(message, { kvs: [{ revision: "x".repeat(256) }] });
+});
 
 for (const [title, kv, code] of UNSENDABLE) {
   test(`encodeMessage() rejects a KV that ${title}, as clients would`, () => {

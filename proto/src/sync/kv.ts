@@ -41,7 +41,7 @@ const UPDATE_TYPES: readonly UpdateType[] = ["unknown", "new", "updated", "delet
 
 /** Characters in a KV's path. A longer path fails to encode or decode. */
 const MAX_PATH = 2048;
-/** Characters in a KV's revision. A longer revision fails to encode or decode. */
+/** Characters in a KV's revision. The encoder truncates a longer revision, and the decoder rejects it. */
 const MAX_REVISION = 256;
 
 /** Encodes each KV as `[path, value, revision, update type, lifetime?]`. Throws a ProtoError if a client would reject the list. */
@@ -57,11 +57,11 @@ export function decodeKVs(raw: unknown, field: string, maxKVs: number): KV[] {
   return raw.map((item: unknown, index) => decodeKV(item, field, index));
 }
 
-/** Converts a KV to its wire array. Throws for a path or revision that {@link decodeKV} would reject. */
+/** Converts a KV to its wire array. Throws for a path that {@link decodeKV} would reject. */
 function encodeKV(kv: KV): readonly unknown[] {
-  const { path, revision } = kv;
+  const { path } = kv;
+  const revision = kv.revision.slice(0, MAX_REVISION);
   if (path === "" || path.length > MAX_PATH) throw badField("path", `a string of length 1 to ${MAX_PATH}`, path);
-  if (revision.length > MAX_REVISION) throw badField("revision", `a string of length 0 to ${MAX_REVISION}`, revision);
   const value = valueToWire(path, kv.value);
   const type = UPDATE_TYPES.indexOf(kv.updateType);
   return kv.lifetime ? [path, value, revision, type, kv.lifetime] : [path, value, revision, type];

@@ -56,7 +56,7 @@ export class ApiProxy {
 
   private constructor(options: ApiProxyOptions, server: Server) {
     this.#options = options;
-    this.#agent = new Agent({ keepAlive: true, ca: options.files.caPem });
+    this.#agent = new Agent({ keepAlive: true, ca: options.files.caPem, allowPartialTrustChain: true });
     this.#server = server;
     this.port = (server.address() as AddressInfo).port;
     server.on(
@@ -71,6 +71,11 @@ export class ApiProxy {
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
     return new ApiProxy(options, server);
+  }
+
+  /** Number of lists of any kind. */
+  get lists(): number {
+    return this.traffic.lists;
   }
 
   /**

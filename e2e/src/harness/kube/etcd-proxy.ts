@@ -8,6 +8,8 @@ export class EtcdProxy {
   readonly delays: WatchDelays = new WatchDelays();
   /** Number of responses to range requests that contained a WorkloadEndpoint. */
   podLists = 0;
+  /** Number of watches that were created. The driver lists before each. */
+  lists = 0;
   readonly #server = createServer();
 
   static async start(endpoint: string): Promise<EtcdProxy> {
@@ -45,6 +47,7 @@ export class EtcdProxy {
   ): void {
     const call = upstream.request(headers).on("error", () => {});
     const isWatch = headers[":path"]?.endsWith("/Watch") === true;
+    if (isWatch) this.lists++;
     let trailers: IncomingHttpHeaders = {};
     call.write(message);
     stream.pipe(call);

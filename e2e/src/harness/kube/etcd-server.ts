@@ -5,6 +5,7 @@ import { execa } from "execa";
 import type { TlsFiles } from "../tls.ts";
 import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
+import { raiseRevision } from "./long-revisions.ts";
 
 export interface EtcdOptions {
   /** Serves TLS and requires client certificates from the CA in {@link EtcdServer.tls}. Plaintext by default. */
@@ -15,7 +16,7 @@ export interface EtcdOptions {
 }
 
 /**
- * A real single-member etcd on 127.0.0.1 with a temporary data directory. It is killed when this process exits; {@link
+ * A real single-member etcd on 127.0.0.1 with a temporary data directory, and revisions of 19 digits. It is killed when this process exits; {@link
  * EtcdServer.stop} also removes the directory.
  */
 export class EtcdServer {
@@ -84,9 +85,10 @@ export class EtcdServer {
     });
     const createServer = (authArgs: readonly string[]): EtcdServer =>
       new EtcdServer({ port, directory, tls: files?.client, daemon, authArgs });
-    const { rootPassword } = options;
-    if (rootPassword === undefined) return createServer([]);
     const anonymous = createServer([]);
+    await anonymous.#raiseRevision();
+    const { rootPassword } = options;
+    if (rootPassword === undefined) return anonymous;
     await anonymous.ctl("user", "add", `root:${rootPassword}`);
     await anonymous.ctl("user", "grant-role", "root", "root");
     await anonymous.ctl("auth", "enable");
@@ -104,15 +106,13 @@ export class EtcdServer {
   }
 
   /** Returns etcd's current revision. */
-  async revision(): Promise<number> {
-    const [status] = JSON.parse(await this.ctl("endpoint", "status", "-w", "json")) as {
-      Status: { header: { revision: number } };
-    }[];
-    return status?.Status.header.revision ?? 0;
+  async revision(): Promise<bigint> {
+    const status = await this.ctl("endpoint", "status", "-w", "fields");
+    return BigInt(/^"Revision" : (\d+)$/m.exec(status)?.[1] ?? 0);
   }
 
   /** Compacts etcd's history up to `revision` (by default the current revision) and returns that revision. */
-  async compact(revision?: number): Promise<number> {
+  async compact(revision?: bigint): Promise<bigint> {
     const target = revision ?? (await this.revision());
     await this.ctl("compact", String(target));
     return target;
@@ -134,6 +134,16 @@ export class EtcdServer {
     rmSync(data, { recursive: true });
     if (backup !== undefined) cpSync(backup, data, { recursive: true });
     await this.daemon.restart();
+    if (backup === undefined) await this.#raiseRevision();
+  }
+
+  #raiseRevision(): Promise<void> {
+    return raiseRevision({
+      dataDirectory: join(this.directory, "data"),
+      etcdctl: (...args) => this.ctl(...args),
+      stop: () => this.daemon.kill(),
+      start: () => this.daemon.restart(),
+    });
   }
 
   /** Kills etcd and deletes its data. */
@@ -148,7 +158,7 @@ export class EtcdServer {
 }
 
 function issueTls(): { readonly server: TlsFiles; readonly client: TlsFiles } {
-  const ca = new CertificateAuthority("etcd CA");
+  const ca = CertificateAuthority.intermediate("etcd CA");
   return {
     server: ca.issue({ commonName: "etcd", ips: ["127.0.0.1"], dnsNames: ["localhost"] }),
     client: ca.issue({ commonName: "bulrush" }),

@@ -7,6 +7,7 @@ export const ADMIN_TOKEN = "admin-token";
 
 /** The certificates, keys and token file of a kube-apiserver. */
 export interface KubeFiles {
+  readonly authority: CertificateAuthority;
   readonly server: Identity;
   /** A client certificate in the group system:masters. */
   readonly admin: Identity;
@@ -16,8 +17,12 @@ export interface KubeFiles {
   readonly tokens: string;
 }
 
-export function writeKubeFiles(directory: string): KubeFiles {
-  const ca = new CertificateAuthority("kubernetes");
+/** Returns the CA of a test cluster. Release 0.2.0 works only with a self-signed one. */
+export function clusterAuthority(isSelfSigned: boolean): CertificateAuthority {
+  return isSelfSigned ? new CertificateAuthority("kubernetes") : CertificateAuthority.intermediate("kubernetes");
+}
+
+export function writeKubeFiles(directory: string, ca: CertificateAuthority): KubeFiles {
   const server = ca.issue({
     commonName: "kube-apiserver",
     ips: ["127.0.0.1", "10.96.0.1"],
@@ -30,6 +35,7 @@ export function writeKubeFiles(directory: string): KubeFiles {
     publicKeyEncoding: { type: "spki", format: "pem" },
   });
   const files: KubeFiles = {
+    authority: ca,
     server,
     admin,
     caPem: ca.ca.toString(),

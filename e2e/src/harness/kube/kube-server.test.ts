@@ -175,6 +175,7 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
     t.after(() => proxy.stop());
     const request = get(`https://127.0.0.1:${proxy.port}/api/v1/namespaces/t4/pods?limit=500`, {
       ca: kube.files.caPem,
+      allowPartialTrustChain: true,
       headers: { authorization: `Bearer ${ADMIN_TOKEN}`, "accept-encoding": "gzip" },
     });
     const [response] = (await once(request, "response")) as [IncomingMessage];

@@ -5,7 +5,7 @@ import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
 import { type EtcdOptions, EtcdServer } from "./etcd-server.ts";
 import { KubeAdmin } from "./kube-admin.ts";
-import { ADMIN_TOKEN, type KubeFiles, writeKubeconfig, writeKubeFiles } from "./kube-files.ts";
+import { ADMIN_TOKEN, clusterAuthority, type KubeFiles, writeKubeconfig, writeKubeFiles } from "./kube-files.ts";
 
 export interface KubeOptions {
   /**
@@ -15,6 +15,10 @@ export interface KubeOptions {
   readonly uncached?: readonly string[];
   /** The path of another kube-apiserver than the newest. */
   readonly program?: string;
+  /** By default, the cluster's CA is an intermediate one, which release 0.2.0 refuses. */
+  readonly hasSelfSignedCa?: boolean;
+  /** The issuer of ServiceAccount tokens. The server publishes its signing keys only for an HTTPS URL, the default. */
+  readonly issuer?: string;
   readonly extraArgs?: readonly string[];
   readonly etcd?: Pick<EtcdOptions, "extraArgs">;
 }
@@ -55,7 +59,7 @@ export class KubeServer {
   static async start(options: KubeOptions = {}): Promise<KubeServer> {
     const program = options.program ?? kubeBinaries()["kube-apiserver"];
     const directory = tempDirectory();
-    const files = writeKubeFiles(directory);
+    const files = writeKubeFiles(directory, clusterAuthority(options.hasSelfSignedCa === true));
     const etcd = await EtcdServer.start(options.etcd);
     const [port = 0] = await freePorts(1);
     const url = `https://127.0.0.1:${port}`;
@@ -122,7 +126,7 @@ function apiserverArgs(
     `--tls-private-key-file=${files.server.keyFile}`,
     `--client-ca-file=${files.server.caFile}`,
     `--token-auth-file=${files.tokens}`,
-    "--service-account-issuer=https://kubernetes.default.svc",
+    `--service-account-issuer=${options.issuer ?? "https://kubernetes.default.svc"}`,
     `--service-account-key-file=${files.serviceAccountPublicKey}`,
     `--service-account-signing-key-file=${files.serviceAccountKey}`,
     "--service-cluster-ip-range=10.96.0.0/16",

@@ -90,10 +90,10 @@ export class LabCluster {
   }
 
   /** Starts Typha. `env` overrides environment variables for this process only. */
-  startTypha(env: Readonly<Record<string, string>> = {}): void {
+  startTypha(env: Readonly<Record<string, string>> = {}, bundle: string | undefined = this.#options.bundle): void {
     this.#typha = Program.start({
       name: "bulrush-typha",
-      bundle: this.#options.bundle,
+      bundle,
       logFile: join(this.#options.workDir, "typha.log"),
       env: {
         ...this.store.typhaEnv,
@@ -135,13 +135,17 @@ export class LabCluster {
   }
 
   /** Starts an agent on `host`. `env` overrides environment variables for this process only. */
-  startAgent(host: string, env: Readonly<Record<string, string>> = {}): Program {
+  startAgent(
+    host: string,
+    env: Readonly<Record<string, string>> = {},
+    bundle: string | undefined = this.#options.bundle,
+  ): Program {
     const { namespace } = must(this.network.host(host), host);
     const stateDir = join(this.#options.workDir, `state-${host}`);
     mkdirSync(stateDir, { recursive: true });
     const agent = Program.start({
       name: "bulrush-agent",
-      bundle: this.#options.bundle,
+      bundle,
       namespace,
       logFile: join(this.#options.workDir, `agent-${host}.log`),
       env: {

@@ -8,7 +8,7 @@ import { execa } from "execa";
 import { CACHE, progress } from "./cache.ts";
 import { Cgroup } from "./cgroups.ts";
 import { type CniNetwork, type Member, POD_NETWORKS, type PodNetwork } from "./cni.ts";
-import { startControlPlane } from "./control-plane.ts";
+import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
 import { DNS_OBJECTS, DNS_REPLICAS } from "./coredns.ts";
 import { CLUSTER_WAIT, DEADLINE_SECONDS } from "./deadline.ts";
 import { type HostLayout, SHELLS, STANDARD_LAYOUT } from "./host-layout.ts";
@@ -45,15 +45,14 @@ export class Cluster {
   });
   readonly #environment: Record<string, string>;
   readonly #imageStore: string;
-  readonly #hasPodCidrs: boolean;
+  readonly #options: ControlPlaneOptions;
   readonly #otherHosts: Sandbox[] = [];
   #nodesAdded = 0;
   /** Each node's third-party pod network. Empty until `installCni()` has run. */
   readonly #cni = new Map<ClusterNode, { readonly network: PodNetwork; readonly member: Member }>();
 
-  /** @param hasPodCidrs False leaves `spec.podCIDRs` empty, as on EKS and AKS, where the CNI plugin has its own ranges. */
-  constructor(toolDirectories: readonly string[], imageStore: string, hasPodCidrs = true) {
-    this.#hasPodCidrs = hasPodCidrs;
+  constructor(toolDirectories: readonly string[], imageStore: string, options: ControlPlaneOptions = {}) {
+    this.#options = options;
     this.#imageStore = imageStore;
     this.#environment = {
       PATH: [...toolDirectories, process.env["PATH"], SHELLS].join(delimiter),
@@ -71,7 +70,7 @@ export class Cluster {
     this.#cgroup.create().delegate();
     this.#cgroup.setCpuWeight(10);
     await this.controlPlane.start(this.#cgroup.child("control-plane"));
-    await startControlPlane(this.controlPlane, this.#hasPodCidrs);
+    await startControlPlane(this.controlPlane, this.#options);
     await this.apply(...DNS_OBJECTS);
   }
 
@@ -175,7 +174,11 @@ export class Cluster {
       `${name} to register`,
       async () => {
         const { spec } = await this.get<{ spec: { podCIDRs?: string[] } }>("node", name);
-        assert.equal(spec.podCIDRs !== undefined, this.#hasPodCidrs, `spec.podCIDRs is ${spec.podCIDRs?.join()}`);
+        assert.equal(
+          spec.podCIDRs !== undefined,
+          this.#options.hasPodCidrs ?? true,
+          `spec.podCIDRs is ${spec.podCIDRs?.join()}`,
+        );
         return spec.podCIDRs ?? [...pluginRanges];
       },
       CLUSTER_WAIT,

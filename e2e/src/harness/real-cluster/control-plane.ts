@@ -1,4 +1,7 @@
-import { waitFor } from "@bulrush/testkit";
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { CertificateAuthority, waitFor } from "@bulrush/testkit";
+import { raiseRevision } from "../kube/long-revisions.ts";
 import { CONTROL_PLANE, configureDeviceScript, POD_CIDRS, SERVICE_CIDRS } from "./addresses.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
 import type { Sandbox } from "./sandbox.ts";
@@ -10,7 +13,39 @@ export function issueKubeconfig(controlPlane: Sandbox, user: string, ...groups: 
   return controlPlane.run(["kubeadm", "kubeconfig", "user", "--config=kubeadm.yaml", ...identity]);
 }
 
-async function createCertificates(sandbox: Sandbox): Promise<void> {
+/** How a cluster differs from the default. */
+export interface ControlPlaneOptions {
+  /** False leaves `spec.podCIDRs` empty, as on EKS and AKS, where the CNI plugin has its own ranges. Default: true. */
+  readonly hasPodCidrs?: boolean;
+  /** By default, the cluster's CA is an intermediate one, which release 0.2.0 refuses. */
+  readonly hasSelfSignedCa?: boolean;
+}
+
+async function startEtcd(sandbox: Sandbox): Promise<void> {
+  const start = async (): Promise<void> => {
+    sandbox.daemon("etcd", ["--data-dir=etcd", "--unsafe-no-fsync"]);
+    await waitFor("etcd", () => sandbox.shell("etcdctl endpoint health && echo ready"), CLUSTER_WAIT);
+  };
+  await start();
+  await raiseRevision({
+    dataDirectory: join(sandbox.directory, "etcd"),
+    etcdctl: (...args) => sandbox.run(["etcdctl", ...args]),
+    stop: () => killDaemon(sandbox, "etcd"),
+    start,
+  });
+}
+
+async function killDaemon(sandbox: Sandbox, program: string): Promise<void> {
+  await sandbox.shell(`pid=$(cat ${program}.pid); kill -KILL "$pid"; tail --pid="$pid" -s 0.1 -f /dev/null`);
+}
+
+async function createCertificates(sandbox: Sandbox, hasSelfSignedCa: boolean): Promise<void> {
+  if (!hasSelfSignedCa) {
+    // kubeadm uses a CA that it finds, and otherwise creates a self-signed one.
+    const { caFile, keyFile } = CertificateAuthority.intermediate("kubernetes", 365);
+    cpSync(caFile, join(sandbox.directory, "pki/ca.crt"));
+    cpSync(keyFile, join(sandbox.directory, "pki/ca.key"));
+  }
   // v1beta4 needs kubeadm 1.31. In v1beta3, a feature gate selects the key type.
   const [version, keyType] = IS_OLDEST_PLATFORM
     ? ["v1beta3", "featureGates: {PublicKeysECDSA: true}"]
@@ -59,21 +94,22 @@ async function startApiServer(sandbox: Sandbox, address: string): Promise<void> 
 
 /** Replaces the API server by one that advertises another address of the control plane, and waits until its Service has only that. */
 export async function moveApiServer(sandbox: Sandbox, address: string): Promise<void> {
-  await sandbox.shell('pid=$(cat kube-apiserver.pid); kill -KILL "$pid"; tail --pid="$pid" -s 0.1 -f /dev/null');
+  await killDaemon(sandbox, "kube-apiserver");
   await startApiServer(sandbox, address);
   const command = "kubectl get endpointslice kubernetes -o jsonpath='{.endpoints[*].addresses[*]}'";
   await waitFor("the API server's new endpoint", async () => (await sandbox.shell(command)) === address, CLUSTER_WAIT);
 }
 
 /** Starts etcd, the API server, the controller manager and the scheduler, and creates the bridge `br0` for nodes. */
-export async function startControlPlane(sandbox: Sandbox, hasPodCidrs: boolean): Promise<void> {
+export async function startControlPlane(sandbox: Sandbox, options: ControlPlaneOptions): Promise<void> {
+  const { hasPodCidrs = true, hasSelfSignedCa = false } = options;
   await sandbox.shell(`
     ip link add br0 address 02:00:00:00:77:01 type bridge mcast_snooping 0
     ${configureDeviceScript("br0", CONTROL_PLANE)}
     ip route add default dev br0  # kubeadm requires a default route
     echo 0 >/proc/sys/net/ipv4/ip_forward  # traffic between nodes must not depend on this host`);
-  sandbox.daemon("etcd", ["--data-dir=etcd", "--unsafe-no-fsync"]);
-  await createCertificates(sandbox);
+  await startEtcd(sandbox);
+  await createCertificates(sandbox, hasSelfSignedCa);
   await startApiServer(sandbox, CONTROL_PLANE[0]);
   const common = ["--kubeconfig=admin.conf", "--leader-elect=false", "--secure-port=0"];
   sandbox.daemon("kube-scheduler", common);

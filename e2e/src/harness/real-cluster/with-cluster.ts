@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { progress } from "./cache.ts";
 import { Cluster } from "./cluster.ts";
+import type { ControlPlaneOptions } from "./control-plane.ts";
 import { buildImageStore } from "./images.ts";
 import { installClusterTools } from "./tools.ts";
 
@@ -43,13 +44,13 @@ export function keepRunning(cluster: Cluster): Promise<never> {
 /**
  * Installs tools, builds images, runs `action` on a new cluster with no nodes, and removes the cluster. On failure it
  * reports diagnostics first, and with BULRUSH_KEEP_CLUSTER=1 it keeps the cluster running. With `preload: false`,
- * Bulrush's images are neither built nor loaded on the nodes. With `hasPodCidrs: false`, Nodes get no pod CIDRs.
+ * Bulrush's images are neither built nor loaded on the nodes.
  */
 export async function withCluster<T>(
   action: (cluster: Cluster) => Promise<T>,
-  { preload = true, hasPodCidrs = true }: { readonly preload?: boolean; readonly hasPodCidrs?: boolean } = {},
+  { preload = true, ...options }: ControlPlaneOptions & { readonly preload?: boolean } = {},
 ): Promise<T> {
-  const cluster = new Cluster(await installClusterTools(), await buildImageStore(preload), hasPodCidrs);
+  const cluster = new Cluster(await installClusterTools(), await buildImageStore(preload), options);
   try {
     await cluster.start();
     return await action(cluster);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { ApiProxy } from "../../harness/kube/api-proxy.ts";
+import { IDLE_TIMEOUT_MS } from "./datastores.ts";
 import type { Fault } from "./fault.ts";
 import type { Run } from "./run.ts";
 
@@ -75,6 +76,21 @@ function outage(name: string, inject: (run: Run) => Promise<void>): Fault {
       await run.change();
     },
   };
+}
+
+/** Lets every link's idle timeout pass twice. Neither Typha, nor an agent's syncer or discovery, may list anything. */
+async function waitBehindIdleProxy(run: Run): Promise<void> {
+  const { links, datastore } = run.topology;
+  const countLists = (): number[] => links.map(({ proxy }) => proxy.lists);
+  await run.converge();
+  const before = countLists();
+  const endMs = performance.now() + 2 * IDLE_TIMEOUT_MS + 5000;
+  await run.until("the idle timeout has passed twice", () => performance.now() > endMs, 3 * IDLE_TIMEOUT_MS);
+  assert.deepEqual(countLists(), before, "A process listed again although nothing had failed");
+  // Only the agents' discovery has a watch that stays silent.
+  const hasClosedConnections = links.some(({ tcp }) => tcp.idleTimeouts > 0);
+  if (datastore.name === "kubernetes") assert.ok(hasClosedConnections, "The proxy closed no connection");
+  await run.change();
 }
 
 /** The faults of the datastore, and of all connections to it. */
@@ -161,4 +177,5 @@ export const DATASTORE_FAULTS: readonly Fault[] = [
     only: "kubernetes",
   },
   { ...outage("silent-connections", async (run) => run.victim.link.tcp.silenceConnections()), target: "link" },
+  { name: "idle-proxy", target: "link", runsFirst: true, inject: waitBehindIdleProxy },
 ];

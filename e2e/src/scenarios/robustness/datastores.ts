@@ -19,6 +19,9 @@ import type { Env } from "../../harness/program.ts";
 
 /** The address at which the nodes reach the datastore. The API server's certificate names it. */
 export const DATASTORE_ADDRESS = "10.96.0.1";
+/** Every link closes connections that are idle for this long. */
+export const IDLE_TIMEOUT_MS = 35_000;
+const LOAD_BALANCER = { listenHost: DATASTORE_ADDRESS, idleTimeoutMs: IDLE_TIMEOUT_MS };
 const TYPHA_TOKEN = "typha-token";
 
 /** One process's own path to the datastore: `client -> tcp -> proxy -> datastore`. */
@@ -66,7 +69,7 @@ export async function openKubernetes(): Promise<Datastore> {
     watches: { policies: "networking.k8s.io/v1/networkpolicies", pods: "/pods", sets: "/globalnetworksets" },
     async link(client) {
       const proxy = await ApiProxy.start({ url, files, maxPage: 4 });
-      const tcp = await FaultProxy.start(proxy.port, { listenHost: DATASTORE_ADDRESS });
+      const tcp = await FaultProxy.start(proxy.port, LOAD_BALANCER);
       const kubeconfig = join(tempDirectory(), "kubeconfig");
       const token = client === "typha" ? TYPHA_TOKEN : ADMIN_TOKEN;
       writeKubeconfig(kubeconfig, `https://${DATASTORE_ADDRESS}:${tcp.port}`, files.caPem, token);
@@ -97,7 +100,7 @@ export async function openEtcd(): Promise<Datastore> {
     watches: { policies: "/networkpolicies/", pods: "/workloadendpoints/", sets: "/globalnetworksets/" },
     async link() {
       const proxy = await EtcdProxy.start(etcd.endpoint);
-      const tcp = await FaultProxy.start(proxy.port, { listenHost: DATASTORE_ADDRESS });
+      const tcp = await FaultProxy.start(proxy.port, LOAD_BALANCER);
       return { tcp, proxy, env: { DATASTORE_TYPE: "etcdv3", ETCD_ENDPOINTS: tcp.url } };
     },
     put: (resource) => applyResource(writer, stored(resource), signal()),

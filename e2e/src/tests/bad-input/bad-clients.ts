@@ -87,7 +87,7 @@ export const BAD_CLIENTS: readonly BadClient[] = [
     name: "an untrusted CA",
     connect: ({ otherAuthority }) => withCertificate(otherAuthority),
     code: "identity",
-    reason: /CN=typha-client, issued by CN=Untrusted CA.*does not chain to our CA/,
+    reason: /CN=typha-client, issued by CN=Untrusted CA.*does not chain to a trusted CA/,
     response: /^reject identity/,
   },
   {

@@ -150,7 +150,7 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     await create(networkSet("noise-1"), networkSet("noise-2"));
     const newest = await etcd.revision();
     let reached = revision;
-    while (Number.parseInt(reached, 10) < newest) reached = await nextBookmark(stream);
+    while (isOlder(parseRevision(reached), [newest])) reached = await nextBookmark(stream);
     stream.close();
     await etcd.compact();
     const resumed = await watchFrom(driver, "BGPFilter", reached);

@@ -4,6 +4,7 @@ import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import type { ConnectionOptions } from "node:tls";
 import { formatList, messageOf, readAtMost, truncate, withTimeout } from "@bulrush/base";
+import { explainCertificateError } from "@bulrush/base/tls";
 import type { NodeProblem } from "@bulrush/proto";
 import type { UploadReceipt } from "@bulrush/proto/flows";
 import {
@@ -135,12 +136,11 @@ export class ManagerClient {
   }
 
   /** Accepts the manager's identity, and also Typha's, which the chart of release 0.2.0 can give to the manager. */
-  async #tlsOptions(typha: TLSMaterial): Promise<ConnectionOptions> {
-    const { ManagerCAFile, ManagerCN } = this.#options.config;
-    const ca = ManagerCAFile === "" ? typha.ca : [typha.ca, await readFile(ManagerCAFile)].join("\n");
-    const asTypha = tlsOptions({ ...typha, ca });
+  #tlsOptions(material: TLSMaterial): ConnectionOptions {
+    const { ManagerCN } = this.#options.config;
+    const asTypha = tlsOptions(material);
     if (ManagerCN === "") return asTypha;
-    const asManager = tlsOptions({ ...typha, ca, serverCN: ManagerCN });
+    const asManager = tlsOptions({ ...material, serverCN: ManagerCN });
     return {
       ...asManager,
       checkServerIdentity(host, certificate) {
@@ -151,11 +151,14 @@ export class ManagerClient {
   }
 
   /** Node.js reuses no connection for a request with its own identity check, so the options belong to the agent. */
-  #httpsAgent(options: ConnectionOptions): HttpsAgent {
-    const credentials = hash("sha256", ([options.ca, options.cert, options.key] as (string | Buffer)[]).join("\n"));
+  async #httpsAgent(typha: TLSMaterial): Promise<HttpsAgent> {
+    const { ManagerCAFile } = this.#options.config;
+    const ca = ManagerCAFile === "" ? typha.ca : [typha.ca, await readFile(ManagerCAFile)].join("\n");
+    const credentials = hash("sha256", [ca, typha.cert, typha.key].join("\n"));
     if (this.#https?.credentials !== credentials) {
+      const agent = new HttpsAgent({ ...this.#tlsOptions({ ...typha, ca }), keepAlive: true });
       this.#https?.agent.destroy();
-      this.#https = { agent: new HttpsAgent({ ...options, keepAlive: true }), credentials };
+      this.#https = { agent, credentials };
     }
     return this.#https.agent;
   }
@@ -167,13 +170,14 @@ export class ManagerClient {
   ): Promise<{ status: number; text: string }> {
     const { config } = this.#options;
     const tls = await typhaTls({ ...config, TyphaTokenFile: config.ManagerTokenFile })?.();
-    const secure = tls && (await this.#tlsOptions(tls));
+    const httpsAgent = tls && (await this.#httpsAgent(tls));
     const headers = { "content-type": "application/json", ...(tls?.token && { authorization: `Bearer ${tls.token}` }) };
     const options = { host, port, path: UPLOAD_PATH, method: "POST", headers, signal, timeout: CONNECT_TIMEOUT_MS };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const request = secure
-        ? httpsRequest({ ...options, agent: this.#httpsAgent(secure) })
+      const request = httpsAgent
+        ? httpsRequest({ ...options, agent: httpsAgent })
         : httpRequest({ ...options, agent: this.#httpAgent });
+      request.on("socket", explainCertificateError);
       request.on("timeout", () => {
         if (request.socket?.connecting) request.destroy(new Error("the connection timed out, as at a blocked port"));
       });

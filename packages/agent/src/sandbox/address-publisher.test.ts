@@ -28,7 +28,7 @@ class Rig {
   /** The values of `canPublish` that the publisher has announced. */
   readonly abilities: boolean[] = [];
   /** The revisions that the publisher is waiting for. */
-  readonly expected = new Set<number | undefined>();
+  readonly expected = new Set<bigint | undefined>();
   readonly #writes: string[] = [];
   readonly #publisher: AddressPublisher = new AddressPublisher({
     hostname: "oak",
@@ -197,7 +197,7 @@ for (const [event, end] of [
     const rig = new Rig();
     await rig.sandboxes(SANDBOX);
     await rig.stream("nowhere");
-    assert.deepEqual([...rig.expected], [41]);
+    assert.deepEqual([...rig.expected], [41n]);
     await end(rig);
     assert.deepEqual([...rig.expected], []);
   });

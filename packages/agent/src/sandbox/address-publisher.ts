@@ -2,7 +2,7 @@ import { Backoff, type CancelTimer, hasCode, messageOf, setOrDelete } from "@bul
 import { hostNets, isPodOf, workloadNets } from "@bulrush/calc";
 import type { PodAddressWriter } from "@bulrush/datastore";
 import { hasEarlyAddresses, type Update, type WorkloadEndpoint } from "@bulrush/model";
-import { parseRevision, type Sandbox } from "@bulrush/proto";
+import { parseResourceVersion, type Sandbox } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/runtime";
 import type { SyncClient } from "@bulrush/sync-client";
 import { isStaticUid } from "./cni-result.ts";
@@ -122,7 +122,7 @@ export class AddressPublisher {
     return sandboxes.length > 0 && !sandboxes.some(isServed);
   }
 
-  #expect(workload: string, revision?: number): void {
+  #expect(workload: string, revision?: bigint): void {
     this.#endWait(workload);
     if (this.#isWaiting(workload)) this.#expected.set(workload, this.#options.expectPod(revision));
   }
@@ -180,7 +180,7 @@ export class AddressPublisher {
       this.#written.set(workload, annotation);
       this.#isForbidden = false;
       this.#setCanPublish(true);
-      this.#expect(workload, parseRevision(version)[0]);
+      this.#expect(workload, parseResourceVersion(version));
     } catch (error) {
       if (this.#isStopped) return;
       if (hasCode(error, "DATASTORE_NOT_FOUND")) {

@@ -1,5 +1,5 @@
 import { decodeJwt, exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
-import type { KubeFetch } from "@bulrush/kube";
+import { KubeError, type KubeFetch } from "@bulrush/kube";
 import type { UserInfo } from "../access-reviewer.ts";
 
 /** The `spec` of a SubjectAccessReview. */
@@ -18,6 +18,8 @@ export class FakeCluster {
   allows: (spec: AccessSpec) => boolean = () => false;
   /** Every review waits for this, and fails if it rejects. */
   gate: (signal: AbortSignal | undefined) => Promise<void> = async () => {};
+  /** False behaves like an API server whose issuer is no HTTPS URL. */
+  publishesKeys = true;
   /** The reviews that were requested, in order. */
   readonly reviews: { readonly kind: string; readonly skipRateLimit: boolean | undefined }[] = [];
   /** The tokens that a TokenReview accepts. Delete one to revoke it. */
@@ -36,7 +38,10 @@ export class FakeCluster {
   }
 
   readonly fetch: KubeFetch = async ({ path, body, signal, skipRateLimit }) => {
-    if (path === "/openid/v1/jwks") return { keys: [await exportJWK(KEYS.publicKey)] };
+    if (path === "/openid/v1/jwks") {
+      if (this.publishesKeys) return { keys: [await exportJWK(KEYS.publicKey)] };
+      throw new KubeError("KUBE_NOT_FOUND", `Get ${path}`, "HTTP 404", { data: { status: 404 } });
+    }
     if (typeof body !== "string") return {};
     const { kind, spec } = JSON.parse(body) as { kind: string; spec: unknown };
     this.reviews.push({ kind, skipRateLimit });
@@ -45,8 +50,11 @@ export class FakeCluster {
     const { token, audiences } = spec as { token: string; audiences: readonly string[] };
     const claims = this.tokens.has(token) ? decodeJwt(token) : undefined;
     // An API server returns an empty user with a refusal.
-    if (claims?.aud !== (audiences[0] ?? API_AUDIENCE)) return { status: { user: {} } };
-    return { status: { authenticated: true, user: { username: claims.sub } } };
+    if (claims?.aud !== (audiences[0] ?? API_AUDIENCE) || Number(claims.exp) * 1000 < Date.now())
+      return { status: { user: {} } };
+    const node = (claims["kubernetes.io"] as { node?: { name: string } } | undefined)?.node?.name;
+    const extra = node === undefined ? {} : { "authentication.kubernetes.io/node-name": [node] };
+    return { status: { authenticated: true, audiences: [claims.aud], user: { username: claims.sub, extra } } };
   };
 
   /** Holds all reviews until they are aborted, or until the result is called. */

@@ -1,6 +1,7 @@
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { hasCode, messageOf, readAtMost } from "@bulrush/base";
+import { explainCertificateError } from "@bulrush/base/tls";
 import { inputError } from "../errors.ts";
 
 /** A request to the admin API fails after this long without data. */
@@ -64,6 +65,7 @@ function send(
   return new Promise((resolve, reject) => {
     const method = body === undefined ? "GET" : "POST";
     const request = (url.startsWith("https:") ? httpsRequest : httpRequest)(url, { ...options, method });
+    request.on("socket", explainCertificateError);
     if (token !== undefined) request.setHeader("authorization", `Bearer ${token}`);
     if (body !== undefined) request.setHeader("content-type", "application/json");
     // A forwarded connection has no idle timeout of its own.

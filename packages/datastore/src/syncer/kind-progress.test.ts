@@ -18,15 +18,19 @@ test("an event of one resource type does not hide a change that the other type's
   current.onEvent("written", "12/11");
   current.onEvent("written", "12/20");
   hung.onEvent("written", "10/20");
-  assert.deepEqual(current.position, { kind: "Profile", revision: [12, 20], digest: { count: 2, modified: [12, 20] } });
-  assert.deepEqual([hung.hasReached([12, 20]), hung.hasSameItems(current.position)], [false, false]);
+  assert.deepEqual(current.position, {
+    kind: "Profile",
+    revision: [12n, 20n],
+    digest: { count: 2, modified: [12n, 20n] },
+  });
+  assert.deepEqual([hung.hasReached([12n, 20n]), hung.hasSameItems(current.position)], [false, false]);
   assert.equal(hung.hasSameItems(listedProfiles("30/31").position), true);
 });
 
 test("a guard fires only for a change of a resource type that is behind it", () => {
   const progress = listedProfiles("10/11");
   let calls = 0;
-  progress.guard([30, 31], () => calls++);
+  progress.guard([30n, 31n], () => calls++);
   progress.onEvent("bookmark", "15/11");
   progress.onEvent("written", "15/40");
   assert.equal(calls, 0);
@@ -37,9 +41,9 @@ test("a guard fires only for a change of a resource type that is behind it", () 
 test("a guard fires for a list that was requested before it, and not for a later one", () => {
   const progress = listedProfiles("10/11");
   const calls: string[] = [];
-  progress.guard([30, 31], () => calls.push("before"));
+  progress.guard([30n, 31n], () => calls.push("before"));
   progress.onListRequested();
-  progress.guard([30, 31], () => calls.push("during"));
+  progress.guard([30n, 31n], () => calls.push("during"));
   progress.onListStarted();
   assert.deepEqual(calls, ["during"]);
 });
@@ -49,16 +53,27 @@ test("a list in progress has no digest, and its position covers the items so far
   progress.onListStarted();
   progress.onListed("25", 1);
   assert.deepEqual(
-    [progress.position, progress.hasReached([10, 12])],
-    [{ kind: "Profile", revision: [10, 25] }, false],
+    [progress.position, progress.hasReached([10n, 12n])],
+    [{ kind: "Profile", revision: [10n, 25n] }, false],
   );
 });
 
 test("the position stays below a held event until a later one is applied", () => {
   const progress = listedProfiles("10/11", ["11/15"]);
   progress.onEvent("written", "11/15");
-  assert.deepEqual(progress.position, { kind: "Profile", revision: [10, 14] });
+  assert.deepEqual(progress.position, { kind: "Profile", revision: [10n, 14n] });
   progress.onEvent("written", "11/16");
   progress.onApplied("11/16");
-  assert.deepEqual([progress.position.revision, progress.hasReached([10, 15])], [[11, 16], false]);
+  assert.deepEqual([progress.position.revision, progress.hasReached([10n, 15n])], [[11n, 16n], false]);
+});
+
+test("adjacent revisions of 19 digits stay distinct", () => {
+  const progress = listedProfiles("1750000000000000001/1750000000000000001");
+  assert.equal(progress.hasReached([1_750_000_000_000_000_001n]), true);
+  assert.equal(progress.hasReached([1_750_000_000_000_000_002n]), false);
+});
+
+test("a held event whose revision is not decimal delays no client", () => {
+  const progress = listedProfiles("ab/cd", ["ef/cd"]);
+  assert.deepEqual([progress.position.revision, progress.hasReached([0n, 0n])], [[0n, 0n], true]);
 });

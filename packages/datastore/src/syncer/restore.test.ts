@@ -47,7 +47,7 @@ test("lists a missing API as soon as a probe finds it", async () => {
 test("the probes that waiting clients cause are rate limited", async () => {
   const h = await startWatching();
   for (let i = 0; i < 5; i++) {
-    for (const kind of h.syncer.kinds) kind.verifyRevision([1000], Infinity);
+    for (const kind of h.syncer.kinds) kind.verifyRevision([1000n], Infinity);
     await h.advance(1000);
   }
   assert.equal(h.driver.probes, 2);

@@ -179,7 +179,7 @@ test("a kind without a watch is probed by itself, and so is every kind that a cl
   await clock.advance(30_000);
   assert.deepEqual(driver.probedKinds.splice(0).sort(), ["BGPFilter", "Node"]);
   await clock.advance(5000);
-  for (const kind of syncer("felix").kinds) kind.verifyRevision([2000], clock.monotonicMs());
+  for (const kind of syncer("felix").kinds) kind.verifyRevision([2000n], clock.monotonicMs());
   await clock.advance(0);
   assert.equal(new Set(driver.probedKinds).size, 25);
 });

@@ -1,4 +1,4 @@
-import { type Clock, maxOf, messageOf, sleep, withTimeout } from "@bulrush/base";
+import { type Clock, messageOf, sleep, withTimeout } from "@bulrush/base";
 import { type DatastoreKind, KIND_BY_KEY, type SyncStatus } from "@bulrush/model";
 import { isOlder, parseRevision, type Revision } from "@bulrush/proto";
 import type { DatastoreDriver, ListPage, ListRequest, WatchEvent, WatchStream } from "../api/driver.ts";
@@ -266,11 +266,11 @@ export class WatcherCache {
    */
   async #keepProbing(): Promise<void> {
     const { clock, driver, peers } = this.#options;
-    const highest = ({ progress }: WatcherCache): number => maxOf(progress.read);
+    const highest = ({ progress }: WatcherCache): bigint => progress.read.reduce((a, b) => (a > b ? a : b), 0n);
     for (;;) {
       await sleep(clock, PROBE_INTERVAL_MS, this.#abort.signal);
       // A restore that takes back the revision of any watch also takes back the highest one.
-      const [newest] = peers.filter(({ isWatching }) => isWatching).sort((a, b) => highest(b) - highest(a));
+      const [newest] = peers.filter(({ isWatching }) => isWatching).sort((a, b) => Number(highest(b) - highest(a)));
       if (newest === this || !this.isWatching || driver.type === "file") await this.#probe();
     }
   }
@@ -291,10 +291,14 @@ export class WatcherCache {
       if (typeof current !== "string") return this.#onResponse();
       if (this.#state.type === "api-missing") this.#delay?.abort();
       const revision = parseRevision(current);
-      if (revision.includes(0)) return;
+      // A revision that is not decimal counts as 0. It admits every waiting client, and does not indicate a restore.
       this.#probed = { atMs, revision };
-      if (!this.isWatching || !isOlder(revision, seen)) return;
-      logger?.warn("The datastore revision decreased; listing again", { kind: this.kind, seen, current });
+      if (revision.includes(0n) || !this.isWatching || !isOlder(revision, seen)) return;
+      logger?.warn("The datastore revision decreased; listing again", {
+        kind: this.kind,
+        seen: seen.join("/"),
+        current,
+      });
       for (const peer of peers) peer.#verify();
     } catch (error) {
       const code = datastoreCodeOf(error);

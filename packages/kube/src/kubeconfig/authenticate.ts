@@ -1,30 +1,34 @@
-import { readFileSync } from "node:fs";
 import type { OutgoingHttpHeaders } from "node:http";
-import { type Clock, messageOf } from "@bulrush/base";
+import { type Clock, messageOf, tryParseJson } from "@bulrush/base";
+import { fieldsOf } from "@bulrush/model";
 import { KubeConfig } from "@kubernetes/client-node";
 import { type Credentials, type CredentialSource, tokenFileReader } from "../credentials.ts";
 import { KubeError } from "../errors.ts";
 import type { KubeSettings } from "../settings.ts";
+import { ExecPlugin } from "./exec-plugin.ts";
 import { type KubeContext, loadContext } from "./load.ts";
 
 const MIN_RELOAD_INTERVAL_MS = 10_000;
 
 /**
- * Returns a credential source backed by a kubeconfig. client-node handles certificates, exec plugins, OIDC and proxies.
- * A 401 response reloads the files, which also discards a plugin's cached credential.
+ * Returns a credential source backed by a kubeconfig. client-node handles certificates, passwords and proxies. A 401
+ * response discards the plugin's credential and reloads the files.
  *
- * @throws KubeError KUBE_BAD_CONFIG.
+ * @throws KubeError KUBE_BAD_CONFIG, or KUBE_UNAUTHORIZED if a user fails to sign in.
  */
-export function kubeconfigCredentials(settings: KubeSettings, clock: Clock): CredentialSource {
-  let authenticate = authenticator(loadContext(settings));
+export async function kubeconfigCredentials(settings: KubeSettings, clock: Clock): Promise<CredentialSource> {
+  const hasUser = settings.userEnv !== undefined;
+  let source = new ContextCredentials(loadContext(settings), hasUser, clock);
   let loadedAtMs = clock.monotonicMs();
+  if (hasUser) await source.signIn();
   return {
-    current: () => authenticate(),
-    invalidate() {
+    current: () => source.current(),
+    invalidate(rejected) {
+      source.invalidate(rejected);
       if (clock.monotonicMs() - loadedAtMs < MIN_RELOAD_INTERVAL_MS) return;
       loadedAtMs = clock.monotonicMs();
       try {
-        authenticate = authenticator(loadContext(settings));
+        source = new ContextCredentials(loadContext(settings), hasUser, clock);
       } catch {
         // The kubeconfig may be partially written. The next 401 response retries the reload.
       }
@@ -32,31 +36,92 @@ export function kubeconfigCredentials(settings: KubeSettings, clock: Clock): Cre
   };
 }
 
-function authenticator(context: KubeContext): () => Promise<Credentials> {
-  const { cluster, user } = context;
-  const config = toKubeConfig(context);
-  const readToken = user.tokenFile ? tokenFileReader(user.tokenFile, user.token) : undefined;
-  return async () => {
-    const credentials: Credentials = { server: cluster.server, headers: impersonationHeaders(context) };
-    await config.applyToHTTPSOptions(credentials);
-    if (readToken !== undefined) credentials.headers["Authorization"] = `Bearer ${await readToken()}`;
-    // The HTTPS agent of @kubernetes/client-node does not reuse connections and ignores rotated certificates. Use it
-    // only when a proxy is configured.
+/** The credentials of one version of a kubeconfig's context. */
+class ContextCredentials implements CredentialSource {
+  readonly #context: KubeContext;
+  readonly #clock: Clock;
+  readonly #config: KubeConfig;
+  readonly #readToken: (() => Promise<string>) | undefined;
+  readonly #plugin: ExecPlugin | undefined;
+
+  constructor(context: KubeContext, hasUser: boolean, clock: Clock) {
+    const { cluster, user } = context;
+    const { exec, tokenFile, token } = user;
+    this.#context = context;
+    this.#clock = clock;
+    this.#config = toKubeConfig(context);
+    this.#readToken = tokenFile ? tokenFileReader(tokenFile, token) : undefined;
+    // As in client-go, a static credential disables the plugin.
+    const hasStatic =
+      token || tokenFile || user.username || user["client-certificate"] || user["client-certificate-data"];
+    this.#plugin = exec && !hasStatic ? ExecPlugin.of({ exec, cluster, hasUser }) : undefined;
+  }
+
+  async signIn(): Promise<void> {
+    try {
+      await this.#plugin?.credential(this.#clock);
+    } catch (cause) {
+      throw new KubeError("KUBE_UNAUTHORIZED", "Signing in", messageOf(cause), { cause });
+    }
+  }
+
+  async current(): Promise<Credentials> {
+    const { cluster } = this.#context;
+    const credentials = { server: cluster.server, headers: impersonationHeaders(this.#context) } as Credentials;
+    await this.#config.applyToHTTPSOptions(credentials);
+    // An explicit value keeps NODE_TLS_REJECT_UNAUTHORIZED from turning the verification off.
+    credentials.rejectUnauthorized = cluster["insecure-skip-tls-verify"] !== true;
+    const fromPlugin = await this.#plugin?.credential(this.#clock);
+    if (fromPlugin?.clientCertificateData) {
+      credentials.cert = fromPlugin.clientCertificateData;
+      credentials.key = fromPlugin.clientKeyData;
+    }
+    const token = fromPlugin?.token ?? (await this.#readToken?.()) ?? this.#oidcToken();
+    if (token) credentials.headers["Authorization"] = `Bearer ${token}`;
+    // The HTTPS agent of @kubernetes/client-node does not reuse connections. Use it only when a proxy is configured.
     const proxyUrl = cluster["proxy-url"];
-    if (typeof proxyUrl === "string" && proxyUrl !== "") return { ...credentials, proxyUrl };
+    if (proxyUrl) return { ...credentials, proxyUrl };
     delete credentials.agent;
     return credentials;
-  };
+  }
+
+  invalidate({ headers, cert }: Credentials): void {
+    this.#plugin?.discard(({ token, clientCertificateData }) =>
+      token === "" ? cert === clientCertificateData : headers["Authorization"] === `Bearer ${token}`,
+    );
+  }
+
+  /**
+   * Returns the ID token of the `oidc` auth provider. Refreshing it would use up a refresh token that kubectl still
+   * needs, because Bulrush never writes a kubeconfig.
+   */
+  #oidcToken(): string | undefined {
+    const provider = this.#context.user["auth-provider"];
+    if (!provider) return undefined;
+    const token = provider.config["id-token"] ?? "";
+    const [, payload = ""] = token.split(".");
+    const claims = fieldsOf(tryParseJson(Buffer.from(payload, "base64url").toString()));
+    if (Number(claims["exp"]) * 1000 > this.#clock.nowMs()) return token;
+    throw new Error("the kubeconfig's OIDC id-token is missing or has expired. Run any kubectl command to refresh it");
+  }
 }
 
-function toKubeConfig(context: KubeContext): KubeConfig {
+function toKubeConfig({ cluster, user }: KubeContext): KubeConfig {
   const name = "selected";
+  const { exec: _, "auth-provider": __, ...staticUser } = user;
+  const libraryCluster = {
+    ...cluster,
+    // Go lets a SOCKS5 proxy resolve the server's name. The library does so only for this scheme.
+    "proxy-url": cluster["proxy-url"]?.replace(/^socks5:/, "socks5h:"),
+    // The library requires this for a server without TLS.
+    ...(cluster.server.startsWith("http:") && { "insecure-skip-tls-verify": true }),
+  };
   const config = new KubeConfig();
   try {
     config.loadFromString(
       JSON.stringify({
-        clusters: [{ name, cluster: context.cluster }],
-        users: [{ name, user: { ...context.user, token: context.user.token?.trim(), exec: execPlugin(context) } }],
+        clusters: [{ name, cluster: libraryCluster }],
+        users: [{ name, user: { ...staticUser, token: user.token?.trim(), as: user.as || undefined } }],
         contexts: [{ name, context: { cluster: name, user: name } }],
         "current-context": name,
       }),
@@ -65,24 +130,6 @@ function toKubeConfig(context: KubeContext): KubeConfig {
     throw new KubeError("KUBE_BAD_CONFIG", "Loading the kubeconfig", messageOf(cause), { cause });
   }
   return config;
-}
-
-/** Returns the exec plugin with KUBERNETES_EXEC_INFO set. As in client-go, a static credential disables the plugin. */
-function execPlugin({ cluster, user }: KubeContext): KubeContext["user"]["exec"] {
-  const { exec } = user;
-  const staticFields = ["token", "tokenFile", "username", "client-certificate", "client-certificate-data"];
-  if (!exec || staticFields.some((field) => user[field])) return undefined;
-  const spec = { interactive: false, cluster: exec["provideClusterInfo"] === true ? clusterInfo(cluster) : undefined };
-  const value = JSON.stringify({ apiVersion: exec["apiVersion"], kind: "ExecCredential", spec });
-  return { ...exec, env: [...exec.env, { name: "KUBERNETES_EXEC_INFO", value }] };
-}
-
-function clusterInfo({ "certificate-authority": caFile, extensions, ...fields }: KubeContext["cluster"]): object {
-  return {
-    ...fields,
-    ...(caFile && { "certificate-authority-data": readFileSync(caFile, "base64") }),
-    config: extensions?.find(({ name }) => name === "client.authentication.k8s.io/exec")?.extension,
-  };
 }
 
 /** Returns the group, UID and extra impersonation headers, because client-node sets only Impersonate-User. */

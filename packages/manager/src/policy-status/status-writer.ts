@@ -1,4 +1,5 @@
 import { type Clock, hasCode, messageOf, must, putRecent } from "@bulrush/base";
+import { isDecimalRevision } from "@bulrush/proto";
 import type { PolicyKind } from "@bulrush/model";
 import { ANY_NAMESPACE, type PolicyStatus, RolloutAssessment } from "@bulrush/fleet";
 import type { Rollout } from "@bulrush/proto/admin";
@@ -34,7 +35,7 @@ interface Written {
 interface Entry {
   policy: PolicyObject;
   /** The first revision at which the writer saw this version. */
-  readonly firstRevision: number;
+  readonly firstRevision: string;
   /** When the version was written by its author, or undefined if that was before the writer started. */
   readonly changedAtMs: number | undefined;
   written: Written | undefined;
@@ -130,7 +131,7 @@ export class StatusWriter {
     const overwrites = known?.policy.version === policy.version ? known.overwrites + 1 : 0;
     const entry: Entry = {
       policy,
-      firstRevision: Number(policy.revision),
+      firstRevision: policy.revision,
       changedAtMs: isRestored ? undefined : nowMs,
       written: policy.expires && known?.policy.uid === policy.uid ? known.written : stored,
       writes: 0,
@@ -169,8 +170,8 @@ export class StatusWriter {
       const { path, name, generation, revision } = entry.policy;
       if (this.#entries.get(name) !== entry) continue;
       const versions = replicas.map((replica) => {
-        const at = Number(replica?.policies[path]?.revision);
-        return at >= entry.firstRevision && at <= Number(revision) ? replica?.policies[path] : undefined;
+        const served = replica?.policies[path];
+        return served && isInRange(served.revision, entry.firstRevision, revision) ? served : undefined;
       });
       const nowMs = clock.nowMs();
       const found = assessment.statusOf(name, versions, nowMs);
@@ -301,4 +302,14 @@ function fairShare(entries: readonly Entry[], limit: number, servedAtMs: Readonl
     (entry) => (awaitsFirstStatus(entry) ? "changes" : "others"),
   );
   return inTurns([inTurns(byNamespace(others)), ...byNamespace(changes)]).slice(0, limit);
+}
+
+/** Returns whether a resourceVersion is from `first` to `last`. One that is not decimal must equal one of them. */
+function isInRange(revision: string, first: string, last: string): boolean {
+  if (revision === first || revision === last) return true;
+  return (
+    [revision, first, last].every(isDecimalRevision) &&
+    BigInt(first) < BigInt(revision) &&
+    BigInt(revision) < BigInt(last)
+  );
 }

@@ -57,6 +57,6 @@ test("linkToTypha sends no request to a server with the wrong identity", async (
 
 test("linkToTypha sends no request to a server from another certificate authority", async (t) => {
   const { counts, request } = await linkToServer(t, new CertificateAuthority("Other").issue({ commonName: "typha" }));
-  await assert.rejects(request(), /unable to verify/);
+  await assert.rejects(request(), /issued by CN=Other\) does not chain to a trusted CA/);
   assert.equal(counts.requests, 0);
 });

@@ -1,6 +1,7 @@
 import { type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { messageOf, readAtMost, withTimeout } from "@bulrush/base";
+import { explainCertificateError } from "@bulrush/base/tls";
 import { kubernetesConfig } from "@bulrush/control-plane";
 import { formatServerAddress, type ServerSource, tlsOptions, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
 import type { Context } from "../context.ts";
@@ -37,7 +38,8 @@ export function linkToTypha(context: Context): TyphaLink {
       ...(material && tlsOptions(material)),
     };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      (material ? httpsRequest : httpRequest)(url, options, resolve).on("error", reject).end(JSON.stringify(body));
+      const request = (material ? httpsRequest : httpRequest)(url, options, resolve);
+      request.on("socket", explainCertificateError).on("error", reject).end(JSON.stringify(body));
     });
     const text = (await readAtMost(response, MAX_RESPONSE_BYTES))?.toString();
     if (text === undefined) throw new Error("the response exceeds the size limit");

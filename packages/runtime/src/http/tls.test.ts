@@ -9,7 +9,7 @@ import { CertificateAuthority, recordingLogger, tempDirectory } from "@bulrush/t
 import { serveHttp } from "./server.ts";
 import type { ClientAuthMode } from "./tls.ts";
 
-const authority = new CertificateAuthority();
+const authority = CertificateAuthority.intermediate("metrics");
 const SERVER = authority.issue({ commonName: "server" });
 const CLIENT = authority.issue({ commonName: "client" });
 const CLIENTS = { client: CLIENT, untrusted: new CertificateAuthority("Other CA").issue({ commonName: "stranger" }) };

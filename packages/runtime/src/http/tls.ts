@@ -3,8 +3,14 @@ import { readFileSync, statSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { createServer, type Server, type ServerOptions } from "node:https";
 import type { Socket } from "node:net";
-import { createSecureContext, type SecureContextOptions, TLSSocket } from "node:tls";
+import { TLSSocket } from "node:tls";
 import { messageOf } from "@bulrush/base";
+import {
+  createTlsContext,
+  describeCertificateError,
+  setServerTlsContext,
+  type TlsContextOptions,
+} from "@bulrush/base/tls";
 import type { FelixConfig } from "@bulrush/config";
 import { ServiceError } from "../errors.ts";
 import type { Logger } from "../log/logger.ts";
@@ -42,12 +48,12 @@ export function createHttpsServer(
   let retryAtMs = Infinity;
   const server = createServer({
     ...options,
-    ...loadCertificates(tls),
     requestCert: tls.clientAuth !== "NoClientCert",
     // Only RequireAndVerifyClientCert rejects clients during the TLS handshake. The other modes are checked per
     // request, so that the HTTP response can explain the rejection.
     rejectUnauthorized: tls.clientAuth === "RequireAndVerifyClientCert",
   });
+  setServerTlsContext(server, loadCertificates(tls));
   server.on("request", (request, response) => {
     const refusal = clientRefusal(request.socket, tls.clientAuth);
     if (refusal === undefined) handler(request, response);
@@ -67,7 +73,7 @@ export function createHttpsServer(
         retryAtMs = Date.parse(validFrom);
         throw new Error(`${tls.certFile} is not valid before ${validFrom}`);
       }
-      server.setSecureContext(context);
+      setServerTlsContext(server, context);
     } catch (error) {
       logger.warn("Failed to reload certificates; keeping the previous ones", { error });
     }
@@ -75,18 +81,16 @@ export function createHttpsServer(
   return server;
 }
 
-function loadCertificates({ keyFile, certFile, caFile }: HttpTlsOptions): SecureContextOptions & { cert: Buffer } {
+function loadCertificates({ keyFile, certFile, caFile }: HttpTlsOptions): TlsContextOptions & { cert: Buffer } {
   try {
     const context = {
       key: readFileSync(keyFile),
       cert: readFileSync(certFile),
-      // Always pass a CA list, even an empty one. Otherwise Node.js would trust client certificates from public CAs.
-      ca: caFile === "" ? [] : [readFileSync(caFile)],
-      minVersion: "TLSv1.2" as const,
+      ca: caFile === "" ? "" : readFileSync(caFile),
     };
-    createSecureContext(context);
-    // createSecureContext ignores a malformed CA, which would lock out every client.
-    for (const ca of context.ca) void new X509Certificate(ca);
+    createTlsContext(context);
+    // A context ignores a malformed CA, which would lock out every client.
+    if (caFile !== "") void new X509Certificate(context.ca);
     return context;
   } catch (cause) {
     const files = `key "${keyFile}", certificate "${certFile}" and CA "${caFile}"`;
@@ -97,10 +101,11 @@ function loadCertificates({ keyFile, certFile, caFile }: HttpTlsOptions): Secure
 /** Returns the reason to reject a client under the authentication mode, or undefined if the client is allowed. */
 function clientRefusal(socket: Socket, mode: ClientAuthMode): string | undefined {
   if (mode === "NoClientCert" || !(socket instanceof TLSSocket)) return undefined;
-  const hasCertificate = Object.keys(socket.getPeerCertificate()).length > 0;
-  if (!hasCertificate) return mode === "VerifyClientCertIfGiven" ? undefined : "A client certificate is required";
+  const certificate = socket.getPeerX509Certificate();
+  if (certificate === undefined)
+    return mode === "VerifyClientCertIfGiven" ? undefined : "A client certificate is required";
   if (mode === "RequireAnyClientCert" || socket.authorized) return undefined;
-  return `The client certificate is not accepted: ${String(socket.authorizationError)}`;
+  return describeCertificateError("client", certificate, String(socket.authorizationError));
 }
 
 /** Returns a string that changes when any of the files is written, replaced or removed. */

@@ -1,4 +1,5 @@
 import { Backoff, messageOf, sleep, withTimeout } from "@bulrush/base";
+import { hasReachedServer } from "@bulrush/kube";
 import type { EndpointSliceResource } from "@bulrush/model";
 import type { SyncClientOptions } from "../options.ts";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
@@ -13,7 +14,7 @@ export type SliceEvent =
 /** Lists and watches EndpointSlices in one namespace. After any failure, the caller starts again with a list. */
 export interface SliceFeed {
   list(signal: AbortSignal): Promise<{ readonly slices: readonly EndpointSliceResource[]; readonly revision: string }>;
-  /** Yields the changes after `revision` until the watch ends. */
+  /** Yields the changes after `revision` until a new list is needed. A closed connection needs none. */
   watch(revision: string, signal: AbortSignal): AsyncIterable<readonly SliceEvent[]>;
 }
 
@@ -31,8 +32,11 @@ const LIST_TIMEOUT_MS = 10_000;
  * and rejects with the API error on failure. During a later API outage, `list` returns the last known servers.
  *
  * ```
- *  list --slices--> watch --end--> list ...      backoff: 1 s doubling to 30 s, with 50% jitter
+ *  list --slices--> watch --expired or failed--> list ...      backoff: 1 s doubling to 30 s, with 50% jitter
  * ```
+ *
+ * Until the first list, the backoff does not grow while the API server is unreachable. On a node that starts, the cause
+ * is usually kube-proxy, and pods are waiting for the agent.
  */
 export class ServiceServers implements ServerSource {
   readonly #options: ServiceServersOptions;
@@ -94,6 +98,7 @@ export class ServiceServers implements ServerSource {
         if (message !== this.#lastError)
           logger?.warn("Failed to watch the Service's EndpointSlices", { serviceName, error });
         this.#lastError = message;
+        if (this.#servers === undefined && !hasReachedServer(error)) this.#backoff.reset();
       }
       this.#firstList.resolve();
       await sleep(clock, this.#backoff.nextMs(), signal).catch(() => undefined);

@@ -104,13 +104,30 @@ test("sliceFeed() yields watch events until the server ends the watch", async (t
 });
 
 test("sliceFeed() rejects with the API server's error message", async (t) => {
-  const expired = { type: "ERROR", object: { kind: "Status", code: 410, message: "too old resource version" } };
+  const failure = { type: "ERROR", object: { kind: "Status", code: 500, message: "etcd is down" } };
   const { feed } = await serve(t, ({ url }, response) => {
-    if (url?.includes("watch") === true) response.end(`${JSON.stringify(expired)}\n`);
+    if (url?.includes("watch") === true) response.end(`${JSON.stringify(failure)}\n`);
     else response.writeHead(403).end(JSON.stringify({ kind: "Status", message: "endpointslices is forbidden" }));
   });
   await assert.rejects(feed.list(signal), /endpointslices is forbidden/);
-  await assert.rejects(collectEvents(feed), /too old resource version/);
+  await assert.rejects(collectEvents(feed), /etcd is down/);
+});
+
+test("sliceFeed() resumes a broken watch from its last revision, and ends when that has expired", async (t) => {
+  const added = { type: "ADDED", object: sliceNamed("a", { metadata: { name: "a", resourceVersion: "9" } }) };
+  const expired = { type: "ERROR", object: { kind: "Status", code: 410, message: "too old resource version" } };
+  const { feed, clock, requests } = await serve(t, ({ url }, response) => {
+    response.write(`${JSON.stringify(url?.endsWith("resourceVersion=7") ? added : expired)}\n`);
+  });
+  const watch = feed.watch("7", signal)[Symbol.asyncIterator]();
+  await watch.next();
+  await clock.advance(35_000);
+  requests[0]?.socket.destroy();
+  assert.equal((await watch.next()).done, true);
+  assert.deepEqual(
+    requests.map(({ url }) => url?.split("&").at(-1)),
+    ["resourceVersion=7", "resourceVersion=9"],
+  );
 });
 
 test("sliceFeed() ends a watch that is idle for longer than the server-side timeout", async (t) => {

@@ -1,11 +1,11 @@
 import type { Clock } from "@bulrush/base";
 import {
-  type KubeEvent,
+  followChanges,
   type KubeSettings,
   type KubeTransport,
   listAll,
+  type ObjectEvent,
   openTransport,
-  openWatch,
 } from "@bulrush/kube";
 import { type EndpointSliceResource, isObject, SERVICE_NAME_LABEL } from "@bulrush/model";
 import type { SliceEvent, SliceFeed } from "./service-servers.ts";
@@ -29,19 +29,16 @@ export function sliceFeed({ kube, namespace, serviceName, clock }: SliceFeedOpti
       return { slices: items.filter(isSlice), revision };
     },
     async *watch(revision, signal) {
-      for await (const events of await openWatch(await connect(), collection, { revision, signal }))
-        yield events.flatMap(toSliceEvents);
+      for await (const events of followChanges(await connect(), collection, { revision, signal, clock }))
+        yield events.map(toSliceEvent);
     },
     close: () => transport?.close(),
   };
 }
 
-function toSliceEvents(event: KubeEvent): SliceEvent[] {
-  if (event.type === "error") throw event.error;
-  if (event.type === "bookmark") return [];
-  const { type, object } = event;
+function toSliceEvent({ type, object }: ObjectEvent): SliceEvent {
   if (!isSlice(object)) throw new Error("Received an invalid EndpointSlice");
-  return [type === "deleted" ? { type, name: object.metadata.name } : { type: "set", slice: object }];
+  return type === "deleted" ? { type, name: object.metadata.name } : { type: "set", slice: object };
 }
 
 function isSlice(value: unknown): value is EndpointSliceResource {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { createServer as createHttpServer, type Server as HttpServer } from "node:http";
-import { createServer as createHttpsServer } from "node:https";
+import { createServer as createHttpsServer, type Server as HttpsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
+import { setServerTlsContext, type TlsContextOptions } from "@bulrush/base/tls";
 import {
   type ClientMessage,
   decodeClientMessage,
@@ -30,7 +31,7 @@ export class ScriptedServer {
   readonly #sockets = new Set<Socket>();
   accepted = 0;
   /** The revision to state in upgrade responses. */
-  podRevision: number | undefined;
+  podRevision: bigint | undefined;
 
   private constructor(server: HttpServer) {
     this.#server = server;
@@ -53,10 +54,7 @@ export class ScriptedServer {
   }
 
   static async start(tls?: ServerTLS): Promise<ScriptedServer> {
-    const server =
-      tls === undefined
-        ? createHttpServer()
-        : createHttpsServer({ ...tls, requestCert: true, rejectUnauthorized: true });
+    const server = tls === undefined ? createHttpServer() : createMutualTlsServer(tls);
     const scripted = new ScriptedServer(server);
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     return scripted;
@@ -130,4 +128,10 @@ class AsyncQueue<T> {
       });
     });
   }
+}
+
+function createMutualTlsServer(tls: TlsContextOptions): HttpsServer {
+  const server = createHttpsServer({ requestCert: true, rejectUnauthorized: true });
+  setServerTlsContext(server, tls);
+  return server;
 }

@@ -1,6 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { putRecent } from "@bulrush/base";
+import { describeCertificateError } from "@bulrush/base/tls";
 import { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "@bulrush/proto";
 
 /** Maximum number of cached certificate identities. Agents usually share one certificate, and parsing it is slow. */
@@ -30,7 +31,7 @@ export function clientCertificateExpiry(socket: TLSSocket): CertificateExpiry | 
 export function clientCertificateProblem(socket: TLSSocket, rule: IdentityRule): string | undefined {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return "No client certificate was sent";
-  if (!socket.authorized) return describeVerificationError(certificate, String(socket.authorizationError));
+  if (!socket.authorized) return describeCertificateError("client", certificate, String(socket.authorizationError));
   return checkIdentity(cachedIdentity(certificate), rule);
 }
 
@@ -43,18 +44,4 @@ export interface CertificateExpiry {
 export function expiryOf({ subject, validTo }: X509Certificate): CertificateExpiry {
   // Node.js returns undefined for an empty subject.
   return { subject: (subject as string | undefined)?.replaceAll("\n", ", ") ?? "", expiresAtMs: Date.parse(validTo) };
-}
-
-function describeVerificationError(certificate: X509Certificate, code: string): string {
-  const { subject } = expiryOf(certificate);
-  switch (code) {
-    case "CERT_HAS_EXPIRED":
-      return `The client certificate (${subject}) has expired: it was valid until ${certificate.validTo}`;
-    case "CERT_NOT_YET_VALID":
-      return `The client certificate (${subject}) is not valid before ${certificate.validFrom}`;
-    default: {
-      const issuer = certificate.issuer.replaceAll("\n", ", ");
-      return `The client certificate (${subject}, issued by ${issuer}) does not chain to our CA: ${code}`;
-    }
-  }
 }

@@ -3,6 +3,7 @@ import { request as httpRequest, type IncomingMessage } from "node:http";
 import { Agent, request as httpsRequest } from "node:https";
 import * as v from "valibot";
 import { hasCode, readAtMost } from "@bulrush/base";
+import { createTlsContext, explainCertificateError } from "@bulrush/base/tls";
 import { checkIdentity, identityOf } from "@bulrush/proto";
 import {
   checkTlsFiles,
@@ -55,7 +56,7 @@ async function requestReplica(options: ReplicaRequest<unknown>): Promise<Buffer 
     : httpRequest(`http://${address}${path}`, { agent: false, signal });
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request.on("response", resolve).on("error", reject).end();
+      request.on("socket", explainCertificateError).on("response", resolve).on("error", reject).end();
     });
     if (response.statusCode === 200) return await readAtMost(response, maxBytes);
     response.destroy();
@@ -81,10 +82,7 @@ function currentAgent(settings: SyncTlsSettings): Agent {
 function createAgent({ key, cert, ca, replicaRule }: TlsMaterial): Agent {
   return new Agent({
     ...POOL,
-    key,
-    cert,
-    ca,
-    minVersion: "TLSv1.2",
+    secureContext: createTlsContext({ key, cert, ca }),
     // Node.js calls this after verifying the chain. Replicas are matched by certificate identity, not by host name.
     checkServerIdentity: (_host, certificate) => {
       if (replicaRule === undefined)

@@ -70,8 +70,13 @@ const MATRIX: readonly [certificate: string, cn: RegExp | "", uri: RegExp | "", 
     /URI "spiffe:\/\/cluster\/someone", expected/,
     /common name "someone" and URI .*, expected common name "typha-client" or URI/,
   ],
-  ["client-untrusted", /does not chain to our CA/, /does not chain to our CA/, /does not chain to our CA/],
-  ["client-expired", /has expired: it was valid until \w{3} .* \d{4} GMT/, /has expired/, /has expired/],
+  [
+    "client-untrusted",
+    /does not chain to a trusted CA/,
+    /does not chain to a trusted CA/,
+    /does not chain to a trusted CA/,
+  ],
+  ["client-expired", /until \w{3} .* \d{4} GMT\).* has expired/, /has expired/, /has expired/],
   ["none", /No client certificate/, /No client certificate/, /No client certificate/],
 ];
 

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { type Clock, hasCode, must } from "@bulrush/base";
+import { setServerTlsContext } from "@bulrush/base/tls";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
 import { type PeerState, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
 import {
@@ -19,7 +20,7 @@ import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProbl
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { peerName } from "./peer-name.ts";
 import type { ServerMetrics } from "./server-metrics.ts";
-import { readTlsMaterial, type SyncTlsSettings, tlsServerOptions } from "./tls-material.ts";
+import { readTlsMaterial, serverContextOptions, type SyncTlsSettings } from "./tls-material.ts";
 import { TlsReloader } from "./tls-reloader.ts";
 import type { Transport } from "./transport.ts";
 import { createWebsocketUpgrader } from "./websocket-transport.ts";
@@ -36,9 +37,9 @@ export interface SyncEndpointOptions {
    * Identifies a client's node from the Authorization header of its WebSocket upgrade request. The promise never
    * rejects. This option is undefined if node authentication is disabled.
    */
-  readonly identifyNode?: ((authorization: string | undefined) => Promise<NodeIdentity>) | undefined;
+  readonly identifyNode?: ((authorization: string | undefined, address: string) => Promise<NodeIdentity>) | undefined;
   /** Returns the value of `POD_REVISION_HEADER`, or undefined if replicas do not share revisions. */
-  readonly podRevision?: () => number | undefined;
+  readonly podRevision?: () => bigint | undefined;
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
   /** Handles the routes for other replicas. The handlers must report local state only, so that requests cannot loop. */
@@ -139,7 +140,7 @@ export class SyncEndpoint {
         }
       };
       if (peer.refusal !== undefined || options.identifyNode === undefined) finish({ refusal: peer.refusal });
-      else void options.identifyNode(request.headers.authorization).then(finish);
+      else void options.identifyNode(request.headers.authorization, request.socket.remoteAddress ?? "").then(finish);
     });
   }
 
@@ -181,9 +182,14 @@ export class SyncEndpoint {
     const { clock, logger, metrics } = this.#options;
     const material = readTlsMaterial(settings);
     const server = createHttpsServer({
-      ...tlsServerOptions(material),
+      requestCert: true,
+      // We check the client's certificate after the handshake, so that the client can be told why it is refused.
+      rejectUnauthorized: false,
+      // The listener has its own timeout. This one cannot be disabled, so it gets the longest delay that Node.js allows.
+      handshakeTimeout: 2 ** 31 - 1,
       maxHeaderSize: MAX_HEAD_BYTES,
     });
+    setServerTlsContext(server, serverContextOptions(material));
     const certificates = new TlsReloader({
       settings,
       material,
@@ -191,7 +197,7 @@ export class SyncEndpoint {
       logger,
       onResult: (result) => metrics.certificates(result),
       onReloaded: (renewed) => {
-        server.setSecureContext(tlsServerOptions(renewed));
+        setServerTlsContext(server, serverContextOptions(renewed));
         this.#keepAlive?.closeAll();
       },
     });
@@ -237,7 +243,7 @@ export class SyncEndpoint {
       routes.addHook("onRequest", async ({ socket, headers }) => {
         const peer = this.#peers.get(socket);
         if (peer === undefined || peer.refusal !== undefined) throw httpError(403, "A client certificate is required");
-        const identity = await identifyNode?.(headers.authorization);
+        const identity = await identifyNode?.(headers.authorization, socket.remoteAddress ?? "");
         if (identity !== undefined && identity.isManager !== true)
           throw httpError(403, identity.refusal ?? "A token of ManagerServiceAccount is required");
       });

@@ -118,7 +118,7 @@ class Fixture {
         return "ok";
       case "revision":
         this.kind ??= new FakeKind();
-        this.kind.progress.position = { kind: this.kind.kind, revision: [Number(name)] };
+        this.kind.progress.position = { kind: this.kind.kind, revision: [BigInt(name ?? 0)] };
         this.kind.isRestored = args[1] === "restored";
         return "ok";
       case "older-event":

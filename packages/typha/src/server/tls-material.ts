@@ -1,7 +1,7 @@
 import { constants, createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { TlsOptions } from "node:tls";
 import { messageOf } from "@bulrush/base";
+import { splitCertificates, type TlsContextOptions } from "@bulrush/base/tls";
 import { identityOf, type IdentityRule } from "@bulrush/proto";
 import { TyphaError } from "../errors.ts";
 import { type CertificateExpiry, expiryOf } from "./client-identity.ts";
@@ -93,8 +93,7 @@ export function expiryProblem({ expiresAtMs, caExpiresAtMs }: TlsMaterial, nowMs
 
 /** Returns the certificate of a CA bundle that expires last, because a bundle keeps the old CA during a rotation. */
 export function bundleExpiry(bundle: Buffer): CertificateExpiry | undefined {
-  const pems = bundle.toString().match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  const expiries = pems.flatMap((pem) => {
+  const expiries = splitCertificates(bundle).flatMap((pem) => {
     try {
       return expiryOf(new X509Certificate(pem));
     } catch {
@@ -117,20 +116,16 @@ function replicaRuleOf(certificate: X509Certificate): IdentityRule | undefined {
 }
 
 /**
- * Returns the TLS options of the sync port. An invalid client certificate does not fail the TLS handshake: the caller
- * must check it, and can then send the client a reason, which Node.js would not do.
+ * Returns the options of the sync port's TLS context.
  *
  * AES-128 is preferred for speed. Session tickets are disabled because they need an extra write and key management, and
  * a resumed session would skip certificate verification.
  */
-export function tlsServerOptions(material: TlsMaterial): TlsOptions {
+export function serverContextOptions(material: TlsMaterial): TlsContextOptions {
   return {
     key: material.key,
     cert: material.cert,
     ca: material.ca,
-    requestCert: true,
-    rejectUnauthorized: false,
-    minVersion: "TLSv1.2",
     ciphers: [
       "TLS_AES_128_GCM_SHA256",
       "TLS_AES_256_GCM_SHA384",
@@ -140,10 +135,7 @@ export function tlsServerOptions(material: TlsMaterial): TlsOptions {
       "ECDHE-ECDSA-AES256-GCM-SHA384",
       "ECDHE-RSA-AES256-GCM-SHA384",
     ].join(":"),
-    honorCipherOrder: true,
     secureOptions: constants.SSL_OP_NO_TICKET,
-    // The listener has its own timeout. This one cannot be disabled, so it gets the longest delay that Node.js allows.
-    handshakeTimeout: 2 ** 31 - 1,
   };
 }
 

@@ -9,10 +9,11 @@ import { connect, createServer, type TLSSocket } from "node:tls";
 import type { IdentityRule } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
 import { serve } from "../testing/listening-server.ts";
+import { setServerTlsContext } from "@bulrush/base/tls";
 import { certificateFile } from "../testing/certificates.ts";
 import { dial } from "../testing/websocket-client.ts";
 import { clientCertificateProblem } from "./client-identity.ts";
-import { checkTlsFiles, tlsServerOptions } from "./tls-material.ts";
+import { checkTlsFiles, serverContextOptions } from "./tls-material.ts";
 
 const GOOD_URI = "spiffe://cluster/good";
 const SIGNERS = ["first", "second", "untrusted"] as const;
@@ -64,7 +65,8 @@ async function checkAllRules(ca: Buffer, cert: Buffer): Promise<readonly (string
   const [serverKey, serverCert] = ["server.key", "server.crt"].map((name) => readFileSync(certificateFile(name)));
   const files = { key: serverKey ?? assert.fail(), cert: serverCert ?? assert.fail(), ca };
   const settings = { keyFile: "key", certFile: "cert", caFile: "ca", clientRule: {} };
-  const server = createServer(tlsServerOptions(checkTlsFiles(settings, files)));
+  const server = createServer({ requestCert: true, rejectUnauthorized: false });
+  setServerTlsContext(server, serverContextOptions(checkTlsFiles(settings, files)));
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
@@ -94,7 +96,7 @@ for (const signer of SIGNERS)
             const isNamed = name !== undefined && name === rule.commonName;
             const isMet = isNamed || (uri !== undefined && uri === rule.uri);
             const label = `name ${name ?? "none"}, URI ${uri ?? "none"}, trusted ${trusted.join()}, ${JSON.stringify(rule)}`;
-            if (!trusted.includes(signer)) assert.match(found[i] ?? "", /does not chain to our CA/, label);
+            if (!trusted.includes(signer)) assert.match(found[i] ?? "", /does not chain to a trusted CA/, label);
             else if (isMet) assert.equal(found[i], undefined, label);
             else assert.match(found[i] ?? "", /^Certificate has .*, expected /, label);
           }

@@ -39,7 +39,7 @@ export function createWebsocketUpgrader(): (
   socket: Duplex,
   head: Buffer,
   client: Client,
-  podRevision?: number,
+  podRevision?: bigint,
 ) => UpgradeResult {
   const options: ServerOptions<typeof SyncSocket> & Readonly<Record<string, unknown>> = {
     noServer: true,

@@ -10,7 +10,7 @@ let directory: string | undefined;
 
 /** Issues all certificates at once, so that none is newer than a `ManualClock` that a test starts after the first. */
 function issueAll(): string {
-  const trusted = new CertificateAuthority("ca", LIFETIME_DAYS);
+  const trusted = CertificateAuthority.intermediate("ca", LIFETIME_DAYS);
   const other = new CertificateAuthority("other-ca", LIFETIME_DAYS);
   const identities = {
     server: trusted.issue({ commonName: "typha-server", dnsNames: ["localhost"] }),

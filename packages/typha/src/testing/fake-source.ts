@@ -1,5 +1,5 @@
 import type { SyncedKind } from "@bulrush/datastore";
-import type { KindPosition } from "@bulrush/proto";
+import type { DecodedPosition, Revision } from "@bulrush/proto";
 import type { StreamSource } from "../server/client-position.ts";
 
 /** A datastore kind whose progress the test sets. A client that has a digest has the same items. */
@@ -10,9 +10,9 @@ export class FakeKind implements SyncedKind {
   readonly guards = new Set<() => void>();
   readonly progress = {
     read: [],
-    position: { kind: this.kind, revision: [0] } as KindPosition,
-    hasReached: ([revision = 0]: readonly number[]): boolean => revision <= (this.progress.position.revision[0] ?? 0),
-    hasSameItems: ({ digest }: KindPosition): boolean => digest !== undefined,
+    position: { kind: this.kind, revision: [0n] } as DecodedPosition,
+    hasReached: ([revision = 0n]: Revision): boolean => revision <= (this.progress.position.revision[0] ?? 0n),
+    hasSameItems: ({ digest }: DecodedPosition): boolean => digest !== undefined,
     guard: (_: unknown, onOlder: () => void): (() => void) => {
       this.guards.add(onOlder);
       return () => void this.guards.delete(onOlder);

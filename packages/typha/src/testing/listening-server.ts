@@ -67,7 +67,7 @@ export async function serve(
     logger,
     log: server.log,
     metrics,
-    podRevision: () => 41,
+    podRevision: () => 41n,
     onAccepted: (transport, timeoutMs) => server.accept(transport, timeoutMs),
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
   });

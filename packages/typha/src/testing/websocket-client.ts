@@ -98,5 +98,5 @@ export function clientTls(name: string | undefined): ConnectionOptions {
     name === undefined
       ? {}
       : { cert: readFileSync(certificateFile(`${name}.crt`)), key: readFileSync(certificateFile(`${name}.key`)) };
-  return { ca, ...credentials, checkServerIdentity: () => undefined };
+  return { ca, allowPartialTrustChain: true, ...credentials, checkServerIdentity: () => undefined };
 }

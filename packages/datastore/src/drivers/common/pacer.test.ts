@@ -24,6 +24,7 @@ async function measureWait(pacer: Pacer, clock: ManualClock): Promise<number> {
 test("Pacer backs off exponentially up to a limit and resets after a success", async () => {
   const clock = new ManualClock();
   const pacer = new Pacer(clock, () => 0);
+  pacer.succeeded();
   assert.equal(await measureWait(pacer, clock), 0);
   const waits: number[] = [];
   for (let i = 0; i < 6; i++) {
@@ -35,6 +36,20 @@ test("Pacer backs off exponentially up to a limit and resets after a success", a
   assert.equal(await measureWait(pacer, clock), 0);
   pacer.failed(failure("DATASTORE_FAILED"));
   assert.equal(await measureWait(pacer, clock), 1000);
+});
+
+test("before the first success, Pacer backs off only from a server that answers", async () => {
+  for (const [data, expected] of [
+    [{}, [1000, 1000, 1000]],
+    [{ status: 503 }, [1000, 2000, 4000]],
+  ] as const) {
+    const clock = new ManualClock();
+    const pacer = new Pacer(clock, () => 0);
+    for (const waitMs of expected) {
+      pacer.failed(failure("DATASTORE_CONNECTION_REFUSED", data));
+      assert.equal(await measureWait(pacer, clock), waitMs);
+    }
+  }
 });
 
 test("Pacer applies jitter to the delay", async () => {

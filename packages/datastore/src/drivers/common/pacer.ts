@@ -9,6 +9,7 @@ export class Pacer {
   readonly #clock: Clock;
   readonly #backoff: Backoff;
   #notBeforeMs = 0;
+  #hasSucceeded = false;
 
   /** @param random Returns a random number in [0, 1) for jitter. */
   constructor(clock: Clock, random: () => number) {
@@ -23,6 +24,7 @@ export class Pacer {
   }
 
   succeeded(): void {
+    this.#hasSucceeded = true;
     this.#backoff.reset();
     this.#notBeforeMs = 0;
   }
@@ -34,6 +36,10 @@ export class Pacer {
   failed(error: unknown): void {
     const code = datastoreCodeOf(error);
     if (code === "DATASTORE_NOT_FOUND" || code === "DATASTORE_EXPIRED") return this.succeeded();
+    // On a node that starts, the server is usually unreachable only until kube-proxy's first sync.
+    const isUnreachable =
+      code === "DATASTORE_CONNECTION_REFUSED" && (error as DatastoreError).data["status"] === undefined;
+    if (isUnreachable && !this.#hasSucceeded) this.#backoff.reset();
     const retryAfterMs = error instanceof DatastoreError ? Number(error.data["retryAfterMs"] ?? 0) : 0;
     const delayMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS) + this.#backoff.nextMs();
     this.#notBeforeMs = this.#clock.monotonicMs() + delayMs;

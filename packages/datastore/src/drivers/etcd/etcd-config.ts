@@ -21,7 +21,7 @@ export interface EtcdDatastoreConfig {
   readonly caPem?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Idle time before a watch sends a progress request. Defaults to 30,000 ms. */
+  /** Idle time before a watch sends a progress request. The default and maximum is 24,000 ms. */
   readonly watchIdleMs?: number;
   /** Time to wait for a watch's create or progress response before reconnecting. Defaults to 10,000 ms. */
   readonly watchResponseTimeoutMs?: number;

@@ -14,6 +14,7 @@ import {
 } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
 import { Pacer } from "../common/pacer.ts";
+import { PROXY_IDLE_TIMEOUT_MS } from "../common/proxy-idle-timeout.ts";
 import { SkippedObjects } from "../common/skipped-objects.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import { ALLOW_PROFILE } from "../common/allow-profile.ts";
@@ -28,7 +29,8 @@ import { rangePages } from "./range-pages.ts";
 import { readItem } from "./read-item.ts";
 import { formatRevision, parseRevision, type ClusterRevision } from "./revision.ts";
 
-const DEFAULT_WATCH_IDLE_MS = 30_000;
+/** The longest silence after which a watch sends a progress request. */
+const MAX_WATCH_IDLE_MS = 0.8 * PROXY_IDLE_TIMEOUT_MS;
 /** Time for a response that etcd owes a watch, after which the connection is closed as half-open. */
 const DEFAULT_WATCH_RESPONSE_TIMEOUT_MS = 10_000;
 
@@ -92,7 +94,7 @@ export class EtcdDriver implements DatastoreDriver {
     const range = this.#rangeOf(request);
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
-    const { watchIdleMs: idleMs = DEFAULT_WATCH_IDLE_MS } = this.#config;
+    const idleMs = Math.min(this.#config.watchIdleMs ?? Infinity, MAX_WATCH_IDLE_MS);
     const { watchResponseTimeoutMs: responseTimeoutMs = DEFAULT_WATCH_RESPONSE_TIMEOUT_MS } = this.#config;
     const from = parseRevision(request.revision);
     try {
@@ -138,7 +140,7 @@ export class EtcdDriver implements DatastoreDriver {
   async #checkWatch(watch: EtcdWatch, from: ClusterRevision, range: KeyRange, signal: AbortSignal): Promise<void> {
     if (watch.serverRevision >= from.revision) return;
     try {
-      const current = (await this.#fetchHeader(range, signal))?.revision ?? 0;
+      const current = (await this.#fetchHeader(range, signal))?.revision ?? 0n;
       if (current < from.revision)
         throw new DatastoreError(`etcd is at revision ${current} and has not reached ${from.revision}`, {
           code: "DATASTORE_REVISION_TOO_LARGE",

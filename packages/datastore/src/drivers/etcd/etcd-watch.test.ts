@@ -52,12 +52,23 @@ async function openWatch(
 function put(name: string, mod_revision: number, create_revision: number = mod_revision): Event {
   const value = JSON.stringify({ kind: "Tier", apiVersion: "projectcalico.org/v3", metadata: { name }, spec: {} });
   const key = Buffer.from(`/calico/resources/v3/projectcalico.org/tiers/${name}`);
-  return { type: 0, kv: { key, value: Buffer.from(value), mod_revision, create_revision } };
+  return {
+    type: 0,
+    kv: {
+      key,
+      value: Buffer.from(value),
+      mod_revision: BigInt(mod_revision),
+      create_revision: BigInt(create_revision),
+    },
+  };
 }
 
 function deletion(name: string, mod_revision: number): Event {
   const key = Buffer.from(`/calico/resources/v3/projectcalico.org/tiers/${name}`);
-  return { type: EVENT_DELETE, kv: { key, value: Buffer.alloc(0), mod_revision, create_revision: 0 } };
+  return {
+    type: EVENT_DELETE,
+    kv: { key, value: Buffer.alloc(0), mod_revision: BigInt(mod_revision), create_revision: 0n },
+  };
 }
 
 function formatEvents(events: readonly WatchEvent[] | undefined): string {
@@ -76,7 +87,7 @@ function formatEvents(events: readonly WatchEvent[] | undefined): string {
 test("watch() starts after its revision and enables fragments and progress notifications", async () => {
   const { server, stream } = await openWatch(await createFixture());
   const { create_request } = server.requests[0] ?? {};
-  assert.equal(create_request?.start_revision, 101);
+  assert.equal(create_request?.start_revision, 101n);
   assert.equal(create_request?.progress_notify, true);
   assert.equal(create_request?.fragment, true);
   assert.equal(create_request?.key.toString(), "/calico/resources/v3/projectcalico.org/tiers/");
@@ -221,7 +232,7 @@ test("watch() times out when the server does not respond", async () => {
 
 /** Watch cancellation responses and their expected error codes. */
 const CANCELLATIONS: readonly (readonly [string, Parameters<ScriptedWatch["send"]>[0], string])[] = [
-  ["after compaction", { canceled: true, compact_revision: 120 }, "DATASTORE_EXPIRED"],
+  ["after compaction", { canceled: true, compact_revision: 120n }, "DATASTORE_EXPIRED"],
   [
     "for lack of permission",
     { canceled: true, cancel_reason: "rpc error: etcdserver: permission denied" },

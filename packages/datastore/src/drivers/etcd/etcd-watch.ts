@@ -43,7 +43,7 @@ export interface EtcdWatchOptions {
  */
 export class EtcdWatch implements WatchStream {
   /** The last revision that the server has reported. */
-  serverRevision = 0;
+  serverRevision = 0n;
   readonly #options: EtcdWatchOptions;
   readonly #open: OpenWatch;
   /** Events held back because the next fragment of etcd's watch response may have more events of the same revision. */
@@ -90,7 +90,7 @@ export class EtcdWatch implements WatchStream {
         create_request: {
           key: Buffer.from(key),
           range_end: end === undefined ? undefined : Buffer.from(end),
-          start_revision: from.revision + 1,
+          start_revision: from.revision + 1n,
           progress_notify: true,
           fragment: true,
         },
@@ -102,7 +102,7 @@ export class EtcdWatch implements WatchStream {
       if (response.canceled) throw canceledError(response, open);
       const { clusterId } = from;
       if (clusterId !== undefined && response.header?.cluster_id !== clusterId) throw clusterChangedError(open);
-      watch.serverRevision = response.header?.revision ?? 0;
+      watch.serverRevision = response.header?.revision ?? 0n;
       return watch;
     } catch (error) {
       watch.close();
@@ -177,7 +177,7 @@ export class EtcdWatch implements WatchStream {
     const events: WatchEvent[] = [];
     for (const event of all) {
       if (!isComplete(event)) continue;
-      const converted = this.#options.read(event, formatRevision(event.kv?.mod_revision ?? 0, header));
+      const converted = this.#options.read(event, formatRevision(event.kv?.mod_revision ?? 0n, header));
       if (converted !== undefined) events.push(converted);
     }
     const isProgress = all.length === 0 && !created && header !== undefined;
@@ -250,7 +250,7 @@ export class EtcdWatch implements WatchStream {
 }
 
 function canceledError({ compact_revision, cancel_reason }: WatchResponse, { member }: OpenWatch): DatastoreError {
-  const code = compact_revision > 0 ? "DATASTORE_EXPIRED" : (codeForMessage(cancel_reason) ?? "DATASTORE_FAILED");
+  const code = compact_revision > 0n ? "DATASTORE_EXPIRED" : (codeForMessage(cancel_reason) ?? "DATASTORE_FAILED");
   const reason = cancel_reason === "" ? `compacted up to ${compact_revision}` : cancel_reason;
   return watchError(member, code, `The etcd member at ${member.name} canceled the watch: ${reason}`);
 }

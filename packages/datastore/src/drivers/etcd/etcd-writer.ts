@@ -151,10 +151,10 @@ export class EtcdWriter implements DatastoreWriter {
   }
 
   /** Runs a transaction and returns its revision, or undefined if the comparison failed. */
-  async #write(compare: Compare, request: RequestOp, signal: AbortSignal): Promise<number | undefined> {
+  async #write(compare: Compare, request: RequestOp, signal: AbortSignal): Promise<bigint | undefined> {
     const txn = { compare: [compare], success: [request] };
     const { succeeded, header } = await this.#client.call(TXN, txn, signal);
-    return succeeded ? (header?.revision ?? 0) : undefined;
+    return succeeded ? (header?.revision ?? 0n) : undefined;
   }
 
   /**

@@ -12,7 +12,7 @@ const V3 = "/calico/resources/v3/projectcalico.org";
 
 function entry(key: string, value: unknown): KeyValue {
   const text = typeof value === "string" ? value : JSON.stringify(value);
-  return { key: Buffer.from(key), value: Buffer.from(text), create_revision: 3, mod_revision: 7 };
+  return { key: Buffer.from(key), value: Buffer.from(text), create_revision: 3n, mod_revision: 7n };
 }
 
 function policy(metadata: object, spec: object = {}): object {

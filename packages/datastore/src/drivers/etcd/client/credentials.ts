@@ -3,6 +3,7 @@ import { isIP } from "node:net";
 import { checkServerIdentity } from "node:tls";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
 import { messageOf } from "@bulrush/base";
+import { createTlsContext } from "@bulrush/base/tls";
 import { DatastoreError } from "../../../api/errors.ts";
 import type { EtcdDatastoreConfig } from "../etcd-config.ts";
 
@@ -30,7 +31,7 @@ export async function readCredentials(config: EtcdDatastoreConfig, host: string)
     readPem(config.certPem, config.certFile),
   ]);
   try {
-    return credentials.createSsl(ca, key, cert, {
+    return credentials.createFromSecureContext(createTlsContext({ ca, key, cert }), {
       checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
     });
   } catch (error) {
@@ -41,9 +42,9 @@ export async function readCredentials(config: EtcdDatastoreConfig, host: string)
   }
 }
 
-async function readPem(pem: string | undefined, file: string | undefined): Promise<Buffer | null> {
+async function readPem(pem: string | undefined, file: string | undefined): Promise<Buffer | undefined> {
   if (pem !== undefined) return Buffer.from(pem);
-  if (file === undefined) return null;
+  if (file === undefined) return undefined;
   try {
     return await readFile(file);
   } catch (error) {

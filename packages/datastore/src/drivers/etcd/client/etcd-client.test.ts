@@ -38,7 +38,7 @@ function codeOf(work: Promise<unknown>): Promise<string> {
 test("call() fails over a read to the next member and keeps using that member", async () => {
   using etcd = await ScriptedEtcd.start();
   const client = createClient([await deadEndpoint(), etcd.endpoint]);
-  assert.equal((await client.call(RANGE, KEY, NEVER)).header?.revision, 1);
+  assert.equal((await client.call(RANGE, KEY, NEVER)).header?.revision, 1n);
   assert.equal(await codeOf(client.call(TXN, NO_WRITE, NEVER)), "done");
   client.close();
 });
@@ -187,7 +187,7 @@ test("close() makes later calls fail", async () => {
 });
 
 function pair(name: string, bytes = 1): KeyValue {
-  return { key: Buffer.from(name), value: Buffer.alloc(bytes), create_revision: 1, mod_revision: 1 };
+  return { key: Buffer.from(name), value: Buffer.alloc(bytes), create_revision: 1n, mod_revision: 1n };
 }
 
 test("rangePages() reads all pages at the revision of the first one", async () => {
@@ -215,7 +215,7 @@ test("rangePages() reads all pages at the revision of the first one", async () =
 test("rangePages() fails with DATASTORE_EXPIRED when its revision is compacted", async () => {
   using etcd = await ScriptedEtcd.start({
     onRange: ({ revision }) =>
-      revision === 0
+      revision === 0n
         ? { header: header(40), kvs: [pair("a")], more: true }
         : { code: status.OUT_OF_RANGE, details: "etcdserver: mvcc: required revision has been compacted" },
   });
@@ -229,7 +229,7 @@ test("rangePages() fails with DATASTORE_EXPIRED when its revision is compacted",
 
 test("rangePages() fails when the cluster ID changes between pages", async () => {
   using etcd = await ScriptedEtcd.start({
-    onRange: ({ revision }) => ({ header: header(40, revision === 0 ? 1n : 2n), kvs: [pair("a")], more: true }),
+    onRange: ({ revision }) => ({ header: header(40, revision === 0n ? 1n : 2n), kvs: [pair("a")], more: true }),
   });
   const client = createClient([etcd.endpoint]);
   const read = async (): Promise<void> => {

@@ -2,14 +2,14 @@
 
 export interface ResponseHeader {
   readonly cluster_id: bigint;
-  readonly revision: number;
+  readonly revision: bigint;
 }
 
 /** A stored etcd entry (mvccpb.KeyValue). */
 export interface KeyValue {
   readonly key: Buffer;
-  readonly create_revision: number;
-  readonly mod_revision: number;
+  readonly create_revision: bigint;
+  readonly mod_revision: bigint;
   readonly value: Buffer;
 }
 
@@ -19,7 +19,7 @@ export interface RangeRequest {
   readonly range_end?: Buffer | undefined;
   readonly limit?: number;
   /** The revision to read at. Defaults to the latest revision. */
-  readonly revision?: number | undefined;
+  readonly revision?: bigint | undefined;
   readonly keys_only?: boolean;
 }
 
@@ -59,7 +59,7 @@ export interface Compare {
   readonly key: Buffer;
   /** The number of writes to the key since its creation. 0 means that the key does not exist. */
   readonly version?: number;
-  readonly mod_revision?: number;
+  readonly mod_revision?: bigint;
 }
 
 export interface TxnRequest {
@@ -75,7 +75,7 @@ export interface TxnResponse {
 interface WatchCreateRequest {
   readonly key: Buffer;
   readonly range_end?: Buffer | undefined;
-  readonly start_revision: number;
+  readonly start_revision: bigint;
   /** Requests periodic progress notifications while the watch is idle. */
   readonly progress_notify: boolean;
   /** Allows the server to split a large response into fragments. */
@@ -104,7 +104,7 @@ export interface WatchResponse {
   readonly created: boolean;
   readonly canceled: boolean;
   /** The compaction revision if the watch's start revision has been compacted, otherwise 0. */
-  readonly compact_revision: number;
+  readonly compact_revision: bigint;
   readonly cancel_reason: string;
   /** True if more fragments of this response follow. */
   readonly fragment: boolean;

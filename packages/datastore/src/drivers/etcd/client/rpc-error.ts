@@ -1,5 +1,6 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { messageOf } from "@bulrush/base";
+import { withoutNodeAdvice } from "@bulrush/base/tls";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 
 /**
@@ -50,7 +51,7 @@ export function codeForMessage(text: string): DatastoreErrorCode | undefined {
 /** Wraps an RPC failure in a DatastoreError. Returns an existing DatastoreError unchanged. */
 export function rpcError(op: string, endpoint: string, error: unknown): DatastoreError {
   if (error instanceof DatastoreError) return error;
-  const details = detailsOf(error);
+  const details = withoutNodeAdvice(detailsOf(error));
   const code = codeForMessage(details) ?? CODES_BY_STATUS[statusOf(error) ?? -1] ?? "DATASTORE_FAILED";
   return new DatastoreError(`${op} request to etcd at ${endpoint} failed: ${details}`, {
     code,

@@ -2,9 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RANGE, TXN } from "./rpc.ts";
 
-test("decodes IDs with all 64 bits, counters as numbers, and absent fields as defaults", () => {
+test("decodes IDs and revisions with all 64 bits, counters as numbers, and absent fields as defaults", () => {
   const response = RANGE.response.decode(Buffer.from("0a0e08ffffffffffffffffff01189601", "hex"));
-  assert.deepEqual(response, { header: { cluster_id: 2n ** 64n - 1n, revision: 150 }, kvs: [], more: false, count: 0 });
+  assert.deepEqual(response, {
+    header: { cluster_id: 2n ** 64n - 1n, revision: 150n },
+    kvs: [],
+    more: false,
+    count: 0,
+  });
   assert.equal(RANGE.response.decode(Buffer.alloc(0)).header, undefined);
 });
 

@@ -5,19 +5,19 @@ import type * as etcd from "./messages.ts";
 
 /**
  * The subset of https://github.com/etcd-io/etcd/blob/v3.6.8/api/etcdserverpb/rpc.proto (Apache-2.0) that we use.
- * Counters are `int64` and decode to numbers. Random IDs need all 64 bits: they are `uint64` here and decode to
- * bigints.
+ * Counters are `int64` and decode to numbers. Revisions and random IDs need all 64 bits: they are `uint64`
+ * here and decode to bigints.
  */
 const { root } = protobuf.parse(
   `edition = "2023";
-  message ResponseHeader { uint64 cluster_id = 1; int64 revision = 3; }
-  message KeyValue { bytes key = 1; int64 create_revision = 2; int64 mod_revision = 3; bytes value = 5; }
+  message ResponseHeader { uint64 cluster_id = 1; uint64 revision = 3; }
+  message KeyValue { bytes key = 1; uint64 create_revision = 2; uint64 mod_revision = 3; bytes value = 5; }
 
   message RangeRequest {
     bytes key = 1;
     bytes range_end = 2;
     int64 limit = 3;
-    int64 revision = 4;
+    uint64 revision = 4;
     bool keys_only = 8;
   }
   message RangeResponse { ResponseHeader header = 1; repeated KeyValue kvs = 2; bool more = 3; int64 count = 4; }
@@ -25,14 +25,14 @@ const { root } = protobuf.parse(
   message PutRequest { bytes key = 1; bytes value = 2; uint64 lease = 3; }
   message DeleteRangeRequest { bytes key = 1; }
   message RequestOp { PutRequest request_put = 2; DeleteRangeRequest request_delete_range = 3; }
-  message Compare { int32 result = 1; int32 target = 2; bytes key = 3; int64 version = 4; int64 mod_revision = 6; }
+  message Compare { int32 result = 1; int32 target = 2; bytes key = 3; int64 version = 4; uint64 mod_revision = 6; }
   message TxnRequest { repeated Compare compare = 1; repeated RequestOp success = 2; }
   message TxnResponse { ResponseHeader header = 1; bool succeeded = 2; }
 
   message WatchCreateRequest {
     bytes key = 1;
     bytes range_end = 2;
-    int64 start_revision = 3;
+    uint64 start_revision = 3;
     bool progress_notify = 4;
     bool fragment = 8;
   }
@@ -44,7 +44,7 @@ const { root } = protobuf.parse(
     int64 watch_id = 2;
     bool created = 3;
     bool canceled = 4;
-    int64 compact_revision = 5;
+    uint64 compact_revision = 5;
     string cancel_reason = 6;
     bool fragment = 7;
     repeated Event events = 11;

@@ -42,7 +42,7 @@ export interface Script {
 export const CLUSTER_ID = 0xcafe_cafe_cafe_cafen;
 
 export function header(revision: number, cluster_id: bigint = CLUSTER_ID): RangeResponse["header"] {
-  return { cluster_id, revision };
+  return { cluster_id, revision: BigInt(revision) };
 }
 
 const EMPTY_WATCH: WatchResponse = {
@@ -50,7 +50,7 @@ const EMPTY_WATCH: WatchResponse = {
   watch_id: 0,
   created: false,
   canceled: false,
-  compact_revision: 0,
+  compact_revision: 0n,
   cancel_reason: "",
   fragment: false,
   events: [],

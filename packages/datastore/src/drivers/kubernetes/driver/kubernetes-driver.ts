@@ -3,6 +3,7 @@ import type { ConversionOptions, Problem } from "@bulrush/convert";
 import { CALICO_CRD_V1, type DatastoreKind, isObject } from "@bulrush/model";
 import { collectionPath, type KubeTransport, openTransport, openWatch, operationName } from "@bulrush/kube";
 import { KubeClient } from "@bulrush/kube/client";
+import { isDecimalRevision } from "@bulrush/proto";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchRequest, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
 import type { DatastoreContext } from "../../../api/context.ts";
@@ -15,11 +16,12 @@ import { ALLOW_PROFILE } from "../../common/allow-profile.ts";
 import { KubernetesWatch, type SourceWatch } from "./kubernetes-watch.ts";
 import { ListReader } from "./list-reader.ts";
 import { Pacer } from "../../common/pacer.ts";
+import { PROXY_IDLE_TIMEOUT_MS } from "../../common/proxy-idle-timeout.ts";
 import { PodDigests } from "./pod-digests.ts";
 import { listedObjectReader } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
 import { Semaphore } from "../../common/semaphore.ts";
-import { collectionOf, isCalicoKind, joinRevisions, type Selection, sourcesOf } from "./source.ts";
+import { collectionOf, isCalicoKind, joinRevisions, type Selection, sourcesOf, splitRevisions } from "./source.ts";
 
 const DEFAULT_WATCH_IDLE_MS = 90_000;
 
@@ -49,6 +51,8 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #probeSemaphore = new Semaphore(2);
   readonly #pacers = new Map<DatastoreKind, Pacer>();
   readonly #skipped: SkippedObjects;
+  readonly #opaqueRevisions = new Map<DatastoreKind, Problem>();
+  readonly #onProblems: () => void;
   /** The digests that the last list or watch of all pods left, for a watch that continues at their revision. */
   #pods: PodDigests | undefined;
 
@@ -60,15 +64,15 @@ export class KubernetesDriver implements DatastoreDriver {
     this.#conversion = config;
     this.#watchIdleMs = config.watchIdleTimeoutMs ?? DEFAULT_WATCH_IDLE_MS;
     this.#discovery = new Discovery(new KubeClient(transport), context.clock);
-    const onProblems = (): void => context.onProblems?.(this.problems());
+    this.#onProblems = () => context.onProblems?.(this.problems());
     this.#groups = new GroupFollower({
       ...context,
       transport,
       configured: config.apiGroup,
-      onProblems: context.onProblems && onProblems,
+      onProblems: context.onProblems && this.#onProblems,
     });
     this.#reader = new ListReader(transport, this.#discovery);
-    this.#skipped = new SkippedObjects(onProblems);
+    this.#skipped = new SkippedObjects(this.#onProblems);
   }
 
   /** Loads credentials without contacting the server. Throws DATASTORE_BAD_CONFIG if the configuration is invalid. */
@@ -107,14 +111,15 @@ export class KubernetesDriver implements DatastoreDriver {
     const watches: SourceWatch[] = [];
     const controller = new AbortController();
     // The server sends no bookmark until a kind's revision advances, so it must end a quiet watch before that looks like
-    // a half-open connection. The jitter keeps the watches of different kinds from ending together.
-    const timeoutSeconds = Math.max(1, Math.floor((this.#watchIdleMs / 1000) * (0.8 + 0.1 * this.#random())));
+    // a half-open connection, to this driver or to a proxy. The jitter keeps the watches of different kinds from ending together.
+    const limitMs = Math.min(this.#watchIdleMs, PROXY_IDLE_TIMEOUT_MS);
+    const timeoutSeconds = Math.max(1, Math.floor((limitMs / 1000) * (0.8 + 0.1 * this.#random())));
     const dueMs = this.#clock.monotonicMs() + timeoutSeconds * 1000;
     try {
       const group = await this.#groupOf(kind, signal);
       if (group !== undefined) this.#groups.checkWatch(request, group);
       const selections = await this.#selectionsOf(request, group);
-      const parts = revision.split("/");
+      const parts = splitRevisions(revision);
       for (const [i, selection] of selections.entries()) {
         const part = parts[i] ?? "";
         const events = await openWatch(this.#transport, collectionOf(selection), {
@@ -172,7 +177,7 @@ export class KubernetesDriver implements DatastoreDriver {
   }
 
   problems(): readonly Problem[] {
-    return [...this.#skipped.list(), ...this.#groups.problems];
+    return [...this.#skipped.list(), ...this.#groups.problems, ...this.#opaqueRevisions.values()];
   }
 
   async ignoresApiGroup(apiVersion: string, signal: AbortSignal): Promise<boolean> {
@@ -222,9 +227,24 @@ export class KubernetesDriver implements DatastoreDriver {
         yield { items, revision: "", part: i };
       }
     }
+    this.#checkRevisions(kind, revisions);
     const revision = joinRevisions(revisions);
     if (pods !== undefined) this.#pods = Object.assign(pods, { revision });
     yield { items: kind === "Profile" && name === undefined ? [ALLOW_PROFILE] : [], revision };
+  }
+
+  /** Reports a kind whose list has a resourceVersion that cannot be compared, until it has one that can. */
+  #checkRevisions(kind: DatastoreKind, revisions: readonly string[]): void {
+    const opaque = revisions.find((revision) => revision !== "" && !isDecimalRevision(revision));
+    if (opaque === undefined) {
+      if (this.#opaqueRevisions.delete(kind)) this.#onProblems();
+    } else if (!this.#opaqueRevisions.has(kind)) {
+      const message =
+        `The API server's resourceVersion ${JSON.stringify(opaque.slice(0, 60))} is not a decimal number. Updates are ` +
+        "delivered, but an agent that changes replicas can briefly receive older ones";
+      this.#opaqueRevisions.set(kind, { severity: "warning", kind, message });
+      this.#onProblems();
+    }
   }
 
   #pacerOf(kind: DatastoreKind): Pacer {

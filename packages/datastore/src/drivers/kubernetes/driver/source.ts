@@ -42,5 +42,10 @@ export function collectionOf({ source: { apiVersion, plural }, ...subset }: Sele
  * another type to be skipped.
  */
 export function joinRevisions(parts: readonly string[]): string {
-  return parts.every((part) => part === "") ? "" : parts.join("/");
+  return parts.every((part) => part === "") ? "" : parts.map(encodeURIComponent).join("/");
+}
+
+/** Reverses {@link joinRevisions}. A resourceVersion that is not decimal may itself contain a slash. */
+export function splitRevisions(revision: string): string[] {
+  return revision.split("/").map(decodeURIComponent);
 }

@@ -18,7 +18,7 @@ function watchTimeouts(server: FakeApiServer): (string | null)[] {
   return watches.map(({ query }) => query.get("timeoutSeconds"));
 }
 
-test("watch() asks the server to end the watch before the idle timeout, even after a bookmark", async (t) => {
+test("watch() asks the server to end the watch before a proxy's idle timeout of 30 s, even after a bookmark", async (t) => {
   const { server, driver } = await driverFixture(t);
   const next = async (end: () => void): Promise<void> => {
     const seen = recordEvents(await watchTiers(driver, String(server.objects.revision)));
@@ -34,7 +34,7 @@ test("watch() asks the server to end the watch before the idle timeout, even aft
   await next(endQuiet);
   await next(endBookmarked);
   await next(endQuiet);
-  assert.deepEqual(watchTimeouts(server), ["72", "72", "72"]);
+  assert.deepEqual(watchTimeouts(server), ["24", "24", "24"]);
   const { query } = server.requests.findLast(({ path }) => path === TIERS) ?? { query: new URLSearchParams() };
   assert.equal(query.get("allowWatchBookmarks"), "true");
 });
@@ -325,4 +325,18 @@ test("probe() requests a single object and bypasses the rate limiter", async (t)
   await driver.probe("KubernetesService", signal);
   await driver.probe("KubernetesService", signal);
   assert.deepEqual(requestsFor(server.requests, "/api/v1/services"), ["list limit=1", "list limit=1"]);
+});
+
+test("a resourceVersion that is not decimal is reported, and the watch starts from it", async (t) => {
+  const { server, driver } = await driverFixture(t);
+  const opaque = "a/b@c=";
+  server.faults.push(({ path, query }, response) => {
+    if (path !== TIERS) return undefined;
+    response.end(query.has("watch") ? "" : JSON.stringify({ metadata: { resourceVersion: opaque }, items: [] }));
+    return true;
+  });
+  const { revision } = await listAll(driver, "Tier");
+  assert.match(driver.problems()[0]?.message ?? "", /resourceVersion "a\/b@c=" is not a decimal number/);
+  (await watchTiers(driver, revision)).close();
+  assert.equal(server.requests.at(-1)?.query.get("resourceVersion"), opaque);
 });

@@ -135,7 +135,7 @@ export function driverCompliance(
       const { items, revision } = await listAll(driver, "KubernetesService");
       const listed = items.find((item) => item.name === "order-a");
       assert.equal(listed?.value?.kind, "Service");
-      assert.ok(Number(listed.revision) > 0 && Number(listed.revision) <= Number(revision));
+      assert.ok(BigInt(listed.revision) > 0n && BigInt(listed.revision) <= BigInt(revision));
       const stream = await watchFrom(driver, "KubernetesService", revision);
       await server.put(service("order-b"));
       await server.put(service("order-b", { changed: "yes" }));
