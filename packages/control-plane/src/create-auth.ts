@@ -6,11 +6,12 @@ import { identifyNode, type NodeIdentity } from "./node-identity.ts";
 import { TokenReviewer } from "./token-reviewer.ts";
 import { TokenVerifier } from "./token-verifier.ts";
 
-/**
- * The reviews of agents' tokens, which have slots of their own so that the admin API cannot take them. Every upload has
- * a token, so an accepted one is cached for as long as a kubelet caches its reviews.
- */
-const AGENT_REVIEWS = { maxReviews: 32, cacheMs: 120_000 };
+const AGENT_REVIEWS = {
+  // Concurrent TokenReviews for agents. They have slots of their own, so that the admin API cannot take them.
+  maxReviews: 32,
+  // Every upload has a token, so an agent's accepted token is cached for as long as a kubelet caches its reviews.
+  cacheMs: 120_000,
+};
 
 interface AuthSettings {
   readonly AdminAuthentication: string;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { KubeError } from "@bulrush/kube";
 import { ManualClock } from "@bulrush/testkit";
-import { TokenVerifier } from "./token-verifier.ts";
+import { bearerToken, TokenVerifier } from "./token-verifier.ts";
 
 /** Returns a new public key and a token that it verifies for the first hour of Unix time. */
 async function issue(kid: string): Promise<{ key: object; token: string }> {
@@ -91,4 +91,9 @@ test("says so if the keys cannot be loaded", async () => {
     verifier.verify((await issue("a")).token, "typha"),
     /Cannot load the cluster's signing keys: down/,
   );
+});
+
+test("bearerToken() accepts no other spelling of a token", () => {
+  assert.equal(bearerToken("bearer  a.b-c_d"), "a.b-c_d");
+  for (const space of ["\u0085", "\u00a0", "\t", " "]) assert.equal(bearerToken(`Bearer a.b${space}c`), undefined);
 });

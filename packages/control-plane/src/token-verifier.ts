@@ -14,9 +14,12 @@ const REQUEST_TIMEOUT_MS = 3000;
 const RENEWAL_GRACE_MS = 600_000;
 const CLOCK_SKEW_SECS = 60;
 
-/** Returns the token of an `Authorization: Bearer` header. */
+/**
+ * Returns the token of an `Authorization: Bearer` header, if it is printable ASCII. The API server ignores Unicode
+ * white space in a token, so that one token would have countless spellings, each of which needs a review.
+ */
 export function bearerToken(authorization: string | undefined): string | undefined {
-  return /^Bearer +(\S+)$/i.exec(authorization ?? "")?.[1];
+  return /^Bearer +([!-~]+)$/i.exec(authorization ?? "")?.[1];
 }
 
 /**

@@ -242,6 +242,7 @@ test("reports configuration errors without including credentials", async () => {
     [{ kubeconfigInline: "token: 'secret" }, /kubeconfigInline: invalid YAML at line 1$/],
     [{ kubeconfigInline: "users: [{name: u, user: {token: 1234}}]" }, /users\.0\.user\.token \D+$/],
     [{ server: "http://x:1", token: "secret" }, /without TLS/],
+    [{ server: "HTTP://x:1", token: "secret" }, /without TLS/],
   ];
   for (const [settings, message] of rows) await assert.rejects(open(settings), { code: "KUBE_BAD_CONFIG", message });
 });

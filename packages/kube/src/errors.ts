@@ -1,4 +1,5 @@
 import { CodedError, type CodedErrorOptions, messageOf } from "@bulrush/base";
+import { withoutNodeAdvice } from "@bulrush/base/tls";
 import { isObject, type JsonObject } from "@bulrush/model";
 
 /** Error codes of Kubernetes API operations. Callers match on the code, never on the message. */
@@ -98,7 +99,8 @@ export function networkError(op: string, cause: unknown, proxyUrl?: string): Kub
   const isUnreachable = first instanceof Error && "code" in first && UNREACHABLE.test(String(first.code));
   // The rest of the proxy's URL may have a password.
   const route = proxyUrl === undefined ? "" : ` (through the proxy ${new URL(proxyUrl).host})`;
-  return new KubeError(isUnreachable ? "KUBE_UNAVAILABLE" : "KUBE_FAILED", op, messageOf(first) + route, { cause });
+  const message = withoutNodeAdvice(messageOf(first)) + route;
+  return new KubeError(isUnreachable ? "KUBE_UNAVAILABLE" : "KUBE_FAILED", op, message, { cause });
 }
 
 /** Returns whether a failed request got an answer, if only to its TLS handshake. The caller's own timeout got none. */

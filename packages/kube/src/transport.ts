@@ -183,10 +183,14 @@ export class KubeTransport {
   async credentials(): Promise<Credentials> {
     const credentials = await this.#credentials.current();
     if (credentials.server.startsWith("http:")) return credentials;
-    const { ca, cert, key } = credentials;
+    const { ca, cert, key, agent, rejectUnauthorized } = credentials;
     const material = [ca, cert, key].join("\0");
     if (this.#tls?.material !== material) this.#tls = { material, context: createTlsContext({ ca, cert, key }) };
-    return { ...credentials, secureContext: this.#tls.context };
+    const secureContext = this.#tls.context;
+    // As in client-go, an HTTPS proxy is verified in the same way as the server. This is an option of hpagent.
+    const proxyRequestOptions = { secureContext, rejectUnauthorized };
+    if (agent) Object.assign(agent, { proxyRequestOptions });
+    return { ...credentials, secureContext };
   }
 
   /** Closes the pooled connections, including those in use. */

@@ -6,7 +6,7 @@ import { createSecureServer } from "node:http2";
 import { createServer as createHttpsServer, request } from "node:https";
 import { type AddressInfo, connect, createServer as createTcpServer, type Server } from "node:net";
 import { dirname, join } from "node:path";
-import { pipeline } from "node:stream";
+import { type Duplex, pipeline } from "node:stream";
 import { createTlsContext } from "@bulrush/base/tls";
 import { CertificateAuthority, type Identity, tempDirectory } from "@bulrush/testkit";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -85,8 +85,9 @@ export class Rig {
   }
 
   /** Returns the address of an HTTP proxy that tunnels to the API server, if the client sends these credentials. */
-  async httpProxy(credentials?: string): Promise<string> {
-    const proxy = createHttpServer().on("connect", ({ headers }, socket) => {
+  async httpProxy(credentials?: string, proxy: Server = createHttpServer()): Promise<string> {
+    proxy.on("connect", ({ headers, url }: IncomingMessage, socket: Duplex) => {
+      if (!URL.canParse(`https://${url}`)) return void socket.end("HTTP/1.1 400 Bad Request\r\n\r\n");
       if (headers["proxy-authorization"] !== (credentials && `Basic ${btoa(credentials)}`))
         return void socket.end("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n");
       socket.write("HTTP/1.1 200 OK\r\n\r\n");
@@ -434,6 +435,33 @@ const PATHS: readonly ClientCase[] = [
     setUp: async (rig) => ({
       cluster: PRIVATE,
       env: { HTTPS_PROXY: `http://me:p%40ss@${await rig.httpProxy("me:p@ss")}` },
+    }),
+  },
+  {
+    name: "A proxy that speaks TLS, with a certificate of the cluster's CA",
+    user: "alice",
+    async setUp(rig) {
+      const { cert, key } = rig.kube.files.authority.issue(SERVING);
+      const address = await rig.httpProxy(undefined, createHttpsServer({ cert, key }));
+      return { cluster: PRIVATE, env: { HTTPS_PROXY: `https://${address}` } };
+    },
+  },
+  {
+    name: "A proxy that speaks TLS, with a certificate of an unknown CA",
+    user: undefined,
+    async setUp(rig) {
+      const { cert, key } = new CertificateAuthority().issue(SERVING);
+      const address = await rig.httpProxy(undefined, createHttpsServer({ cert, key }));
+      return { cluster: PRIVATE, env: { HTTPS_PROXY: `https://${address}` } };
+    },
+  },
+  {
+    name: "The server is an IPv6 address behind an HTTP proxy",
+    user: "alice",
+    differs: true,
+    setUp: async (rig) => ({
+      cluster: { server: "https://[2001:db8::1]:6443", "tls-server-name": PRIVATE_NAME },
+      env: { HTTPS_PROXY: await rig.httpProxy() },
     }),
   },
   {

@@ -115,7 +115,10 @@ export function loadContext(settings: KubeSettings): KubeContext {
 function overrideCluster(cluster: Cluster, settings: KubeSettings): KubeContext["cluster"] {
   const { server: address = cluster.server, caFile, insecureSkipTlsVerify, userEnv } = settings;
   if (!address) throw badConfig("no current context with a cluster");
-  const server = address.includes("://") ? address : `https://${address}`;
+  // A scheme is case-insensitive, and other code compares it with "http:".
+  const server = address.includes("://")
+    ? address.replace(/^\w+/, (scheme) => scheme.toLowerCase())
+    : `https://${address}`;
   if (!URL.canParse(server)) throw badConfig(`the server "${address}" is not a URL`);
   const proxyUrl = cluster["proxy-url"] || (userEnv && environmentProxy(server, userEnv)) || "";
   if (proxyUrl !== "" && !/^(?:https?|socks\w*):$/.test(URL.parse(proxyUrl)?.protocol ?? "")) {

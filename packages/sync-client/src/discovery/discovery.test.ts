@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { KubeError } from "@bulrush/kube";
 import type { EndpointSliceResource } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
@@ -201,3 +202,21 @@ test("ServiceServers reports the API error or a timeout until the first list suc
   silent.close();
   assert.equal(clock.pending, 0);
 });
+
+for (const [title, error, lists] of [
+  ["every second while the API server is unreachable", new KubeError("KUBE_UNAVAILABLE", "List", "refused"), 11],
+  [
+    "with backoff if the API server refuses",
+    new KubeError("KUBE_FORBIDDEN", "List", "no", { data: { status: 403 } }),
+    4,
+  ],
+] as const)
+  test(`ServiceServers retries its first list ${title}`, async (t) => {
+    const api = new FakeApi();
+    api.slices = error;
+    const { servers, clock } = startDiscovery(api);
+    t.after(() => servers.close());
+    await assert.rejects(servers.list());
+    await clock.advance(10_000);
+    assert.equal(api.calls.length, lists);
+  });
