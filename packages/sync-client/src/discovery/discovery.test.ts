@@ -207,7 +207,7 @@ for (const [title, error, lists] of [
   ["every second while the API server is unreachable", new KubeError("KUBE_UNAVAILABLE", "List", "refused"), 11],
   [
     "with backoff if the API server refuses",
-    new KubeError("KUBE_FORBIDDEN", "List", "no", { data: { status: 403 } }),
+    new KubeError("KUBE_UNAUTHORIZED", "List", "no", { data: { status: 403 } }),
     4,
   ],
 ] as const)
