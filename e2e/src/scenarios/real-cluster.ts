@@ -1,5 +1,5 @@
 /**
- * Follows the getting-started and uninstall guides on each pod network. In between, it probes every path of
+ * Follows the getting-started and uninstall guides on each pod network. In between, it adds a node, probes every path of
  * harness/real-cluster/traffic.ts under no policy, deny and allow, replaces every pod under traffic, checks the logs,
  * alerts and `helm test`, drains Typha's node, and reboots with the CNI gate. The uninstall must leave nothing behind.
  */
@@ -30,6 +30,7 @@ import {
   reconfigureUnderTraffic,
   uninstall,
 } from "../harness/real-cluster/lifecycle.ts";
+import { joinUnderDenyPolicy } from "../harness/real-cluster/new-node.ts";
 import type { ProxyMode } from "../harness/real-cluster/node.ts";
 import { IS_OLDEST_PLATFORM } from "../harness/real-cluster/tools.ts";
 import { expectKubeletProbes } from "../harness/real-cluster/traffic.ts";
@@ -70,7 +71,9 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   await expectMinimalCapabilities(cluster, network);
   await followGuide(cluster, "policy");
 
-  await addNodes(cluster, network, 1);
+  // On Bulrush's own network, no pod starts before the agent.
+  if (isBuiltIn(network)) await addNodes(cluster, network, 1);
+  else await joinUnderDenyPolicy(cluster, network);
   await deployWorkloads(cluster);
   await waitForRollout(cluster);
   let paths = await checkPolicies(cluster, "iptables");

@@ -12,6 +12,7 @@ import { contentsOf } from "./contents.ts";
 /** Keys that Typha creates when it initializes a datastore. */
 const INITIALIZATION_KEYS: ReadonlySet<string> = new Set([
   "/calico/v1/config/ClusterGUID",
+  "/calico/v1/config/ClusterInformationCreated",
   "/calico/v1/config/ClusterType",
   "/calico/v1/config/CalicoVersion",
 ]);

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
+import { uptime } from "node:os";
 import { basename, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { execa } from "execa";
 import type { Cgroup } from "./cgroups.ts";
 
-const NAMESPACES = "--net --mount --pid --uts --ipc --cgroup";
+const NAMESPACES = "--net --mount --pid --uts --ipc --cgroup --time";
 
 /**
  * The shell script that runs as PID 1 in a sandbox's PID namespace. It prints its PID as seen from outside the sandbox,
@@ -51,7 +52,9 @@ export class Sandbox {
 
   /** Creates `cgroup` and the sandbox's Linux namespaces. Processes in the sandbox see `cgroup` as the root cgroup. */
   async start(cgroup: Cgroup): Promise<void> {
-    const script = `${joinScript(cgroup.create())}\nexec unshare ${NAMESPACES} --kill-child bash --norc -ec ${quote(INIT)}`;
+    // The sandbox's uptime starts now, so that an agent can tell whether its node is older than the installation.
+    const boot = `--boottime=-${Math.floor(uptime())}`;
+    const script = `${joinScript(cgroup.create())}\nexec unshare ${NAMESPACES} ${boot} --kill-child bash --norc -ec ${quote(INIT)}`;
     const child = spawn("sh", ["-ec", script], { detached: true });
     const [exited, errors] = [once(child, "exit"), text(child.stderr)];
     const output = await Promise.race([once(child.stdout, "data"), exited.then(() => undefined)]);

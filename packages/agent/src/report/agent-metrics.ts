@@ -17,6 +17,8 @@ export interface AgentMetrics {
   onProcessed(updates: readonly Update[], durationMs: number): void;
   onFlushed(messages: readonly ToDataplane[]): void;
   onStatus(status: SyncStatus): void;
+  /** Call with every status of the dataplane, which reports one after each apply. */
+  onDataplaneStatus(status: DataplaneStatus): void;
   onInvalid(): void;
 }
 
@@ -125,6 +127,11 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
     name: "felix_int_dataplane_msg_batch_size",
     help: "Number of messages per batch sent to the dataplane",
   });
+  const applyTime = metrics.summary({
+    name: "felix_int_dataplane_apply_time_seconds",
+    help: "Duration of each apply, in seconds",
+  });
+  let observedApplies = 0;
   const resyncState = metrics.gauge({
     name: "felix_resync_state",
     help: "Datastore sync state: 1 waiting for the datastore, 2 resyncing, 3 in sync",
@@ -147,6 +154,10 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
     onStatus(status) {
       resyncState.set(STATUS_NUMBER[status]);
       if (status === "resync") resyncs.inc();
+    },
+    onDataplaneStatus({ counters }) {
+      if (counters.applies > observedApplies) applyTime.observe(counters.lastApplyMs / 1000);
+      observedApplies = counters.applies;
     },
     onInvalid: () => invalid.inc(),
   };
@@ -171,8 +182,6 @@ function registerCluster(metrics: Metrics, read: () => CalcGraph["stats"] | unde
 function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | undefined): void {
   const counter = (name: string, help: string, field: NumericCounter): void =>
     metrics.counterFrom({ name, help }, () => read()?.[field] ?? 0);
-  const seconds = (name: string, help: string, field: "lastApplyMs" | "firstApplyMs"): void =>
-    metrics.gaugeFrom({ name, help }, () => (read()?.[field] ?? 0) / 1000);
   counter("bulrush_dataplane_applies", "Dataplane apply operations", "applies");
   counter("felix_int_dataplane_failures", "Dataplane apply operations that failed", "applyFailures");
   counter("felix_nft_calls", "Non-empty nftables transactions", "nftTransactions");
@@ -189,8 +198,10 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
     "DNS queries and replies for names that no rule matches, which passed unread because the agent was behind",
     "dnsBypassed",
   );
-  seconds("felix_int_dataplane_apply_time_seconds", "Duration of the last apply, in seconds", "lastApplyMs");
-  seconds("felix_int_dataplane_initial_resync_time_seconds", "Duration of the first apply, in seconds", "firstApplyMs");
+  metrics.gaugeFrom(
+    { name: "felix_int_dataplane_initial_resync_time_seconds", help: "Duration of the first apply, in seconds" },
+    () => (read()?.firstApplyMs ?? 0) / 1000,
+  );
   const gauges = {
     chains: "felix_nft_chains",
     rules: "felix_nft_rules",

@@ -1,4 +1,3 @@
-import { uptime } from "node:os";
 import type { CancelTimer } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import { DatastoreError, openPodAddressWriter, type PodAddressWriter } from "@bulrush/datastore";
@@ -6,6 +5,7 @@ import { sameValue } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { Sandbox } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/runtime";
+import { bootTimeMs } from "../boot-time.ts";
 import type { Agent, AgentListener } from "../agent.ts";
 import type { ProcessOptions } from "../config/local-settings.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
@@ -105,7 +105,7 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
     directory: config.CNIResultDir,
     clock,
     logger,
-    bootTimeMs: () => clock.nowMs() - uptime() * 1000,
+    bootTimeMs: () => bootTimeMs(clock),
     kernel: () => (kernel ??= openRouteConnection()),
     onResults(live) {
       results = live;

@@ -25,13 +25,14 @@ export function closeWorkloads({ AlwaysFailClosed, InterfacePrefix, StateDir }: 
       // One transaction has the whole scope, so that a restart never lifts a part of the previous process's block.
       const saved = readScope(StateDir) ?? configured;
       const interfacePrefixes = [...new Set([...InterfacePrefix, ...saved.interfacePrefixes])];
-      blockWorkloads(nft, { interfacePrefixes, podCidrs: saved.podCidrs });
+      const scope = { interfacePrefixes, podCidrs: saved.podCidrs };
+      blockWorkloads(nft, scope);
+      logger.info("Protection begins with the first ruleset; until then, only these workloads are blocked", scope);
     } catch (error) {
       // The saved scope may be corrupt. Block what is known without it.
       blockWorkloads(nft, configured);
       throw error;
     }
-    logger.info("Blocked new workload connections until policy is programmed");
   } catch (error) {
     logger.error("Failed to block workload connections at startup", { error });
   }

@@ -41,6 +41,14 @@ export interface StateReport {
   readonly bytes: number;
 }
 
+interface RestoreResult {
+  /** The Unix time in milliseconds of the last update. */
+  readonly atMs: number;
+  readonly position: readonly KindPosition[];
+  /** True if the files can be neither extended nor removed, so that an earlier run may have gone on without them. */
+  readonly isReadOnly: boolean;
+}
+
 type State = { readonly phase: "idle" } | Saving | { readonly phase: "failed"; readonly reason: string };
 
 /**
@@ -164,12 +172,9 @@ export class StateStore {
   /**
    * Passes the updates that a previous run saved to `onUpdates`, in order, and resumes saving after them.
    *
-   * @returns The Unix time in milliseconds of the last update and the stream's position, or undefined if there is no
-   * usable state. In that case, the caller must discard the updates that it received.
+   * @returns Undefined if there is no usable state. In that case, the caller must discard the updates that it received.
    */
-  async restore(
-    onUpdates: UpdateHandler,
-  ): Promise<{ readonly atMs: number; readonly position: readonly KindPosition[] } | undefined> {
+  async restore(onUpdates: UpdateHandler): Promise<RestoreResult | undefined> {
     const { directory, hostname, logger } = this.#options;
     if (this.#state.phase === "failed") return undefined;
     try {
@@ -177,7 +182,8 @@ export class StateStore {
       if (gaps.length > 0) logger.warn("Gap in state journal sequence", { directory, journals: gaps });
       this.#startSaving({ ...files, generation: files.generation + 1 });
       await this.#run((writer) => writer.startJournal());
-      return { atMs, position };
+      const isReadOnly = !this.report().saving && existsSync(join(directory, BASE_FILE));
+      return { atMs, position, isReadOnly };
     } catch (error) {
       if (!hasCode(error, "ENOENT")) logger.warn("Ignoring unusable saved state", { directory, error });
       return undefined;

@@ -10,7 +10,8 @@ import { countBits } from "./types.ts";
  * Keys that the syncer derives from ClusterInformation and Node resources. They arrive alongside Felix settings but are
  * not settings.
  */
-const NOT_SETTINGS = /^(CalicoVersion|ClusterGUID|Variant|(IpInIp|IPv[46]VXLAN)TunnelAddr|VXLANTunnelMACAddr(V6)?)$/i;
+const NOT_SETTINGS =
+  /^(CalicoVersion|ClusterGUID|ClusterInformationCreated|Variant|(IpInIp|IPv[46]VXLAN)TunnelAddr|VXLANTunnelMACAddr(V6)?)$/i;
 
 /** Loads the agent's settings and checks the rules that span several of them. See {@link loadConfig}. */
 export function loadFelixConfig(sources: ConfigSources): LoadedConfig<FelixConfig> {

@@ -31,13 +31,18 @@ export function isUnscoped(resourceName: string): boolean {
 export const convertFelixConfiguration: Converter = (resource, item) =>
   isUnscoped(item.name) ? configPairs(hostnameOf(item.name), felixParametersOf(resource)) : passThrough(resource, item);
 
-export const convertClusterInformation: Converter<ResourceOf<ClusterInformationSpec>> = ({ spec }, { name }) => {
+export const convertClusterInformation: Converter<ResourceOf<ClusterInformationSpec>> = (
+  { metadata, spec },
+  { name },
+) => {
   if (!isUnscoped(name)) return [];
   const pairs = configPairs(hostnameOf(name), [
     ["ClusterGUID", spec?.clusterGUID],
     ["ClusterType", spec?.clusterType],
     ["CalicoVersion", spec?.calicoVersion],
     ["Variant", spec?.variant],
+    // Agents compare it with their boot time, to tell a first install from a node that joins later.
+    ["ClusterInformationCreated", metadata.creationTimestamp ?? undefined],
   ]);
   if (name === "default" && typeof spec?.datastoreReady === "boolean")
     pairs.push({ key: { type: "ReadyFlag" }, value: spec.datastoreReady });

@@ -25,7 +25,7 @@ const KEPT_NAMESPACE =
   /"name":"(?:default|kube-[a-z-]+)"|\/prune":"disabled"|(?:Prune|Delete)=false|resource-policy":"keep"/;
 
 /** Matches the GlobalConfig keys that come from ClusterInformation instead of FelixConfiguration. */
-const CLUSTER_INFORMATION_KEY = /^(?:ClusterGUID|ClusterType|CalicoVersion|Variant)$/;
+const CLUSTER_INFORMATION_KEY = /^(?:ClusterGUID|ClusterInformationCreated|ClusterType|CalicoVersion|Variant)$/;
 
 /** Resources to apply to and delete from a cluster state. */
 export interface StateChange {

@@ -58,7 +58,7 @@ export class FakeHost {
   }
 
   /** Starts a dataplane on this host, with timer jitter fixed at its minimum. */
-  start(settings: Readonly<Record<string, string>> = {}): LocalDataplane {
+  start(settings: Readonly<Record<string, string>> = {}, { hasJoinedLater = false } = {}): LocalDataplane {
     const { flows, routes, sysctls } = this;
     const nft = withRun(this.nft, (transaction, options) => {
       const isProbe = transaction.operations[0]?.table.name === "calico-probe";
@@ -88,7 +88,7 @@ export class FakeHost {
       close: () => undefined,
     };
     return createDataplane({
-      config: testConfig(settings),
+      config: { ...testConfig(settings), hasJoinedLater },
       kernel,
       clock: this.clock,
       random: () => 0,

@@ -53,11 +53,11 @@ export function runTypha(env: NodeJS.ProcessEnv, configFile: string = DEFAULT_CO
 function startTypha(env: NodeJS.ProcessEnv, daemon: Daemon<TyphaConfig>): Typha {
   const { loaded, datastore, clock, logger, metrics, health } = daemon;
   const config = loaded.values;
-  metrics.gaugeFrom(
+  metrics.counterFrom(
     { name: "typha_logs_dropped", help: "Log lines dropped because an output was blocked" },
     () => logger.dropped,
   );
-  metrics.gaugeFrom({ name: "typha_log_errors", help: "Log lines of level error and above" }, () => logger.errors);
+  metrics.counterFrom({ name: "typha_log_errors", help: "Log lines of level error and above" }, () => logger.errors);
   const typha = createTypha(config, {
     clock,
     random: Math.random,

@@ -18,9 +18,11 @@ export function hasEnforcedPolicy({ config, kernel }: Pick<Host, "config" | "ker
 }
 
 /**
- * Records that this host enforces policy, and returns true if it had no such record. Call it before the first ruleset
- * is written, so that no crash leaves rules without the record. Returns false if no record can be kept, because a later
- * loss of the rules would look like another first install.
+ * Records that this host enforces policy, and returns true for a first install: the host had no such record, and was
+ * already running when policy was installed in the cluster. Only such a host has connections that are older than that.
+ *
+ * Call it before the first ruleset is written, so that no crash leaves rules without the record. Returns false if no
+ * record can be kept, because a later loss of the rules would look like another first install.
  */
 export function recordFirstInstall({ config, kernel, log }: Host): boolean {
   if (config.StateDir === "") return false;
@@ -28,7 +30,7 @@ export function recordFirstInstall({ config, kernel, log }: Host): boolean {
   try {
     if (kernel.files.read(path) !== undefined) return false;
     kernel.files.write(path, "", { isDurable: true });
-    return true;
+    return !config.hasJoinedLater;
   } catch (error) {
     log("warn", "Failed to record that this host enforces policy; missing rules count as an enforcement gap", {
       path,

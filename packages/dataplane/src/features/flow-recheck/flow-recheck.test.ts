@@ -310,6 +310,15 @@ describe("flow recheck after an enforcement gap", () => {
     assert.deepEqual([isRecorded[0], remainingPorts()], [true, [81]]);
   });
 
+  it("runs at the first ruleset of a node that joined after the install", async () => {
+    await dataplane.stop();
+    host.nft.edit((transaction) => transaction.deleteTable(CALICO));
+    host.flows.tracked = [flow(REMOTE, A, 80), flow(REMOTE, A, 81)];
+    await host.send(host.start({ StateDir: "/state" }, { hasJoinedLater: true }), ...INITIAL_MESSAGES);
+    await host.advance(1000);
+    assert.deepEqual(remainingPorts(), [80]);
+  });
+
   it("runs at startup if the table is missing, but not if it is intact", async () => {
     await dataplane.stop();
     const { dumpCount } = host.flows;

@@ -1,0 +1,56 @@
+/** The step in which a node joins a cluster that already enforces a policy. */
+import assert from "node:assert/strict";
+import { waitFor } from "@bulrush/testkit";
+import { CONTROL_PLANE } from "./addresses.ts";
+import { progress } from "./cache.ts";
+import type { Cluster } from "./cluster.ts";
+import { CLUSTER_WAIT } from "./deadline.ts";
+import { addNodes, type Network } from "./install.ts";
+import { isolate, pod } from "./workloads.ts";
+
+const PORT = 8090;
+const ECHO_SERVER = `net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(${PORT})`;
+const HOLD = { apiVersion: "admissionregistration.k8s.io/v1", metadata: { name: "hold-agent" } };
+/** Keeps new agent pods from being scheduled, as a slow image pull would keep them from starting. */
+const HOLD_AGENT = [
+  {
+    ...HOLD,
+    kind: "ValidatingAdmissionPolicy",
+    spec: {
+      matchConstraints: {
+        resourceRules: [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods/binding"] }],
+      },
+      validations: [{ expression: "!request.name.startsWith('bulrush-agent-')" }],
+    },
+  },
+  {
+    ...HOLD,
+    kind: "ValidatingAdmissionPolicyBinding",
+    spec: { policyName: "hold-agent", validationActions: ["Deny"] },
+  },
+];
+
+/**
+ * Adds a node beside another CNI plugin. A pod whose egress a policy denies starts there before the agent, and opens a
+ * connection. The agent must end it.
+ */
+export async function joinUnderDenyPolicy(cluster: Cluster, network: Network): Promise<void> {
+  progress("Adding a node whose agent starts late");
+  cluster.controlPlane.daemon(process.execPath, ["-e", ECHO_SERVER]);
+  await cluster.apply(isolate("early"), ...HOLD_AGENT);
+  await addNodes(cluster, network, 1);
+  const node = cluster.nodes.at(-1) ?? assert.fail("The cluster has no node");
+  const [server] = CONTROL_PLANE;
+  const script = `while sleep 0.2; do echo open; done | nc ${server} ${PORT}; echo ended; sleep 1d`;
+  await cluster.apply(pod("early", node.name, { command: ["sh", "-c", script] }));
+  const waitForLine = (line: string): Promise<unknown> =>
+    waitFor(
+      `the connection to be ${line}`,
+      async () => (await cluster.kubectl("logs", "--tail=1", "early")) === line,
+      CLUSTER_WAIT,
+    );
+  await waitForLine("open");
+  await cluster.kubectl("delete", "validatingadmissionpolicybinding,validatingadmissionpolicy", "hold-agent");
+  await waitForLine("ended");
+  await cluster.kubectl("delete", "pod/early", "networkpolicy/early");
+}
