@@ -29,6 +29,8 @@ const PORT_BYTES = "9c400050";
 type Headers = ReturnType<typeof readHeaders>;
 const HEADERS: readonly (readonly [string, string, Headers])[] = [
   ["TCP over IPv4", `${ip4("06")} ${PORT_BYTES}`, { ...V4, protocol: 6, ...PORTS }],
+  ["a TCP SYN", `${ip4("06")} ${PORT_BYTES} 00000001 00000000 5002`, { ...V4, protocol: 6, ...PORTS, isSyn: true }],
+  ["a TCP ACK", `${ip6("06")} ${PORT_BYTES} 00000001 00000001 5018`, { ...V6, protocol: 6, ...PORTS, isSyn: false }],
   ["UDP over IPv6", `${ip6("11")} ${PORT_BYTES}`, { ...V6, protocol: 17, ...PORTS }],
   ["SCTP over IPv4", `${ip4("84")} ${PORT_BYTES}`, { ...V4, protocol: 132, ...PORTS }],
   ["ICMP echo", `${ip4("01")} 08000000`, { ...V4, protocol: 1, icmp: { type: 8, code: 0 } }],

@@ -10,6 +10,8 @@ export interface LogPacket extends FlowTuple {
   readonly inputDevice?: number;
   /** IANA protocol number. For IPv6, the protocol that follows the extension headers. */
   readonly protocol: number;
+  /** Whether a TCP packet has the SYN flag. Absent if its flags were not copied. */
+  readonly isSyn?: boolean;
 }
 
 /** Options of an NFLOG subscription. Callbacks run inside `read`. */

@@ -1,11 +1,16 @@
 import { formatAddress } from "@bulrush/ip";
 import type { LogPacket } from "./log-packet.ts";
 
-type Headers = Pick<LogPacket, "source" | "destination" | "protocol" | "sourcePort" | "destinationPort" | "icmp">;
+type Transport = Pick<LogPacket, "sourcePort" | "destinationPort" | "isSyn" | "icmp">;
+type Headers = Pick<LogPacket, "source" | "destination" | "protocol"> & Transport;
 
 /** IANA protocol numbers. */
 const ICMP = 1;
+const TCP = 6;
 const ICMPV6 = 58;
+/** The offset of the flags in a TCP header, and the SYN flag (RFC 9293, section 3.1). */
+const TCP_FLAGS = 13;
+const SYN = 0x02;
 /** Protocols whose header starts with the source and destination ports: TCP, UDP, DCCP, SCTP and UDP-Lite. */
 const WITH_PORTS: ReadonlySet<number> = new Set([6, 17, 33, 132, 136]);
 /**
@@ -67,13 +72,12 @@ function readIpv6(view: DataView): Headers | undefined {
   };
 }
 
-function readTransport(
-  view: DataView,
-  offset: number,
-  protocol: number,
-): Pick<Headers, "sourcePort" | "destinationPort" | "icmp"> {
-  if (WITH_PORTS.has(protocol) && offset + 4 <= view.byteLength)
-    return { sourcePort: view.getUint16(offset), destinationPort: view.getUint16(offset + 2) };
+function readTransport(view: DataView, offset: number, protocol: number): Transport {
+  if (WITH_PORTS.has(protocol) && offset + 4 <= view.byteLength) {
+    const ports = { sourcePort: view.getUint16(offset), destinationPort: view.getUint16(offset + 2) };
+    const hasFlags = protocol === TCP && offset + TCP_FLAGS < view.byteLength;
+    return hasFlags ? { ...ports, isSyn: (view.getUint8(offset + TCP_FLAGS) & SYN) !== 0 } : ports;
+  }
   if ((protocol === ICMP || protocol === ICMPV6) && offset + 2 <= view.byteLength)
     return { icmp: { type: view.getUint8(offset), code: view.getUint8(offset + 1) } };
   return {};

@@ -121,6 +121,23 @@ test("the observed verdict stands if the policy now gives another", async () => 
   );
 });
 
+test("a denied TCP packet without SYN is a built-in drop without ports, and blames no policy", async () => {
+  const { collect, packets } = await start();
+  const policy = `knp/default/${CLOSED.name}`;
+  const prefix = formatFlowPrefix({ verdict: "deny", direction: "ingress", tier: "default", policy, rule: "rule 3" });
+  for (const port of [80, 50_000, 50_001]) {
+    const packet = { ...tcp(PEER, POD, port).original, protocol: 6, bytes: new Uint8Array(), prefix };
+    packets.push(({ onPacket }) => onPacket({ ...packet, isSyn: port === 80 }));
+  }
+  assert.deepEqual(
+    (await collect()).flows.map(({ decision, port, count }) => [decision.builtIn, decision.rule, port, count]),
+    [
+      [undefined, 3, 80, 1],
+      ["conntrack-invalid", null, undefined, 2],
+    ],
+  );
+});
+
 test("a node with a host endpoint records its own flows", async () => {
   const { collect, connect, dataplane, host } = await start();
   await host.send(dataplane, hostEndpoint("uplink", { name: "eth0", tiers: [tier("default", [OPEN])] }));

@@ -142,15 +142,18 @@ export class FlowLog implements Reconciler {
     const direction = pod || isFromHost ? "egress" : "ingress";
     const rule = { verdict: "deny", direction, tier: "", policy: "", rule: name, builtIn: { sender } } as const;
     // A late packet from a server would make a flow for each port of its clients.
-    const { destinationPort = 0, sourcePort = 0, ...withoutPorts } = packet;
+    const { destinationPort = 0, sourcePort = 0 } = packet;
     const isReply = destinationPort >= FIRST_EPHEMERAL_PORT && sourcePort < FIRST_EPHEMERAL_PORT;
-    this.#add(`${name} ${direction} ${sender}`, isReply ? withoutPorts : packet, rule);
+    this.#add(`${name} ${direction} ${sender}`, isReply ? withoutPorts(packet) : packet, rule);
   }
 
   #onLogged(packet: LogPacket): void {
     const rule = parseFlowPrefix(packet.prefix);
     if (rule === undefined) return;
+    // Policy sees such a packet if conntrack has forgotten its connection, which policy may well allow.
+    const isStale = rule.verdict === "deny" && packet.isSyn === false;
     if (Object.hasOwn(BUILT_IN_DROPS, rule.rule)) this.onDrop(rule.rule as DropName, packet);
+    else if (isStale) this.onDrop("conntrack-invalid", withoutPorts(packet));
     else this.#add(packet.prefix, packet, rule);
   }
 
@@ -240,4 +243,8 @@ function flowOf({ destination, destinationPort, icmp, protocol, source, sourcePo
   const original = { source, destination, ...(hasPorts && { sourcePort, destinationPort }), ...(icmp && { icmp }) };
   const reply = { source: destination, destination: source, ...(hasPorts && { sourcePort: destinationPort }) };
   return { family: familyOf(source), protocol, original, reply, status: 0, mark: 0, zone: 0 };
+}
+
+function withoutPorts({ sourcePort: _, destinationPort: __, ...rest }: DroppedPacket): DroppedPacket {
+  return rest;
 }
