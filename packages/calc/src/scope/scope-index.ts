@@ -81,6 +81,8 @@ export class ScopeIndex {
   readonly #requestedNamespaces = new Map<Subscriber, Scope["namespaces"]>();
   /** The number of policies that are not staged. An invalid or unconfirmed policy has a key like any other. */
   #enforcedPolicies = 0;
+  /** Whether the scopes state that the cluster has no policy. Implies that it has none. */
+  #isAbsenceAnnounced = true;
   /** Created for the first rule with domain names, and then kept, so that no tenant can have it rebuilt at will. */
   #reduced: ReducedGroups | undefined;
 
@@ -105,6 +107,16 @@ export class ScopeIndex {
   /** The topics, for pruning and for leak checks. */
   get topics(): Pick<Topics, "prune" | "pruneAtMs" | "size"> {
     return this.#topics;
+  }
+
+  /** True if the last policy has been deleted, but the scopes do not say so yet. */
+  get hasUnannouncedAbsence(): boolean {
+    return this.#enforcedPolicies === 0 && !this.#isAbsenceAnnounced;
+  }
+
+  /** Tells every node that the cluster has no policy, if that is so. The caller sets the pace, because nodes rewrite their rules. */
+  announceAbsence(): void {
+    if (this.hasUnannouncedAbsence) this.#setAbsence(true);
   }
 
   subscribe(node: string, subscriber: Subscriber): Subscription {
@@ -146,7 +158,10 @@ export class ScopeIndex {
     if (old === undefined || value === undefined) this.#count(key, path, value !== undefined);
     const isEnforcedPolicy = key.type === "Policy" && !POLICY_KINDS[key.kind].staged;
     // Nodes fail closed before they receive the first policy, and until they have deleted the last one.
-    if (isEnforcedPolicy && old === undefined) this.#countEnforcedPolicy(1);
+    if (isEnforcedPolicy && old === undefined) {
+      this.#enforcedPolicies++;
+      this.#setAbsence(false);
+    }
     if (key.type === "WorkloadEndpoint") this.#regroup(old, kv);
     // This precedes the change, so that a node gets a new peer together with the profile's old labels.
     if (key.type === "Resource" && key.kind === "Profile")
@@ -162,17 +177,17 @@ export class ScopeIndex {
       this.#retag(path, oldTags, [...tagsOf(key, value), ...this.#policies.tagsOf(path)]);
     });
     this.#refreshReduced(this.#reduced?.shrink(before, after), revision);
-    if (isEnforcedPolicy && value === undefined) this.#countEnforcedPolicy(-1);
+    if (isEnforcedPolicy && value === undefined) this.#enforcedPolicies--;
   }
 
   get #clusterHasNoPolicy(): boolean {
-    return this.#enforcedPolicies === 0 && this.#options.isKubernetes?.() === true;
+    return this.#isAbsenceAnnounced && this.#options.isKubernetes?.() === true;
   }
 
   /** Tells every node about the first and the last policy, even if that policy is not in its scope. */
-  #countEnforcedPolicy(change: 1 | -1): void {
+  #setAbsence(isAnnounced: boolean): void {
     const hadNoPolicy = this.#clusterHasNoPolicy;
-    this.#enforcedPolicies += change;
+    this.#isAbsenceAnnounced = isAnnounced;
     if (this.#clusterHasNoPolicy === hadNoPolicy) return;
     this.#topics.endRun();
     // Nodes that receive the same KV object share one encoded frame.

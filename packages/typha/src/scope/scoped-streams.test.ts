@@ -582,6 +582,23 @@ test("every node must acknowledge the cluster's first policy, even if that polic
   assert.deepEqual(scopeOf(node), NO_POLICY);
 });
 
+test("a policy that is switched on and off reopens the nodes three times, and then once a minute", async () => {
+  const typha = start([set(WEB)]);
+  typha.scopes.isKubernetes = true;
+  const node = await typha.connect("a");
+  const only = admit("web", "all()");
+  const scopes: unknown[] = [];
+  for (let flip = 0; flip < 5; flip++) {
+    await typha.publish(set(only));
+    assert.deepEqual(scopeOf(node), MAY_HAVE_POLICY);
+    await typha.publish(drop(only));
+    scopes.push(scopeOf(node));
+  }
+  assert.deepEqual(scopes, [NO_POLICY, NO_POLICY, NO_POLICY, MAY_HAVE_POLICY, MAY_HAVE_POLICY]);
+  await typha.clock.advance(60_000);
+  assert.deepEqual(scopeOf(node), NO_POLICY);
+});
+
 test("never says that a datastore other than Kubernetes has no policy, because its profiles can deny", async () => {
   const node = await start([set(WEB)]).connect("a");
   assert.deepEqual(scopeOf(node), MAY_HAVE_POLICY);
