@@ -99,6 +99,10 @@ rules:
       - tiers.crd.projectcalico.org
       - tiers.projectcalico.org
     verbs: [get, create, patch]
+  # Records who owns the addresses that were applied under the CRDs of 0.2.0.
+  - apiGroups: [projectcalico.org]
+    resources: [networksets, globalnetworksets]
+    verbs: [list, patch]
   - apiGroups: [""]
     resources: [nodes]
     verbs: [list]

@@ -12,6 +12,7 @@ spec:
     singular: clusterinformation
     shortNames:
       - clusterinfo
+      - clusterinfos
     categories:
       - bulrush
   scope: Cluster

@@ -12,6 +12,7 @@ spec:
     singular: hostendpoint
     shortNames:
       - hep
+      - heps
     categories:
       - bulrush
   scope: Cluster

@@ -12,6 +12,8 @@ spec:
     singular: kubecontrollersconfiguration
     shortNames:
       - kcconfig
+      - kcc
+      - kccs
     categories:
       - bulrush
   scope: Cluster

@@ -12,6 +12,7 @@ spec:
     singular: networkpolicy
     shortNames:
       - cnetpol
+      - caliconetworkpolicy
     categories:
       - bulrush
   scope: Namespaced
@@ -196,8 +197,8 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
                       destination:
                         type: object
                         properties:
@@ -267,8 +268,10 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
+                          - rule: "!has(self.services) || ((!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0))"
+                            message: services cannot be combined with ports in a destination
                       http:
                         type: object
                         properties:
@@ -471,8 +474,8 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
                       destination:
                         type: object
                         properties:
@@ -542,8 +545,10 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
+                          - rule: "!has(self.services) || ((!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0))"
+                            message: services cannot be combined with ports in a destination
                       http:
                         type: object
                         properties:
@@ -619,6 +624,8 @@ spec:
                   maxItems: 10000
                   description: Egress rules, in evaluation order.
               x-kubernetes-preserve-unknown-fields: true
+      selectableFields:
+        - jsonPath: .spec.tier
       additionalPrinterColumns:
         - name: Tier
           type: string

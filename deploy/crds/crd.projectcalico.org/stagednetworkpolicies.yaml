@@ -12,6 +12,7 @@ spec:
     singular: stagednetworkpolicy
     shortNames:
       - snp
+      - scnp
     categories:
       - bulrush
   scope: Namespaced
@@ -196,8 +197,8 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
                       destination:
                         type: object
                         properties:
@@ -267,8 +268,10 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
+                          - rule: "!has(self.services) || ((!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0))"
+                            message: services cannot be combined with ports in a destination
                       http:
                         type: object
                         properties:
@@ -471,8 +474,8 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
                       destination:
                         type: object
                         properties:
@@ -542,8 +545,10 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
+                          - rule: "!has(self.services) || ((!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0))"
+                            message: services cannot be combined with ports in a destination
                       http:
                         type: object
                         properties:
@@ -630,6 +635,8 @@ spec:
               x-kubernetes-validations:
                 - rule: "!has(self.stagedAction) || self.stagedAction != 'Delete' || ((!has(self.order) || self.order == 0.0) && (!has(self.selector) || self.selector == '') && (!has(self.serviceAccountSelector) || self.serviceAccountSelector == '') && (!has(self.performanceHints) || size(self.performanceHints) == 0) && (!has(self.ingress) || size(self.ingress) == 0) && (!has(self.egress) || size(self.egress) == 0))"
                   message: other fields must be empty when stagedAction is Delete
+      selectableFields:
+        - jsonPath: .spec.tier
       additionalPrinterColumns:
         - name: Action
           type: string

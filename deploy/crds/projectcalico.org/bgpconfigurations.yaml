@@ -12,6 +12,7 @@ spec:
     singular: bgpconfiguration
     shortNames:
       - bgpconfig
+      - bgpconfigs
     categories:
       - bulrush
   scope: Cluster

@@ -12,6 +12,8 @@ spec:
     singular: blockaffinity
     shortNames:
       - baff
+      - affinity
+      - affinities
     categories:
       - bulrush
   scope: Cluster

@@ -44,6 +44,7 @@ spec:
                       - format: ipv4
                       - format: ipv6
                   description: The members of the set.
+                  x-kubernetes-list-type: set
                 allowedEgressDomains:
                   type: array
                   items:

@@ -12,6 +12,8 @@ spec:
     singular: ipamconfiguration
     shortNames:
       - ipamcfg
+      - ipamconfig
+      - ipamconfigs
     categories:
       - bulrush
   scope: Cluster

@@ -196,8 +196,8 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
                       destination:
                         type: object
                         properties:
@@ -267,8 +267,10 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
+                          - rule: "!has(self.services) || ((!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0))"
+                            message: services cannot be combined with ports in a destination
                       http:
                         type: object
                         properties:
@@ -471,8 +473,8 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
                       destination:
                         type: object
                         properties:
@@ -542,8 +544,10 @@ spec:
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
                             message: domains cannot be combined with selectors, nets, service accounts or services
-                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services cannot be combined with selectors, nets, service accounts or ports
+                          - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && !has(self.serviceAccounts))"
+                            message: services cannot be combined with selectors, nets or service accounts
+                          - rule: "!has(self.services) || ((!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0))"
+                            message: services cannot be combined with ports in a destination
                       http:
                         type: object
                         properties:
@@ -650,6 +654,8 @@ spec:
                   message: a preDNAT policy cannot apply to egress traffic
                 - rule: "!has(self.stagedAction) || self.stagedAction != 'Delete' || ((!has(self.order) || self.order == 0.0) && (!has(self.selector) || self.selector == '') && (!has(self.serviceAccountSelector) || self.serviceAccountSelector == '') && (!has(self.performanceHints) || size(self.performanceHints) == 0) && (!has(self.ingress) || size(self.ingress) == 0) && (!has(self.egress) || size(self.egress) == 0) && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.doNotTrack) || self.doNotTrack == false) && (!has(self.preDNAT) || self.preDNAT == false) && (!has(self.applyOnForward) || self.applyOnForward == false))"
                   message: other fields must be empty when stagedAction is Delete
+      selectableFields:
+        - jsonPath: .spec.tier
       additionalPrinterColumns:
         - name: Action
           type: string

@@ -88,6 +88,7 @@ function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInf
   const [group = ""] = apiVersion.split("/");
   const spec = (apiVersion === CALICO_CRD_V1 ? crd.legacySpec : undefined) ?? info.spec ?? object({});
   const rules = checks.flatMap(({ cel }) => cel ?? []);
+  const selectableFields = crd.selectableFields?.map((field) => ({ jsonPath: `.spec.${field}` }));
   const openAPIV3Schema = {
     description: crd.description,
     type: "object",
@@ -130,6 +131,7 @@ function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInf
         storage: served === apiVersion,
         schema: { openAPIV3Schema },
         ...(status && { subresources: { status: {} } }),
+        ...(selectableFields && { selectableFields }),
         additionalPrinterColumns: [
           ...(crd.columns ?? []),
           { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" },

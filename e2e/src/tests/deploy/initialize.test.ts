@@ -3,12 +3,14 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import { runCli } from "@bulrush/ctl/testing";
+import { CALICO_CRD_V1, CALICO_V3, fieldsOf } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { minimalCrd } from "../../harness/kube/minimal-crd.ts";
+import { IS_OLDEST_PLATFORM } from "../../harness/real-cluster/tools.ts";
 import { DEPLOY, find, parseObjects, render } from "./chart.ts";
 import { runHook } from "./run-hook.ts";
 
@@ -56,6 +58,63 @@ describe("initialize hook", { skip: skipWithoutKube() }, () => {
       await initialize(kube);
       assert.deepEqual(versionsOf(await kube.admin.get(tiers)), versionsOf(tiers));
       assert.deepEqual(await kube.admin.list(CALICO_V3, "ClusterInformation"), information);
+    });
+
+    await t.test("server-side apply still removes the addresses that were applied while nets was atomic", async () => {
+      const [A, B, C] = ["192.0.2.1/32", "192.0.2.2/32", "192.0.2.3/32"];
+      const apply = (path: string, manager: string, body: object) =>
+        kube.admin.request("PATCH", `${path}?force=true&fieldManager=${manager}`, body, "application/apply-patch+yaml");
+      const setOf = (name: string, nets: string[]): KubeObject => ({
+        apiVersion: CALICO_V3,
+        kind: "NetworkSet",
+        metadata: { name, namespace: "default" },
+        spec: { nets },
+      });
+      const applySet = (name: string, manager: string, nets: string[]) =>
+        apply(`/apis/${CALICO_V3}/namespaces/default/networksets/${name}`, manager, setOf(name, nets));
+      const netsOf = async (name: string): Promise<unknown> =>
+        fieldsOf((await kube.admin.get(setOf(name, [])))["spec"])["nets"];
+      const [crd] = readObjects("crds/projectcalico.org/networksets.yaml");
+      const atomic = JSON.parse(
+        JSON.stringify(crd).replace('"x-kubernetes-list-type":"set"', '"x-kubernetes-list-type":"atomic"'),
+      ) as object;
+      await apply(
+        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/networksets.projectcalico.org",
+        "bulrush",
+        atomic,
+      );
+      await waitFor("a duplicate is accepted", async () => (await applySet("twice", "flux", [A, A, B])).status < 300);
+      await applySet("feed", "flux", [A, B]);
+
+      assert.doesNotMatch(await initialize(kube), /Cannot record/);
+      assert.deepEqual(await netsOf("twice"), [A, A, B]);
+      for (const name of ["feed", "twice"]) {
+        await applySet(name, "flux", [B]);
+        assert.deepEqual(await netsOf(name), [B], name);
+      }
+      await applySet("feed", "other", [C]);
+      assert.deepEqual(await netsOf("feed"), [B, C]);
+
+      // Without the hook, as with the plain manifests, the entries have no owner.
+      await kube.admin.patch(setOf("feed", []), { metadata: { managedFields: [{}] } });
+      const manifest = JSON.stringify(setOf("feed", [C]));
+      assert.equal((await runCli(["apply", "-f", "-"], manifest, { KUBECONFIG: kube.kubeconfig })).err, "");
+      assert.deepEqual(await netsOf("feed"), [C]);
+    });
+
+    await t.test("policies can be listed by their tier", async () => {
+      for (const plural of [
+        "networkpolicies",
+        "globalnetworkpolicies",
+        "stagednetworkpolicies",
+        "stagedglobalnetworkpolicies",
+      ]) {
+        const { status } = await kube.admin.request(
+          "GET",
+          `/apis/${CALICO_V3}/${plural}?fieldSelector=spec.tier=default`,
+        );
+        assert.equal(status, IS_OLDEST_PLATFORM ? 400 : 200, plural);
+      }
     });
 
     await t.test("keeps a CRD that Calico has taken over", async () => {

@@ -14,6 +14,7 @@ import { reportWarnings } from "../cli/report.ts";
 import { inputError } from "../errors.ts";
 import { kubernetesSettings, openKube, request } from "../cluster/connection.ts";
 import { connect, FIELD_MANAGER, requestIfFound, waitFor } from "./kubernetes.ts";
+import { migrateNetworkSets } from "./migrate-network-sets.ts";
 
 // Write CRDs through the Kubernetes client's untyped API. Its typed API drops `enum`, `default` and `x-kubernetes-*`
 // from plain JSON.
@@ -65,6 +66,13 @@ export async function installCrds(io: CommandIo): Promise<void> {
   }
 
   await waitUntilServed(api, applied, io);
+  const sets = applied.filter(({ apiVersion, plural }) => apiVersion === CALICO_V3 && plural.endsWith("networksets"));
+  if (sets.length > 0)
+    await migrateNetworkSets(
+      api,
+      sets.map(({ plural }) => plural),
+      io,
+    );
 }
 
 /** Polls API discovery until it lists every kind. Throws CTL_INPUT on timeout. */

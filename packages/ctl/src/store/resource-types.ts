@@ -3,10 +3,14 @@ import type { ResourceType } from "@bulrush/convert";
 import { CALICO_V3, type KindInfo, KINDS, lookupKind } from "@bulrush/model";
 import { usageError } from "../errors.ts";
 
+const FULL_NAMES: ReadonlySet<string> = new Set(KINDS.flatMap(({ kind, plural }) => [kind.toLowerCase(), plural]));
+
+/** As in kubectl, a short name does not hide another kind's full name. */
 const SHORT_NAMES: ReadonlyMap<string, KindInfo> = new Map(
-  KINDS.flatMap((facts) =>
-    [...(facts.aliases ?? []), ...(facts.crd?.shortNames ?? [])].map((name) => [name, facts] as const),
-  ),
+  KINDS.flatMap((facts) => {
+    const names = [...(facts.aliases ?? []), ...(facts.crd?.shortNames ?? [])];
+    return names.filter((name) => !FULL_NAMES.has(name)).map((name) => [name, facts] as const);
+  }),
 );
 
 /** Returns a kind's API group, such as "networking.k8s.io". The core group is identified by its version, "v1". */

@@ -53,6 +53,7 @@ import {
   globalPolicyName,
   namespacedPolicyName,
   networkPolicySpec,
+  legacyNetworkSetSpec,
   networkSetSpec,
   noNamespaceLabel,
   profileSpec,
@@ -102,6 +103,8 @@ interface Declaration {
     readonly description: string;
     readonly shortNames: readonly string[];
     readonly columns?: readonly PrinterColumn[];
+    /** The fields of the spec that a field selector can name. */
+    readonly selectableFields?: readonly string[];
     /** Restricts a Calico kind to one of the two API groups. */
     readonly only?: string;
     /** The spec schema for {@link CALICO_CRD_V1}, if it differs from the v3 schema. */
@@ -141,7 +144,7 @@ const DECLARATIONS = declare({
     spec: bgpConfigurationSpec,
     crd: {
       description: "BGP settings of the cluster or of one node.",
-      shortNames: ["bgpconfig"],
+      shortNames: ["bgpconfig", "bgpconfigs"],
       columns: [column("AS", "asNumber"), column("Mesh", "nodeToNodeMeshEnabled", "boolean")],
     },
   },
@@ -169,7 +172,7 @@ const DECLARATIONS = declare({
     spec: required(blockAffinitySpec),
     crd: {
       description: "Assigns a block of addresses to a host.",
-      shortNames: ["baff"],
+      shortNames: ["baff", "affinity", "affinities"],
       columns: [column("CIDR", "cidr"), column("Node", "node"), column("State", "state")],
       legacySpec: required(legacyBlockAffinitySpec),
     },
@@ -190,7 +193,7 @@ const DECLARATIONS = declare({
     spec: clusterInformationSpec,
     crd: {
       description: "The version and type of the cluster, and whether its datastore is ready.",
-      shortNames: ["clusterinfo"],
+      shortNames: ["clusterinfo", "clusterinfos"],
       columns: [
         column("Version", "calicoVersion"),
         column("Type", "clusterType"),
@@ -215,8 +218,9 @@ const DECLARATIONS = declare({
     spec: globalNetworkPolicySpec,
     crd: {
       description: "A policy for hosts and for workloads in any namespace.",
-      shortNames: ["gnp"],
+      shortNames: ["gnp", "cgnp"],
       columns: POLICY_COLUMNS,
+      selectableFields: ["tier"],
     },
   },
   GlobalNetworkSet: {
@@ -225,7 +229,11 @@ const DECLARATIONS = declare({
     strict: true,
     spec: networkSetSpec,
     checks: [noNamespaceLabel],
-    crd: { description: "Networks that policies select by label.", shortNames: ["gns"] },
+    crd: {
+      description: "Networks that policies select by label.",
+      shortNames: ["gns"],
+      legacySpec: legacyNetworkSetSpec,
+    },
   },
   HostEndpoint: {
     plural: "hostendpoints",
@@ -233,7 +241,7 @@ const DECLARATIONS = declare({
     spec: required(hostEndpointSpec),
     crd: {
       description: "A host interface that policies apply to.",
-      shortNames: ["hep"],
+      shortNames: ["hep", "heps"],
       columns: [column("Node", "node"), column("Interface", "interfaceName"), column("Addresses", "expectedIPs")],
     },
   },
@@ -255,7 +263,11 @@ const DECLARATIONS = declare({
     plural: "ipamconfigurations",
     listedAs: "IPAMConfig",
     spec: required(ipamConfigSpec),
-    crd: { description: "Settings for address assignment.", shortNames: ["ipamcfg"], only: CALICO_V3 },
+    crd: {
+      description: "Settings for address assignment.",
+      shortNames: ["ipamcfg", "ipamconfig", "ipamconfigs"],
+      only: CALICO_V3,
+    },
   },
   IPAMHandle: {
     plural: "ipamhandles",
@@ -289,7 +301,7 @@ const DECLARATIONS = declare({
     aliases: ["kubecontrollersconfig"],
     spec: passThrough(controllersSpec),
     status: passThrough(controllersStatus),
-    crd: { description: "Settings of Calico's controllers.", shortNames: ["kcconfig"] },
+    crd: { description: "Settings of Calico's controllers.", shortNames: ["kcconfig", "kcc", "kccs"] },
   },
   NetworkPolicy: {
     plural: "networkpolicies",
@@ -298,7 +310,13 @@ const DECLARATIONS = declare({
     strict: true,
     name: namespacedPolicyName,
     spec: networkPolicySpec,
-    crd: { description: "A policy for workloads in one namespace.", shortNames: ["cnetpol"], columns: POLICY_COLUMNS },
+    crd: {
+      description: "A policy for workloads in one namespace.",
+      // Calico also has "cnp", which is the short name of ClusterNetworkPolicy.
+      shortNames: ["cnetpol", "caliconetworkpolicy"],
+      columns: POLICY_COLUMNS,
+      selectableFields: ["tier"],
+    },
   },
   NetworkSet: {
     plural: "networksets",
@@ -306,7 +324,11 @@ const DECLARATIONS = declare({
     strict: true,
     spec: networkSetSpec,
     checks: [noNamespaceLabel],
-    crd: { description: "Networks that policies select by label.", shortNames: ["netset"] },
+    crd: {
+      description: "Networks that policies select by label.",
+      shortNames: ["netset"],
+      legacySpec: legacyNetworkSetSpec,
+    },
   },
   Node: { plural: "nodes", aliases: ["no"], spec: nodeSpec, status: nodeStatus },
   Profile: { plural: "profiles", strict: true, spec: profileSpec },
@@ -319,6 +341,7 @@ const DECLARATIONS = declare({
       description: "A GlobalNetworkPolicy that is evaluated but not enforced.",
       shortNames: ["sgnp"],
       columns: [STAGED_ACTION, ...POLICY_COLUMNS],
+      selectableFields: ["tier"],
     },
   },
   StagedKubernetesNetworkPolicy: {
@@ -340,8 +363,9 @@ const DECLARATIONS = declare({
     spec: stagedNetworkPolicySpec,
     crd: {
       description: "A NetworkPolicy that is evaluated but not enforced.",
-      shortNames: ["snp"],
+      shortNames: ["snp", "scnp"],
       columns: [STAGED_ACTION, ...POLICY_COLUMNS],
+      selectableFields: ["tier"],
     },
   },
   Tier: {

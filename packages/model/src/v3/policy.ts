@@ -226,12 +226,20 @@ export const profileSpec = strictObject({
 export type ProfileSpec = Infer<typeof profileSpec>;
 export type ProfileResource = ResourceOf<ProfileSpec>;
 
-export const networkSetSpec = strictObject({
+const networkSetFields = {
   nets: describe("The members of the set.", list(string(net))),
   allowedEgressDomains: describe(
     "Domain names that an egress Allow rule matches if its destination selects the set. Other rules ignore them.",
     list(string(domainPattern)),
   ),
+};
+
+export const legacyNetworkSetSpec = strictObject(networkSetFields);
+
+export const networkSetSpec = strictObject({
+  ...networkSetFields,
+  // Writers that use server-side apply can each own some entries. Only the API server refuses a duplicate.
+  nets: refine(networkSetFields.nets, openApi({ "x-kubernetes-list-type": "set" })),
 });
 export type NetworkSetSpec = Infer<typeof networkSetSpec>;
 

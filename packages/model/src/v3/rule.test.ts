@@ -130,6 +130,8 @@ describeCases("services", [
   ingress({ source: { services: { name: "svc", namespace: "ns" } } }),
   egress({ destination: { services: { name: "svc", namespace: "ns" } } }),
   egress({ destination: { services: { name: "svc" } } }, "destination.services.namespace"),
+  ingress({ protocol: "UDP", source: { services: { name: "svc", namespace: "ns" }, ports: [123] } }),
+  ingress({ protocol: "112" }),
   ingress({ source: { services: {} } }, "source.services.name"),
   ingress({ destination: { services: { name: "svc" } } }, "destination.services"),
   egress({ source: { services: { name: "svc", namespace: "ns" } } }, "source.services"),

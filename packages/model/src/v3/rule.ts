@@ -54,7 +54,6 @@ const protocol = intOrString(
     pattern:
       "^([0-9]{1,3}|[Tt][Cc][Pp]|[Uu][Dd][Pp]|[Ii][Cc][Mm][Pp]|[Ii][Cc][Mm][Pp][Vv]6|[Ss][Cc][Tt][Pp]|[Uu][Dd][Pp][Ll][Ii][Tt][Ee])$",
   }),
-  enforceable(expect("an unquoted protocol number", (value) => typeof value === typeof parseProtocol(value))),
 );
 
 const ruleNet = string(net, enforceable(masked));
@@ -123,17 +122,15 @@ const entityRule = strictObject(
   }),
   enforceable(
     constraint({
-      message: "services cannot be combined with selectors, nets, service accounts or ports",
+      message: "services cannot be combined with selectors, nets or service accounts",
       violated: (side) =>
         isPresent(side.services) && [
-          ...[...SELECTOR_FIELDS, ...NET_FIELDS, ...PORT_FIELDS]
-            .filter((name) => side[name]?.length)
-            .map((name) => [name]),
+          ...[...SELECTOR_FIELDS, ...NET_FIELDS].filter((name) => side[name]?.length).map((name) => [name]),
           ...(side.serviceAccounts ? [["serviceAccounts"]] : []),
         ],
       cel: `!has(self.services) || (${[
         ...SELECTOR_FIELDS.map(celHasNoText),
-        ...[...NET_FIELDS, ...PORT_FIELDS].map(celHasNoEntries),
+        ...NET_FIELDS.map(celHasNoEntries),
         "!has(self.serviceAccounts)",
       ].join(" && ")})`,
     }),
@@ -141,6 +138,16 @@ const entityRule = strictObject(
 );
 /** The source or destination of a rule. All conditions must match. */
 export type EntityRule = Infer<typeof entityRule>;
+
+/** A Service in a destination matches its own ports. One in a source matches only addresses. */
+const noPortsWithServices = enforceable(
+  constraint<EntityRule>({
+    message: "services cannot be combined with ports in a destination",
+    violated: (side) =>
+      isPresent(side.services) && PORT_FIELDS.filter((name) => side[name]?.length).map((name) => [name]),
+    cel: `!has(self.services) || (${PORT_FIELDS.map(celHasNoEntries).join(" && ")})`,
+  }),
+);
 
 const icmp = strictObject(
   { type: integer(0, 254), code: integer(0, 255) },
@@ -177,7 +184,7 @@ const ruleFields = strictObject({
   icmp,
   notICMP: icmp,
   source: entityRule,
-  destination: entityRule,
+  destination: refine(entityRule, noPortsWithServices),
   http: strictObject({ methods: list(string()), paths: list(httpPath) }),
   metadata: strictObject({ annotations }),
 });

@@ -15,7 +15,6 @@ function blockingPaths(resource: unknown): string[] {
 const ENFORCEABLE = {
   "host bits": withRule({ source: { nets: ["10.0.0.1/8"] } }),
   "mixed address families": withRule({ source: { nets: ["10.0.0.0/8", "fd00::/8"] } }),
-  "a quoted protocol number": withRule({ protocol: "6" }),
   "a selector next to a service": withRule({ source: { services: { name: "web" }, selector: "all()" } }),
   "a malformed label key": buildNamed("NetworkPolicy", "a", { labels: { "not a key": "x" } }),
   "an unknown pool field": buildResource("IPPool", { cidr: "10.0.0.0/16", awsSubnetID: "x" }),

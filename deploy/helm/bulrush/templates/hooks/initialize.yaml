@@ -42,6 +42,10 @@ would add a second API group next to the one that holds Calico's policies.
     {{- end }}
     {{- end }}
   verbs: [get, create, patch]
+# Records who owns the addresses that were applied under the CRDs of 0.2.0.
+- apiGroups: [projectcalico.org]
+  resources: [networksets, globalnetworksets]
+  verbs: [list, patch]
 {{- end }}
 {{- if not .Values.skipPreflight }}
 - apiGroups: [""]

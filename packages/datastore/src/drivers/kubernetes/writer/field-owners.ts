@@ -5,7 +5,15 @@
  */
 import { tryParseJson } from "@bulrush/base";
 import { LAST_APPLIED } from "@bulrush/convert";
-import { isObject, type JsonObject, type Resource, sameValue, STATUS_ANNOTATION } from "@bulrush/model";
+import {
+  CALICO_V3,
+  fieldsOf,
+  isObject,
+  type JsonObject,
+  type Resource,
+  sameValue,
+  STATUS_ANNOTATION,
+} from "@bulrush/model";
 import { flatten } from "../../../api/merge-metadata.ts";
 import { METADATA_ANNOTATION } from "../../../api/original-name.ts";
 import { withoutNulls } from "../../../api/without-nulls.ts";
@@ -30,6 +38,8 @@ export type Managed = Resource & { readonly metadata: { readonly managedFields?:
 
 /** The names that lead to a field, such as `["metadata", "labels", "team"]`. */
 type Path = readonly string[];
+
+const NETS: Path = ["spec", "nets"];
 
 export const FIELD_MANAGER = "bulrush";
 /** The flattened key of kubectl's last-applied-configuration annotation. */
@@ -124,15 +134,41 @@ export function takeOver(object: Managed, paths: readonly Path[]): Owner[] | und
   for (const path of paths) {
     const owners = ownersOf(object, path);
     const stored = fieldsAt(toFieldSet(object), path);
-    const isSoleOwner = owners.length > 0 && owners.every(isBulrushApply);
+    const orphans = sameValue(path, NETS) ? unownedNets(object) : undefined;
+    const isSoleOwner = owners.length > 0 && owners.every(isBulrushApply) && orphans === undefined;
     if (!stored || isSoleOwner) continue;
-    let owned: Fields | undefined;
+    let owned = orphans;
     for (const owner of owners) owned = union(owned, fieldsAt(owner.fieldsV1, path));
     ownFields = withSubtree(ownFields, path, owned ?? stored);
     others = others.map((entry) => withoutOwnership(entry, path));
     hasChanged = true;
   }
   return hasChanged ? [...others, { ...own, fieldsV1: ownFields }] : undefined;
+}
+
+/**
+ * Returns managed fields in which the tools that applied `nets` while it was an atomic list own its entries, or undefined
+ * if there is nothing to change. Now that it is a set, an entry without an owner would outlive its removal from a manifest.
+ */
+export function adoptNets(object: Managed): Owner[] | undefined {
+  const orphans = unownedNets(object);
+  const isFormerOwner = ({ operation, fieldsV1 }: Owner): boolean =>
+    operation === "Apply" && sameValue(fieldsAt(fieldsV1, NETS), {});
+  const owners = object.metadata.managedFields ?? [];
+  if (orphans === undefined || !owners.some(isFormerOwner)) return undefined;
+  return owners.map((owner) =>
+    isFormerOwner(owner) ? { ...owner, fieldsV1: withSubtree(owner.fieldsV1, NETS, orphans) } : owner,
+  );
+}
+
+/** Returns the entries of a v3 network set's `nets` that no tool owns, or undefined if there is none. */
+function unownedNets(object: Managed): Fields | undefined {
+  const { nets } = fieldsOf(object.spec);
+  if (object.apiVersion !== CALICO_V3 || !Array.isArray(nets)) return undefined;
+  const owned = ownersOf(object, NETS).map(({ fieldsV1 }) => fieldsAt(fieldsV1, NETS));
+  const keys = nets.map((net) => `v:${JSON.stringify(net)}`);
+  const unowned = keys.filter((key) => owned.every((entries) => entries?.[key] === undefined));
+  return unowned.length === 0 ? undefined : Object.fromEntries(unowned.map((key) => [key, {}]));
 }
 
 function isBulrushApply({ manager, operation }: Owner): boolean {
