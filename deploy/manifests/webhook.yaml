@@ -83,6 +83,10 @@ webhooks:
           - stagedglobalnetworkpolicies
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [DELETE]
+        resources: [clusterinformations, tiers]
   - name: advise.bulrush.io
     admissionReviewVersions: [v1]
     sideEffects: None

@@ -76,6 +76,10 @@ export class TyphaProcess {
     return this.#program.pid;
   }
 
+  get adminPort(): number {
+    return this.#ports.admin;
+  }
+
   get isRunning(): boolean {
     return this.#program.isRunning;
   }

@@ -175,6 +175,7 @@ export {
   type TunnelKind,
 } from "./v3/node-addresses.ts";
 export type { NodeAddressSpec, NodeBgpSpec, NodeResource, NodeSpec } from "./v3/node.ts";
+export { deletionRisk, FORCE_DELETE_ANNOTATION } from "./v3/deletion.ts";
 export { BUILT_IN_TIERS, calicoPolicyTypes, kubernetesPolicyTypes } from "./v3/policy-defaults.ts";
 export type {
   CalicoPolicySpec,

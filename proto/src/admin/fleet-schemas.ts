@@ -155,6 +155,12 @@ export const peerState = v.object({
     v.array(v.object({ subject: v.string(), message: v.string(), isRejected: v.boolean() })),
     "The first problem of each stored object that has one.",
   ),
+  missingObjects: v.exactOptional(
+    doc(
+      v.array(v.object({ kind: v.string(), name: v.string(), policies: count })),
+      "The ClusterInformation and the Tiers that should exist, but do not. `policies` counts a tier's enforced policies.",
+    ),
+  ),
   unconfirmed: doc(
     v.array(v.object({ policy: v.string(), deadlineMs: count, hasPrevious: v.boolean() })),
     "The 1,000 unconfirmed policy changes with the earliest deadlines, in Unix milliseconds.",

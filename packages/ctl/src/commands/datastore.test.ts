@@ -166,7 +166,7 @@ const failures: readonly [title: string, argv: string[], code: number, err: RegE
   ["get of a name in all namespaces", ["get", "np", "x", "-A"], 2, /-A cannot be used with names/],
   ["delete of a missing resource", ["delete", "tier", "x"], 1, /^error: tiers\/x: Tier x does not exist\n$/],
   ["delete without names", ["delete", "tier"], 2, /names/],
-  ["delete of a built-in tier", ["delete", "tier", "default"], 1, /is built in; --force/],
+  ["delete of a built-in tier", ["delete", "tier", "default"], 1, /is built in.*; --force/],
   ["delete of ClusterInformation", ["delete", "clusterinfo", "default"], 1, /Agents cannot start/],
   ["apply without a path", ["apply"], 2, /'-f, --file <PATH>' not specified/],
 ];

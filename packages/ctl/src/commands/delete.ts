@@ -1,6 +1,6 @@
 import { datastoreCodeOf, type DatastoreWriter, listStoredPolicies } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
-import { BUILT_IN_TIERS, CALICO_V3, isCalicoKind, isObject } from "@bulrush/model";
+import { CALICO_V3, deletionRisk, FORCE_DELETE_ANNOTATION, isCalicoKind, isObject } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
@@ -17,7 +17,7 @@ export const deleteCommand: Command = withOutputFormat({
   ],
   description: [
     "Delete resources by name, or delete the resources that the manifests identify (their specs are ignored). Nothing is deleted if any document cannot be read. Policies are deleted before tiers. If a resource is missing or cannot be deleted, the remaining resources are still deleted and the exit code is 1.",
-    "Deleting ClusterInformation, a built-in tier or a tier that still has policies requires --force. Policies have no effect without their tier, and agents cannot start without ClusterInformation.",
+    "Deleting ClusterInformation, a built-in tier or a tier that still has policies requires --force. Without their tier, policies are evaluated last, so another tier's Allow rule can override their Deny rules. Without ClusterInformation, agents apply no changes.",
     DATASTORE_HELP,
   ],
   hasPositionals: true,
@@ -25,7 +25,10 @@ export const deleteCommand: Command = withOutputFormat({
     { ...FILE_OPTION, doc: "Manifests of the resources to delete: a file, a directory, or - for standard input." },
     RESOURCE_NAMESPACE_OPTION,
     { name: "ignore-not-found", doc: "Treat a missing resource as successfully deleted." },
-    { name: "force", doc: "Allow deleting ClusterInformation, built-in tiers and non-empty tiers." },
+    {
+      name: "force",
+      doc: `Allow deleting ClusterInformation, built-in tiers and non-empty tiers. On Kubernetes, it first sets the annotation ${FORCE_DELETE_ANNOTATION}.`,
+    },
   ],
   formats: ["text", "json", "ndjson", "yaml"],
   examples: [
@@ -48,10 +51,9 @@ async function deleteResource(
   args: Arguments,
   signal: AbortSignal,
 ): Promise<"deleted" | "absent"> {
-  if (!args.has("force")) {
-    const reason = await findDeletionBlocker(writer, id, signal);
-    if (reason !== undefined) throw inputError(`${reason}; --force deletes it anyway`);
-  }
+  const isGuarded = id.apiVersion === CALICO_V3 && (id.kind === "Tier" || id.kind === "ClusterInformation");
+  if (isGuarded && !args.has("force")) await refuseRisk(writer, id, signal);
+  else if (isGuarded && writer.type === "kubernetes") await allowDeletion(writer, id, signal);
   try {
     await writer.delete(id, undefined, signal);
     return "deleted";
@@ -61,17 +63,27 @@ async function deleteResource(
   }
 }
 
-/** Returns the reason that deleting a resource requires --force, or undefined if deletion is safe. */
-async function findDeletionBlocker(
-  writer: DatastoreWriter,
-  id: ResourceId,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  if (id.apiVersion !== CALICO_V3) return undefined;
-  if (id.kind === "ClusterInformation") return "Agents cannot start without ClusterInformation";
-  if (id.kind !== "Tier") return undefined;
-  if (Object.hasOwn(BUILT_IN_TIERS, id.name)) return "This tier is built in";
-  const policies = await listStoredPolicies(writer, signal, isCalicoKind);
-  const count = policies.filter(({ resource: { spec } }) => isObject(spec) && spec["tier"] === id.name).length;
-  return count === 0 ? undefined : `The tier still has ${count} ${count === 1 ? "policy" : "policies"}`;
+/** @throws CtlError if deleting a Tier or a ClusterInformation requires --force. */
+async function refuseRisk(writer: DatastoreWriter, id: ResourceId, signal: AbortSignal): Promise<void> {
+  const stored = await writer.get(id, signal);
+  // A directory has the built-in objects without storing them.
+  if (stored === undefined && writer.type !== "file") return;
+  const policies = id.kind === "Tier" ? await listStoredPolicies(writer, signal, isCalicoKind) : [];
+  const members = policies.filter(({ resource: { spec } }) => isObject(spec) && spec["tier"] === id.name);
+  const risk = deletionRisk(stored?.resource ?? { kind: id.kind, metadata: { name: id.name } }, members.length);
+  if (risk !== undefined) throw inputError(`${risk}; --force deletes it anyway`);
+}
+
+/** Sets the annotation with which Typha's webhook admits the deletion. */
+async function allowDeletion(writer: DatastoreWriter, id: ResourceId, signal: AbortSignal): Promise<void> {
+  const stored = await writer.get(id, signal);
+  if (stored === undefined) return;
+  const { resource, revision } = stored;
+  const annotations = { ...resource.metadata.annotations, [FORCE_DELETE_ANNOTATION]: "true" };
+  try {
+    await writer.update({ ...resource, metadata: { ...resource.metadata, annotations } }, revision, signal);
+  } catch (error) {
+    // The user may be allowed only to delete. If the webhook then refuses, its message names the annotation.
+    if (datastoreCodeOf(error) !== "DATASTORE_UNAUTHORIZED") throw error;
+  }
 }

@@ -385,3 +385,17 @@ test("a node that keeps the startup taint has one warning, which gives the reaso
   assert.deepEqual(warnings([serving(), DOWN]), [], "the agent may be connected to the silent replica");
   assert.deepEqual(warnings([OK], { nodes: ["b"] }), []);
 });
+
+test("a missing ClusterInformation or tier is listed once, before the problems that it causes", () => {
+  const missingObjects = [
+    { kind: "ClusterInformation", name: "default", policies: 0 },
+    { kind: "Tier", name: "kube-admin", policies: 0 },
+    { kind: "Tier", name: "security", policies: 2 },
+  ];
+  const unready = replica({ missingObjects, clients: [agent("a")] }, {}, false);
+  const summary = (scope?: HealthScope): string[] =>
+    assess([unready, unready], {}, scope).problems.map(({ severity, subject }) => `${severity} ${subject}`);
+  const rest = ["error t", "error t", "warning Tier kube-admin"];
+  assert.deepEqual(summary(), ["error ClusterInformation default", "error Tier security", ...rest]);
+  assert.deepEqual(summary(INSTALLATION), ["error ClusterInformation default", ...rest, "warning Tier security"]);
+});

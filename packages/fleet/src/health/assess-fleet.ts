@@ -1,6 +1,6 @@
 /** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
 import { compareStrings, formatList, pluralize, printable, pushAll } from "@bulrush/base";
-import { describeChanges, STARTUP_TAINT } from "@bulrush/model";
+import { BUILT_IN_TIERS, describeChanges, objectName, STARTUP_TAINT } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO, NODE_REPORT_LIMITS, type NodeReport } from "@bulrush/proto";
 import { assessBgp } from "./assess-bgp.ts";
 import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport, ClientView } from "@bulrush/proto/admin";
@@ -103,6 +103,8 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const bgp = assessBgp(states, isComplete ? [...expected] : [], isSelected);
   const usage = usageOf(states, clients);
   const all = [
+    // These come first, because they cause other problems.
+    ...missingObjects(states, scope),
     ...discoveryProblems(facts),
     ...replicas.flatMap(replicaProblems),
     ...(rejected.length > 0 ? [clientsRejected(rejected)] : []),
@@ -195,6 +197,31 @@ function latestReport(a: ClientView, b: ClientView): ClientView {
 /** Returns the number of an agent's problems and notices that did not fit in its report. */
 export function omittedProblems({ nodeReport: report }: ClientView): number {
   return report === undefined ? 0 : report.protection.omitted + report.omitted + (report.notices?.omitted ?? 0);
+}
+
+/**
+ * @problem ClusterInformationMissing The datastore has no ClusterInformation, so agents apply no changes. Remedy: Run
+ * `bulrushctl initialize`.
+ * @problem TierMissing A tier is built in or has policies, but does not exist. Its policies are evaluated last. Remedy:
+ * Create the tier, or move its policies. `bulrushctl initialize` creates the built-in tiers.
+ */
+function missingObjects(states: readonly PeerState[], scope: HealthScope): FleetProblem[] {
+  const reported = states.flatMap((state) => state.missingObjects ?? []);
+  const distinct = new Map(reported.map((object) => [objectName(object), object]));
+  const initialize = "Run bulrushctl initialize to create it";
+  return Array.from(distinct, ([subject, { kind, name, policies }]) => {
+    if (kind === "ClusterInformation") {
+      const message = `${subject} does not exist, so agents apply no changes and new pods may have no network`;
+      return error("ClusterInformationMissing", subject, message, initialize);
+    }
+    const remedy = Object.hasOwn(BUILT_IN_TIERS, name)
+      ? initialize
+      : "Create the tier, or move its policies to another";
+    if (policies === 0) return warning("TierMissing", subject, `The built-in ${subject} does not exist`, remedy);
+    const members = policies === 1 ? "its policy is" : `its ${policies} policies are`;
+    const message = `${subject} does not exist, so ${members} evaluated last, after the Allow rules of other tiers`;
+    return withinScope(error("TierMissing", subject, message, remedy), scope);
+  });
 }
 
 /**

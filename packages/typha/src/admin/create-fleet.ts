@@ -1,6 +1,14 @@
 import { maxOf, must } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
-import { objectName, type PolicyKey, rollbackOf, type Update } from "@bulrush/model";
+import {
+  BUILT_IN_TIERS,
+  formatKey,
+  type Key,
+  objectName,
+  type PolicyKey,
+  rollbackOf,
+  type Update,
+} from "@bulrush/model";
 import { isEnforcingAgent, limitOf } from "@bulrush/fleet";
 import type { PeerState, Rollout, RolloutRequest } from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
@@ -48,12 +56,14 @@ export function createFleet(components: FleetComponents): FleetParts {
       const certificates = certificateViews(components.tlsFiles(), clientCertificates);
       const ageMs = Math.round(maxOf(pipelines.map((pipeline) => pipeline.upstreamAgeMs())));
       const staleKinds = [...new Set(pipelines.flatMap((pipeline) => pipeline.staleKinds()))];
+      const missingObjects = findMissingObjects(felix);
       return {
         instance,
         report: { status: views.status(), ...load(), propagation: propagation.view(), certificates, ...history.view() },
         clients: views.clients().clients,
         rejected: server.rejectedClients(),
         objects: objectViews(storedProblems(components)),
+        ...(missingObjects.length > 0 && { missingObjects }),
         ...(felix.cache.wasInSync && { usage: storedUsage(felix, nodes.count ?? 0) }),
         ...(config.BGPRequired && { requiresBgp: true }),
         unconfirmed: unconfirmedViews(pipelines.flatMap((each) => [...each.unconfirmed.values()])),
@@ -108,6 +118,28 @@ function storedUsage(felix: Pipeline, nodes: number): NonNullable<PeerState["usa
   const { workloadEndpoints: pods, hostEndpoints, policies, tiers } = must(felix.stream.scopes, "scopes").counts;
   const services = felix.kinds().find(({ kind }) => kind === "KubernetesService")?.keys ?? 0;
   return { size: { nodes, pods, services, hostEndpoints, policies, tiers }, features: felix.features.list() };
+}
+
+/** Missing objects that are listed. A tenant's policies can name any number of tiers. */
+const MAX_MISSING = 100;
+
+/** Returns the ClusterInformation if it is missing, and the missing tiers that are built in or have enforced policies. */
+function findMissingObjects({
+  cache,
+  lacksReadyFlag,
+  status,
+  tiers,
+}: Pipeline): NonNullable<PeerState["missingObjects"]> {
+  if (status !== "in-sync") return [];
+  const isMissing = (key: Key): boolean => cache.head.snapshot.get(formatKey(key)) === undefined;
+  const missing: NonNullable<PeerState["missingObjects"]>[number][] = [];
+  if (lacksReadyFlag) missing.push({ kind: "ClusterInformation", name: "default", policies: 0 });
+  for (const name of new Set([...Object.keys(BUILT_IN_TIERS), ...tiers.counts.keys()])) {
+    const policies = tiers.counts.get(name)?.enforced ?? 0;
+    const isNeeded = policies > 0 || Object.hasOwn(BUILT_IN_TIERS, name);
+    if (isNeeded && isMissing({ type: "Tier", name })) missing.push({ kind: "Tier", name, policies });
+  }
+  return missing.slice(0, MAX_MISSING);
 }
 
 /** Unconfirmed changes that are listed, earliest deadline first. The rest are left out. */

@@ -78,7 +78,7 @@ export class DatastoreInitializer {
       for (;;) {
         const problem = await this.#checkInitialized(signal);
         signal.throwIfAborted();
-        this.#report(problem);
+        this.#reportAndLog(problem);
         if (problem === undefined) return;
         await sleep(clock, POLL_INTERVAL_MS, signal);
       }
@@ -101,7 +101,7 @@ export class DatastoreInitializer {
         await this.#initialize(signal).catch((error: unknown) => {
           if (this.#problem === undefined) logger.warn("Failed to initialize the datastore", { error });
         });
-      this.#report(await this.#checkInitialized(signal));
+      this.#reportAndLog(await this.#checkInitialized(signal));
     }
   }
 
@@ -147,6 +147,12 @@ export class DatastoreInitializer {
 
   #withTimeout<T>(signal: AbortSignal, work: (attemptSignal: AbortSignal) => Promise<T>): Promise<T> {
     return withTimeout(this.#options.clock, ATTEMPT_TIMEOUT_MS, work, signal);
+  }
+
+  #reportAndLog(problem: string | undefined): void {
+    const isNew = problem !== undefined && problem !== this.#problem;
+    if (isNew) this.#options.logger.warn("Waiting for the ClusterInformation", { problem });
+    this.#report(problem);
   }
 
   #report(problem: string | undefined): void {

@@ -14,8 +14,11 @@ import { ENFORCED_KINDS, MIGRATED_BY } from "@bulrush/datastore/api-group";
 import {
   CALICO_CRD_V1,
   CALICO_V3,
+  fieldsOf,
+  FORCE_DELETE_ANNOTATION,
   type Issue,
   type JsonObject,
+  type Resource,
   ROLLBACK_ANNOTATIONS,
   sameValue,
   validateResource,
@@ -47,7 +50,12 @@ export interface Findings {
   readonly demand: Demand | undefined;
   /** The Calico API group that must be in use for the write to have its intended effect. */
   readonly requiredGroup: CalicoGroupVersion | undefined;
+  /** Set if the request deletes an object to which `deletionRisk` may apply. */
+  readonly deleted?: Deleted;
 }
+
+/** The parts of a deleted object that `deletionRisk` reads, and its API group. */
+export type Deleted = Pick<Resource, "kind" | "metadata"> & { readonly apiVersion: CalicoGroupVersion };
 
 /** Characters of one error in an admission response. Longer text is truncated. */
 const MAX_ERROR_LENGTH = 1000;
@@ -57,7 +65,28 @@ export function review(request: AdmissionRequest, input: ReviewInput): Findings 
   const { problems, demand } = findProblems(request, input);
   const errors = formatFindings(problems.filter(isError), MAX_ERROR_LENGTH);
   const warnings = formatFindings(problems.filter((each) => !isError(each)));
-  return { uid: request.uid, errors, warnings, demand, requiredGroup: requiredGroupOf(request) };
+  const deleted = deletedObjectOf(request);
+  return {
+    uid: request.uid,
+    errors,
+    warnings,
+    demand,
+    requiredGroup: requiredGroupOf(request),
+    ...(deleted && { deleted }),
+  };
+}
+
+function deletedObjectOf({ object, oldObject }: AdmissionRequest): Deleted | undefined {
+  if (object || !oldObject) return undefined;
+  const { apiVersion, kind, metadata } = oldObject;
+  if (apiVersion !== CALICO_CRD_V1 && apiVersion !== CALICO_V3) return undefined;
+  // Typha may not have seen the lock yet.
+  const isLocked = kind === "ClusterInformation" && fieldsOf(oldObject["spec"])["datastoreReady"] === false;
+  if (isLocked) return undefined;
+  // In the old API group, bulrushctl keeps an object's annotations inside one of them.
+  const { annotations } = resourceOf(oldObject)?.metadata ?? metadata;
+  const isForced = annotations?.[FORCE_DELETE_ANNOTATION] === "true";
+  return isForced ? undefined : { apiVersion, kind: String(kind), metadata: { name: metadata.name } };
 }
 
 /** Deletions, edits of metadata such as finalizers, and the copies of Calico's migration are welcome in either group. */

@@ -12,6 +12,7 @@ import type { Decision } from "@bulrush/control-plane";
 import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { CertificateAuthority, ManualClock, tempDirectory } from "@bulrush/testkit";
 import { loadTyphaConfig } from "../config/load-typha-config.ts";
+import { TierMembers } from "../pipeline/tier-members.ts";
 import { serveRefusals } from "./webhook-server.ts";
 
 const { ca, certFile, keyFile } = new CertificateAuthority().issue({ ips: ["127.0.0.1"] });
@@ -37,7 +38,11 @@ async function start(t: TestContext) {
   const files = { WebhookCertFile: certFile, WebhookKeyFile: keyFile, WebhookTokenFile: tokenFile };
   const server = serveRefusals({
     config: { ...loadTyphaConfig({ env: {} }).values, ...files, ServerHost: "127.0.0.1", WebhookPort: 0 },
-    pipeline: { ledger: convertResources([policy("stored", 6)], { budget: BUDGET }).ledger },
+    pipeline: {
+      ledger: convertResources([policy("stored", 6)], { budget: BUDGET }).ledger,
+      isLocked: false,
+      tiers: new TierMembers(),
+    },
     budget: BUDGET,
     clock,
     logger: silentLogger,

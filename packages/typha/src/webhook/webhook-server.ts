@@ -6,12 +6,13 @@ import type { DaemonRuntime, HttpServerHandle } from "@bulrush/runtime";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
+import { reviewDeletion } from "./deletion-review.ts";
 import type { Findings, ReviewInput } from "./review.ts";
 
 export interface RefusalOptions extends Pick<DaemonRuntime, "clock" | "logger" | "metrics"> {
   readonly config: TyphaConfig;
   /** The pipeline of the Felix stream. */
-  readonly pipeline: Pick<Pipeline, "ledger">;
+  readonly pipeline: Pick<Pipeline, "isLocked" | "ledger" | "tiers">;
   readonly datastore?: Pick<DatastoreConnection, "ignoresApiGroup">;
   readonly budget?: Budget | undefined;
 }
@@ -19,7 +20,7 @@ export interface RefusalOptions extends Pick<DaemonRuntime, "clock" | "logger" |
 /** Fits the validation of the largest valid object, and the parsing of any body. */
 const WORKER_HEAP_MIB = 256;
 
-/** Serves the webhook that refuses invalid, over-budget and unenforceable objects. Validation runs in a worker thread. */
+/** Serves the webhook that refuses invalid, over-budget and unenforceable objects, and unsafe deletions. Validation runs in a worker thread. */
 export function serveRefusals(options: RefusalOptions): HttpServerHandle {
   const { config, pipeline, datastore, budget, clock, logger, metrics } = options;
   const results = metrics.counterFamily({
@@ -36,10 +37,17 @@ export function serveRefusals(options: RefusalOptions): HttpServerHandle {
     return { ...findings, errors: [notEnforcedMessage(requiredGroup)], demand: undefined };
   }
 
+  async function checkDeletion(findings: Findings, { isAuthenticated, signal }: Review): Promise<Findings> {
+    if (findings.deleted === undefined || !isAuthenticated) return findings;
+    const refusal = await reviewDeletion(findings.deleted, options, signal);
+    return refusal === undefined ? findings : { ...findings, errors: [...findings.errors, refusal] };
+  }
+
   async function decide(review: Review): Promise<Decision> {
     try {
       const validated = await review.run<Findings>({ nowMs: clock.nowMs(), budget } satisfies ReviewInput);
-      const findings = await checkGroup(validated, review);
+      const inGroup = await checkGroup(validated, review);
+      const findings = await checkDeletion(inGroup, review);
       const ledger = review.isAuthenticated ? pipeline.ledger : undefined;
       const decision = decisionOf(findings, ledger ?? new BudgetLedger(budget));
       count(decision.allowed ? "allowed" : "denied");
