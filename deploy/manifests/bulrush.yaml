@@ -13,8 +13,8 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/version: "0.2.0"
 spec:
-  # Typha removes a replica that no node can run, so this blocks no drain.
-  maxUnavailable: 1
+  # Typha removes a replica that no node can run, which would renew a budget of maxUnavailable after each eviction.
+  minAvailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -677,12 +677,6 @@ spec:
               value: /etc/bulrush/tls/tls.key
             - name: FELIX_TYPHACN
               value: typha-server
-            - name: FELIX_TYPHAURISAN
-              valueFrom:
-                secretKeyRef:
-                  key: uri-san
-                  name: typha-certs
-                  optional: true
             - name: FELIX_HEALTHENABLED
               value: "true"
             - name: FELIX_HEALTHPORT
@@ -1025,12 +1019,6 @@ spec:
               value: /etc/bulrush/client-tls/tls.key
             - name: MANAGER_TYPHACN
               value: typha-server
-            - name: MANAGER_TYPHAURISAN
-              valueFrom:
-                secretKeyRef:
-                  key: uri-san
-                  name: typha-certs
-                  optional: true
             - name: MANAGER_SERVERPORT
               value: "5474"
             - name: MANAGER_ADMINAUTHENTICATION

@@ -131,6 +131,8 @@ certs:
   typha:
     # The name that clients require of Typha.
     commonName: typha-server
+    # A URI SAN that clients accept instead. With "from: existing", Helm defaults it to the key uri-san of the Secret typha-certs.
+    uriSan: ""
     # Typha's certificate in PEM. Used only with "from: values", like the keys and the CA bundle.
     cert: ""
     # Typha's private key in PEM.
@@ -230,7 +232,7 @@ typha:
     # Accept a lowered upper bound with which the replicas cannot hold all nodes while one is down.
     force: false
   podDisruptionBudget:
-    # Applies with "auto" replicas, or with three or more.
+    # Keeps evictions from taking the last ready Typha, unless the cluster has one node or replicas is 1.
     enabled: true
   # DEBUG, INFO, WARNING, ERROR or FATAL.
   logLevel: INFO

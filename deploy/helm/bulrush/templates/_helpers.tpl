@@ -194,10 +194,13 @@ readinessProbe:
 - {name: FELIX_TYPHACERTFILE, value: /etc/bulrush/tls/tls.crt}
 - {name: FELIX_TYPHAKEYFILE, value: /etc/bulrush/tls/tls.key}
 - {name: FELIX_TYPHACN, value: {{ .Values.certs.typha.commonName | quote }}}
-{{- if eq .Values.certs.from "existing" }}
-- name: FELIX_TYPHAURISAN
-  valueFrom:
-    secretKeyRef: {name: typha-certs, key: uri-san, optional: true}
+{{- /* A reference to the Secret would let the kubelet of every client read Typha's key. */}}
+{{- $uri := .Values.certs.typha.uriSan }}
+{{- if and (not $uri) (eq .Values.certs.from "existing") }}
+  {{- $uri = lookup "v1" "Secret" .Release.Namespace "typha-certs" | dig "data" "uri-san" "" | b64dec }}
+{{- end }}
+{{- with $uri }}
+- {name: FELIX_TYPHAURISAN, value: {{ quote . }}}
 {{- end }}
 {{- end }}
 

@@ -10,12 +10,21 @@ because moving to another one restarts every pod. docs/how-to/scale-typha.md has
 - {nodes: 5000, typha: [450m, 1088Mi], agent: [250m, 320Mi], manager: [1000m, 1344Mi]}
 {{- end }}
 
+{{/* The value nodeCount, or else the number of Nodes. It is 0 if the chart cannot see the cluster. */}}
+{{- define "bulrush.nodeCount" -}}
+{{- /* Listing the Nodes of a large cluster takes seconds, so the root context keeps the count. */}}
+{{- if not (hasKey . "countedNodes") }}
+  {{- $_ := set . "countedNodes" (int .Values.nodeCount) }}
+  {{- if not .countedNodes }}{{ $_ = set . "countedNodes" ((lookup "v1" "Node" "" "").items | default list | len) }}{{ end }}
+{{- end }}
+{{- .countedNodes }}
+{{- end }}
+
 {{/*
 The cluster's step, as YAML. Every Node counts, because Typha and the manager hold the pods of all of them. A cluster
 that has no nodes yet, or that the chart cannot see, gets the step for 500.
 */}}
 {{- define "bulrush.size" -}}
-{{- /* Listing the Nodes of a large cluster takes seconds, so the root context keeps the count. */}}
 {{- if not (hasKey . "sizedNodes") }}
   {{- $_ := set . "sizedNodes" (int .Values.nodeCount) }}
   {{- /* An upgrade that changes the connection limit must restart nothing, so it stays on the installed step. */}}
@@ -23,7 +32,7 @@ that has no nodes yet, or that the chart cannot see, gets the step for 500.
     {{- $agents := lookup "apps/v1" "DaemonSet" .Release.Namespace "bulrush-agent" }}
     {{- $_ = set . "sizedNodes" (dig "metadata" "annotations" "bulrush.io/sized-for-nodes" "0" $agents | int) }}
   {{- end }}
-  {{- if not .sizedNodes }}{{ $_ = set . "sizedNodes" ((lookup "v1" "Node" "" "").items | default list | len | default 500) }}{{ end }}
+  {{- if not .sizedNodes }}{{ $_ = set . "sizedNodes" (include "bulrush.nodeCount" . | int | default 500) }}{{ end }}
 {{- end }}
 {{- $sizes := include "bulrush.sizes" . | fromYamlArray }}
 {{- $size := last $sizes }}

@@ -68,3 +68,11 @@ metadata:
     helm.sh/hook-weight: "-2"
     helm.sh/hook-delete-policy: before-hook-creation{{ if eq (last .) "post-delete" }},hook-succeeded,hook-failed{{ end }}
 {{- end }}
+
+{{/*
+The DNS names of a Certificate. Argument: the name that clients require. cert-manager keeps a Secret from another source
+if its certificate has the requested names, whatever its CA. No such certificate has the second name.
+*/}}
+{{- define "bulrush.secrets.dnsNames" -}}
+[{{ quote . }}, cert-manager.bulrush.invalid]
+{{- end }}

@@ -42,7 +42,7 @@ metadata:
   {{- include "bulrush.metadata" (list $ $name "calico-typha") | nindent 2 }}
 spec:
   commonName: {{ quote $identity.commonName }}
-  dnsNames: [{{ quote $identity.commonName }}]
+  dnsNames: {{ include "bulrush.secrets.dnsNames" $identity.commonName }}
   secretName: {{ $name }}
   duration: 2160h
   renewBefore: 720h

@@ -20,7 +20,7 @@ kind: Certificate
 metadata:
   {{- include "bulrush.metadata" (list $ $certsName $server.service) | nindent 2 }}
 spec:
-  dnsNames: [{{ quote $dnsName }}]
+  dnsNames: {{ include "bulrush.secrets.dnsNames" $dnsName }}
   secretName: {{ $certsName }}
   duration: 2160h
   renewBefore: 720h
@@ -96,7 +96,7 @@ metadata:
   {{- end }}
 webhooks:
   {{- range $verb := list "validate" "advise" }}
-  {{- /* Typha refuses no deletion, but one can break connections. */}}
+  {{- /* Typha refuses no deletion of a policy, but one can break connections. */}}
   {{- $operations := eq $verb "advise" | ternary "[CREATE, UPDATE, DELETE]" "[CREATE, UPDATE]" }}
   - name: {{ $verb }}.bulrush.io
     admissionReviewVersions: [v1]
@@ -149,6 +149,12 @@ webhooks:
           - stagedglobalnetworkpolicies
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
+      {{- if eq $verb "validate" }}
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [DELETE]
+        resources: [clusterinformations, tiers]
+      {{- end }}
   {{- end }}
   {{- if include "bulrush.webhook.failsClosed" . }}
   # One invalid cluster-scoped policy can deny all traffic. Deletions are not checked, so that an administrator can remove

@@ -89,6 +89,19 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     return runHook(kube, objects, "bulrush-cleanup", ["-f", file, ...args]);
   }
 
+  const drain = (node: string, ...flags: string[]): Promise<string> =>
+    kubectl(
+      "drain",
+      node,
+      "--ignore-daemonsets",
+      "--delete-emptydir-data",
+      "--grace-period=0",
+      "--timeout=120s",
+      ...flags,
+    );
+  const budget = (field: string): Promise<string> =>
+    kubectl("get", "pdb/calico-typha", `-o=jsonpath={.status.${field}}`);
+
   before(async () => {
     kube = await KubeServer.start();
     const controllers = "--controllers=deployment,replicaset,daemonset,disruption,garbagecollector";
@@ -138,7 +151,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
       await upgrade(`--set=networking.mode=${from}`, "--dry-run=server");
     });
 
-  test("Typha's replicas follow the usable nodes, and every node can be drained", async (t) => {
+  test("Typha's replicas follow the usable nodes, and evictions leave the last one", async (t) => {
     await addNode("windows", {}, "windows");
     await addNode("cordoned", { unschedulable: true });
     await addNode("dedicated", { taints: [{ key: "gpu", effect: "NoSchedule" }] });
@@ -164,18 +177,32 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     const typhas = await scheduled("calico-typha", 3);
     assert.deepEqual([...typhas.keys()].sort(), ["n1", "n2", "n3"]);
     for (const pod of typhas.values()) await markReady(pod);
-    for (const node of typhas.keys())
-      await kubectl(
-        "drain",
-        node,
-        "--ignore-daemonsets",
-        "--delete-emptydir-data",
-        "--grace-period=0",
-        "--timeout=120s",
-      );
+    await drain("n1");
+    await drain("n2");
+    // The budget must hold after the scaler has removed the replicas that no node can run.
+    await waitFor("one replica remains", async () => (await replicas()) === 1);
+    await waitFor("the budget counts one replica", async () => (await budget("expectedPods")) === "1");
+    const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name: typhas.get("n3") } };
+    const path = `/api/v1/namespaces/kube-system/pods/${typhas.get("n3")}/eviction`;
+    assert.equal((await kube.admin.request("POST", path, eviction)).status, 429);
+    await drain("n3", "--disable-eviction");
     await scheduled("calico-typha", 0, 1);
     assert.equal(await replicas(), 1);
   });
+
+  for (const [nodes, count] of [
+    [["n1"], "auto"],
+    [["n1"], "2"],
+    [["n1", "n2"], "1"],
+  ] as const)
+    test(`with ${nodes.length} nodes and typha.replicas=${count}, the only Typha's node can be drained`, async () => {
+      for (const node of nodes) await addNode(node, {});
+      await deploy(`--set=typha.replicas=${count}`);
+      for (const [node, pod] of await scheduled("calico-typha", 1, count === "2" ? 1 : 0)) {
+        await markReady(pod);
+        await drain(node);
+      }
+    });
 
   test("an upgrade that changes the connection limit keeps the requests of a cluster that has grown", async () => {
     const memory = (): Promise<string> => kubectl("get", "deployment/calico-typha", "-o=jsonpath={..requests.memory}");

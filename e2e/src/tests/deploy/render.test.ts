@@ -675,3 +675,14 @@ test("deploy/manifests is current and contains no Secret", async () => {
     assert.ok(!parseObjects(text).some(({ kind }) => kind === "Secret"), path);
   }
 });
+
+test("no DaemonSet refers to a Secret that holds a server's key, because its kubelets could read all of it", async () => {
+  const pods = [[], ["--set=networking.mode=bgp"], MIGRATION];
+  for (const source of ["generated", "existing", "cert-manager"])
+    for (const args of pods) {
+      const objects = await render([...args, `--set=certs.from=${source}`]);
+      const daemonSets = JSON.stringify(objects.filter(({ kind }) => kind === "DaemonSet"));
+      const names = [...daemonSets.matchAll(/"secret(?:Name":|(?:Ref|KeyRef)?":\{[^}]*?"name":)"([^"]+)"/g)];
+      assert.deepEqual(new Set(names.map(([, name]) => name)), new Set(["node-certs"]), `${source} ${args.join(" ")}`);
+    }
+});

@@ -13,7 +13,7 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { CRDS } from "../../harness/paths.ts";
-import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
+import { helmBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { assertSeparateManager, assertUsableCertificates, assertUsableWebhook, keyPairOf } from "./certificates.ts";
 import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, parseObjects, render } from "./chart.ts";
 import { runHook, withHooks } from "./run-hook.ts";
@@ -152,6 +152,27 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
     await kubectl("create", "configmap", "bulrush-manager-ca", "--from-literal=caBundle=c");
     assert.match((await initialize()).out, /bulrush-manager-certs unchanged/);
     assert.equal(await kubectl("get", "secret/bulrush-manager-certs", "-o=jsonpath={.data}"), '{"a":"Yg=="}');
+  });
+
+  test("refuses to replace a generated Secret that cert-manager has taken over", async (t) => {
+    t.after(() => kubectl("delete", ...GENERATED, "--ignore-not-found"));
+    const args = ["initialize", `--namespace=${NAMESPACE}`, "--generate=certificates"];
+    const initialize = () => runCli(args, "", { KUBECONFIG: kube.kubeconfig });
+    assert.equal((await initialize()).code, 0);
+    await kubectl("annotate", "secret/typha-certs", "cert-manager.io/certificate-name=typha-certs");
+    await kubectl("patch", "secret/typha-certs", `--patch={"data":{"tls.crt":"${btoa("another CA's")}"}}`);
+    assert.match((await initialize()).err, /Cannot replace Secret 123\/typha-certs.*cert-manager/);
+  });
+
+  test("Typha's URI SAN comes from the values, or else from its existing Secret", async (t) => {
+    t.after(() => kubectl("delete", "secret/typha-certs"));
+    await kubectl("create", "secret", "generic", "typha-certs", "--from-literal=uri-san=spiffe://stored");
+    const uris = async (values: string): Promise<string[]> => {
+      const text = await run(helmBinary, "template", CHART, "--dry-run=server", `--set=certs.from=existing${values}`);
+      return [...text.matchAll(/(\w+)_TYPHAURISAN\s+value: (.*)/g)].map(([, prefix, uri]) => `${prefix} ${uri}`).sort();
+    };
+    assert.deepEqual(await uris(""), ["FELIX spiffe://stored", "MANAGER spiffe://stored"]);
+    assert.deepEqual(await uris(",certs.typha.uriSan=spiffe://set"), ["FELIX spiffe://set", "MANAGER spiffe://set"]);
   });
 
   test("refuses to replace a Secret that Bulrush did not create, and rejects an unknown group", async () => {

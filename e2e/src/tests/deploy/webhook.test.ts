@@ -57,9 +57,9 @@ test("the script and cert-manager give the API server a certificate for the Serv
   // One CA issues all of these, so only their names tell them apart.
   const namesOf = (name: string): unknown => (find(managed, "Certificate", name)["spec"] as KubeObject)["dnsNames"];
   assert.deepEqual(["typha-webhook-certs", "bulrush-manager-webhook-certs", "bulrush-manager-certs"].map(namesOf), [
-    ["calico-typha.kube-system.svc"],
-    ["bulrush-manager.kube-system.svc"],
-    ["bulrush-manager"],
+    ["calico-typha.kube-system.svc", "cert-manager.bulrush.invalid"],
+    ["bulrush-manager.kube-system.svc", "cert-manager.bulrush.invalid"],
+    ["bulrush-manager", "cert-manager.bulrush.invalid"],
   ]);
   assert.deepEqual(find(managed, REGISTRATION, "bulrush").metadata["annotations"], {
     "cert-manager.io/inject-ca-from": "kube-system/typha-webhook-certs",

@@ -64,6 +64,8 @@ const MANAGER_WEBHOOK = {
 type WebhookServer = typeof TYPHA_WEBHOOK | typeof MANAGER_WEBHOOK;
 const REGISTRATION = "bulrush";
 const NAME_LABEL = "app.kubernetes.io/name";
+/** cert-manager sets this on the Secrets that it maintains, and would undo a write to them. */
+const CERT_MANAGER_ANNOTATION = "cert-manager.io/certificate-name";
 /** The ServiceAccount that owns the objects. Unlike a workload, it is never deleted to be restarted or replaced. */
 const OWNER = "bulrush-typha";
 
@@ -142,7 +144,8 @@ export async function generateSecrets(io: CommandIo, options: SecretOptions): Pr
     if (!isUsable && foreign.length > 0)
       throw inputError(
         `Cannot replace ${foreign.map((name) => store.describe(name)).join(", ")}, which Bulrush did not create. ` +
-          `To use your own, ${group.howToProvide}. Otherwise delete them.`,
+          `To use your own, ${group.howToProvide}. Otherwise delete them, after any Certificates that cert-manager issues them for: ` +
+          "see docs/how-to/rotate-certificates.md#change-the-source",
       );
     const wanted = isUsable ? existing : await group.generate(nowMs);
     for (const [i, name] of group.names.entries()) {
@@ -223,7 +226,7 @@ class Store {
     return `${isConfigMap(name) ? "ConfigMap" : "Secret"} ${this.#namespace}/${name}`;
   }
 
-  /** `isOwn` is true if the chart or its hook created the object. */
+  /** `isOwn` is true if the chart or its hook created the object, and cert-manager has not taken it over. */
   async read(name: string): Promise<{ readonly files: Files; readonly isOwn: boolean } | undefined> {
     const id = { namespace: this.#namespace, name };
     const object = await requestIfFound<{ metadata?: V1ObjectMeta; data?: Files }>(
@@ -234,7 +237,7 @@ class Store {
     const { data = {}, metadata } = object;
     return {
       files: isConfigMap(name) ? data : mapValues(data, atob),
-      isOwn: metadata?.labels?.[NAME_LABEL] === "bulrush",
+      isOwn: metadata?.labels?.[NAME_LABEL] === "bulrush" && !metadata.annotations?.[CERT_MANAGER_ANNOTATION],
     };
   }
 

@@ -73,18 +73,20 @@ spec:
         {{- if $hasWebhook }}
         {{- include "bulrush.webhookVolume" "typha-webhook" | nindent 8 }}
         {{- end }}
-{{- if and $typha.podDisruptionBudget.enabled (or $scalesItself (ge (int $replicas) 3)) }}
+{{- $hasOneNode := eq (include "bulrush.nodeCount" .) "1" }}
+{{- $hasOneReplica := or $hasOneNode (eq $replicas "1") }}
+{{- if and $typha.podDisruptionBudget.enabled (or $scalesItself (not $hasOneReplica)) }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   {{- include "bulrush.metadata" (list . "calico-typha") | nindent 2 }}
 spec:
-  {{- if $scalesItself }}
-  # Typha removes a replica that no node can run, so this blocks no drain.
+  {{- if $hasOneNode }}
+  # This lets the only node be drained, and still paces evictions if the cluster grows before the next upgrade.
   maxUnavailable: 1
   {{- else }}
-  # With maxUnavailable, one replica left Pending after the cluster shrinks would block every drain.
+  # Typha removes a replica that no node can run, which would renew a budget of maxUnavailable after each eviction.
   minAvailable: 1
   {{- end }}
   unhealthyPodEvictionPolicy: AlwaysAllow
