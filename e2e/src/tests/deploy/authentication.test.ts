@@ -164,7 +164,7 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
     assert.equal(await connect("elm", elm), "accepted");
     assert.match(await connect("oak", elm), /hostname must be elm/);
     assert.match(await connect("elm", undefined), /set TyphaTokenFile/);
-    assert.match(await connect("elm", "garbage"), /Failed to verify/);
+    assert.match(await connect("elm", "garbage"), /The token is invalid/);
     assert.match(await connect("elm", expire(elm)), /"exp"/);
     assert.match(await connect("elm", await token("bulrush-agent", "other")), /"aud"/);
     assert.match(await connect("elm", await token("bulrush-agent", "bulrush-typha", false)), /names no node/);
