@@ -52,7 +52,7 @@ for (const [used, unused] of [
     }
 
     async function status(): Promise<string> {
-      const { out, err } = await runCli(["status", "--admin", `127.0.0.1:${typha.adminPort}`]);
+      const { out, err } = await runCli(["status", "--admin", `http://127.0.0.1:${typha.adminPort}`]);
       return out + err;
     }
 

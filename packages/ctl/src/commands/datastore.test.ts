@@ -167,7 +167,7 @@ const failures: readonly [title: string, argv: string[], code: number, err: RegE
   ["delete of a missing resource", ["delete", "tier", "x"], 1, /^error: tiers\/x: Tier x does not exist\n$/],
   ["delete without names", ["delete", "tier"], 2, /names/],
   ["delete of a built-in tier", ["delete", "tier", "default"], 1, /is built in.*; --force/],
-  ["delete of ClusterInformation", ["delete", "clusterinfo", "default"], 1, /Agents cannot start/],
+  ["delete of ClusterInformation", ["delete", "clusterinfo", "default"], 1, /agents apply no changes/],
   ["apply without a path", ["apply"], 2, /'-f, --file <PATH>' not specified/],
 ];
 for (const [title, argv, code, err] of failures) {
@@ -235,7 +235,7 @@ test("delete removes by name and by manifest, policies before their tier", async
   const store = new Store({ "t.json": tier("t"), "web.json": policyText, "other.json": tier("other") });
   const rejected = await store.run(["delete", "tier", "t"]);
   assert.deepEqual([rejected.code, rejected.out], [1, ""]);
-  assert.match(rejected.err, /tiers\/t: The tier still has 1 policy; --force/);
+  assert.match(rejected.err, /tiers\/t: Tier t still has 1 policy.*; --force/);
   const { code, out } = await store.run(["delete", "-f", "-"], `${tier("t")}\n---\n${policyText}`);
   assert.deepEqual([code, out], [0, "networkpolicies/shop/web deleted\ntiers/t deleted\n"]);
   assert.deepEqual(readdirSync(store.directory), ["other.json"]);
