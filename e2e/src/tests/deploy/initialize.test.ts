@@ -109,11 +109,9 @@ describe("initialize hook", { skip: skipWithoutKube() }, () => {
         "stagednetworkpolicies",
         "stagedglobalnetworkpolicies",
       ]) {
-        const { status } = await kube.admin.request(
-          "GET",
-          `/apis/${CALICO_V3}/${plural}?fieldSelector=spec.tier=default`,
-        );
-        assert.equal(status, IS_OLDEST_PLATFORM ? 400 : 200, plural);
+        const list = () => kube.admin.request("GET", `/apis/${CALICO_V3}/${plural}?fieldSelector=spec.tier=default`);
+        await waitFor(`the watch cache of ${plural} has started`, async () => (await list()).status !== 429);
+        assert.equal((await list()).status, IS_OLDEST_PLATFORM ? 400 : 200, plural);
       }
     });
 

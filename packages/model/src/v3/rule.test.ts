@@ -55,7 +55,7 @@ describeCases("actions and protocols", [
   ingress({ ipVersion: 4 }),
   ingress({ ipVersion: 5 }, "ipVersion"),
   ...["TCP", "udp", "ICMP", "ICMPv6", "SCTP", "UDPLite", 1, 255].map((protocol) => ingress({ protocol })),
-  ...["TPC", 0, 256, "6", true].map((protocol) => ingress({ protocol }, "protocol")),
+  ...["TPC", 0, 256, "256", true].map((protocol) => ingress({ protocol }, "protocol")),
   ingress({ notProtocol: "XYZ" }, "notProtocol"),
   ingress({ sorce: {} }, "sorce"),
   [buildResource("NetworkPolicy", { ingress: [null] }), "spec.ingress[0]"],
