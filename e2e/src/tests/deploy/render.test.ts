@@ -376,11 +376,14 @@ test("the manager's storage decides its volume, its update strategy and its reso
   }
 });
 
-test("both webhooks fail open, and only the manager's sees deletions", async () => {
+test("both webhooks fail open, and only the manager's sees deletions of policies", async () => {
   const objects = await render();
   for (const verb of ["validate", "advise"]) {
-    const { failurePolicy, rules } = webhookOf(objects, verb);
-    assert.deepEqual([failurePolicy, JSON.stringify(rules).includes("DELETE")], ["Ignore", verb === "advise"]);
+    const { failurePolicy, rules = [] } = webhookOf(objects, verb);
+    const deleted = rules.flatMap(({ operations, resources }) => (operations?.includes("DELETE") ? resources : []));
+    assert.equal(failurePolicy, "Ignore");
+    if (verb === "validate") assert.deepEqual(deleted, ["clusterinformations", "tiers"]);
+    else assert.ok(deleted.includes("networkpolicies"));
   }
 });
 

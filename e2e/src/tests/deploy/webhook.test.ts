@@ -32,7 +32,10 @@ function isCovered({ rules = [] }: V1ValidatingWebhook, apiVersion: string, plur
   const [version = "", group = ""] = apiVersion.split("/").reverse();
   return rules.some(
     (rule) =>
-      rule.apiGroups?.includes(group) && rule.apiVersions?.includes(version) && rule.resources?.includes(plural),
+      rule.operations?.includes("UPDATE") &&
+      rule.apiGroups?.includes(group) &&
+      rule.apiVersions?.includes(version) &&
+      rule.resources?.includes(plural),
   );
 }
 
