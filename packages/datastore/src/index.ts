@@ -43,4 +43,4 @@ export {
 export { removeStartupTaint } from "./drivers/kubernetes/startup-taint.ts";
 export { openPodAddressWriter, type PodAddressWriter } from "./drivers/kubernetes/pod-address-writer.ts";
 export { FELIX_SYNCER_KINDS } from "./syncer/syncer-kinds.ts";
-export { adoptNets, type Managed } from "./drivers/kubernetes/writer/field-owners.ts";
+export { adoptNets, type Managed, ownsAtomicNets } from "./drivers/kubernetes/writer/field-owners.ts";

@@ -67,6 +67,12 @@ export class KubeClient {
     return this.#send("Patch", object, { method: "PATCH", subresource: "status", headers, body, signal });
   }
 
+  /** `body` is a JSON merge patch. */
+  patch(object: ObjectReference, body: object, signal: AbortSignal): Promise<unknown> {
+    const headers = { "content-type": "application/merge-patch+json" };
+    return this.#send("Patch", object, { method: "PATCH", headers, body, signal });
+  }
+
   /** `body` is a meta/v1 `DeleteOptions`. */
   delete(object: ObjectReference, body: object, signal: AbortSignal): Promise<unknown> {
     return this.#send("Delete", object, { method: "DELETE", body, signal });

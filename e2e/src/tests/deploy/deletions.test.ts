@@ -114,6 +114,34 @@ for (const [used, unused] of [
       await repair();
     });
 
+    test("--force deletes an invalid tier, and leaves no annotation if the user may not delete", async () => {
+      const role = ["clusterrole", "editor", "--verb=get,list,patch", `--resource=tiers.${groupOf(used)}`];
+      await kubectl("create", ...role);
+      await kubectl("create", "serviceaccount", "editor");
+      await kubectl(
+        "create",
+        "clusterrolebinding",
+        "editor",
+        "--clusterrole=editor",
+        "--serviceaccount=default:editor",
+      );
+      const KUBECONFIG = kube.kubeconfigFor("editor", await kube.admin.createToken("default", "editor"));
+      await typha.until("only the deletion is forbidden", async () => {
+        const { err } = await runCli(["delete", "tier", "security", "--force"], "", {
+          KUBECONFIG,
+          CALICO_API_GROUP: used,
+        });
+        assert.match(err, /cannot delete/);
+      });
+      await assert.rejects(kubectl("delete", idOf("Tier", "security")), REFUSAL);
+
+      // The webhook does not check Calico's components.
+      const calico = ["--as=system:serviceaccount:kube-system:calico-node", "--as-group=system:masters"];
+      await kubectl("patch", idOf("Tier", "security"), "--type=merge", '--patch={"spec":{"typo":1}}', ...calico);
+      await ctl(["delete", "tier", "security", "--force"]);
+      await repair();
+    });
+
     test("a tier can be deleted after its policies", async () => {
       await kubectl("delete", idOf(policy.kind, "security.deny"));
       await typha.until("the tier is deleted", () => kubectl("delete", idOf("Tier", "security")));

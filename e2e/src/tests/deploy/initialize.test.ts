@@ -86,6 +86,14 @@ describe("initialize hook", { skip: skipWithoutKube() }, () => {
       await waitFor("a duplicate is accepted", async () => (await applySet("twice", "flux", [A, A, B])).status < 300);
       await applySet("feed", "flux", [A, B]);
 
+      const many = Array.from({ length: 44_000 }, (_, i) => `10.100.${i >> 8}.${i & 255}/32`);
+      assert.equal((await applySet("large", "flux", many)).status, 201);
+      await assert.rejects(
+        initialize(kube),
+        /Too large for server-side apply after this upgrade: NetworkSet default\/large/,
+      );
+      assert.equal((await applySet("large", "flux", many.slice(0, 10))).status, 200);
+
       assert.doesNotMatch(await initialize(kube), /Cannot record/);
       assert.deepEqual(await netsOf("twice"), [A, A, B]);
       for (const name of ["feed", "twice"]) {

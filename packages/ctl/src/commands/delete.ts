@@ -53,9 +53,9 @@ async function deleteResource(
 ): Promise<"deleted" | "absent"> {
   const isGuarded = id.apiVersion === CALICO_V3 && (id.kind === "Tier" || id.kind === "ClusterInformation");
   if (isGuarded && !args.has("force")) await refuseRisk(writer, id, signal);
-  else if (isGuarded && writer.type === "kubernetes") await allowDeletion(writer, id, signal);
   try {
-    await writer.delete(id, undefined, signal);
+    if (isGuarded && args.has("force")) await forceDeletion(writer, id, signal);
+    else await writer.delete(id, undefined, signal);
     return "deleted";
   } catch (error) {
     if (datastoreCodeOf(error) === "DATASTORE_NOT_FOUND" && args.has("ignore-not-found")) return "absent";
@@ -74,16 +74,19 @@ async function refuseRisk(writer: DatastoreWriter, id: ResourceId, signal: Abort
   if (risk !== undefined) throw inputError(`${risk}; --force deletes it anyway`);
 }
 
-/** Sets the annotation with which Typha's webhook admits the deletion. */
-async function allowDeletion(writer: DatastoreWriter, id: ResourceId, signal: AbortSignal): Promise<void> {
-  const stored = await writer.get(id, signal);
-  if (stored === undefined) return;
-  const { resource, revision } = stored;
-  const annotations = { ...resource.metadata.annotations, [FORCE_DELETE_ANNOTATION]: "true" };
+/** Deletes an object that Typha's webhook protects. If that fails, the object is protected again. */
+async function forceDeletion(writer: DatastoreWriter, id: ResourceId, signal: AbortSignal): Promise<void> {
   try {
-    await writer.update({ ...resource, metadata: { ...resource.metadata, annotations } }, revision, signal);
+    await writer.annotate?.(id, FORCE_DELETE_ANNOTATION, "true", signal);
   } catch (error) {
-    // The user may be allowed only to delete. If the webhook then refuses, its message names the annotation.
+    // A user who may not patch can still delete an empty tier. Any refusal by the webhook names the annotation.
     if (datastoreCodeOf(error) !== "DATASTORE_UNAUTHORIZED") throw error;
+    return writer.delete(id, undefined, signal);
+  }
+  try {
+    await writer.delete(id, undefined, signal);
+  } catch (error) {
+    await writer.annotate?.(id, FORCE_DELETE_ANNOTATION, null, signal);
+    throw error;
   }
 }

@@ -61,7 +61,7 @@ export function visibleDriver(
 async function visiblePage(kind: DatastoreKind, listVisible: ListVisible): Promise<ListPage> {
   const types = KINDS.filter((type) => type.listedAs === kind && !isDerived(type));
   const stored = (await Promise.all(types.map(listVisible))).flat();
-  // Every cluster has the built-in tiers, and no policy applies without its tier.
+  // Every cluster has the built-in tiers, and a policy is evaluated last without its tier.
   const items = [...stored, ...builtInResources(stored)].flatMap((resource) => {
     const item = toItem(resource);
     return item?.kind === kind ? { ...item, revision: REVISION } : [];

@@ -14,7 +14,7 @@ import { reportWarnings } from "../cli/report.ts";
 import { inputError } from "../errors.ts";
 import { kubernetesSettings, openKube, request } from "../cluster/connection.ts";
 import { connect, FIELD_MANAGER, requestIfFound, waitFor } from "./kubernetes.ts";
-import { migrateNetworkSets } from "./migrate-network-sets.ts";
+import { checkNetworkSets, migrateNetworkSets } from "./migrate-network-sets.ts";
 
 // Write CRDs through the Kubernetes client's untyped API. Its typed API drops `enum`, `default` and `x-kubernetes-*`
 // from plain JSON.
@@ -42,6 +42,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
   const { minor } = await request("get the Kubernetes version", kube.makeApiClient(VersionApi).getCode());
   const lacksAddressRules = Number.parseInt(minor, 10) < 31;
   const applied: AppliedKind[] = [];
+  const upgradedSets: string[] = [];
   for (const definition of customResourceDefinitions().filter(({ apiVersion }) => apiVersion !== unused)) {
     const { group } = parseApiVersion(definition.apiVersion);
     const name = `${definition.plural}.${group}`;
@@ -57,6 +58,10 @@ export async function installCrds(io: CommandIo): Promise<void> {
         );
       continue;
     }
+    if (existing !== undefined && definition.apiVersion === CALICO_V3 && definition.plural.endsWith("networksets")) {
+      await checkNetworkSets(api, definition.plural);
+      upgradedSets.push(definition.plural);
+    }
     const body = lacksAddressRules ? withoutAddressRules(definition.manifest) : definition.manifest;
     const patch = { ...CRDS, name, body, fieldManager: FIELD_MANAGER };
     const serverSideApply = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
@@ -66,13 +71,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
   }
 
   await waitUntilServed(api, applied, io);
-  const sets = applied.filter(({ apiVersion, plural }) => apiVersion === CALICO_V3 && plural.endsWith("networksets"));
-  if (sets.length > 0)
-    await migrateNetworkSets(
-      api,
-      sets.map(({ plural }) => plural),
-      io,
-    );
+  if (upgradedSets.length > 0) await migrateNetworkSets(api, upgradedSets, io);
 }
 
 /** Polls API discovery until it lists every kind. Throws CTL_INPUT on timeout. */

@@ -75,6 +75,8 @@ export interface DatastoreWriter {
     options: { readonly force: boolean; readonly isDryRun: boolean },
     signal: AbortSignal,
   ): Promise<StoredResource>;
+  /** On Kubernetes, sets one annotation of the stored object, or removes it if `value` is null. Nothing else changes. */
+  annotate?(id: ResourceId, key: string, value: string | null, signal: AbortSignal): Promise<void>;
   /** Deletes a resource. If `revision` is set, it must be the current revision. */
   delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void>;
   /**

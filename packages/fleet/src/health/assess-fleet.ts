@@ -216,7 +216,7 @@ function missingObjects(states: readonly PeerState[], scope: HealthScope): Fleet
     }
     const remedy = Object.hasOwn(BUILT_IN_TIERS, name)
       ? initialize
-      : "Create the tier, or move its policies to another";
+      : `Create the tier, or move its policies. To find them, run kubectl get gnp,cnetpol -A --field-selector spec.tier=${name}`;
     if (policies === 0) return warning("TierMissing", subject, `The built-in ${subject} does not exist`, remedy);
     const members = policies === 1 ? "its policy is" : `its ${policies} policies are`;
     const message = `${subject} does not exist, so ${members} evaluated last, after the Allow rules of other tiers`;

@@ -147,18 +147,21 @@ export function takeOver(object: Managed, paths: readonly Path[]): Owner[] | und
 }
 
 /**
- * Returns managed fields in which the tools that applied `nets` while it was an atomic list own its entries, or undefined
+ * Returns managed fields in which the tools that wrote `nets` while it was an atomic list own its entries, or undefined
  * if there is nothing to change. Now that it is a set, an entry without an owner would outlive its removal from a manifest.
  */
 export function adoptNets(object: Managed): Owner[] | undefined {
   const orphans = unownedNets(object);
-  const isFormerOwner = ({ operation, fieldsV1 }: Owner): boolean =>
-    operation === "Apply" && sameValue(fieldsAt(fieldsV1, NETS), {});
   const owners = object.metadata.managedFields ?? [];
-  if (orphans === undefined || !owners.some(isFormerOwner)) return undefined;
+  if (orphans === undefined || !owners.some(ownsAtomicNets)) return undefined;
   return owners.map((owner) =>
-    isFormerOwner(owner) ? { ...owner, fieldsV1: withSubtree(owner.fieldsV1, NETS, orphans) } : owner,
+    ownsAtomicNets(owner) ? { ...owner, fieldsV1: withSubtree(owner.fieldsV1, NETS, orphans) } : owner,
   );
+}
+
+/** The owner of an atomic list has no fields below it. */
+export function ownsAtomicNets({ fieldsV1 }: Owner): boolean {
+  return sameValue(fieldsAt(fieldsV1, NETS), {});
 }
 
 /** Returns the entries of a v3 network set's `nets` that no tool owns, or undefined if there is none. */

@@ -199,6 +199,14 @@ export class KubernetesWriter implements DatastoreWriter {
     return this.#writeStatus(id, target, name, resource, written, signal);
   }
 
+  async annotate(id: ResourceId, key: string, value: string | null, signal: AbortSignal): Promise<void> {
+    const target = await this.#targetOf(id, signal);
+    const found = await this.#find(target, id, signal);
+    if (found === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", "does not exist");
+    const body = { metadata: { annotations: { [key]: value } } };
+    await this.#client.patch(referenceTo(target, id, found.name), body, signal).catch(throwAsDatastoreError);
+  }
+
   async delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void> {
     if (isCalicoNode(id)) throw notSupported(id, "deleted");
     const target = await this.#targetOf(id, signal);
