@@ -89,8 +89,8 @@ export function dialingAgents(
 
   for (const agent of [agents.http, agents.https])
     agent.createConnection = (request: ClientRequestArgs, done): undefined => {
-      const callback = done as (error: unknown, socket?: Duplex) => void;
-      open(request, agent === agents.https).then((socket) => callback(null, socket), callback);
+      const deliver = done as (error: unknown, socket?: Duplex) => void;
+      open(request, agent === agents.https).then((socket) => deliver(null, socket), deliver);
     };
   return agents;
 }

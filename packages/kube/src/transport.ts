@@ -184,7 +184,7 @@ export class KubeTransport {
     const credentials = await this.#credentials.current();
     if (credentials.server.startsWith("http:")) return credentials;
     const { ca, cert, key, agent, rejectUnauthorized } = credentials;
-    const material = [ca, cert, key].join("\0");
+    const material = ([ca, cert, key] as (string | Buffer | undefined)[]).join("\0");
     if (this.#tls?.material !== material) this.#tls = { material, context: createTlsContext({ ca, cert, key }) };
     const secureContext = this.#tls.context;
     // As in client-go, an HTTPS proxy is verified in the same way as the server. This is an option of hpagent.

@@ -245,6 +245,7 @@ function flowOf({ destination, destinationPort, icmp, protocol, source, sourcePo
   return { family: familyOf(source), protocol, original, reply, status: 0, mark: 0, zone: 0 };
 }
 
-function withoutPorts({ sourcePort: _, destinationPort: __, ...rest }: DroppedPacket): DroppedPacket {
+function withoutPorts(packet: DroppedPacket): DroppedPacket {
+  const { sourcePort: _, destinationPort: __, ...rest } = packet;
   return rest;
 }
