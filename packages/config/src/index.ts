@@ -18,7 +18,20 @@ export type { FailsafePort } from "./felix/types.ts";
 export { changedSettings, loadConfig, type LoadedConfig, requestsUnsupported } from "./load.ts";
 export type { ReloadClass, SettingsTable, ValuesOf } from "./setting.ts";
 export type { ConfigLayer, ConfigOrigin, ConfigSources } from "./sources.ts";
-export { authority, bool, existingFile, host, int, listOf, oneOf, port, refine, seconds, text } from "./types.ts";
+export {
+  authorities,
+  authority,
+  bool,
+  existingFile,
+  host,
+  int,
+  listOf,
+  oneOf,
+  port,
+  refine,
+  seconds,
+  text,
+} from "./types.ts";
 /** @public Exported because the inferred types of other packages' settings tables refer to these types. */
 export type { Setting, SettingType } from "./setting.ts";
 export { routingPorts } from "./felix/routing-ports.ts";

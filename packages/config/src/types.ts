@@ -121,6 +121,12 @@ export function authority({ ipv6 = false } = {}): SettingType<string> {
   return refine(syntax, (value) => Number(value.split(":").at(-1)) <= 65_535, "has a port above 65535");
 }
 
+/** Returns the setting type of one or more `host:port` entries. The value is their text, joined by commas. */
+export function authorities(): SettingType<string> {
+  const list = listOf(authority({ ipv6: true }));
+  return { ...text(list.label), parse: (input, context) => list.parse(input, context).join(",") };
+}
+
 /** Returns the setting type of a listen address. An empty value means all addresses. */
 export function host(): SettingType<string> {
   return matching("host name or address", /^[a-zA-Z0-9:._+-]{1,64}$/);

@@ -2,6 +2,7 @@ export { bgpReports } from "./health/assess-bgp.ts";
 export {
   ANY_NAMESPACE,
   assessFleet,
+  certificateProblems,
   unconfirmedChanges,
   type ClusterFacts,
   type FleetFacts,
@@ -10,12 +11,14 @@ export {
   isEnforcingAgent,
   omittedProblems,
 } from "./health/assess-fleet.ts";
+export { type Diagnosis, diagnose, type Finding, isOutage, outageEffect } from "./health/diagnose.ts";
 export { type PolicyStatus, RolloutAssessment } from "./health/assess-rollout.ts";
-export { connectionLimit, limitOf, toleratedDifference } from "./limits/connection-limit.ts";
+export { canMoveTo, connectionLimit, limitOf, toleratedDifference } from "./limits/connection-limit.ts";
+export { explainFailover, explainLimit, explainMoves } from "./limits/explain-limit.ts";
 export { type FleetLimits, fleetLimits } from "./limits/fleet-limits.ts";
 export { error as errorProblem } from "./health/fleet-problem.ts";
 export { isolationSummary, mostOpenFirst } from "./health/isolation.ts";
-export { type ForecastInputs, forecastLimit, forecastMoves } from "./limits/limit-forecast.ts";
+export { type ForecastInputs, forecastLimit, forecastMoves, rejectedWithoutOne } from "./limits/limit-forecast.ts";
 export {
   DEFAULT_LIMITS,
   impossibleBounds,

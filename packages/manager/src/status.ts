@@ -1,4 +1,5 @@
-import { randomUUID } from "node:crypto";
+import { randomUUID, X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import type { FleetProblem, ManagerStatus } from "@bulrush/proto/admin";
 import { programVersion } from "@bulrush/runtime";
@@ -30,6 +31,16 @@ function taskFailing(task: string, cause: string | undefined): FleetProblem[] {
   const message = `The manager cannot ${task}: ${cause}`;
   const remedy = "Read the manager's log. Check its RBAC, and that the API server can reach Typha's webhook port";
   return [{ severity: "error", kind: "ManagerTaskFailing", subject: "manager", message, remedy }];
+}
+
+/** Returns the certificate in a file, or undefined if there is none. The server reports a file that it cannot load. */
+function readCertificate(file: string): ManagerStatus["certificate"] {
+  try {
+    const { subject = "", validToDate } = new X509Certificate(readFileSync(file));
+    return { role: "server", subject: subject.replaceAll("\n", ", "), notAfter: validToDate.toISOString() };
+  } catch {
+    return undefined;
+  }
 }
 
 /**
@@ -90,6 +101,8 @@ export function trackStatus(
       ...warnings,
     ];
     const storage = config.DatabaseURL === "" ? "SQLite" : "PostgreSQL";
-    return { name, version, storage, hasTypha, epoch, sequence: state.sequence, keys: state.size, problems };
+    const certificate = readCertificate(config.ServerCertFile);
+    const { sequence, size: keys } = state;
+    return { name, version, storage, hasTypha, epoch, sequence, keys, ...(certificate && { certificate }), problems };
   };
 }

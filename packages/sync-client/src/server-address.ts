@@ -24,6 +24,11 @@ export function parseServerAddress(text: string): ServerAddress {
   return { host, port };
 }
 
+/** Parses one or more addresses that are separated by commas. Throws SYNC_CLIENT_BAD_ADDRESS. */
+export function parseServerAddresses(text: string): ServerAddress[] {
+  return text.split(",").map((part) => parseServerAddress(part.trim()));
+}
+
 /** Formats an address as `host:port`, with IPv6 in brackets. The result also serves as the server's map key. */
 export function formatServerAddress({ host, port }: ServerAddress): string {
   return joinHostPort(host, port);

@@ -102,11 +102,12 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   async function shutDown(): Promise<void> {
     stopping.abort(new Error("Typha is stopping"));
     health.report();
-    listener.close();
     const drained = parts.server.drain();
     if (config.ConnectionRebalancingMode === "kubernetes")
       await drainToReplicas(drained, { clock: deps.clock, logger: deps.logger, service: parts.service });
     else await drained;
+    // Until now, the other replicas have read this one's clients through the port. The server rejects new clients itself.
+    listener.close();
     parts.server.close();
     history.stop();
     balancer?.stop();
@@ -225,8 +226,10 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     isUninitialized: () => pipelines.some(({ lacksReadyFlag }) => lacksReadyFlag),
     onProblemChanged: () => health.report(),
     onOpen(driver) {
+      const countsHostEndpoints = driver.type !== "kubernetes";
       const consumers = pipelines.map(({ consumer }) => {
-        if (consumer.type === "felix") return { ...consumer, callbacks: bgp.wrap(nodes.wrap(consumer.callbacks)) };
+        if (consumer.type === "felix")
+          return { ...consumer, callbacks: bgp.wrap(nodes.wrap(consumer.callbacks, { countsHostEndpoints })) };
         return consumer.type === "bgp" ? { ...consumer, callbacks: bgp } : consumer;
       });
       const syncers = createSyncers(consumers, { driver, clock, budget: deps.budget });
@@ -269,10 +272,10 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   });
 
   function demand(): Demand | undefined {
-    if (nodes.count === undefined) return undefined;
+    if (nodes.nodeResources === undefined) return undefined;
     const { upper, connectionsPerNode } = limits.settings;
     const syncerTypes = balancer === undefined ? connectionsPerNode || 1 : balancer.knownSyncerTypes;
-    return { nodes: nodes.count, syncerTypes, upper, isCurrent: deps.health.summary().ready };
+    return { nodes: nodes.nodeResources, syncerTypes, upper, isCurrent: deps.health.summary().ready };
   }
   const target = deploymentTarget(
     (request) => auth.fetch(request),

@@ -52,6 +52,7 @@ export const managerStatus = v.object({
   epoch: doc(v.string(), "Random per process."),
   sequence: doc(count, "Increases with each change of the cluster's state."),
   keys: v.exactOptional(doc(count, "The size of that state, and so of a snapshot.")),
+  certificate: v.exactOptional(doc(certificate, "The certificate of the upload port. Absent without TLS.")),
   problems: doc(
     v.array(fleetProblem),
     "Only a failure to write policy status or to restore expired changes is an error.",
@@ -183,7 +184,7 @@ const replicaState = v.object({
 export const fleetState = v.object({
   replicas: v.array(replicaState),
   discoveryError: v.optional(doc(v.string(), "Why the list of replicas may be incomplete.")),
-  nodes: v.optional(doc(v.array(v.string()), "The Nodes that should run an agent. Absent until they have been read.")),
+  nodes: v.optional(doc(v.array(v.string()), "The nodes that should run an agent. Absent until they have been read.")),
   taintedNodes: v.optional(doc(v.array(v.string()), "The Nodes that have the startup taint. Absent if none has.")),
 });
 export type FleetState = Infer<typeof fleetState>;

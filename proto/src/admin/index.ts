@@ -1,5 +1,4 @@
 export { ROUTES, TENANT_PREFIX } from "./routes.ts";
-export { forecastQuery } from "./schemas.ts";
 export type {
   BalanceView,
   CachesView,
@@ -9,6 +8,7 @@ export type {
   ComparedKV,
   CompareRequest,
   CompareResponse,
+  ReplicaCompareRequest,
   ConnectionLimit,
   LimitForecast,
   LimitSettings,

@@ -18,6 +18,7 @@ import {
   compareResponse,
   forecast,
   forecastQuery,
+  replicaCompareRequest,
   serverLoad,
   status,
 } from "./schemas.ts";
@@ -25,6 +26,8 @@ import {
 const error = (description: string) => doc(v.object({ error: v.string() }), description);
 /** The maximum size of a flow query, which fits 1,000 namespaces. */
 const MAX_QUERY_BYTES = 100_000;
+/** A comparison is parsed in one step, and takes many times its size in memory. `bulrushctl wait` sends smaller ones. */
+const MAX_COMPARE_BYTES = 1024 * 1024;
 
 /** The path under which the upload port serves tenants the console and /api/v1/isolation. */
 export const TENANT_PREFIX = "/v1/tenant";
@@ -118,11 +121,23 @@ export const ROUTES = {
   compare: {
     method: "POST",
     url: "/api/v1/compare",
+    bodyLimit: MAX_COMPARE_BYTES,
     schema: {
       tags: ["admin"],
       summary: "Compare expected KVs with a cache",
       body: compareRequest,
       response: { 200: compareResponse, 400: error("Invalid body."), 404: error("Unknown syncer type.") },
+    },
+  },
+  fleetCompare: {
+    method: "POST",
+    url: "/api/v1/fleet/compare",
+    bodyLimit: MAX_COMPARE_BYTES,
+    schema: {
+      tags: ["admin"],
+      summary: "Compare expected KVs with the cache of another replica",
+      body: replicaCompareRequest,
+      response: { 200: compareResponse, 400: error("Invalid body."), 502: error("The replica did not compare them.") },
     },
   },
   openApi: adminView("/api/v1/openapi.json", "Get this document", v.unknown()),
@@ -157,6 +172,22 @@ export const ROUTES = {
       summary: "Get the status and clients of this replica",
       querystring: v.object({ brief: v.optional(doc(v.string(), "If set, the clients and objects are omitted.")) }),
       response: { 200: peerState, 403: error("The certificate is not a replica's.") },
+    },
+  },
+  peerCompare: {
+    method: "POST",
+    url: "/v1/compare",
+    bodyLimit: MAX_COMPARE_BYTES,
+    schema: {
+      tags: ["sync"],
+      summary: "Compare expected KVs with a cache, for another replica",
+      body: replicaCompareRequest,
+      response: {
+        200: compareResponse,
+        400: error("Invalid body."),
+        403: error("The certificate is not a replica's."),
+        404: error("Unknown process or syncer type."),
+      },
     },
   },
   tenantFlows: {

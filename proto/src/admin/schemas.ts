@@ -117,6 +117,7 @@ export const status = v.object({
   ready: v.boolean(),
   live: v.boolean(),
   health: doc(v.string(), "The table that /readiness returns."),
+  notReadyReason: v.exactOptional(doc(v.string(), "The first cause in that table. Absent while the replica is ready.")),
   connections: v.object({ open: count, streaming: count, limit: doc(count, "Further clients are rejected.") }),
   balance: doc(v.nullable(balance), "Null if rebalancing is disabled."),
   limits: doc(limits, "The settings that change without a restart."),
@@ -135,21 +136,14 @@ function queryInteger(min: number): v.GenericSchema<string, number> {
 export const forecastQuery = v.object({
   typhas: queryInteger(0),
   nodes: queryInteger(0),
-  lower: v.optional(queryInteger(1), "400"),
+  lower: v.optional(queryInteger(1), "1"),
   upper: v.optional(queryInteger(1), "10000"),
   syncerTypes: v.optional(queryInteger(1), "1"),
   connections: v.exactOptional(doc(queryInteger(0), "Actual connections. Defaults to syncerTypes times nodes.")),
 });
 
 const limitWarning = v.object({
-  code: v.picklist([
-    "never-balances",
-    "drops-healthy",
-    "drops-healthy-without-one",
-    "rejects",
-    "no-nodes",
-    "lower-above-upper",
-  ]),
+  code: v.picklist(["drops-healthy-without-one", "rejects", "lower-above-upper"]),
   message: v.string(),
 });
 export type LimitWarning = Infer<typeof limitWarning>;
@@ -177,6 +171,12 @@ export const compareRequest = v.object({
   kvs: v.pipe(v.array(comparedKV), v.maxLength(MAX_COMPARED)),
 });
 export type CompareRequest = Infer<typeof compareRequest>;
+
+export const replicaCompareRequest = v.object({
+  ...compareRequest.entries,
+  instance: doc(v.string(), "The replica's process, from /api/v1/fleet/state."),
+});
+export type ReplicaCompareRequest = Infer<typeof replicaCompareRequest>;
 
 export const compareResponse = v.object({
   epoch: v.string(),

@@ -3,13 +3,13 @@ import { readFile } from "node:fs/promises";
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import type { ConnectionOptions } from "node:tls";
-import { formatList, messageOf, readAtMost, truncate, withTimeout } from "@bulrush/base";
+import { formatList, messageOf, readAtMost, truncate, withTimeout, must } from "@bulrush/base";
 import { explainCertificateError } from "@bulrush/base/tls";
 import type { NodeProblem } from "@bulrush/proto";
 import type { UploadReceipt } from "@bulrush/proto/flows";
 import {
   formatServerAddress,
-  parseServerAddress,
+  parseServerAddresses,
   type ServerAddress,
   type TLSMaterial,
   tlsOptions,
@@ -123,7 +123,7 @@ export class ManagerClient {
   #discover(): Discovery {
     const { config, env } = this.#options;
     const { ManagerAddr, ManagerK8sServiceName: service, TyphaAddr } = config;
-    const host = TyphaAddr === "" ? "localhost" : parseServerAddress(TyphaAddr).host;
+    const host = TyphaAddr === "" ? "localhost" : must(parseServerAddresses(TyphaAddr)[0], "an address").host;
     const address = ManagerAddr || (service === "" ? formatServerAddress({ host, port: UPLOAD_PORT }) : "");
 
     const settings = { ...config, TyphaAddr: address, TyphaK8sServiceName: service };

@@ -15,7 +15,7 @@ import {
 } from "@bulrush/dataplane";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { Logger } from "@bulrush/runtime";
-import { parseServerAddress, type ServerAddress } from "@bulrush/sync-client";
+import { parseServerAddresses, type ServerAddress } from "@bulrush/sync-client";
 import * as v from "valibot";
 import { SerialQueue } from "../serial-queue.ts";
 import { jsonFileWriter, readJsonFile } from "../state/json-file.ts";
@@ -88,7 +88,8 @@ export class ControlPath {
       options.logger.warn("Failed to save the addresses of the agent's servers", { error }),
     );
     // Typha's client resolves its name before it has anything to register.
-    if (TyphaAddr !== "" && isIP(parseServerAddress(TyphaAddr).host) === 0) void this.#registerResolvers();
+    const typhas = TyphaAddr === "" ? [] : parseServerAddresses(TyphaAddr);
+    if (typhas.some(({ host }) => isIP(host) === 0)) void this.#registerResolvers();
   }
 
   /** Sends the control addresses to a new dataplane, now and whenever they change. */

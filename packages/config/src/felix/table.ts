@@ -1,7 +1,19 @@
 import * as felix from "./types.ts";
 import { commonSettings } from "../common-settings.ts";
 import { type Setting, settings, type SettingsTable, type ValuesOf } from "../setting.ts";
-import { authority, bool, existingFile, int, listOf, oneOf, optional, orNone, seconds, text } from "../types.ts";
+import {
+  authorities,
+  authority,
+  bool,
+  existingFile,
+  int,
+  listOf,
+  oneOf,
+  optional,
+  orNone,
+  seconds,
+  text,
+} from "../types.ts";
 import { CONTROL_PLANE_PORTS } from "./standalone.ts";
 import { UNSUPPORTED } from "./unsupported.ts";
 
@@ -18,8 +30,8 @@ const STARTUP = settings(
       doc: "Run beside another policy agent, write nothing but the flow spool, and report the connections that would be denied. See [Shadow mode](../how-to/shadow-mode.md).",
     },
     TyphaAddr: {
-      type: authority({ ipv6: true }),
-      doc: "Address of Typha; a name may resolve to several. Without this or `TyphaK8sServiceName`, the agent reads the datastore directly.",
+      type: authorities(),
+      doc: "Addresses of Typha's replicas. A name stands for all of its addresses. Without this or `TyphaK8sServiceName`, the agent reads the datastore directly.",
     },
     TyphaK8sNamespace: { type: text(), default: "kube-system", doc: "Namespace of Typha's Service." },
     TyphaK8sServiceName: { type: text(), doc: "Name of Typha's Service. The agent watches its ready endpoints." },
@@ -43,7 +55,7 @@ const STARTUP = settings(
     ManagerAddr: {
       type: authority({ ipv6: true }),
       critical: false,
-      doc: "Address to which [flows are uploaded](../design/flows.md#upload), with the TLS settings of Typha. Without this or `ManagerK8sServiceName`, it is port 5474 of the host in `TyphaAddr`, or else of localhost.",
+      doc: "Address to which [flows are uploaded](../design/flows.md#upload), with the TLS settings of Typha. Without this or `ManagerK8sServiceName`, it is port 5474 of the first host in `TyphaAddr`, or else of localhost.",
     },
     ManagerK8sServiceName: {
       type: text(),

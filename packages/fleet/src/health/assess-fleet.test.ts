@@ -399,3 +399,36 @@ test("a missing ClusterInformation or tier is listed once, before the problems t
   assert.deepEqual(summary(), ["error ClusterInformation default", "error Tier security", ...rest]);
   assert.deepEqual(summary(INSTALLATION), ["error ClusterInformation default", ...rest, "warning Tier security"]);
 });
+
+/** Returns a replica with changes to its status. */
+function withStatus(changes: Partial<ReplicaReport["status"]>, report: Partial<ReplicaReport> = {}): Replica {
+  const status = { ...(replica({}).value as PeerState).report.status, ...changes };
+  return replica({}, { status, ...report });
+}
+
+const kindsOf = (replicas: FleetFacts["replicas"], scope?: HealthScope): string[] =>
+  assess(replicas, {}, scope).problems.map(({ severity, kind }) => `${severity} ${kind}`);
+
+test("a draining replica is healthy only while another is ready", () => {
+  const draining = withStatus({ state: "draining", ready: false });
+  assert.deepEqual(kindsOf([OK, draining]), []);
+  assert.equal(kindsOf([draining])[0], "error TyphaTerminating");
+});
+
+test("an agent that has just connected is expected while clients are moving, but not by helm test", () => {
+  const shedAt = (at: string): Replica =>
+    replica({}, { events: [{ at, kind: "shed", reason: "draining", message: "" }] });
+  const moved = serving(agent("a", { appliedSequence: null }));
+  assert.deepEqual(kindsOf([moved, shedAt(NOW)]), []);
+  assert.deepEqual(kindsOf([moved, shedAt(NOW)], { isInstallation: true }), ["error AgentStarting"]);
+  assert.deepEqual(kindsOf([moved, shedAt("2029-12-31T23:59:49.000Z")]), ["error AgentStarting"]);
+});
+
+test("being over the limit is a problem only while no client can move", () => {
+  const beside = (streams: number): Replica => {
+    const peers = [{ address: "u:1", streams, limit: 10, acceptsClients: true }];
+    return withStatus({ balance: { peers } as unknown as ReplicaReport["status"]["balance"] }, { streams: 15 });
+  };
+  assert.deepEqual(kindsOf([OK, beside(9)]), []);
+  assert.deepEqual(kindsOf([OK, beside(10)]), ["warning TyphaOverLimit"]);
+});

@@ -2,6 +2,7 @@
 import { compareStrings, formatList, pluralize, printable, pushAll } from "@bulrush/base";
 import { BUILT_IN_TIERS, describeChanges, objectName, STARTUP_TAINT } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO, NODE_REPORT_LIMITS, type NodeReport } from "@bulrush/proto";
+import { canMoveTo } from "../limits/connection-limit.ts";
 import { assessBgp } from "./assess-bgp.ts";
 import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport, ClientView } from "@bulrush/proto/admin";
 import { error, warning } from "./fleet-problem.ts";
@@ -20,11 +21,21 @@ export interface FleetFacts extends FleetState {
   readonly nowMs: number;
 }
 
-/** The installation's state in Kubernetes. Each `reason` has the form "pod NAME is not ready: CAUSE". */
+interface UnreadyPod {
+  readonly pod: string;
+  /** Has the form "pod NAME is not ready: CAUSE". */
+  readonly reason: string;
+  /** The next step, if the cause implies one. */
+  readonly remedy?: string | undefined;
+}
+
+/** The installation's state in Kubernetes. */
 export interface ClusterFacts {
   readonly namespace: string;
-  readonly unreadyTyphas: readonly { readonly pod: string; readonly reason: string; readonly hasCrashed: boolean }[];
-  readonly unreadyAgents: readonly { readonly pod: string; readonly reason: string; readonly node: string }[];
+  /** The number of Typha's pods that are ready. */
+  readonly readyTyphas?: number;
+  readonly unreadyTyphas: readonly (UnreadyPod & { readonly hasCrashed: boolean })[];
+  readonly unreadyAgents: readonly (UnreadyPod & { readonly node: string })[];
   /** Why some agents may not be up to date. */
   readonly pendingRollout?: string | undefined;
   /** The most nodes that the chart's resource requests cover. Undefined if the user has set them. */
@@ -60,8 +71,7 @@ const MAX_NAMES = 20;
 /** The requests have this much headroom, so an autoscaled cluster may exceed its size a little without a warning. */
 const SIZE_TOLERANCE = 1.2;
 const LAG_REMEDY = "Check the agent's log and CPU usage";
-const CAPACITY_REMEDY =
-  "Add replicas, or raise the limit with bulrushctl limits set. Run bulrushctl limits for the recommended values";
+const CAPACITY_REMEDY = "Run bulrushctl limits. Then raise the upper bound with bulrushctl limits set, or add replicas";
 const NO_CLUSTER: ClusterFacts = { namespace: "", unreadyTyphas: [], unreadyAgents: [] };
 
 /**
@@ -102,18 +112,23 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const rejected = rejectedHosts(states).filter(isSelected);
   const bgp = assessBgp(states, isComplete ? [...expected] : [], isSelected);
   const usage = usageOf(states, clients);
+  const hasReadyReplica = states.some(({ report }) => report.status.ready);
+  const certificates = states.flatMap(({ report }) => report.certificates);
+  // An agent that has just moved has acknowledged nothing on its new connection. A rollout has to wait for that anyway.
+  const expectsNewConnections = !scope.isInstallation && states.some(({ report }) => isMovingClients(report, nowMs));
   const all = [
     // These come first, because they cause other problems.
     ...missingObjects(states, scope),
     ...discoveryProblems(facts),
-    ...replicas.flatMap(replicaProblems),
+    ...replicas.flatMap((replica) => replicaProblems(replica, hasReadyReplica)),
     ...(rejected.length > 0 ? [clientsRejected(rejected)] : []),
-    ...certificateProblems(states, nowMs),
+    ...certificateProblems(certificates, nowMs),
     ...(nodes?.length === 0 && agents.length === 0 ? [noAgents(shadows.size > 0)] : []),
     ...(isComplete ? missingAgents(withoutAgent, unexpected, cluster) : unknownAgents(absent)),
     ...[...shadows].map((node) => shadowAgent(node, missing.has(node))),
     ...lagging.map(laggingAgent),
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
+    ...(expectsNewConnections ? [] : processes.flatMap(startingAgent)),
     ...processes.flatMap(agentProblems),
     ...uploadProblems(clients),
     ...tainted.flatMap((node) => keptTaint(node, byNode.get(node) ?? [], shadows.has(node))),
@@ -182,6 +197,11 @@ export function unlistedNamespaces(report: Pick<NodeReport, "rejected" | "omitte
   return listed.size >= NODE_REPORT_LIMITS.rejected ? [ANY_NAMESPACE] : [...listed];
 }
 
+/** Returns whether a replica has asked a client to leave so recently that the client may not have acknowledged since. */
+function isMovingClients({ events }: ReplicaReport, nowMs: number): boolean {
+  return events.some(({ kind, at }) => kind === "shed" && nowMs - Date.parse(at) <= MAX_UNAPPLIED_MS);
+}
+
 function latestOfEach(groups: ReadonlyMap<string, ClientView[]>): ClientView[] {
   return Array.from(groups.values(), (connections) => connections.reduce(latestReport));
 }
@@ -230,14 +250,19 @@ function missingObjects(states: readonly PeerState[], scope: HealthScope): Fleet
  * @problem DiscoveryFailed Typha cannot list its replicas. Remedy: Let it list EndpointSlices, or set `TYPHA_PEERS`.
  * @problem NodesUnknown Typha has not read the Nodes yet. Remedy: Check its access to the datastore.
  */
-function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): FleetProblem[] {
+function discoveryProblems({ replicas, discoveryError, nodes, cluster }: FleetFacts): FleetProblem[] {
   if (replicas.length === 0) {
-    const remedy = "Check that Typha is running and that you may reach it: see docs/reference/rbac.md#bulrushctl";
+    let remedy = "Check that Typha is running. On its host, run systemctl status bulrush-typha";
+    if (cluster?.readyTyphas === 0)
+      remedy = `Run kubectl -n ${cluster.namespace} describe deployment calico-typha, and check its replicas and events`;
+    else if (cluster !== undefined)
+      remedy = "Typha has ready pods, so check that you may reach them: see docs/reference/rbac.md#bulrushctl";
     return [error("FleetUnknown", "Typha", discoveryError ?? "No Typha responds", remedy)];
   }
   const problems: FleetProblem[] = [];
   if (discoveryError !== undefined) {
-    const remedy = "Check that Typha can list EndpointSlices in its namespace, or set TYPHA_PEERS";
+    const remedy =
+      "Check that the Service selects Typha's pods and that Typha can list its EndpointSlices, or check TYPHA_PEERS";
     problems.push(error("DiscoveryFailed", "Typha", `Cannot list the Typha replicas: ${discoveryError}`, remedy));
   }
   if (nodes === undefined) {
@@ -248,7 +273,8 @@ function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): Fle
 }
 
 /**
- * @problem TyphaTerminating A replica is shutting down, and its clients are moving to other replicas.
+ * @problem TyphaTerminating A replica is shutting down, and does not respond or has no ready replica to hand its
+ * clients to. Remedy: Wait for its replacement.
  * @problem TyphaUnreachable A replica does not respond. Remedy: Check that it is running, and that the other replicas
  * can reach its sync port.
  * @problem LimitsNotApplied A replica could not use new connection limit settings, and keeps its current ones. Remedy:
@@ -256,15 +282,15 @@ function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): Fle
  * @problem ScalingFailed A replica cannot scale its Deployment, so the replicas may not follow the node count. Remedy:
  * Grant `get` and `update` on `deployments/scale` to ServiceAccount `bulrush-typha`, or set `typha.replicas`.
  * @problem TyphaStale A replica receives no changes from the datastore. Remedy: Check the datastore and the network.
- * @problem TyphaNotReady A replica is not ready. Remedy: Read its log, or the response of its `/readiness`.
+ * @problem TyphaNotReady A replica is not ready. Remedy: Correct the cause in the message, or read its log.
  */
-function replicaProblems(replica: Replica): FleetProblem[] {
+function replicaProblems(replica: Replica, hasReadyReplica: boolean): FleetProblem[] {
   const { name, address } = replica;
-  const terminating = warning(
+  const terminating = (hasReadyReplica ? warning : error)(
     "TyphaTerminating",
     name,
-    `Typha ${name} is shutting down`,
-    "Wait for its clients to move to other replicas",
+    `Typha ${name} is shutting down${hasReadyReplica ? "" : ", and no other replica is ready"}`,
+    "Wait for its replacement",
   );
   if (replica.value === undefined) {
     if (replica.isTerminating) return [terminating];
@@ -273,7 +299,8 @@ function replicaProblems(replica: Replica): FleetProblem[] {
     return [error("TyphaUnreachable", name, `Typha ${name} does not respond${where}: ${replica.error}`, remedy)];
   }
   const { report, staleMs, staleKinds = [] } = replica.value;
-  if (report.status.state === "draining") return [terminating];
+  if (report.status.state === "draining") return hasReadyReplica ? [] : [terminating];
+  const cause = report.status.notReadyReason === undefined ? "" : `: ${report.status.notReadyReason}`;
   const problems = limitProblems(name, report);
   for (const problem of report.status.limits.problems) {
     const message = `Typha ${name} keeps its current limit settings: ${problem}`;
@@ -291,11 +318,13 @@ function replicaProblems(replica: Replica): FleetProblem[] {
       staleMs === null
         ? `Typha ${name} has a stale watch of ${formatList(staleKinds, 5)}`
         : `Typha ${name} has had no response from the datastore for ${seconds(staleMs)}`;
-    const remedy = "Check the datastore, and the network between it and this replica";
-    problems.unshift(error("TyphaStale", name, message, remedy));
+    const remedy = "Check the datastore, Typha's permissions, and the network between it and this replica";
+    problems.unshift(
+      error("TyphaStale", name, cause === "" ? message : `Typha ${name} is out of date${cause}`, remedy),
+    );
   } else if (!report.status.ready) {
-    const remedy = "Read the replica's log, or the table that its /readiness returns";
-    problems.unshift(error("TyphaNotReady", name, `Typha ${name} is not ready`, remedy));
+    const remedy = "Correct this cause, or read the replica's log";
+    problems.unshift(error("TyphaNotReady", name, `Typha ${name} is not ready${cause}`, remedy));
   }
   return problems;
 }
@@ -303,18 +332,19 @@ function replicaProblems(replica: Replica): FleetProblem[] {
 /**
  * @problem TyphaFull A replica is at its upper connection limit and rejects new clients. Remedy: Add replicas or raise
  * the limit, as `bulrushctl limits` recommends.
- * @problem TyphaOverLimit A replica has more connections than its current limit. Remedy: If this persists, check that
- * the other replicas have capacity and are reachable.
+ * @problem TyphaOverLimit A replica has more connections than its limit, and cannot move any. Remedy: Check that the
+ * other replicas have capacity and are reachable.
  */
 function limitProblems(name: string, { streams, limit, status }: ReplicaReport): FleetProblem[] {
   if (streams >= status.connections.limit) {
-    const message = `Typha ${name} has reached its upper limit of ${status.connections.limit} connections and rejects new clients`;
+    const message = `Typha ${name} has reached its upper limit of ${pluralize(status.connections.limit, "connection")} and rejects new clients`;
     return [error("TyphaFull", name, message, CAPACITY_REMEDY)];
   }
-  const remedy = "If this persists, check that the other replicas have capacity and that the clients can reach them";
-  return streams > limit
-    ? [warning("TyphaOverLimit", name, `Typha ${name} has ${streams} connections, above its limit of ${limit}`, remedy)]
-    : [];
+  const peers = (status.balance?.peers ?? []).filter(({ acceptsClients }) => acceptsClients);
+  const canMove = peers.some((peer) => canMoveTo(streams, { streams: peer.streams ?? 0, limit: peer.limit ?? 0 }));
+  if (streams <= limit || canMove) return [];
+  const message = `Typha ${name} has ${streams} connections, above its limit of ${limit}, and no other replica can take one`;
+  return [warning("TyphaOverLimit", name, message, "Check that the other replicas have capacity and are reachable")];
 }
 
 /** Returns the host of each distinct client that a replica has rejected and that no replica serves. */
@@ -343,14 +373,12 @@ function clientsRejected(hosts: readonly string[]): FleetProblem {
  * @problem CertificateExpired A certificate has expired. Remedy: Renew it. See docs/how-to/rotate-certificates.md.
  * @problem CertificateExpiring A certificate expires within 14 days. Remedy: Renew it.
  */
-function certificateProblems(states: readonly PeerState[], nowMs: number): FleetProblem[] {
-  const certificates = new Map(
-    states.flatMap(({ report }) => report.certificates).map((each) => [JSON.stringify(each), each]),
-  );
+export function certificateProblems(reported: ReplicaReport["certificates"], nowMs: number): FleetProblem[] {
+  const certificates = new Map(reported.map((each) => [JSON.stringify(each), each]));
   return [...certificates.values()].flatMap(({ role, subject, notAfter }) => {
     const leftMs = Date.parse(notAfter) - nowMs;
     const name = `The ${role === "ca" ? "CA" : role} certificate (${subject})`;
-    const remedy = "Renew the certificate; Typha and the agents load it without a restart";
+    const remedy = "Renew the certificate, which needs no restart: see docs/how-to/rotate-certificates.md";
     if (leftMs <= 0) return error("CertificateExpired", subject, `${name} expired at ${notAfter}`, remedy);
     return leftMs < CERTIFICATE_WARNING_MS
       ? warning("CertificateExpiring", subject, `${name} expires at ${notAfter}`, remedy)
@@ -382,13 +410,13 @@ function missingAgents(nodes: readonly string[], unexpected: readonly string[], 
   const remedy =
     unexpected.length > 0
       ? `Check the agent on the node, and that FELIX_FELIXHOSTNAME is the Node's name: agents are connected as ${formatList(unexpected)}`
-      : "Check the agent's pod and log on the node. If the node should run no agent, change TYPHA_AGENTNODESELECTOR";
+      : "Check that the agent runs there and can reach Typha's port. If the node should run no agent, change TYPHA_AGENTNODESELECTOR";
   return nodes.map((node) => {
     const message = `No agent is connected from node ${node}`;
     const unready = pods.get(node);
     return unready === undefined
       ? error("AgentMissing", node, message, remedy)
-      : error("AgentMissing", node, `${message}: ${unready.reason}`, inspectPod(unready.pod, cluster));
+      : error("AgentMissing", node, `${message}: ${unready.reason}`, inspectPod(unready, cluster));
   });
 }
 
@@ -459,12 +487,14 @@ function duplicateAgent(node: string, connections: readonly ClientView[]): Fleet
 /**
  * @problem AgentStarting An agent has not reported its status yet. Remedy: Check again in a few seconds.
  */
-function agentProblems({ hostname, nodeReport, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem[] {
+function startingAgent({ hostname, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem[] {
+  if (appliedSequence !== null || unappliedMs > MAX_UNAPPLIED_MS) return [];
   // This is an error because an agent that crashes before each first report never starts to lag.
-  if (appliedSequence === null && unappliedMs <= MAX_UNAPPLIED_MS) {
-    const message = `The agent on node ${hostname} has not reported its status yet`;
-    return [error("AgentStarting", hostname, message, "Check again in a few seconds")];
-  }
+  const message = `The agent on node ${hostname} has not reported its status yet`;
+  return [error("AgentStarting", hostname, message, "Check again in a few seconds")];
+}
+
+function agentProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
   return (nodeReport?.protection.problems ?? []).map(({ kind, subject, message, remedy }) =>
     error(kind, kind === "UnprotectedPod" ? subject : hostname, `Node ${hostname}: ${message}`, remedy),
   );
@@ -481,8 +511,8 @@ function outgrownRequests({ namespace, sizedForNodes = Infinity }: ClusterFacts,
   return [warning("RequestsOutgrown", "resource requests", message, remedy)];
 }
 
-function inspectPod(pod: string, { namespace }: ClusterFacts): string {
-  return `Run kubectl -n ${namespace} describe pod ${pod}, and read its log`;
+function inspectPod({ pod, remedy }: UnreadyPod, { namespace }: ClusterFacts): string {
+  return remedy ?? `Run kubectl -n ${namespace} describe pod ${pod}, and read its log`;
 }
 
 /**
@@ -499,14 +529,16 @@ function clusterProblems(
 ): FleetProblem[] {
   const { unreadyTyphas, unreadyAgents, pendingRollout } = cluster;
   const problems: FleetProblem[] = [];
-  for (const { pod, reason, hasCrashed } of unreadyTyphas) {
+  for (const unready of unreadyTyphas) {
+    const { pod, reason, hasCrashed } = unready;
     // A pending or starting replica is only a warning, because the others serve its clients.
     const problem = hasCrashed ? error : warning;
-    problems.push(problem("TyphaPodNotReady", pod, `Typha ${reason}`, inspectPod(pod, cluster)));
+    problems.push(problem("TyphaPodNotReady", pod, `Typha ${reason}`, inspectPod(unready, cluster)));
   }
-  for (const { node, pod, reason } of unreadyAgents) {
+  for (const unready of unreadyAgents) {
+    const { node, reason } = unready;
     if (!isReported(node)) continue;
-    problems.push(error("AgentPodNotReady", node, `On node ${node}: ${reason}`, inspectPod(pod, cluster)));
+    problems.push(error("AgentPodNotReady", node, `On node ${node}: ${reason}`, inspectPod(unready, cluster)));
   }
   if (pendingRollout !== undefined) {
     const remedy = `Run kubectl -n ${cluster.namespace} rollout status daemonset/bulrush-agent`;
@@ -544,8 +576,8 @@ function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<s
 /**
  * Reports what keeps the manifests from being in effect on a replica's agents.
  *
- * @problem TyphaNotQueried Some agents use a replica that `bulrushctl wait` did not query. Remedy: Use a kubeconfig,
- * or set `--admin` for every replica.
+ * @problem TyphaNotQueried Some agents use a replica that `bulrushctl wait` could not query. Remedy: Upgrade the
+ * replicas of 0.2.0, use a kubeconfig, or set `--admin` for every replica.
  * @problem ManifestsNotStored A replica does not have the manifests. Remedy: Check that these versions were applied to
  * this cluster. Create the tier, if the message names one.
  * @problem ManifestsNotApplied Some agents have not applied the manifests yet. Remedy: Check their logs and CPU usage.
@@ -558,8 +590,8 @@ function rolloutProblems({ name, value, compared }: Replica, counts: (client: Cl
       MAX_NAMES,
     );
   if (compared === undefined) {
-    const message = `Cannot check the agents of ${names(agents)}: Typha ${name} serves them and was not queried`;
-    const remedy = "Use a kubeconfig, or set --admin for each replica";
+    const message = `Cannot check the agents of ${names(agents)}: Typha ${name} serves them and could not be queried`;
+    const remedy = "If it runs 0.2.0, upgrade it, use a kubeconfig, or set --admin for each replica";
     return agents.length === 0 ? [] : [error("TyphaNotQueried", name, message, remedy)];
   }
   if (compared.lacking.length > 0) {
@@ -602,15 +634,15 @@ function uploadProblems(agents: readonly ClientView[]): FleetProblem[] {
  * has expired.
  *
  * @problem ChangePending A change will revert at its deadline. Remedy: If it works, run `bulrushctl confirm`.
- * @problem ChangeExpired Agents have reverted a change, but the datastore still has it. Remedy: Read the manager's
- * log, or run `bulrushctl apply` or `bulrushctl delete`.
+ * @problem ChangeExpired Agents have reverted a change, but the datastore still has it. Remedy: Run `bulrushctl
+ * rollback`. If a manager runs, read its log.
  */
 export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs: number): FleetProblem[] {
   const policies = new Map(unconfirmed.map((each) => [each.policy, each])).values();
   const { pending = [], expired = [] } = Object.groupBy(policies, (it) =>
     nowMs < it.deadlineMs ? "pending" : "expired",
   );
-  const remedy = "The datastore still has the change. Read the manager's log, or run bulrushctl apply or delete";
+  const remedy = "The datastore still has the change. Run bulrushctl rollback. If a manager runs, read its log";
   return [
     ...describeChanges(pending, nowMs).map(({ subject, message }) =>
       warning("ChangePending", subject, message, "Check that the change works, then run bulrushctl confirm"),

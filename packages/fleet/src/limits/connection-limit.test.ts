@@ -65,3 +65,10 @@ test("connectionLimit() is at least the mean load per replica unless the upper l
     ),
   );
 });
+
+test("connectionLimit() applies the formula to the connections once the nodes' limit cannot hold them", () => {
+  const limitFor = (connections: number): number =>
+    connectionLimit({ typhas: 3, nodes: 60, syncerTypes: 1, lower: 1, upper: 10_000, connections }).limit;
+  // Two replicas with a limit of 37 hold 74 connections.
+  assert.deepEqual([0, 60, 74, 75, 1000].map(limitFor), [37, 37, 37, 46, 601]);
+});

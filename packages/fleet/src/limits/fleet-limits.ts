@@ -2,13 +2,15 @@ import type { FleetView, StatusView } from "@bulrush/proto/admin";
 import type { ForecastInputs } from "./limit-forecast.ts";
 
 /** The connection limit and its inputs, as a running fleet reports them. */
-export interface FleetLimits {
+export interface FleetLimits extends Pick<FleetView, "typhas"> {
   /** `connections` includes the rejected clients, and is absent if a replica does not respond. */
   readonly inputs: ForecastInputs;
   /** The replica whose settings the inputs have. */
   readonly status: StatusView;
   /** The connections of each ready replica. */
   readonly streams: readonly number[];
+  /** The connections of the replicas that are shutting down. */
+  readonly draining: number;
   readonly rejected: number;
 }
 
@@ -39,5 +41,7 @@ export function fleetLimits(fleet: FleetView): FleetLimits | string {
     rebalancing: balance !== null,
     ...(reports.length === fleet.typhas.length && { connections }),
   };
-  return { inputs, status, streams: ready.map(({ streams }) => streams), rejected };
+  const leaving = reports.filter((report) => report.status.state === "draining");
+  const draining = leaving.reduce((sum, { streams }) => sum + streams, 0);
+  return { typhas: fleet.typhas, inputs, status, streams: ready.map(({ streams }) => streams), draining, rejected };
 }

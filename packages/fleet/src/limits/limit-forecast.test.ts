@@ -27,16 +27,16 @@ const rows: readonly [
     Partial<Parameters<typeof forecastLimit>[0]>,
   codes: readonly string[],
 ][] = [
-  ["two replicas", { typhas: 2, nodes: 1000 }, ["never-balances"]],
-  ["a lower limit that fits all connections", { typhas: 3, nodes: 100 }, ["never-balances"]],
+  ["two replicas", { typhas: 2, nodes: 1000 }, []],
+  ["a lower limit that fits all connections", { typhas: 3, nodes: 100 }, []],
   ["a well-sized deployment", { typhas: 7, nodes: 1000 }, []],
   ["a single replica", { typhas: 1, nodes: 1000 }, []],
-  ["no replicas", { typhas: 0, nodes: 0 }, ["no-nodes"]],
-  ["no nodes", { typhas: 3, nodes: 0 }, ["no-nodes"]],
+  ["no replicas", { typhas: 0, nodes: 0 }, []],
+  ["no nodes", { typhas: 3, nodes: 0 }, []],
   [
     "more connections than the formula assumes",
     { typhas: 20, nodes: 2000, syncerTypes: 3, lower: 1, connections: 8000 },
-    ["drops-healthy"],
+    [],
   ],
   ["an upper limit below the mean", { typhas: 3, nodes: 1000, upper: 1000 }, ["rejects"]],
   [
@@ -45,7 +45,7 @@ const rows: readonly [
     ["drops-healthy-without-one"],
   ],
   ["a lower limit above the upper limit", { typhas: 7, nodes: 1000, lower: 900, upper: 800 }, ["lower-above-upper"]],
-  ["fewer connections than the limit", { typhas: 7, nodes: 1000, connections: 800 }, ["never-balances"]],
+  ["fewer connections than the limit", { typhas: 7, nodes: 1000, connections: 800 }, []],
 ];
 for (const [title, inputs, codes] of rows) {
   test(`forecastLimit() reports ${codes.join() || "no warning"} for ${title}`, () => {

@@ -1,4 +1,4 @@
-import { connectionLimit, type LimitInputs, toleratedDifference } from "./connection-limit.ts";
+import { canMoveTo, connectionLimit, type LimitInputs, toleratedDifference } from "./connection-limit.ts";
 import { impossibleBounds } from "./limit-settings.ts";
 import type { LimitForecast, LimitWarning } from "@bulrush/proto/admin";
 
@@ -10,10 +10,7 @@ export interface ForecastInputs extends LimitInputs {
   readonly connections?: number;
 }
 
-/**
- * Computes the connection limit as Typha does, and returns it with sizing warnings. The warnings assume that
- * ConnectionRebalanceBelowLimit is off. That setting evens out the load but cannot make up for missing capacity.
- */
+/** Computes the connection limit as Typha does, and warns if the upper bound would reject clients. */
 export function forecastLimit(inputs: ForecastInputs): LimitForecast {
   const { typhas, nodes, syncerTypes } = inputs;
   const connections = inputs.connections ?? syncerTypes * nodes;
@@ -24,7 +21,7 @@ export function forecastLimit(inputs: ForecastInputs): LimitForecast {
     connections,
     mean,
     ratio: mean === null || mean === 0 ? null : result.limit / mean,
-    warnings: findWarnings(inputs, result.limit, connections),
+    warnings: findWarnings(inputs, connections),
   };
 }
 
@@ -40,45 +37,34 @@ export function forecastMoves(streams: readonly number[], limit: number, rebalan
     const least = counts[0] ?? 0;
     const most = counts.at(-1) ?? 0;
     const sheds = most > limit || (rebalanceBelowLimit && most - least > toleratedDifference(mean));
-    if (!sheds || least >= limit || most - least < 2) return moves;
+    if (!sheds || !canMoveTo(most, { streams: least, limit })) return moves;
     counts[0] = least + 1;
     counts[counts.length - 1] = most - 1;
   }
 }
 
-function findWarnings(inputs: ForecastInputs, limit: number, connections: number): readonly LimitWarning[] {
-  const { typhas, nodes, upper } = inputs;
+/** Returns how many of `connections` the upper bound rejects with one replica down, or on the only replica. */
+export function rejectedWithoutOne(
+  { typhas, upper }: Pick<ForecastInputs, "typhas" | "upper">,
+  connections: number,
+): number {
+  const remaining = Math.max(1, typhas - 1);
+  return Math.max(0, connections - remaining * upper);
+}
+
+function findWarnings(inputs: ForecastInputs, connections: number): readonly LimitWarning[] {
+  const { typhas, upper } = inputs;
   const warnings: LimitWarning[] = [];
-  const warn = (code: LimitWarning["code"], message: string): void => void warnings.push({ code, message });
-  if (nodes === 0) warn("no-nodes", "No nodes found. Check that Typha has RBAC permission to list Nodes");
   const impossible = impossibleBounds(inputs);
-  if (impossible !== undefined) warn("lower-above-upper", impossible);
-  if (connections > typhas * upper) {
-    const rejected = connections - typhas * upper;
-    warn(
-      "rejects",
-      `${rejected} of ${connections} connections would be rejected: ${typhas} replicas accept ${upper} each`,
-    );
-  } else if (typhas > 1 && connections > typhas * limit) {
-    const mean = Math.ceil(connections / typhas);
-    warn(
-      "drops-healthy",
-      `The limit of ${limit} is below the mean of ${mean}: every replica would shed healthy streams`,
-    );
-  } else if (typhas > 1) {
-    const reducedLimit = connectionLimit({ ...inputs, typhas: typhas - 1 }).limit;
-    if (connections > (typhas - 1) * reducedLimit) {
-      const mean = Math.ceil(connections / (typhas - 1));
-      warn(
-        "drops-healthy-without-one",
-        `With one replica down, the limit is ${reducedLimit}, below the mean of ${mean} on the remaining ${typhas - 1}`,
-      );
-    }
+  if (impossible !== undefined) warnings.push({ code: "lower-above-upper", message: impossible });
+  const rejected = connections - typhas * upper;
+  const rejectedAfterLoss = rejectedWithoutOne(inputs, connections);
+  if (rejected > 0) {
+    const message = `${rejected} of ${connections} connections would be rejected: ${typhas} replicas accept ${upper} each`;
+    warnings.push({ code: "rejects", message });
+  } else if (rejectedAfterLoss > 0) {
+    const message = `With one replica down, ${rejectedAfterLoss} of ${connections} connections would be rejected`;
+    warnings.push({ code: "drops-healthy-without-one", message });
   }
-  if (typhas > 1 && connections > 0 && limit >= connections)
-    warn(
-      "never-balances",
-      `One replica can have all ${connections} connections without exceeding the limit of ${limit}`,
-    );
   return warnings;
 }

@@ -16,7 +16,7 @@ export const LIMITS_CONFIG_MAP = "bulrush-typha-limits";
 
 /** The connection limit settings that apply where no other value is given. */
 export const DEFAULT_LIMITS: LimitSettings = {
-  lower: 400,
+  lower: 1,
   upper: 10_000,
   connectionsPerNode: 0,
   dropIntervalSeconds: 1,

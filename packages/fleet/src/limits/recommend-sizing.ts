@@ -1,4 +1,4 @@
-import { unclampedLimit } from "./connection-limit.ts";
+import { neededLimit } from "./connection-limit.ts";
 import type { ForecastInputs } from "./limit-forecast.ts";
 import { replicaCount } from "./replica-count.ts";
 
@@ -17,15 +17,11 @@ export interface Sizing {
  * If Typha `scalesItself`, the Helm values have no replica count, which would turn that off.
  */
 export function recommendSizing(inputs: ForecastInputs, scalesItself = false): Sizing | undefined {
-  const { nodes, syncerTypes, connections = 0 } = inputs;
+  const { nodes } = inputs;
   if (nodes < 2) return undefined;
   const typhas = Math.max(inputs.typhas, replicaCount(nodes));
-  const formula = unclampedLimit(syncerTypes, nodes, typhas - 1);
-  // The formula falls short if there are more connections than the nodes account for.
-  const isShort = connections > formula * (typhas - 1);
-  const needed = isShort ? unclampedLimit(1, connections, typhas - 1) : formula;
-  const upper = Math.max(inputs.upper, needed);
-  const lower = Math.min(upper, isShort ? Math.max(inputs.lower, needed) : inputs.lower);
+  const upper = Math.max(inputs.upper, neededLimit({ ...inputs, typhas }).limit);
+  const lower = Math.min(upper, inputs.lower);
   const helmValues = {
     ...(typhas !== inputs.typhas && !scalesItself && { "typha.replicas": typhas }),
     ...(lower !== inputs.lower && { "typha.connectionLimit.lower": lower }),

@@ -1,5 +1,5 @@
 import {
-  authority,
+  authorities,
   bool,
   commonSettings,
   existingFile,
@@ -51,9 +51,9 @@ export const MANAGER_TABLE = {
   },
 
   TyphaAddr: {
-    type: authority({ ipv6: true }),
+    type: authorities(),
     critical: true,
-    doc: "Typha's address. Without it or `TyphaK8sServiceName`, the manager reads the datastore itself.",
+    doc: "Addresses of Typha's replicas. Without this or `TyphaK8sServiceName`, the manager reads the datastore itself.",
   },
   TyphaK8sServiceName: { type: text(), doc: "Name of Typha's Service, if `TyphaAddr` is unset." },
   TyphaK8sNamespace: { type: text(), default: "kube-system", doc: "Namespace of Typha's Service." },

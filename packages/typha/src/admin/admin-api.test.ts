@@ -36,6 +36,7 @@ const OPTIONS: AdminApiOptions = {
   tls: undefined,
   fleet: {
     state: () => assert.fail(),
+    compare: () => assert.fail(),
     view: () => assert.fail(),
     clients: () => assert.fail(),
   },

@@ -1,3 +1,4 @@
+import { messageOf } from "@bulrush/base";
 import { forecastLimit } from "@bulrush/fleet";
 import {
   type CachesView,
@@ -8,7 +9,7 @@ import {
   ROUTES,
   type StatusView,
 } from "@bulrush/proto/admin";
-import { type AdminServerOptions, type HttpApp, limitRequests, serveAdmin } from "@bulrush/control-plane";
+import { type AdminServerOptions, type HttpApp, httpError, limitRequests, serveAdmin } from "@bulrush/control-plane";
 import type { HttpServerHandle } from "@bulrush/runtime";
 import type { Fleet } from "../fleet/fleet.ts";
 
@@ -22,11 +23,9 @@ export interface AdminViews {
 
 export interface AdminApiOptions extends AdminViews, AdminServerOptions {
   readonly state: () => PeerState;
-  readonly fleet: Pick<Fleet, "state" | "view" | "clients">;
+  readonly fleet: Pick<Fleet, "state" | "view" | "clients" | "compare">;
 }
 
-/** A body is parsed in one step, and takes many times its size in memory. `bulrushctl wait` sends smaller ones. */
-const MAX_COMPARE_BYTES = 1024 * 1024;
 /** Concurrent comparisons. A further one gets HTTP 429, or replaces one of the user with the most. */
 const MAX_COMPARISONS = 16;
 
@@ -51,10 +50,18 @@ function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {
   // The OpenAPI document is rarely requested, so its libraries are loaded on demand.
   app.route({ ...ROUTES.openApi, handler: async () => (await import("./open-api.ts")).openApiDocument() });
   app.route({ ...ROUTES.forecast, handler: ({ query }) => forecastLimit(query) });
+  const limitComparisons = limitRequests(MAX_COMPARISONS, "comparisons");
+  app.route({
+    ...ROUTES.fleetCompare,
+    onRequest: limitComparisons,
+    handler: ({ body }) =>
+      views.fleet.compare(body).catch((error: unknown) => {
+        throw httpError(502, messageOf(error));
+      }),
+  });
   app.route({
     ...ROUTES.compare,
-    bodyLimit: MAX_COMPARE_BYTES,
-    onRequest: limitRequests(MAX_COMPARISONS, "comparisons"),
+    onRequest: limitComparisons,
     handler: async ({ body }, reply) =>
       views.compare(body) ?? reply.code(404).send({ error: `Unknown syncer type ${body.syncer}` }),
   });

@@ -10,7 +10,7 @@ import {
   type Update,
 } from "@bulrush/model";
 import { isEnforcingAgent, limitOf } from "@bulrush/fleet";
-import type { PeerState, Rollout, RolloutRequest } from "@bulrush/proto/admin";
+import type { PeerState, ReplicaCompareRequest, Rollout, RolloutRequest } from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { certificateViews } from "../fleet/certificates.ts";
@@ -18,7 +18,8 @@ import { Fleet } from "../fleet/fleet.ts";
 import type { History, Sample } from "../fleet/history.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { TyphaService } from "../rebalance/typha-service.ts";
-import { staticReplicas, type TyphaReplica } from "../rebalance/typha-endpoints.ts";
+import { resolvePeers, type TyphaReplica } from "../rebalance/typha-endpoints.ts";
+import type { PeerViews } from "../server/sync-endpoint.ts";
 import type { TlsFiles } from "../server/tls-material.ts";
 import type { AdminViews } from "./admin-api.ts";
 import { type Components, loadView, storedProblems } from "./views.ts";
@@ -35,7 +36,7 @@ interface FleetComponents extends Components {
 
 export interface FleetParts {
   /** This replica's own views, which other replicas and the manager request. */
-  readonly local: { readonly state: () => PeerState; readonly rollout: (request: RolloutRequest) => Rollout };
+  readonly local: PeerViews & { readonly rollout: (request: RolloutRequest) => Rollout };
   readonly fleet: Fleet;
   /** Returns the current load, and the latency since the previous call. */
   readonly measure: () => Omit<Sample, "at">;
@@ -71,6 +72,8 @@ export function createFleet(components: FleetComponents): FleetParts {
         ...(settings.staleAfterMs > 0 && staleKinds.length > 0 && { staleKinds }),
       };
     },
+    // A sequence number means nothing to the clients of another process at this address.
+    compare: (request: ReplicaCompareRequest) => (request.instance === instance ? views.compare(request) : undefined),
     rollout: (request: RolloutRequest): Rollout => ({
       ...felix.policies.view(request),
       agents: views
@@ -110,8 +113,14 @@ async function listReplicas(
   signal: AbortSignal,
 ): Promise<readonly TyphaReplica[]> {
   const hasService = isInCluster === true || config.ConnectionRebalancingMode === "kubernetes";
-  if (config.Peers.length === 0 && hasService) return service.list(signal);
-  return staticReplicas(config.Peers);
+  if (config.Peers.length > 0 || !hasService) return resolvePeers(config.Peers);
+  const replicas = await service.list(signal);
+  // With this mode, the Service should list at least this replica, even before it is ready.
+  if (replicas.length === 0 && config.ConnectionRebalancingMode === "kubernetes")
+    throw new Error(
+      `Service ${config.K8sNamespace}/${config.K8sServiceName} has no endpoints, so agents find no Typha`,
+    );
+  return replicas;
 }
 
 function storedUsage(felix: Pipeline, nodes: number): NonNullable<PeerState["usage"]> {

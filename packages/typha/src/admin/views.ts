@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, truncate } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { formatTimestamp } from "@bulrush/model";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
@@ -18,6 +18,8 @@ import type { AdminViews } from "./admin-api.ts";
 import { compareWith } from "./compare.ts";
 
 const VERSION = programVersion();
+/** Characters of the reason why a replica is not ready. The health table has the rest. */
+const MAX_REASON_LENGTH = 350;
 
 export interface Components extends Pick<DaemonRuntime, "clock" | "health"> {
   readonly settings: SyncServerSettings;
@@ -52,6 +54,7 @@ export function adminViews(components: Components): AdminViews {
 function statusView(components: Components, startedAt: string): StatusView {
   const { health, settings, datastore, limits, scaler, stopping } = components;
   const { live, ready, text } = health.summary();
+  const cause = health.rows().find((row) => !row.ready);
   const startupState = datastore.problem === undefined ? "running" : "starting";
   return {
     name: settings.serverName,
@@ -61,6 +64,7 @@ function statusView(components: Components, startedAt: string): StatusView {
     live,
     ready,
     health: text,
+    ...(cause && { notReadyReason: truncate(cause.detail || `${cause.name} has not reported`, MAX_REASON_LENGTH) }),
     ...loadView(components),
     limits: limits.view(),
     ...(scaler && { scaling: { problem: scaler.problem ?? null } }),

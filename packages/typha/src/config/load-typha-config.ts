@@ -14,11 +14,7 @@ export const DEFAULT_CONFIG_FILE = "/etc/calico/typha.cfg";
 
 /** Reads all settings: environment, then file, then defaults. Never throws; see `errors` of the result. */
 export function loadTyphaConfig(sources: ConfigSources): LoadedConfig<TyphaConfig> {
-  const loaded = loadConfig(TYPHA_TABLE, { prefix: "TYPHA_", rules: typhaRules, ...sources });
-  const { MaxConnectionsLowerLimit: lower, MaxConnectionsUpperLimit: upper } = loaded.values;
-  // The default lower limit gives way, so that the upper limit can be set alone.
-  if (loaded.origins.has("MaxConnectionsLowerLimit") || lower <= upper || upper === 0) return loaded;
-  return { ...loaded, values: { ...loaded.values, MaxConnectionsLowerLimit: upper } };
+  return loadConfig(TYPHA_TABLE, { prefix: "TYPHA_", rules: typhaRules, ...sources });
 }
 
 /** Validates the node selector, the rebalancing mode and the completeness of the TLS settings. Returns error messages. */

@@ -150,7 +150,7 @@ const ROWS: readonly Row[] = [
   ["StateDir", TEXT, "auto"],
   ["StaleAfterSecs", SECONDS, 120],
   ["MaxConnectionsUpperLimit", COUNT, 10_000],
-  ["MaxConnectionsLowerLimit", COUNT, 400],
+  ["MaxConnectionsLowerLimit", COUNT, 1],
   [
     "ConnectionRebalancingMode",
     // For ConnectionRebalancingMode, `none` is a regular enum value.

@@ -109,7 +109,7 @@ export const TYPHA_TABLE = {
   AgentNodeSelector: {
     type: text(),
     default: "kubernetes.io/os != 'windows'",
-    doc: "Calico selector for the Nodes that should run an agent. `bulrushctl wait` fails while one of them has no connected agent.",
+    doc: "Calico selector for the nodes that should run an agent. `bulrushctl wait` fails while one of them has no connected agent. With etcd or a directory, a host without a Node counts if the selector matches a HostEndpoint that names it.",
   },
   ReplicaName: {
     type: text(),
@@ -117,7 +117,7 @@ export const TYPHA_TABLE = {
   },
   Peers: {
     type: listOf(authority({ ipv6: true })),
-    doc: "Sync addresses of the replicas that the fleet views cover. May include this replica. Defaults to the endpoints of Typha's Service in a cluster, and otherwise to this replica alone.",
+    doc: "Sync addresses of the replicas. A name stands for all of its addresses, and the list may include this replica. Defaults to the endpoints of Typha's Service in a cluster, and otherwise to this replica alone.",
   },
   StaleAfterSecs: {
     type: seconds(),
@@ -133,7 +133,7 @@ export const TYPHA_TABLE = {
   MaxConnectionsLowerLimit: {
     type: int({ min: 1 }),
     default: DEFAULT_LIMITS.lower,
-    doc: "Minimum of the computed connection limit. Must not exceed `MaxConnectionsUpperLimit`; the default is lowered to it. Reloaded on SIGHUP.",
+    doc: "Minimum of the computed connection limit. Must not exceed `MaxConnectionsUpperLimit`. Reloaded on SIGHUP.",
   },
   ConnectionRebalancingMode: {
     type: oneOf(["none", "kubernetes", "peers"]),
@@ -148,7 +148,7 @@ export const TYPHA_TABLE = {
   ConnectionRebalanceBelowLimit: {
     type: bool(),
     default: true,
-    doc: "Rebalance connections between replicas even below the connection limit. Requires a `ConnectionRebalancingMode`.",
+    doc: "Spread the connections evenly, even below the connection limit. If false, only the limit moves clients. Requires a `ConnectionRebalancingMode`.",
   },
   ConnectionDropIntervalSecs: {
     type: seconds(),

@@ -1,6 +1,14 @@
 import { type Clock, compareStrings, messageOf, sleep, withTimeout } from "@bulrush/base";
 import { assessFleet } from "@bulrush/fleet";
-import { type FleetClientsView, type FleetState, type FleetView, type PeerState, ROUTES } from "@bulrush/proto/admin";
+import {
+  type CompareResponse,
+  type ReplicaCompareRequest,
+  type FleetClientsView,
+  type FleetState,
+  type FleetView,
+  type PeerState,
+  ROUTES,
+} from "@bulrush/proto/admin";
 import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
 import { fetchReplica } from "../server/fetch-replica.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
@@ -35,6 +43,8 @@ export interface FleetOptions {
 const STATE_TTL_MS = 2000;
 /** Timeout per request. A list and both addresses of a replica fit in the 10 s that bulrushctl waits. */
 const TIMEOUT_MS = 3000;
+/** Timeout of a comparison on another replica, which may have to hash a large network set. */
+const COMPARE_TIMEOUT_MS = 10_000;
 const FIRST_COPY_MS = 10_000;
 const COPY_INTERVAL_MS = 30_000;
 /** Addresses tried for one replica. Further ones are ignored. */
@@ -85,6 +95,19 @@ export class Fleet {
     return { clients, unreachable };
   }
 
+  /** Has another replica compare KVs with its cache. Rejects if that process is not in the fleet, or does not respond. */
+  async compare(request: ReplicaCompareRequest): Promise<CompareResponse> {
+    const { clock, tls } = this.#options;
+    const { replicas } = await this.#states();
+    const address = replicas.find(({ value }) => value?.instance === request.instance)?.address;
+    if (typeof address !== "string") throw new Error("No other replica has this instance ID");
+    const { url: path, schema } = ROUTES.peerCompare;
+    const comparison = { address, tls, path, body: request, name: "comparison", schema: schema.response[200] };
+    return withTimeout(clock, COMPARE_TIMEOUT_MS, (signal) =>
+      fetchReplica({ ...comparison, signal, maxBytes: MAX_RESPONSE_BYTES }),
+    );
+  }
+
   /** Copies the other replicas' histories until `signal` aborts, because users open the console after one has failed. */
   async keepHistories(signal: AbortSignal): Promise<void> {
     for (let delayMs = FIRST_COPY_MS; ; delayMs = COPY_INTERVAL_MS) {
@@ -128,6 +151,9 @@ export class Fleet {
   async #queryAll(path: string): Promise<{ results: readonly ReplicaResult[]; discoveryError: string | undefined }> {
     const { instance, name, local } = this.#options;
     const discoveryError = await this.#discover();
+    // A replica that cannot reach itself, as with an expired certificate, can still find its pod's name in the list.
+    const listed = this.#replicas.find((replica) => replica.name === name);
+    if (listed?.addresses[0] !== undefined) this.#self ??= { id: listed.id, address: listed.addresses[0] };
     // These include this replica until it has recognized itself.
     const others = this.#replicas
       .filter(({ id }) => id !== this.#self?.id)

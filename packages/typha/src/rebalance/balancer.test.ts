@@ -119,13 +119,13 @@ test("Balancer stops shedding if the limit is below the mean (100 nodes per repl
 
 test("Balancer sheds only down to the limit if rebalanceBelowLimit is off", async () => {
   const settings = { rebalanceBelowLimit: false, lower: 60, syncerTypes: 1 };
-  // With two replicas, each has a limit of 121 connections: one for each of the 100 nodes, plus 20% headroom and one
-  // spare connection.
-  const fleet = makeFleet({ servers: 1, nodes: 100, connections: 200, settings });
+  // With three replicas, each has a limit of 1 + floor(1.2 * 200 / 2) = 121 connections.
+  const fleet = makeFleet({ servers: 1, nodes: 200, connections: 200, settings });
   await fleet.run(2);
   fleet.addServer();
+  fleet.addServer();
   await fleet.run(5);
-  assert.deepEqual(fleet.counts, [79, 121]);
+  assert.deepEqual([fleet.counts.at(-1), fleet.sheds], [121, 79]);
   assert.equal(fleet.shedsWithoutCapacity, 0);
   fleet.stop();
 });
@@ -314,4 +314,20 @@ test("a new replica has its limit soon after it is in sync, and then polls at th
   cluster.lists = 0;
   await clock.advance(300_000);
   assert.equal(cluster.lists, 10);
+});
+
+test("clients without a node raise the limit and end evenly spread, and a failed poll does not lower it", async () => {
+  const fleet = makeFleet({ servers: 1, nodes: 2, connections: 62, settings: { lower: 1, syncerTypes: 1 } });
+  fleet.addServer();
+  await fleet.run(5);
+  assertBalanced(fleet, { connections: 62 }, "two nodes");
+  const [first, second] = fleet.endpoints().map(({ id }) => id);
+  const limit = async (): Promise<number> => (await fleet.handleLoadRequest(first ?? "", undefined)).limit;
+  assert.equal(await limit(), 75);
+  const respond = fleet.handleLoadRequest.bind(fleet);
+  fleet.handleLoadRequest = (address, reserve) =>
+    address === second ? Promise.reject(new Error("timeout")) : respond(address, reserve);
+  await fleet.run(2);
+  assert.equal(await limit(), 75);
+  fleet.stop();
 });

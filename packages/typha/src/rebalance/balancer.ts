@@ -97,7 +97,7 @@ const MAX_SUGGESTED_PEERS = 3;
  *   fetchLoad of each peer --10 s--> PeerTable --------+--tick--> planShed --> goodbye with suggested peers
  *                                     ^------------------ recordSent ----------------'
  * ```
- * A failure to count replicas or stream types never lowers the limit, and no client is sent to an unresponsive replica.
+ * A failure to count replicas, connections or stream types never lowers the limit, and no client is sent to an unresponsive replica.
  *
  * Invariant: each of the three loops has at most one pending timer, and none after `stop`.
  */
@@ -112,6 +112,8 @@ export class Balancer {
   #settings: BalancerSettings;
   #typhas: number | undefined = undefined;
   #nodes: number | undefined = undefined;
+  /** The connections of all replicas. */
+  #connections = 0;
   #problem: string | undefined = "not counted yet";
   #limit: ConnectionLimit;
   #rounding = 0;
@@ -239,15 +241,17 @@ export class Balancer {
     const { lower, upper } = this.#settings;
     if (isListStatic) this.#typhas = 1 + this.#peers.available(clock.monotonicMs()).length;
     const syncerTypes = this.#syncerTypes();
-    const limit = connectionLimit({ typhas: this.#typhas, nodes: this.#nodes, syncerTypes, lower, upper });
-    const { limit: before, reason } = this.#limit;
-    this.#limit = limit;
-    metrics.setLimit(limit.limit, this.#typhas, this.#nodes);
-    if (limit.limit === before && limit.reason === reason) return;
     const typhas = this.#typhas;
     const nodes = this.#nodes;
-    logger.info("Connection limit changed", { ...limit, previous: before, typhas, nodes, syncerTypes });
-    const inputs = `ready Typhas: ${typhas ?? "unknown"}, nodes: ${nodes ?? "unknown"}, streams per node: ${syncerTypes}, bounds: ${lower} to ${upper}`;
+    const connections = this.#connections;
+    const limit = connectionLimit({ typhas, nodes, connections, syncerTypes, lower, upper });
+    const { limit: before, reason } = this.#limit;
+    this.#limit = limit;
+    metrics.setLimit(limit.limit, typhas, nodes);
+    if (limit.limit === before && limit.reason === reason) return;
+    logger.info("Connection limit changed", { ...limit, previous: before, typhas, nodes, connections, syncerTypes });
+    if (limit.limit === before) return;
+    const inputs = `ready Typhas: ${typhas ?? "unknown"}, nodes: ${nodes ?? "unknown"}, connections: ${connections}, streams per node: ${syncerTypes}, bounds: ${lower} to ${upper}`;
     const problem = this.#problem === undefined ? "" : `: ${this.#problem}`;
     this.#options.onLimitChanged?.(
       limit.reason,
@@ -270,6 +274,15 @@ export class Balancer {
     this.#streamTypes.update([{ nodeTypes: countNodeTypes(this.#options.streams()) }, ...others], nowMs);
   }
 
+  /** Adds up the last known loads. The sum falls only if `mayFall` is set and every replica has responded. */
+  #countConnections(mayFall: boolean): void {
+    const { clock, streams } = this.#options;
+    const loads = this.#peers.list(clock.monotonicMs()).map(({ load }) => load);
+    const total = loads.reduce((sum, load) => sum + (load?.streams ?? 0), streams().length);
+    const isComplete = this.#typhas !== undefined && !loads.includes(undefined);
+    this.#connections = mayFall && isComplete ? total : Math.max(total, this.#connections);
+  }
+
   async #pollLoads(): Promise<void> {
     const { random } = this.#options;
     await Promise.all(this.#peers.pollTargets().map((endpoint) => this.#refreshPeer(endpoint, undefined)));
@@ -277,6 +290,7 @@ export class Balancer {
     this.#rounding = random();
     this.#reportReconnects();
     this.#countStreamTypes();
+    this.#countConnections(true);
     this.#updateLimit();
     const intervalMs = Math.min(LOAD_POLL_INTERVAL_MS, this.#settings.pollIntervalMs);
     this.#schedule("load", intervalMs * (1 + 0.1 * random()), () => void this.#pollLoads());
@@ -311,6 +325,11 @@ export class Balancer {
     if (!acceptsClients()) return { type: "idle", stuck: false };
     const all = streams();
     const own = all.length;
+    // Clients that have connected since the last poll may call for a higher limit.
+    if (own > this.#limit.limit) {
+      this.#countConnections(false);
+      this.#updateLimit();
+    }
     const ownTypes = countTypes(all);
     const limit = this.#limit.limit;
     const peers = this.#peers.available(clock.monotonicMs());

@@ -1,14 +1,17 @@
-import type { NodeResource, SyncerCallbacks, Update } from "@bulrush/model";
+import type { HostEndpoint, NodeResource, SyncerCallbacks, Update } from "@bulrush/model";
 import { parseSelector, type Selector } from "@bulrush/selector";
 
 /**
- * Counts the cluster's nodes by observing the updates of the felix syncer.
+ * Counts the cluster's nodes by observing the updates of the felix syncer. Outside Kubernetes, few hosts have a Node,
+ * so a host that a HostEndpoint names counts too.
  *
- * Invariant: `#names` contains the nodes that have been received and not deleted since.
+ * Invariant: `#names` and `#endpointHosts` contain the objects that have been received and not deleted since.
  */
 export class NodeCounter {
-  /** Maps each node name to whether that node should run an agent. */
+  /** Maps each Node's name to whether that node should run an agent. */
   readonly #names = new Map<string, boolean>();
+  /** Maps the path of each HostEndpoint that the selector matches to its host. */
+  readonly #endpointHosts = new Map<string, string>();
   /** The nodes in `#names` that have the startup taint. */
   readonly #tainted = new Set<string>();
   readonly #agentSelector: Selector;
@@ -23,7 +26,7 @@ export class NodeCounter {
   agentNodes(): string[] | undefined {
     if (!this.#isComplete) return undefined;
     const names = [...this.#names].flatMap(([name, runsAgent]) => (runsAgent ? [name] : []));
-    return names.sort();
+    return [...names, ...this.#hostsWithoutNode()].sort();
   }
 
   /** Returns the sorted names of the nodes that have the startup taint, or undefined if none has. */
@@ -33,14 +36,22 @@ export class NodeCounter {
 
   /** The number of nodes, or undefined until the syncer has been in sync once. */
   get count(): number | undefined {
+    return this.#isComplete ? this.#names.size + this.#hostsWithoutNode().size : undefined;
+  }
+
+  /** Like {@link count}, without the hosts that have no Node. */
+  get nodeResources(): number | undefined {
     return this.#isComplete ? this.#names.size : undefined;
   }
 
   /** Returns syncer callbacks that count nodes and then forward to `next`. */
-  wrap(next: SyncerCallbacks): SyncerCallbacks {
+  wrap(next: SyncerCallbacks, { countsHostEndpoints = false } = {}): SyncerCallbacks {
     return {
       onUpdates: (updates) => {
-        for (const update of updates) this.#count(update);
+        for (const update of updates) {
+          this.#countNode(update);
+          if (countsHostEndpoints) this.#countHostEndpoint(update);
+        }
         return next.onUpdates(updates);
       },
       onStatusUpdated: (status) => {
@@ -50,13 +61,25 @@ export class NodeCounter {
     };
   }
 
-  #count({ key, type, value }: Update): void {
+  #hostsWithoutNode(): Set<string> {
+    return new Set(this.#endpointHosts.values().filter((host) => !this.#names.has(host)));
+  }
+
+  #countNode({ key, type, value }: Update): void {
     if (key.type !== "Resource" || key.kind !== "Node") return;
     if ((value as Partial<NodeResource> | undefined)?.status?.hasStartupTaint === true) this.#tainted.add(key.name);
     else this.#tainted.delete(key.name);
     // Count a Node even if its resource is invalid, because its agent still connects to Typha.
     if (type === "deleted" || (type === "unknown" && value === undefined)) this.#names.delete(key.name);
     else this.#names.set(key.name, value === undefined || this.#selects(value as Partial<NodeResource>));
+  }
+
+  #countHostEndpoint({ key, path, value }: Update): void {
+    if (key.type !== "HostEndpoint") return;
+    const endpoint = value as HostEndpoint | undefined;
+    const isSelected = endpoint !== undefined && this.#agentSelector.evaluate(endpoint.labels ?? new Map());
+    if (isSelected) this.#endpointHosts.set(path, key.hostname);
+    else this.#endpointHosts.delete(path);
   }
 
   #selects({ metadata }: Partial<NodeResource>): boolean {

@@ -1,4 +1,4 @@
-import { toleratedDifference } from "@bulrush/fleet";
+import { canMoveTo, toleratedDifference } from "@bulrush/fleet";
 
 /** Stream counts by syncer type. A missing type has no streams. */
 export type TypeCounts = ReadonlyMap<string, number>;
@@ -68,9 +68,8 @@ export interface ShedTarget {
  */
 export function planShed(inputs: ShedInputs): ShedPlan {
   const { own, limit, rebalanceBelowLimit } = inputs;
-  const peers = inputs.peers.filter(({ streams, limit: capacity }) => streams < capacity);
   if (own > limit) {
-    const candidates = peers.filter(({ streams }) => own - streams >= 2);
+    const candidates = inputs.peers.filter((peer) => canMoveTo(own, peer));
     if (candidates.length === 0) return { type: "idle", stuck: true };
     const targets = candidates.map((peer) => ({
       address: peer.address,

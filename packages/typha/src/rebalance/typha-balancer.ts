@@ -8,7 +8,7 @@ import type { ServerMetrics } from "../server/server-metrics.ts";
 import { fetchLoad } from "./fetch-load.ts";
 import { type BalancedStream, Balancer, type BalancerOptions, type BalancerSettings } from "./balancer.ts";
 import { createBalancerMetrics } from "./balancer-metrics.ts";
-import { staticReplicas } from "./typha-endpoints.ts";
+import { resolvePeers } from "./typha-endpoints.ts";
 import type { TyphaService } from "./typha-service.ts";
 
 interface TyphaBalancerOptions
@@ -33,9 +33,7 @@ export function createTyphaBalancer(options: TyphaBalancerOptions): Balancer | u
     settings: balancerSettings(config, options.limits),
     metrics: createBalancerMetrics(options.metrics, options.serverMetrics.dropped),
     listTyphas: async (signal) =>
-      isListStatic
-        ? staticReplicas(config.Peers)
-        : (await service.list(signal)).filter(({ state }) => state === "ready"),
+      isListStatic ? resolvePeers(config.Peers) : (await service.list(signal)).filter(({ state }) => state === "ready"),
     isListStatic,
     fetchLoad: (address, reserve, signal) => fetchLoad(address, reserve, tls, signal),
     streams: () => options.sessions().flatMap((session) => balancedStream(session) ?? []),

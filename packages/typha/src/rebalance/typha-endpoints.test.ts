@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EndpointSliceResource } from "@bulrush/model";
-import { typhaReplicas } from "./typha-endpoints.ts";
+import { resolvePeers, typhaReplicas } from "./typha-endpoints.ts";
 
 const SERVICE = { serviceName: "calico-typha", portName: "calico-typha" };
 
@@ -77,3 +77,14 @@ for (const [title, slices, addresses] of rows) {
     assert.deepEqual(found, addresses);
   });
 }
+
+test("resolvePeers() counts each replica once, and keeps a name that does not resolve", async () => {
+  const records: Record<string, string[]> = { all: ["10.0.0.1", "10.0.0.2", "fd00::1"], v6: ["fd00::3"] };
+  const resolve = async (name: string): Promise<string[]> => records[name] ?? Promise.reject(new Error("ENOTFOUND"));
+  const replicas = await resolvePeers(["all:5473", "10.0.0.1:5473", "v6:1", "[fd00::4]:2", "gone:3"], resolve);
+  assert.deepEqual(
+    replicas.map(({ id }) => id),
+    ["10.0.0.1:5473", "10.0.0.2:5473", "[fd00::3]:1", "[fd00::4]:2", "gone:3"],
+  );
+  await assert.rejects(resolvePeers(["gone:3"], resolve), /ENOTFOUND/);
+});

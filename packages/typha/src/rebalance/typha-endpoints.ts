@@ -1,4 +1,6 @@
+import { isIPv4 } from "node:net";
 import { compareStrings, joinHostPort } from "@bulrush/base";
+import { type ResolveHost, resolveServers, resolveWithSystem } from "@bulrush/base/resolve-servers";
 import { type EndpointSliceResource, SERVICE_NAME_LABEL } from "@bulrush/model";
 
 /** One Typha replica behind the Service. */
@@ -60,9 +62,27 @@ export function typhaReplicas(
   return [...byId.values()].toSorted((a, b) => compareStrings(a.id, b.id));
 }
 
-/** Returns the replicas at the addresses of the `Peers` setting. Their state is unknown, so all count as ready. */
-export function staticReplicas(addresses: readonly string[]): readonly TyphaReplica[] {
-  return [...new Set(addresses)].map((address) => ({ id: address, addresses: [address], state: "ready" }));
+/**
+ * Returns a replica for each address of the names and addresses in the `Peers` setting. Their state is unknown, so all
+ * count as ready. Rejects if no name resolves.
+ */
+export async function resolvePeers(
+  peers: readonly string[],
+  resolveHost: ResolveHost = resolveWithSystem,
+): Promise<readonly TyphaReplica[]> {
+  const entries = peers.map((peer) => {
+    const colon = peer.lastIndexOf(":");
+    return { host: peer.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: Number(peer.slice(colon + 1)) };
+  });
+  // A replica with an address in each IP family must count once.
+  const resolveOneFamily: ResolveHost = async (name) => {
+    const all = await resolveHost(name);
+    const ipv4 = all.filter((address) => isIPv4(address));
+    return ipv4.length > 0 ? ipv4 : all;
+  };
+  const resolved = await resolveServers(entries, resolveOneFamily);
+  const addresses = resolved.map(({ host, port }) => joinHostPort(host, port));
+  return addresses.map((address) => ({ id: address, addresses: [address], state: "ready" }));
 }
 
 /** Identifies an endpoint by pod, then node, then address. Typha uses the host network, so a node has one replica. */

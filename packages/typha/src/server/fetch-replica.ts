@@ -18,6 +18,8 @@ export interface ReplicaRequest<T> {
   /** `host:port` of the replica's sync port. */
   readonly address: string;
   readonly path: string;
+  /** Sent as JSON in a POST request, which must be safe to repeat. Without it, the request is a GET. */
+  readonly body?: object;
   /** Name of the response in error messages, such as "load report". */
   readonly name: string;
   readonly schema: v.GenericSchema<unknown, T>;
@@ -31,6 +33,8 @@ export interface ReplicaRequest<T> {
  * connections to a replica beyond `maxFreeSockets` are closed.
  */
 const POOL = { keepAlive: true, keepAliveMsecs: 60_000, timeout: 60_000, maxFreeSockets: 2, maxCachedSessions: 0 };
+
+const CERTIFICATE_HINT = "Replicas need server certificates with one name, and with the usage clientAuth";
 
 /** The connection pool of each certificate file. Idle connections do not keep the process alive. */
 const pools = new Map<string, { readonly files: TlsFiles; readonly agent: Agent }>();
@@ -48,19 +52,22 @@ export async function fetchReplica<T>(options: ReplicaRequest<T>): Promise<T> {
   return body.output;
 }
 
-/** Sends a GET request. Returns the body, or undefined if it is too large. Rejects unless the status is 200. */
+/** Sends the request. Returns the body, or undefined if it is too large. Rejects unless the status is 200. */
 async function requestReplica(options: ReplicaRequest<unknown>): Promise<Buffer | undefined> {
   const { address, path, name, maxBytes, tls, signal } = options;
+  const payload = options.body && JSON.stringify(options.body);
+  const post = payload === undefined ? {} : { method: "POST", headers: { "content-type": "application/json" } };
   const request = tls
-    ? httpsRequest(`https://${address}${path}`, { agent: currentAgent(tls), signal })
-    : httpRequest(`http://${address}${path}`, { agent: false, signal });
+    ? httpsRequest(`https://${address}${path}`, { ...post, agent: currentAgent(tls), signal })
+    : httpRequest(`http://${address}${path}`, { ...post, agent: false, signal });
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request.on("socket", explainCertificateError).on("response", resolve).on("error", reject).end();
+      request.on("socket", explainCertificateError).on("response", resolve).on("error", reject).end(payload);
     });
     if (response.statusCode === 200) return await readAtMost(response, maxBytes);
     response.destroy();
-    throw new Error(`The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}`);
+    const hint = response.statusCode === 403 ? `. ${CERTIFICATE_HINT}` : "";
+    throw new Error(`The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}${hint}`);
   } catch (error) {
     // The replica closed a pooled connection. Each attempt uses up one of those, so the retries end.
     const wasClosed = hasCode(error, "ECONNRESET") || hasCode(error, "EPIPE");

@@ -6,7 +6,13 @@ import type { TLSSocket } from "node:tls";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { setServerTlsContext } from "@bulrush/base/tls";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
-import { type PeerState, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
+import {
+  type CompareResponse,
+  type PeerState,
+  type ReplicaCompareRequest,
+  ROUTES,
+  type ServerLoad,
+} from "@bulrush/proto/admin";
 import {
   createHttpApp,
   type HttpApp,
@@ -24,6 +30,12 @@ import { readTlsMaterial, serverContextOptions, type SyncTlsSettings } from "./t
 import { TlsReloader } from "./tls-reloader.ts";
 import type { Transport } from "./transport.ts";
 import { createWebsocketUpgrader } from "./websocket-transport.ts";
+
+/** What a replica tells the other replicas. `compare` returns undefined for another process or an unknown syncer type. */
+export interface PeerViews {
+  readonly state: () => PeerState;
+  readonly compare: (request: ReplicaCompareRequest) => Promise<CompareResponse> | undefined;
+}
 
 export interface SyncEndpointOptions {
   /** Mutual TLS settings, or undefined for plain HTTP. */
@@ -43,7 +55,7 @@ export interface SyncEndpointOptions {
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
   /** Handles the routes for other replicas. The handlers must report local state only, so that requests cannot loop. */
-  readonly peerViews?: { readonly state: () => PeerState };
+  readonly peerViews?: PeerViews;
   /** Adds the routes that only the manager may call. */
   readonly addManagerRoutes?: (app: HttpApp) => void;
 }
@@ -230,12 +242,19 @@ export class SyncEndpoint {
       },
     });
     if (peerViews !== undefined) {
+      const requireReplica = async ({ socket }: { readonly socket: Socket }): Promise<void> => {
+        if (this.#peers.get(socket)?.isReplica !== true) throw httpError(403, "A Typha certificate is required");
+      };
       app.route({
         ...ROUTES.peerState,
-        onRequest: async ({ socket }) => {
-          if (this.#peers.get(socket)?.isReplica !== true) throw httpError(403, "A Typha certificate is required");
-        },
+        onRequest: requireReplica,
         handler: ({ query }) => ({ ...peerViews.state(), ...(query.brief && { clients: [], objects: [] }) }),
+      });
+      app.route({
+        ...ROUTES.peerCompare,
+        onRequest: requireReplica,
+        handler: async ({ body }, reply) =>
+          peerViews.compare(body) ?? reply.code(404).send({ error: "Unknown process or syncer type" }),
       });
     }
     void app.register(async (routes: HttpApp) => {
