@@ -415,9 +415,6 @@ importers:
       preact:
         specifier: 11.2.0
         version: 11.2.0
-      valibot:
-        specifier: 1.6.0
-        version: 1.6.0(typescript@7.0.2)
       yaml:
         specifier: 2.9.1
         version: 2.9.1

@@ -1,6 +1,7 @@
 import type { FleetView, ManagerStatus } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
+import { diagnoseConsole } from "./data/diagnosis.ts";
 import { usePolled } from "./data/use-polled.ts";
 import { type Page, PAGES, routeHash, useRoute } from "./data/use-route.ts";
 import { ExplainPage } from "./pages/explain-page.tsx";
@@ -29,6 +30,7 @@ export function App(): JSX.Element {
   const pages = PAGES.filter((name) => !isHidden(name));
   const page = isHidden(requested) ? "map" : requested;
   const fleet = usePolled<FleetView>(hasTypha ? "/api/v1/fleet" : undefined);
+  const diagnosis = diagnoseConsole(status, fleet);
   const title = page === "node" ? `Node ${query.get("name") ?? ""}` : titleOf(page);
   const main = useRef<HTMLElement>(null);
   const skipToMain = (event: Event): void => {
@@ -51,7 +53,7 @@ export function App(): JSX.Element {
       <a class="skip" href="#main" onClick={skipToMain}>
         Skip to main content
       </a>
-      <ServerHeader status={status} fleet={fleet}>
+      <ServerHeader status={status} fleet={fleet} diagnosis={diagnosis} listsProblems={page === "fleet"}>
         <nav aria-label="Pages">
           {pages.map((name, i) => (
             <a
@@ -67,10 +69,12 @@ export function App(): JSX.Element {
       </ServerHeader>
       <main class={`${page}-page`} id="main" ref={main} tabIndex={-1}>
         <h1>{title}</h1>
-        {page === "map" && <MapPage query={query} stateKeys={status.value?.keys} />}
+        {page === "map" && (
+          <MapPage query={query} stateKeys={status.value?.keys} hasCurrentFlows={diagnosis.hasCurrentFlows} />
+        )}
         {page === "flows" && <FlowsPage query={query} />}
         {page === "node" && <NodePage query={query} hasTypha={hasTypha} />}
-        {page === "fleet" && <FleetPage polled={fleet} />}
+        {page === "fleet" && <FleetPage polled={fleet} diagnosis={diagnosis} />}
         {page === "policies" && (isTenant ? <Isolation search="" /> : <PoliciesPage query={query} />)}
         {page === "explain" && <ExplainPage query={query} />}
       </main>

@@ -20,8 +20,7 @@ export interface ChartProps {
   /** Describes the chart to screen readers. */
   readonly label: string;
   readonly series: readonly Series[];
-  /** `time` is in Unix milliseconds. */
-  readonly x: "time" | "nodes";
+  /** In Unix milliseconds. */
   readonly xRange: readonly [min: number, max: number];
   /** Defaults to `formatCount`. */
   readonly formatY?: (value: number) => string;
@@ -72,19 +71,17 @@ function toDataset({ name, color, style, points }: Series): ChartDataset<"line">
     backgroundColor: colorOf(color),
     borderWidth: 2,
     borderDash: style === "limit" ? [6, 4] : [],
-    pointRadius: style === "marker" ? 6 : style === "dots" || points.length === 1 ? 2 : 0,
+    pointRadius: style === "dots" || points.length === 1 ? 2 : 0,
     pointHoverRadius: 6,
     ...(style !== "limit" && { clip: false }),
-    order: style === "marker" ? 0 : 1,
   };
 }
 
-function chartOptions({ series, x, xRange: [min, max], formatY = formatCount }: ChartProps): ChartOptions<"line"> {
+function chartOptions({ series, xRange: [min, max], formatY = formatCount }: ChartProps): ChartOptions<"line"> {
   const yMax = clippedMaximum(series);
   const axis = { type: "linear", grid: { color: colorOf("line") }, border: { color: colorOf("line") } } as const;
   const ticks = { color: colorOf("dim"), precision: 0, maxTicksLimit: 6, maxRotation: 0, autoSkipPadding: 16 };
-  const formatX = (value: number): string =>
-    x === "nodes" ? formatCount(value) : new Date(value).toLocaleTimeString([], { timeStyle: "short" });
+  const formatX = (value: number): string => new Date(value).toLocaleTimeString([], { timeStyle: "short" });
   // Chart.js would choose round numbers of milliseconds, which are not whole minutes.
   const minutes = [1, 2, 5, 10, 15, 30].find((step) => max - min <= 5 * step * 60_000) ?? 60;
   return {
@@ -97,10 +94,11 @@ function chartOptions({ series, x, xRange: [min, max], formatY = formatCount }: 
         ...axis,
         min,
         max,
-        title: { display: x === "nodes", text: "Nodes", color: colorOf("dim") },
         ticks: {
           ...ticks,
-          ...(x === "time" && { stepSize: minutes * 60_000, includeBounds: false, maxTicksLimit: 12 }),
+          stepSize: minutes * 60_000,
+          includeBounds: false,
+          maxTicksLimit: 12,
           callback: (value) => formatX(Number(value)),
         },
       },
@@ -114,10 +112,7 @@ function chartOptions({ series, x, xRange: [min, max], formatY = formatCount }: 
     plugins: {
       tooltip: {
         callbacks: {
-          title: ([item]) => {
-            const value = item?.parsed.x ?? 0;
-            return x === "nodes" ? `${formatCount(value)} nodes` : new Date(value).toLocaleTimeString();
-          },
+          title: ([item]) => new Date(item?.parsed.x ?? 0).toLocaleTimeString(),
           label: ({ dataset, parsed }) => `${dataset.label}: ${formatY(parsed.y ?? 0)}`,
         },
       },

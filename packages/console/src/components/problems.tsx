@@ -1,11 +1,16 @@
-import type { FleetProblem, FleetView } from "@bulrush/proto/admin";
+import type { Finding } from "@bulrush/fleet";
 import type { JSX } from "preact";
 import { formatCount } from "../data/format.ts";
 import { NodeLink } from "./node-link.tsx";
 import { PagedList } from "./paged.tsx";
 
-/** Renders problems with their remedies. */
-export function Problems({ problems, omittedProblems }: Pick<FleetView, "problems" | "omittedProblems">): JSX.Element {
+interface Props {
+  readonly problems: readonly Finding[];
+  readonly omittedProblems: number;
+}
+
+/** Renders problems with their effects and remedies. */
+export function Problems({ problems, omittedProblems }: Props): JSX.Element {
   return (
     <section aria-label="Problems">
       <h2>Problems</h2>
@@ -21,13 +26,14 @@ export function Problems({ problems, omittedProblems }: Pick<FleetView, "problem
   );
 }
 
-function Problem({ severity, kind, subject, message, remedy }: FleetProblem): JSX.Element {
+function Problem({ severity, kind, subject, message, effect, remedy }: Finding): JSX.Element {
   const isNode = [`node ${subject}`, `Node ${subject}`].some((text) => message.includes(text));
   return (
     <li>
       <span class={`tag ${severity === "error" ? "bad" : "warn"}`}>{severity}</span> <strong>{kind}</strong>{" "}
       <span class="name">{isNode ? <NodeLink name={subject} /> : subject}</span>
       <div>{message}</div>
+      {effect !== undefined && <div>Effect: {effect}</div>}
       <div class="dim">{remedy}</div>
     </li>
   );

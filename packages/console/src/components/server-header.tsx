@@ -1,5 +1,7 @@
+import { outageEffect } from "@bulrush/fleet";
 import type { FleetView, ManagerStatus } from "@bulrush/proto/admin";
 import type { ComponentChildren, JSX } from "preact";
+import type { ConsoleDiagnosis } from "../data/diagnosis.ts";
 import { formatQuantity } from "../data/format.ts";
 import type { Polled } from "../data/use-polled.ts";
 import { routeHash } from "../data/use-route.ts";
@@ -10,21 +12,31 @@ import { ThemeButton } from "./theme-button.tsx";
 interface Props {
   readonly status: Polled<ManagerStatus>;
   readonly fleet: Polled<FleetView>;
+  readonly diagnosis: ConsoleDiagnosis;
+  /** Whether the page below has a list of all problems. */
+  readonly listsProblems: boolean;
   /** The navigation bar. */
   readonly children: ComponentChildren;
 }
 
 /** Renders the fleet's health, and the manager's name, version and problems, at the top of every page. */
-export function ServerHeader({ status: { value, error, cause }, fleet, children }: Props): JSX.Element {
-  const health =
-    fleet.error === undefined ? fleet.value && healthOf(fleet.value) : { value: "Fleet unknown", tone: "warn" };
+export function ServerHeader({ status, fleet, diagnosis, listsProblems, children }: Props): JSX.Element {
+  const { value, error, cause } = status;
+  const { outage, findings } = diagnosis;
+  const connectedAgents = fleet.error === undefined ? (fleet.value?.agents.connected ?? 0) : 0;
+  const unknown = { value: outage ?? "Fleet unknown", tone: outage === undefined ? "warn" : "bad" };
+  const health = fleet.error === undefined ? fleet.value && healthOf(fleet.value) : unknown;
+  // A lack of storage lasts for good and says nothing about the page, unless there is no Fleet page to list it.
+  const isRelevant = (kind: string): boolean => kind !== "EphemeralStorage" || value?.hasTypha === false;
+  const ownKinds = new Set(listsProblems ? [] : value?.problems.map(({ kind }) => kind));
+  const notices = findings.filter(({ kind }) => ownKinds.has(kind) && isRelevant(kind));
   return (
     <header>
       <div class="row">
         <strong class="brand">Bulrush</strong>
         {children}
         <span class="grow" />
-        {health && !(health.tone === "good" && value?.problems.length) && (
+        {health && !(health.tone === "good" && notices.length > 0) && (
           <a class={`tag ${health.tone}`} href={routeHash("fleet")}>
             {health.value}
           </a>
@@ -47,7 +59,12 @@ export function ServerHeader({ status: { value, error, cause }, fleet, children 
           {error}.{value !== undefined && " Showing the last data received."}
         </p>
       )}
-      {value?.problems.map(({ message, remedy }) => (
+      {outage !== undefined && (
+        <p class="notice bad" role="alert">
+          {outage}. {outageEffect(connectedAgents)}. Run <code>bulrushctl status</code> for the cause.
+        </p>
+      )}
+      {notices.map(({ message, remedy }) => (
         <p key={message} class="notice warn small">
           {message}. {remedy}.
         </p>

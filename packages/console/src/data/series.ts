@@ -14,8 +14,8 @@ export function seriesColor(index: number): ColorName {
 export interface Series {
   readonly name: string;
   readonly color: ColorName;
-  /** A `limit` is dashed, `dots` is a line through sparse samples, and a `marker` is a large point without a line. */
-  readonly style: "line" | "limit" | "dots" | "marker";
+  /** A `limit` is dashed, and `dots` is a line through sparse samples. */
+  readonly style: "line" | "limit" | "dots";
   /** Sorted by `x`. */
   readonly points: readonly { readonly x: number; readonly y: number }[];
 }

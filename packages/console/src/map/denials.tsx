@@ -11,14 +11,17 @@ interface Props {
   readonly edges: readonly Edge[];
   /** The other namespaces with current denials, and with idle ones. */
   readonly elsewhere: Readonly<Record<"denied" | "idle", readonly string[]>>;
+  /** False if the map may lack the latest flows. */
+  readonly isCurrent: boolean;
 }
 
 /** Lists the map's denials with their causes, the current ones first and apart from the others. */
-export function Denials({ edges, elsewhere }: Props): JSX.Element {
+export function Denials({ edges, elsewhere, isCurrent }: Props): JSX.Element {
   const edgesWith = (status: Status): Edge[] => edges.filter((edge) => edge.status === status);
   return (
     <>
-      {edgesWith("denied").length === 0 && <p>This map has no current denials.</p>}
+      {!isCurrent && <p>New flows are not arriving, so this map may miss current denials.</p>}
+      {isCurrent && edges.length > 0 && edgesWith("denied").length === 0 && <p>This map has no current denials.</p>}
       <EdgeList title="Denied now" edges={edgesWith("denied")} />
       <NamespaceList title="Denied elsewhere" namespaces={elsewhere.denied} />
       <EdgeList title="Staged, not enforced" edges={edgesWith("staged")} />

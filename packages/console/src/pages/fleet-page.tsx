@@ -1,6 +1,6 @@
 import { maxOf, minOf } from "@bulrush/base";
-import { fleetLimits } from "@bulrush/fleet";
-import type { FleetView } from "@bulrush/proto/admin";
+import { explainFailover, explainLimit, explainMoves, fleetLimits, forecastLimit } from "@bulrush/fleet";
+import type { FleetView, StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { LineChart } from "../components/line-chart.tsx";
@@ -10,34 +10,42 @@ import { Problems } from "../components/problems.tsx";
 import { healthOf } from "../components/server-header.tsx";
 import { Stats } from "../components/stats.tsx";
 import { Table } from "../components/table.tsx";
+import type { ConsoleDiagnosis } from "../data/diagnosis.ts";
 import { formatCount, formatDuration, formatTime } from "../data/format.ts";
 import { type Series, seriesColor } from "../data/series.ts";
 import type { Polled } from "../data/use-polled.ts";
 import { Clients } from "../fleet/clients.tsx";
-import { LimitCalculator } from "../fleet/limit-calculator.tsx";
 import { Streams } from "../fleet/streams.tsx";
 
 const MIN_TIME_RANGE_MS = 120_000;
 
+interface PageProps {
+  readonly polled: Polled<FleetView>;
+  readonly diagnosis: ConsoleDiagnosis;
+}
+
 /** Renders the health, load, connection limit and clients of all Typhas. */
-export function FleetPage({ polled }: { readonly polled: Polled<FleetView> }): JSX.Element {
+export function FleetPage({ polled, diagnosis }: PageProps): JSX.Element {
   const { value: fleet } = polled;
-  const limits = fleet && fleetLimits(fleet);
+  // The last response would show a healthy fleet. Only its history is still true.
+  if (polled.error !== undefined)
+    return (
+      <>
+        <p class={diagnosis.outage === undefined ? "notice bad" : "dim"}>Failed to load the fleet: {polled.error}</p>
+        {fleet !== undefined && <Charts fleet={fleet} />}
+      </>
+    );
+  if (fleet === undefined) return <Pending polled={polled} what="the fleet" />;
   return (
     <>
-      <Pending polled={polled} what="the fleet" />
-      {fleet !== undefined && (
-        <>
-          <Summary fleet={fleet} />
-          <Problems {...fleet} />
-          <Typhas fleet={fleet} />
-          <Charts fleet={fleet} />
-          <Events fleet={fleet} />
-          <LimitCalculator cluster={typeof limits === "object" ? limits.inputs : undefined} />
-          <Streams />
-          <Clients />
-        </>
-      )}
+      <Summary fleet={fleet} />
+      <Problems problems={diagnosis.findings} omittedProblems={fleet.omittedProblems} />
+      <Typhas fleet={fleet} />
+      <Limit fleet={fleet} />
+      <Charts fleet={fleet} />
+      <Events fleet={fleet} />
+      <Streams />
+      <Clients />
     </>
   );
 }
@@ -50,12 +58,17 @@ function Summary({ fleet }: Props): JSX.Element {
   const { typhas, agents, pods, rejectedObjects } = fleet;
   const { expected, connected, unknown, unexpected = 0 } = agents;
   const ready = typhas.filter(({ report }) => report?.status.ready === true).length;
+  const staying = typhas.filter(({ report }) => report?.status.state !== "draining").length;
   const toneOf = (count: number, tone: "warn" | "bad") => (count > 0 ? tone : "good");
   return (
     <Stats
       items={[
         { name: "Fleet", ...healthOf(fleet) },
-        { name: "Ready Typhas", value: `${ready} of ${typhas.length}`, tone: toneOf(typhas.length - ready, "warn") },
+        {
+          name: "Ready Typhas",
+          value: `${ready} of ${typhas.length}`,
+          tone: ready === 0 ? "bad" : toneOf(staying - ready, "warn"),
+        },
         {
           name: "Connected agents",
           value: expected
@@ -80,11 +93,10 @@ function Charts({ fleet }: Props): JSX.Element {
   const { connections, latency, xRange } = useMemo(() => chartsOf(fleet), [fleet]);
   return (
     <div class="columns bar">
-      <LineChart label="Connections per Typha" series={connections} x="time" xRange={xRange} />
+      <LineChart label="Connections per Typha" series={connections} xRange={xRange} />
       <LineChart
         label="Propagation latency (p99)"
         series={latency}
-        x="time"
         xRange={xRange}
         formatY={formatDuration}
         note={
@@ -159,14 +171,12 @@ function Typhas({ fleet }: Props): JSX.Element {
             ) : (
               <>
                 <td>
-                  <span class={`tag ${report.status.ready ? "good" : "warn"}`}>
+                  <span class={`tag ${toneOfReplica(report.status)}`}>
                     {report.status.ready ? "ready" : report.status.state.replace("running", "not ready")}
                   </span>
                   <div class="text-warn small">{report.status.balance?.problem}</div>
                 </td>
-                <td class={`number ${report.streams > report.limit ? "text-warn" : ""}`}>
-                  {formatCount(report.streams)}
-                </td>
+                <td class="number">{formatCount(report.streams)}</td>
                 <td class="number">
                   {formatCount(report.limit)}
                   <div class="dim small">{report.status.balance?.reason ?? "rebalancing is disabled"}</div>
@@ -184,20 +194,56 @@ function Typhas({ fleet }: Props): JSX.Element {
   );
 }
 
+/** Draining is a planned state, so it gets no color. */
+function toneOfReplica({ ready, state }: StatusView): string {
+  if (ready) return "good";
+  return state === "draining" ? "" : "warn";
+}
+
+function Limit({ fleet }: Props): JSX.Element | null {
+  const limits = fleetLimits(fleet);
+  if (typeof limits === "string") return null;
+  const { inputs } = limits;
+  const { limit, connections } = forecastLimit(inputs);
+  const failover = explainFailover(inputs);
+  return (
+    <section aria-label="Connection limit">
+      <h2>Connection limit</h2>
+      <ul class="panel">
+        <li>
+          <strong>{formatCount(limit)} per Typha:</strong> {explainLimit({ ...inputs, connections })}
+          <div class="dim small">
+            The bounds are {formatCount(inputs.lower)} to {formatCount(inputs.upper)}. Only the upper bound rejects
+            clients.
+          </div>
+        </li>
+        <li>
+          <strong>Moving:</strong> {explainMoves(limits)}
+        </li>
+        <li class={failover.survives ? "" : "text-warn"}>
+          <strong>Failover:</strong> {failover.text}
+        </li>
+      </ul>
+    </section>
+  );
+}
+
 function Events({ fleet }: Props): JSX.Element {
   const events = processesOf(fleet)
     .flatMap(({ name, events }) => events.toReversed().map((event) => ({ ...event, typha: name })))
+    // The chart shows the moves. One row for each client would bury the changes that caused them.
+    .filter(({ kind }) => kind === "limit")
     .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
   return (
-    <section aria-label="Limit changes and shed connections">
-      <h2>Limit changes and shed connections</h2>
+    <section aria-label="Limit changes">
+      <h2>Limit changes</h2>
       {events.length === 0 ? (
         <p class="dim">None recorded.</p>
       ) : (
         <PagedList items={events} size={10} listClass="panel">
-          {({ at, typha, kind, reason, message }, i) => (
+          {({ at, typha, reason, message }, i) => (
             <li key={i}>
-              <span class="tag">{kind}</span> {message}
+              {message}
               <div class="dim small">
                 <time dateTime={at}>{new Date(at).toLocaleString()}</time> · {typha} · {reason}
               </div>

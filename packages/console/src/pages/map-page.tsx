@@ -30,13 +30,15 @@ interface Props {
   readonly query: URLSearchParams;
   /** The size of the cluster's state. Unknown to a tenant, who may not read it. */
   readonly stateKeys: number | undefined;
+  /** False if uploads may have stopped. */
+  readonly hasCurrentFlows: boolean;
 }
 
 /**
  * Renders the denials and the observed traffic of a namespace and, on request, the traffic that policy permits but that
  * was not observed. If the URL names no namespace, opens the one with the most current denials, or else a busy one.
  */
-export function MapPage({ query, stateKeys = Infinity }: Props): JSX.Element {
+export function MapPage({ query, stateKeys = Infinity, hasCurrentFlows }: Props): JSX.Element {
   const { since = "", workload = "", search = "", selected = "" } = Object.fromEntries(query);
   const chosen = query.get("namespace") ?? /^(.*)\//.exec(workload)?.[1] ?? ALL_NAMESPACES;
   const namespace = chosen === ALL_NAMESPACES ? "" : chosen;
@@ -101,7 +103,11 @@ export function MapPage({ query, stateKeys = Infinity }: Props): JSX.Element {
             {links.length > 0 ? (
               <Selection key={selected} links={links} />
             ) : (
-              <Denials edges={map.edges} elsewhere={elsewhere} />
+              <Denials
+                edges={map.edges}
+                elsewhere={elsewhere}
+                isCurrent={hasCurrentFlows && flows.error === undefined}
+              />
             )}
           </aside>
           <figure>

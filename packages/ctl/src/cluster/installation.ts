@@ -104,6 +104,18 @@ export async function listPods(
   );
 }
 
+/**
+ * Returns whether the release has `manager.enabled=false`, which the chart states on Typha's pods. Returns false if
+ * that cannot be read, so that a manager that is merely gone stays a problem.
+ */
+export async function isManagerDisabled(installation: Installation): Promise<boolean> {
+  const pods = await listPods(installation, TYPHA_PODS).catch(() => []);
+  // During a rollout, the newest pod has the values that will remain.
+  const createdMs = ({ metadata }: V1Pod): number => new Date(metadata?.creationTimestamp ?? 0).getTime();
+  const newest = pods.toSorted((a, b) => createdMs(a) - createdMs(b)).at(-1);
+  return newest?.metadata?.annotations?.["bulrush.io/manager"] === "disabled";
+}
+
 /** Returns false for a mirror pod, which any kubelet can create with any labels in any namespace. */
 function isScheduled({ metadata }: V1Pod): boolean {
   return metadata?.annotations?.["kubernetes.io/config.mirror"] === undefined;

@@ -1,6 +1,11 @@
 import { isDraft } from "@bulrush/analysis/suggest";
 import { formatList } from "@bulrush/base";
-import { applyResource, budgetFromEnvironment, type StoredResource } from "@bulrush/datastore";
+import {
+  datastoreConfigFromEnvironment,
+  applyResource,
+  budgetFromEnvironment,
+  type StoredResource,
+} from "@bulrush/datastore";
 import { readRollback, resourceIdOf } from "@bulrush/convert";
 import { fieldsOf, formatTimestamp, isObject, objectName, type Resource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -19,6 +24,8 @@ import { withOutputFormat } from "../output/format.ts";
 import { findConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { namedFor } from "../store/exportable.ts";
+import { findInstallation, isManagerDisabled } from "../cluster/installation.ts";
+import { needsDirectory } from "../standalone/find-host.ts";
 import { withDeadline } from "../store/rollback.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { printWriteResults, writeGroups, type WriteResult } from "../store/write-result.ts";
@@ -33,7 +40,7 @@ export const apply: Command = withOutputFormat({
     "If metadata.resourceVersion is set, a change fails with a conflict unless the stored resource has that version. Otherwise the spec is replaced, and the labels and annotations of other writers are kept.",
     "On Kubernetes, the write is a server-side apply. It fails if it would change or remove a field that another tool, such as Helm, manages. Fields that you set with kubectl apply are yours.",
     "If a write fails nevertheless, the remaining resources are still written and the exit code is 1. With the file datastore, a new resource gets its own file, and a resource that shares a file with others must be changed by editing that file.",
-    "With --confirm-within, every agent returns the changed policies to their last confirmed version at the deadline, unless you run `bulrushctl confirm` first. Nothing is written if the manifests would change anything but policies and new tiers. New tiers and staged policies are not reverted.",
+    "With --confirm-within, every agent returns the changed policies to their last confirmed version at the deadline, unless you run `bulrushctl confirm` first. Nothing is written if the manifests would change anything but policies and new tiers. New tiers and staged policies are not reverted. Without a manager, the datastore keeps an expired change until you run `bulrushctl rollback`.",
     DATASTORE_HELP,
   ],
   options: [
@@ -63,6 +70,8 @@ export const apply: Command = withOutputFormat({
     const isDryRun = args.has("dry-run");
     const force = args.has("force-conflicts");
     // Annotations have a resolution of one second.
+    // Ask before the write, because the change may cut this command off from the API server.
+    const needsRollback = confirmWithinMs !== undefined && !isDryRun && (await lacksManager(args, io));
     const deadlineMs = confirmWithinMs && Math.ceil((Date.now() + confirmWithinMs) / 1000) * 1000;
     const unconfirmed = new Set<Resource>();
     const permanent = new Set<string>();
@@ -113,6 +122,10 @@ export const apply: Command = withOutputFormat({
           ? "No policy changed, so nothing will be reverted.\n"
           : `Run "bulrushctl confirm" before ${formatTimestamp(deadlineMs)}, or the change will be reverted.\nTo revert it now, run "bulrushctl rollback".\n`,
       );
+      if (unconfirmed.size > 0 && needsRollback)
+        await io.err.write(
+          'The manager is disabled. Agents revert the change at the deadline, but the stored policy then needs "bulrushctl rollback".\n',
+        );
       const [namespace, ...others] = new Set(Array.from(unconfirmed, ({ metadata }) => metadata.namespace));
       if (namespace !== undefined && others.length === 0)
         await io.err.write(`If you may not read other namespaces, add "-n ${namespace}".\n`);
@@ -120,6 +133,12 @@ export const apply: Command = withOutputFormat({
     return exitCode;
   },
 });
+
+/** Returns true if the datastore is a cluster whose release has no manager, and false if that is unknown. */
+async function lacksManager(args: Arguments, io: CommandIo): Promise<boolean> {
+  if (needsDirectory(io.env) || datastoreConfigFromEnvironment(io.env).type !== "kubernetes") return false;
+  return findInstallation(args, io).then(isManagerDisabled, () => false);
+}
 
 /** Leaves a Calico policy's `types` to the writer, which stores them only in an API group that needs them. */
 function withoutTypes(policy: Resource): Resource {

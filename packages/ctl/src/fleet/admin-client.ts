@@ -10,7 +10,14 @@ import { INSTALLATION_OPTION, namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
-import { findInstallation, type Installation, listPods, MANAGER_PODS, TYPHA_PODS } from "../cluster/installation.ts";
+import {
+  findInstallation,
+  type Installation,
+  isManagerDisabled,
+  listPods,
+  MANAGER_PODS,
+  TYPHA_PODS,
+} from "../cluster/installation.ts";
 import { isReady, isRunning, podName, unreadyReason } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
 import { settingOf, TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
@@ -123,7 +130,7 @@ async function findReplicas(program: Program, args: Arguments, io: CommandIo): P
   if (await canConnect({ port: Number(port) })) return localReplica(localUrl, tokenFileOf(args, io));
   if (config.inCluster !== undefined) return inCluster();
   throw inputError(
-    `Cannot find ${program === MANAGER ? "the manager" : "Typha"}: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin.`,
+    `Cannot find ${program === MANAGER ? "the manager" : "Typha"}: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin, or run the command on ${program === MANAGER ? "the manager's" : "a replica's"} host.`,
   );
 }
 
@@ -155,6 +162,9 @@ function anyReplica(program: Program, find: () => Promise<Replicas>, known?: Rep
     try {
       replicas ??= find();
       const found = await replicas;
+      const hasNoManager = program === MANAGER && found.pods.length === 0 && found.installation !== undefined;
+      if (hasNoManager && (await isManagerDisabled(found.installation)))
+        throw inputError("This command needs the manager. Install it with the Helm value manager.enabled=true");
       const errors: unknown[] = [];
       for (const admin of found.admins) {
         try {

@@ -201,8 +201,47 @@ test("on a Typha's host, status and wait do not mistake that replica for the fle
   assert.match(out, /TyphaUnreachable: Typha 127\.0\.0\.1:1 /);
   assert.equal(code, 1);
   const waited = await run("wait", "-f", own.directory, "--nodes", "node-b", "--timeout", "0");
-  assert.match(waited.err, /TyphaUnreachable.*TyphaNotQueried: Cannot check the agents of node-b/s);
+  assert.match(waited.err, /TyphaUnreachable/);
   assert.equal(waited.code, 1);
+});
+
+test("wait compares the caches of the other replicas through the one that it can reach", async (t) => {
+  const other = await runTypha(t, CLUSTER, {}, "other");
+  const own = await runTypha(t, CLUSTER, { TYPHA_PEERS: other.addr });
+  own.connectAgent("node-a");
+  other.connectAgent("node-b");
+  const argv = ["wait", "-f", own.directory, "--admin", own.admin];
+  assert.match((await runCli(argv)).out, /applied on 2 nodes/);
+  own.write("second.json", policyManifest("second", 2));
+  const { code } = await runUntil([...argv, "--timeout", "0"], ({ err }) =>
+    err.includes(`(${other.addr}) does not have`),
+  );
+  assert.equal(code, 1);
+  other.write("second.json", policyManifest("second", 2));
+  assert.equal((await runCli(argv)).code, 0);
+});
+
+test("a host that a HostEndpoint names needs an agent, unless AgentNodeSelector excludes it", async (t) => {
+  const endpoint = (node: string, labels: object): string =>
+    JSON.stringify({
+      apiVersion: "projectcalico.org/v3",
+      kind: "HostEndpoint",
+      metadata: { name: node, labels },
+      spec: { node, interfaceName: "eth0" },
+    });
+  const files = {
+    "a.json": endpoint("host-a", {}),
+    "b.json": endpoint("host-b", {}),
+    "c.json": endpoint("router", { agentless: "" }),
+  };
+  const typha = await runTypha(t, files, { TYPHA_AGENTNODESELECTOR: "!has(agentless)" });
+  typha.connectAgent("host-a");
+  await runUntil(
+    ["status", "--admin", typha.admin],
+    ({ code, out }) => code === 1 && /from node host-b\n[^]*1 of 2 connected/.test(out),
+  );
+  typha.write("b.json", endpoint("host-b", { agentless: "" }));
+  assert.equal((await runCli(["status", "--wait", "--admin", typha.admin])).code, 0);
 });
 
 test("wait fails for a policy that is not enforced as written, but not for another policy", async (t) => {

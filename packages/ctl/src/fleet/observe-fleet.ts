@@ -2,13 +2,20 @@
 import { messageOf, printable, sleep, systemClock } from "@bulrush/base";
 import { TypedKubeClient } from "@bulrush/kube/typed-client";
 import { assessFleet, type ClusterFacts, type FleetFacts, type HealthScope } from "@bulrush/fleet";
-import type { FleetState, FleetView, PeerState } from "@bulrush/proto/admin";
+import {
+  type CompareRequest,
+  type CompareResponse,
+  type FleetState,
+  type FleetView,
+  type PeerState,
+  ROUTES,
+} from "@bulrush/proto/admin";
 import type { V1Pod } from "@kubernetes/client-node";
 import type { Arguments } from "../cli/command.ts";
-import type { CommandIo, Output } from "../cli/io.ts";
+import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
 import type { Installation } from "../cluster/installation.ts";
-import { isReady, podName, unreadyReason } from "../cluster/pods.ts";
+import { isReady, podName, unreadyReason, unreadyRemedy } from "../cluster/pods.ts";
 import { readDaemonSetState } from "../install/daemon-set-state.ts";
 import { type AdminClient, anyTypha, findTyphas, type Replicas } from "./admin-client.ts";
 
@@ -23,8 +30,14 @@ const UNREACHABLE_MS = 15_000;
 
 type Replica = FleetFacts["replicas"][number];
 
-/** Compares one Typha's cache with the manifests. Throws CTL_INPUT if Typha does not respond. */
-export type Compare = (admin: AdminClient) => Promise<NonNullable<Replica["compared"]>>;
+/**
+ * Compares one Typha's cache with the manifests. `replica` identifies it across calls, and `send` reaches it. Throws
+ * CTL_INPUT if Typha does not respond.
+ */
+export type Compare = (
+  replica: string,
+  send: (request: CompareRequest) => Promise<CompareResponse>,
+) => Promise<NonNullable<Replica["compared"]>>;
 
 interface Question {
   readonly scope?: HealthScope;
@@ -36,6 +49,8 @@ interface Observation {
   readonly facts: FleetFacts;
   readonly view: FleetView;
   readonly installation: Installation | undefined;
+  /** Typha's pods. Empty outside a cluster. */
+  readonly pods: readonly V1Pod[];
 }
 
 /** Observes and assesses the fleet once. Whatever cannot be reached is reported as a problem, not thrown. */
@@ -46,25 +61,28 @@ export async function observeFleet(
   { scope, compare }: Question = {},
 ): Promise<Observation> {
   const { admins, installation, pods } = typhas;
-  // One Typha reports on the replicas that it knows, but it cannot compare their caches or know every --admin URL.
+  // One Typha reports on the replicas that it knows, but its copy may be seconds old, and it cannot know every --admin URL.
   const queried = compare !== undefined || args.all("admin").length > 1 ? admins : [];
+  const relay = anyTypha(args, io, typhas);
   const [known, direct, cluster] = await Promise.all([
-    anyTypha(args, io, typhas)
+    relay
       .get<FleetState>("/api/v1/fleet/state")
       .catch((error: unknown): FleetState => ({ replicas: [], discoveryError: messageOf(error) })),
     Promise.all(queried.map((admin, index) => readReplica(admin, pods[index], compare))),
     installation && readCluster(installation, pods),
   ]);
-  const isSame = (a: Replica, b: Replica): boolean => a.value !== undefined && a.value.instance === b.value?.instance;
+  const isSame = (a: Replica, b: Replica): boolean =>
+    a.value === undefined || b.value === undefined ? a.name === b.name : a.value.instance === b.value.instance;
+  const others = known.replicas.filter((other) => !direct.some((own) => isSame(own, other)));
   const replicas = [
     ...direct.map((own) => {
       const { name, address } = known.replicas.find((other) => isSame(own, other)) ?? own;
       return { ...own, name, address };
     }),
-    ...known.replicas.filter((other) => !direct.some((own) => isSame(own, other))),
+    ...(await Promise.all(others.map((other) => compareThrough(relay, other, compare)))),
   ];
   const facts = { ...known, replicas: known.replicas.length > 0 ? replicas : [], cluster, nowMs: Date.now() };
-  return { facts, view: assessFleet(facts, scope), installation };
+  return { facts, view: assessFleet(facts, scope), installation, pods };
 }
 
 /**
@@ -100,21 +118,43 @@ export async function awaitHealthy(
 async function readReplica(admin: AdminClient, pod: V1Pod | undefined, compare: Compare | undefined): Promise<Replica> {
   try {
     // Compare first. An agent has the compared values once it has applied the sequence number of the comparison.
-    const compared = await compare?.(admin);
+    const compared = await compare?.(admin.url, (request) => admin.post(ROUTES.compare.url, request));
     const value = await admin.get<PeerState>("/api/v1/state");
     return { name: value.report.status.name, address: null, value, ...(compared && { compared }) };
   } catch (error) {
     const isTerminating = pod?.metadata?.deletionTimestamp !== undefined;
-    return { name: admin.url, address: null, error: messageOf(error), isTerminating };
+    return {
+      name: pod === undefined ? admin.url : podName(pod),
+      address: null,
+      error: messageOf(error),
+      isTerminating,
+    };
+  }
+}
+
+/** Compares the cache of a replica that only the other replicas can reach. A failure leaves the replica uncompared. */
+async function compareThrough(relay: AdminClient, replica: Replica, compare: Compare | undefined): Promise<Replica> {
+  if (compare === undefined || replica.value === undefined) return replica;
+  const { instance } = replica.value;
+  try {
+    const compared = await compare(instance, (request) =>
+      relay.post(ROUTES.fleetCompare.url, { ...request, instance }),
+    );
+    return { ...replica, compared };
+  } catch {
+    return replica;
   }
 }
 
 async function readCluster({ transport, namespace }: Installation, typhas: readonly V1Pod[]): Promise<ClusterFacts> {
-  const unreadyTyphas = typhas
-    .filter((pod) => !isReady(pod) && pod.metadata?.deletionTimestamp === undefined)
+  const staying = typhas.filter((pod) => pod.metadata?.deletionTimestamp === undefined);
+  const readyTyphas = staying.filter(isReady).length;
+  const unreadyTyphas = staying
+    .filter((pod) => !isReady(pod))
     .map((pod) => ({
       pod: podName(pod),
       reason: unreadyReason(pod),
+      remedy: unreadyRemedy(pod, "typha"),
       hasCrashed: pod.status?.containerStatuses?.some(({ restartCount }) => restartCount > 0) === true,
     }));
   try {
@@ -122,29 +162,8 @@ async function readCluster({ transport, namespace }: Installation, typhas: reado
     const { unready, rolledOut, annotations } = await readDaemonSetState(kube, namespace, "bulrush-agent");
     const pendingRollout = rolledOut ? undefined : "DaemonSet bulrush-agent has not finished its rollout";
     const sizedForNodes = Number(annotations["bulrush.io/sized-for-nodes"]) || undefined;
-    return { namespace, unreadyTyphas, unreadyAgents: unready, pendingRollout, sizedForNodes };
+    return { namespace, readyTyphas, unreadyTyphas, unreadyAgents: unready, pendingRollout, sizedForNodes };
   } catch (error) {
-    return { namespace, unreadyTyphas, unreadyAgents: [], pendingRollout: messageOf(error) };
+    return { namespace, readyTyphas, unreadyTyphas, unreadyAgents: [], pendingRollout: messageOf(error) };
   }
-}
-
-/** Prints up to `perKind` problems of each kind, with their remedies. */
-export async function printProblems(
-  { problems, omittedProblems }: Pick<FleetView, "problems" | "omittedProblems">,
-  perKind: number,
-  out: Output,
-): Promise<void> {
-  for (const group of Map.groupBy(problems, ({ severity, kind }) => `${severity} ${kind}`).values()) {
-    const shown = group.slice(0, perKind);
-    for (const [index, { severity, kind, subject, message, remedy }] of shown.entries()) {
-      const label = out.style(severity === "error" ? "red" : "yellow", `${severity}:`);
-      await out.write(
-        `${label} ${printable(`${kind}: ${message.includes(subject) ? "" : `${subject}: `}${message}`)}\n`,
-      );
-      if (remedy !== shown[index + 1]?.remedy) await out.write(`  Remedy: ${printable(remedy)}\n`);
-    }
-    if (group.length > perKind)
-      await out.write(`  ... and ${group.length - perKind} more (status -o wide lists them)\n`);
-  }
-  if (omittedProblems > 0) await out.write(`${omittedProblems} more problems are not listed.\n`);
 }

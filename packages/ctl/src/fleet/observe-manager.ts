@@ -3,12 +3,13 @@
  * warnings, unless policy status or restores cannot run.
  */
 import { abortable, messageOf, sleep, systemClock } from "@bulrush/base";
+import { certificateProblems } from "@bulrush/fleet";
 import { type FleetProblem, type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
 import type { V1PersistentVolumeClaim, V1Pod } from "@kubernetes/client-node";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import type { Installation } from "../cluster/installation.ts";
-import { isReady, podName, unreadyReason } from "../cluster/pods.ts";
+import { type Installation, isManagerDisabled } from "../cluster/installation.ts";
+import { isReady, podName, unreadyReason, unreadyRemedy } from "../cluster/pods.ts";
 import { managersOf } from "./admin-client.ts";
 import type { AdminClient } from "./admin-http.ts";
 
@@ -16,10 +17,11 @@ import type { AdminClient } from "./admin-http.ts";
 const TIMEOUT_MS = 8000;
 const POLL_INTERVAL_MS = 1000;
 const NAME = "bulrush-manager";
-const IMPACT = "Policy enforcement is not affected, but flows are not recorded until it runs";
 
 export interface ManagerView {
   readonly summary: string;
+  /** True if the release has no manager on purpose. */
+  readonly isDisabled?: boolean;
   /** The replicas that respond. */
   readonly replicas: readonly ManagerStatus[];
   /** The client of the first replica that responds. */
@@ -88,6 +90,9 @@ export async function observeManager(
   const client = admins.find((_, i) => answers[i] !== undefined);
   // Replicas share a database, and so most of their problems.
   const problems = [...new Map(replicas.flatMap((each) => each.problems).map((each) => [each.message, each])).values()];
+  const certificates = replicas.flatMap(({ certificate }) => certificate ?? []);
+  for (const problem of certificateProblems(certificates, Date.now()))
+    problems.push({ ...problem, severity: "warning" });
   const details = replicas[0] ? `, ${replicas[0].storage}, version ${replicas[0].version}` : "";
   // Outside a cluster, nothing says that a manager should run. An agent that expects one reports its failed uploads.
   if (installation === undefined)
@@ -99,6 +104,8 @@ export async function observeManager(
     };
 
   const staying = pods.filter(({ metadata }) => metadata?.deletionTimestamp === undefined);
+  if (staying.length === 0 && (await isManagerDisabled(installation)))
+    return { summary: "disabled", isDisabled: true, replicas: [], client: undefined, problems: [] };
   const unready = found && staying.length === 0 ? [undefined] : staying.filter((pod) => !isReady(pod));
   const isDown = found !== undefined && !staying.some(isReady);
   if (isDown && (staying.length === 0 || staying.some(hasTasks))) problems.push(DOWN);
@@ -140,15 +147,14 @@ async function whyUnready({ transport, namespace }: Installation, pod: V1Pod | u
   if (unscheduled?.message === undefined ? isUnbound : /volume/i.test(unscheduled.message))
     return warning(
       "ManagerVolumePending",
-      `The manager waits for the volume of PersistentVolumeClaim ${NAME}: ${reason}. ${IMPACT}`,
+      `The manager waits for the volume of PersistentVolumeClaim ${NAME}: ${reason}`,
       `Run kubectl -n ${namespace} describe pvc ${NAME}, and repair the provisioner of its StorageClass. If the volume is lost with its node, or to run with manager.storage.type=ephemeral, see docs/how-to/storage.md#change-the-storage`,
     );
   const subject = pod === undefined ? `deployment ${NAME}` : `pod ${podName(pod)}`;
-  const impact = pod === undefined ? `. ${IMPACT}` : ". Policy enforcement is not affected";
   return warning(
     "ManagerNotReady",
-    `The manager is not running: ${reason}${impact}`,
-    `Run kubectl -n ${namespace} describe ${subject}, and read its log`,
+    `The manager is not running: ${reason}`,
+    (pod && unreadyRemedy(pod, "manager")) ?? `Run kubectl -n ${namespace} describe ${subject}, and read its log`,
   );
 }
 

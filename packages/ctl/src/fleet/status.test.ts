@@ -38,7 +38,7 @@ test("status shows the manager beside Typha, and no problem of the manager chang
     assert.equal(code, 0, out);
     assert.match(
       out,
-      /^Manager: +running, SQLite.*\nAgents: +1 connected[^]*warning: EphemeralStorage: .*\n +Remedy: /m,
+      /^warning: EphemeralStorage: .*\n +Remedy: [^]*^Manager: +running, SQLite.*\nAgents: +1 connected/m,
     );
   }
   const { code, out } = await status(typha.admin, "1");
@@ -64,7 +64,7 @@ test("status needs an agent, and does not count one with another name as a node'
   typha.connectAgent("node-a.example.com");
   assert.equal((await waiting).code, 0);
   typha.write("node.json", manifest("Node", "node-a"));
-  const misnamed = /0 of 1 connected, 1 missing, 0 lagging, 1 on other hosts\n.*connected as node-a\.example\.com/s;
+  const misnamed = /connected as node-a\.example\.com.*0 of 1 connected, 1 missing, 0 lagging, 1 on other hosts\n/s;
   await waitFor("the Node", async () => assert.match((await status()).out, misnamed));
 });
 
@@ -103,7 +103,7 @@ test("in BGP mode, status needs each node's report, and shows its sessions and p
   const up = { address: "10.0.0.2", source: "mesh", state: "Established", error: "" };
   const down = { address: "10.0.0.1", source: "BGPPeer tor", state: "Active", error: "Bad peer AS" };
   bgp.report({ bgp: bgpReport({ sessions: [...Array.from({ length: 999 }, () => up), down], problems: [] }) });
-  await expect(/is healthy.*999 of 1000 sessions.*warning: BGPSessionDown: .*10.0.0.1 \(BGPPeer tor: Bad peer AS\)/s);
+  await expect(/is healthy.*warning: BGPSessionDown: .*10.0.0.1 \(BGPPeer tor: Bad peer AS\).*999 of 1000 sessions/s);
   const long = "\u20ac".repeat(5000);
   bgp.report({
     bgp: bgpReport({

@@ -1,4 +1,5 @@
 import { compareStrings, messageOf, pluralize, printable } from "@bulrush/base";
+import { isOutage, outageEffect } from "@bulrush/fleet";
 import type { FleetClientsView, FleetProblem, FleetView } from "@bulrush/proto/admin";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -8,13 +9,15 @@ import { usageError } from "../errors.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { probePolicy, probeWebhook, readProbePods } from "../install/probe-policy.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
-import { addressesLocalHost } from "../standalone/find-host.ts";
+import { addressesLocalHost, addressesLocalTypha } from "../standalone/find-host.ts";
 import { awaitHealthyHost, printHost } from "../standalone/observe-host.ts";
 import { printRows } from "../store/print-table.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
 import { printIsolation, readIsolation } from "./isolation.ts";
-import { awaitHealthy, printProblems } from "./observe-fleet.ts";
-import { awaitManager, isManagerHealthy, observeManager } from "./observe-manager.ts";
+import { awaitHealthy } from "./observe-fleet.ts";
+import { printProblems } from "./print-problems.ts";
+import { printReplicas } from "./print-replicas.ts";
+import { awaitManager, isManagerHealthy, type ManagerView, observeManager } from "./observe-manager.ts";
 
 const FORMATS = ["text", "wide", "json", "yaml"] as const;
 type Format = (typeof FORMATS)[number];
@@ -33,10 +36,10 @@ const DAY_MS = 86_400_000;
 export const status: Command = withOutputFormat({
   usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
-    "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
+    "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Causes come first, with their effect on traffic and a remedy. -o wide also lists the problems that follow from them, and every problem instead of the first few of each kind.",
     `With a manager, also show how many workloads of each namespace are isolated for ingress and for egress, which means that policy denies by default. The default format lists the ${MAX_SHOWN_NAMESPACES} namespaces with the most open workloads.`,
     "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
-    "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file.",
+    "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file. So does a running bulrush-typha.service, unless you set --socket.",
   ],
   options: [
     ...ADMIN_OPTIONS,
@@ -68,9 +71,10 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
   const isData = format === "json" || format === "yaml";
   const isInstallation = args.has("probe");
   const timeoutMs = timeoutMsOf(args, args.has("wait") || isInstallation ? DEFAULT_TIMEOUT_SECONDS : 0);
-  if (await addressesLocalHost(args, io)) return runHostStatus(args, io, format, timeoutMs);
+  if (!addressesLocalTypha(args) && (await addressesLocalHost(args, io)))
+    return runHostStatus(args, io, format, timeoutMs);
   const startMs = performance.now();
-  const { view, facts, installation } = await awaitHealthy(args, io, timeoutMs, { scope: { isInstallation } });
+  const { view, facts, installation, pods } = await awaitHealthy(args, io, timeoutMs, { scope: { isInstallation } });
   const failures = isInstallation
     ? await probe(await findInstallation(args, io), view.healthy, timeoutMs, isData ? { ...io, out: io.err } : io)
     : [];
@@ -89,15 +93,23 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
     const health = fleet.healthy ? io.out.style("green", good) : io.out.style("red", "unhealthy");
     const where = facts.cluster === undefined ? "" : ` (namespace ${facts.cluster.namespace})`;
     await io.out.write(`Bulrush is ${health}${where}\n`);
-    if (fleet.typhas.length > 0) {
-      await printTotals(fleet, manager.summary, io.out);
+    const isDown = isOutage(fleet, facts.cluster?.readyTyphas);
+    if (isDown)
+      await io.out.write(`${io.out.style("red", `No Typha is ready. ${outageEffect(fleet.agents.connected)}.`)}\n`);
+    if (problems.length > 0) await io.out.write("\n");
+    await printProblems(fleet, { perKind: problemsPerKind(format), isDown, installation }, io.out);
+    if (fleet.typhas.length > 0) await printTotals(fleet, pods.length, manager, io.out);
+    if (fleet.typhas.length + pods.length > 0) await io.out.write("\n");
+    await printReplicas(fleet, pods, io.out);
+    if (fleet.typhas.length > 0 && manager.isDisabled !== true)
       await printIsolation(isolation, fleet, format === "wide" ? Infinity : MAX_SHOWN_NAMESPACES, io.out);
-    }
     if (args.has("clients") && clients.length > 0) await printClients(clients, io.out);
-    if (fleet.problems.length > 0) await io.out.write("\n");
-    await printProblems(fleet, format === "wide" ? Infinity : MAX_SHOWN_PER_KIND, io.out);
   }
   return fleet.healthy ? 0 : 1;
+}
+
+function problemsPerKind(format: Format): number {
+  return format === "wide" ? Infinity : MAX_SHOWN_PER_KIND;
 }
 
 async function runHostStatus(args: Arguments, io: CommandIo, format: Format, timeoutMs: number): Promise<number> {
@@ -112,9 +124,9 @@ async function runHostStatus(args: Arguments, io: CommandIo, format: Format, tim
   else {
     const health = healthy ? io.out.style("green", "healthy") : io.out.style("red", "unhealthy");
     await io.out.write(`Bulrush is ${health} (standalone host${host ? ` ${printable(host.hostname)}` : ""})\n`);
-    if (host !== null) await printHost(host, manager.summary, io.out);
     if (problems.length > 0) await io.out.write("\n");
-    await printProblems({ problems, omittedProblems: 0 }, format === "wide" ? Infinity : MAX_SHOWN_PER_KIND, io.out);
+    await printProblems({ problems, omittedProblems: 0 }, { perKind: problemsPerKind(format) }, io.out);
+    if (host !== null) await printHost(host, manager.summary, io.out);
   }
   return healthy ? 0 : 1;
 }
@@ -147,7 +159,8 @@ async function probe(
 
 async function printTotals(
   { typhas, agents, pods, rejectedObjects, bgp, usage }: FleetView,
-  manager: string,
+  typhaPods: number,
+  manager: ManagerView,
   out: Output,
 ): Promise<void> {
   const { expected, connected, missing, lagging, unknown, unexpected = 0 } = agents;
@@ -157,13 +170,16 @@ async function printTotals(
     ...(unknown ? [`${unknown} unknown`] : []),
     ...(expected && unexpected ? [`${unexpected} on other hosts`] : []),
   ];
-  const certificates = typhas.flatMap(({ report }) => report?.certificates ?? []);
+  const certificates = [
+    ...typhas.flatMap(({ report }) => report?.certificates ?? []),
+    ...manager.replicas.flatMap(({ certificate }) => (certificate ? { ...certificate, role: "manager" } : [])),
+  ];
   const [first] = certificates.toSorted((a, b) => Date.parse(a.notAfter) - Date.parse(b.notAfter));
   const days = Math.floor((Date.parse(first?.notAfter ?? "") - Date.now()) / DAY_MS);
   const expiry = `${first?.notAfter.slice(0, 10)} (${first?.role}, ${days < 0 ? "expired" : `in ${days} days`})`;
   const totals = {
-    Typhas: `${typhas.filter(({ report }) => report?.status.ready).length} of ${typhas.length} ready`,
-    Manager: manager,
+    Typhas: `${typhas.filter(({ report }) => report?.status.ready).length} of ${Math.max(typhas.length, typhaPods)} ready`,
+    Manager: manager.summary,
     Agents: counts.join(", "),
     Pods: `${pods.running} on connected nodes, ${pods.unprotected} on which policy cannot be enforced`,
     ...(bgp && {
@@ -174,22 +190,7 @@ async function printTotals(
     ...usageTotals(usage),
   };
   const lines = Object.entries(totals).map(([name, text]) => `${`${name}:`.padEnd(14)}${printable(text)}\n`);
-  await out.write(`\n${lines.join("")}\n`);
-  const rows = typhas.map(({ name, report }) => {
-    if (report === null) return [name, "unreachable", "-", "-", "-", "-"];
-    const { state, ready, version, balance } = report.status;
-    const { p99Ms } = report.propagation;
-    const shownState = state !== "running" ? state : ready ? "ready" : "not ready";
-    return [
-      name,
-      shownState,
-      String(report.streams),
-      `${report.limit}${balance === null ? " (no rebalancing)" : ""}`,
-      p99Ms === null ? "-" : `${p99Ms} ms`,
-      version,
-    ];
-  });
-  await printRows(out, ["TYPHA", "STATE", "CONNECTIONS", "LIMIT", "PROPAGATION P99", "VERSION"], rows);
+  await out.write(`\n${lines.join("")}`);
 }
 
 function usageTotals({ size, versions, features }: FleetView["usage"]): Record<string, string> {

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { pluralize, pushAll, systemClock } from "@bulrush/base";
 import { formatKey, isPendingEndpoint, objectName, plainValue, type Policy, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
-import { type CompareResponse, type ComparedKV, type CompareRequest, ROUTES } from "@bulrush/proto/admin";
+import { type ComparedKV, type CompareRequest, ROUTES } from "@bulrush/proto/admin";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -17,11 +17,12 @@ import {
   readManifests,
 } from "../input/manifests.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
-import { addressesLocalHost, findDatastore } from "../standalone/find-host.ts";
+import { addressesLocalHost, addressesLocalTypha, findDatastore } from "../standalone/find-host.ts";
 import { awaitHealthyHost, type ExpectedKeys } from "../standalone/observe-host.ts";
 import { withoutStoreFields } from "../store/exportable.ts";
 import { ADMIN_OPTIONS, anyTypha, findTyphas, type Replicas } from "./admin-client.ts";
-import { awaitHealthy, type Compare, printProblems } from "./observe-fleet.ts";
+import { awaitHealthy, type Compare } from "./observe-fleet.ts";
+import { printProblems } from "./print-problems.ts";
 import { noAccessError } from "./tenant-client.ts";
 import { waitAsTenant } from "./tenant-wait.ts";
 
@@ -52,7 +53,7 @@ export const wait: Command = {
   description: [
     "Wait until every agent has applied the manifests and the fleet is healthy, as `bulrushctl status` defines it. The problems of objects outside the manifests do not count. On timeout, exits with 1 and names the problems and remedies.",
     "A policy does not count as applied if Typha or a node has rejected it, or if its tier does not exist. An unreadable or invalid document makes the command exit with 1 at once.",
-    "Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. A host without a Node resource counts only while it is connected or if --nodes names it.",
+    "Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. With etcd or a directory, it also selects the hosts that HostEndpoints name. Any other host counts only while it is connected or if --nodes names it.",
     "Policies, network sets, pods and endpoints must match the manifests exactly. Resources that agents receive unconverted (nodes, Services and profile resources) must contain every manifest field except `status`, and may contain additional fields.",
     "If you may not use the admin API, wait only until every node enforces the policies among the manifests.",
     "On a standalone host, wait for the local agent instead. Without -f, wait until it has applied its whole directory, including deletions.",
@@ -81,7 +82,8 @@ export const wait: Command = {
 
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECS);
-  const isLocal = await addressesLocalHost(args, io);
+  // Only a standalone agent can say what its whole directory is, so without -f a Typha on this host does not count.
+  const isLocal = (await addressesLocalHost(args, io)) && !(args.has("file") && addressesLocalTypha(args));
   if (isLocal && args.has("nodes")) throw usageError("--nodes requires Typha, and this is a standalone host");
   if (isLocal && !args.has("file")) {
     const { updates } = await readDirectory(await directoryOf(args, io), io);
@@ -134,7 +136,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const problems = view.problems.filter(({ severity, kind }) => severity === "error" || SHOWN_WARNINGS.has(kind));
   await printProblems(
     { problems, omittedProblems: view.healthy ? 0 : view.omittedProblems },
-    MAX_SHOWN_PER_KIND,
+    { perKind: MAX_SHOWN_PER_KIND },
     io.err,
   );
   if (!view.healthy) return 1;
@@ -170,7 +172,7 @@ async function waitForHost(expected: ExpectedKeys, timeoutMs: number, args: Argu
   const { healthy, host, problems } = await awaitHealthyHost(args, io, timeoutMs, expected);
   if (!healthy)
     await io.err.write(`${io.err.style("red", "error:")} The manifests were not seen in effect on this host\n`);
-  await printProblems({ problems, omittedProblems: 0 }, MAX_SHOWN_PER_KIND, io.err);
+  await printProblems({ problems, omittedProblems: 0 }, { perKind: MAX_SHOWN_PER_KIND }, io.err);
   if (!healthy || host === null) return 1;
   await io.out.write(
     `The manifests are applied on ${host.hostname}; policy can be enforced on ${pluralize(host.endpoints.length, "endpoint")}\n`,
@@ -201,22 +203,22 @@ function* batchCompareRequests(kvs: readonly ComparedKV[]): Generator<CompareReq
 
 /** Returns a function that compares a Typha's cache with `kvs`. `names` replaces some key paths in the result. */
 function comparer(kvs: readonly ComparedKV[], names: ReadonlyMap<string, string>): Compare {
-  // The first sequence number at which each Typha matched, by URL. Agents must reach this number rather than the latest
+  // The first sequence number at which each Typha matched. Agents must reach this number rather than the latest
   // one, which they may never reach in a busy cluster.
   const matched = new Map<string, { readonly epoch: string; readonly sequence: number }>();
-  return async (admin) => {
+  return async (replica, send) => {
     const differing: string[] = [];
     let epoch = "";
     let sequence = 0;
     for (const request of batchCompareRequests(kvs)) {
-      const response = await admin.post<CompareResponse>("/api/v1/compare", request);
+      const response = await send(request);
       pushAll(differing, response.differing);
       ({ epoch, sequence } = response);
     }
-    const before = matched.get(admin.url);
-    if (differing.length > 0) matched.delete(admin.url);
+    const before = matched.get(replica);
+    if (differing.length > 0) matched.delete(replica);
     else if (before?.epoch === epoch) ({ sequence } = before);
-    else matched.set(admin.url, { epoch, sequence });
+    else matched.set(replica, { epoch, sequence });
     return { lacking: [...new Set(differing)].map((path) => names.get(path) ?? path), sequence };
   };
 }

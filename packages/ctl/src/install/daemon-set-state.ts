@@ -1,6 +1,7 @@
+import type { ClusterFacts } from "@bulrush/fleet";
 import type { TypedKubeClient } from "@bulrush/kube/typed-client";
 import { AppsV1Api, CoreV1Api } from "@kubernetes/client-node";
-import { isReady, nodeOf, podName, unreadyReason } from "../cluster/pods.ts";
+import { isReady, nodeOf, podName, unreadyReason, unreadyRemedy } from "../cluster/pods.ts";
 import { request } from "../cluster/connection.ts";
 
 /** A DaemonSet's rollout, by node. */
@@ -8,7 +9,7 @@ export interface DaemonSetState {
   /** Number of nodes that should run a pod. */
   readonly desired: number;
   readonly ready: number;
-  readonly unready: readonly { readonly node: string; readonly pod: string; readonly reason: string }[];
+  readonly unready: ClusterFacts["unreadyAgents"];
   /** False while the DaemonSet controller has pods left to create or replace. */
   readonly rolledOut: boolean;
   readonly annotations: Readonly<Record<string, string>>;
@@ -39,7 +40,12 @@ export async function readDaemonSetState(
   const pods = items.filter((pod) => pod.metadata?.ownerReferences?.some(({ uid }) => uid === metadata?.uid));
   const unready = pods
     .filter((pod) => !isReady(pod))
-    .map((pod) => ({ node: nodeOf(pod), pod: podName(pod), reason: unreadyReason(pod) }));
+    .map((pod) => ({
+      node: nodeOf(pod),
+      pod: podName(pod),
+      reason: unreadyReason(pod),
+      remedy: unreadyRemedy(pod, "agent"),
+    }));
   const rolledOut = isObserved && Math.min(pods.length, updatedNumberScheduled) >= desired;
   return { desired, ready: pods.length - unready.length, unready, rolledOut, annotations };
 }

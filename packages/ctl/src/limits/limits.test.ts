@@ -19,30 +19,24 @@ test("limits prints the connection limit and its derivation", async () => {
   assert.equal(
     out,
     [
-      "limit   400 connections per Typha (configured lower limit)",
-      "total   1000 connections on 7 Typhas",
-      "mean    142.9 per Typha",
-      "slack   a Typha may have 2.80 times the mean",
-      "inputs  nodes 1000, streams per node 1, bounds 400 to 10000",
-      "",
-      "These replicas and bounds survive the loss of one Typha.",
+      "limit     201 connections per Typha (fraction+20%)",
+      "formula   1 + floor(1.2 * 1000 nodes / (7 replicas - 1)) = 201",
+      "bounds    1 to 10000; only the upper bound rejects clients",
+      "total     1000 connections on 7 Typhas",
+      "failover  survives the loss of a replica: each other one would have 167 connections, and accepts 10000",
       "",
     ].join("\n"),
   );
 });
 
-test("limits warns when the limit never triggers rebalancing or would drop healthy connections", async () => {
-  const twoReplicas = await runCli(["limits", "--nodes", "50", "--typhas", "2"]);
-  assert.match(
-    twoReplicas.out,
-    /^warning: One replica can have all 50 connections without exceeding the limit of 400$/m,
-  );
-  const low = await limits("--nodes", 2000, "--typhas", 20, "--syncer-types", 3, "--connections", 8240);
-  assert.deepEqual([low.limit, low.reason], [400, "configured lower limit"]);
-  assert.deepEqual(
-    low.warnings.map(({ code }) => code),
-    ["drops-healthy"],
-  );
+test("limits warns only if the upper bound rejects clients", async () => {
+  assert.deepEqual((await limits("--nodes", 4, "--typhas", 2)).warnings, []);
+  const busy = await limits("--nodes", 2000, "--typhas", 20, "--syncer-types", 3, "--connections", 8240);
+  // 1 + floor(1.2 * 8240 / 19)
+  assert.deepEqual([busy.limit, busy.warnings], [521, []]);
+  const { out } = await runCli(["limits", "--nodes", "60", "--typhas", "3", "--upper", "25"]);
+  assert.match(out, /^failover +does not survive the loss of a replica: 10 of 60 connections would be rejected$/m);
+  assert.match(out, /^Helm values: --set typha.connectionLimit.upper=37$/m);
 });
 
 test("limits matches the server's calculation for random inputs", async () => {
@@ -84,7 +78,7 @@ const NODES = {
     .join("\n---\n"),
 };
 
-test("limits reads unspecified inputs from a running Typha, and recommends Helm values", async (t) => {
+test("limits reads unspecified inputs from a running Typha, and recommends a sizing", async (t) => {
   const typha = await runTypha(t, NODES, { TYPHA_MAXCONNECTIONSUPPERLIMIT: "2" });
   typha.connectAgent("a");
   await waitFor("the agent is counted", async () =>
@@ -93,7 +87,7 @@ test("limits reads unspecified inputs from a running Typha, and recommends Helm 
   const { out, err } = await runCli(["limits", "--admin", typha.admin, "--lower", "1"]);
   assert.match(err, /Rebalancing is disabled/);
   // One remaining replica needs 1 + floor(1.2 * 3) connections.
-  assert.match(out, /^Helm values: --set typha.replicas=2 --set typha.connectionLimit.upper=4$/m);
+  assert.match(out, /^Recommended: 2 replicas, bounds 1 to 4\.\n$/m);
   assert.equal((await limits("--admin", typha.admin, "--nodes", 1000)).connections, 1000);
 });
 
@@ -111,7 +105,7 @@ test("without rebalancing, limits and status show the upper limit, and count rej
   for (const name of ["a", "b", "c"]) typha.connectAgent(name);
   await waitFor("a client is rejected", async () => {
     const { code, out } = await runCli(["limits", "--admin", typha.admin]);
-    assert.match(out, /^limit +2 connections .*\ntotal +3 connections .*\nnow +1 client rejected$/m);
+    assert.match(out, /^limit +2 connections [^]*\ntotal +3 connections .*\nnow +1 client rejected$/m);
     assert.equal(code, 1);
   });
   const planned = await runCli(["limits", "--admin", typha.admin, "--typhas", "9", "--upper", "50"]);

@@ -1,6 +1,9 @@
 import { pluralize } from "@bulrush/base";
 import {
   DEFAULT_LIMITS,
+  explainFailover,
+  explainLimit,
+  explainMoves,
   type FleetLimits,
   type ForecastInputs,
   forecastLimit,
@@ -15,6 +18,7 @@ import { namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import { wholeNumber } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
+import { printReplicas } from "../fleet/print-replicas.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { readFleetLimits, SET_OPTIONS, setLimits } from "./set-limits.ts";
 
@@ -28,8 +32,8 @@ export const limits: Command = withOutputFormat({
     "limits set [--lower L] [--upper U] [--connections-per-node N] [--drop-interval DURATION] [--dry-run] [OPTIONS]",
   ],
   description: [
-    "Calculate how many connections a Typha accepts before it sheds clients, using Typha's own code. Warns if the limit would never trigger rebalancing or would drop healthy connections. Recommends replicas and bounds that survive the loss of one Typha.",
-    "The limit is syncer types * (1 + floor(1.2 * nodes / (typhas - 1))), clamped to the lower and upper limits. This is a Typha's share of the nodes with one replica down, plus 20% headroom. With TYPHA_CONNECTIONREBALANCEBELOWLIMIT (enabled by default), Typhas also rebalance below the limit, to within 10%.",
+    "Show each replica's load, the connection limit with the numbers that produce it, which rule is moving clients, and whether the fleet survives the loss of a replica. Recommends replicas and bounds if these are too few or too low.",
+    "The limit is syncer types * (1 + floor(1.2 * nodes / (typhas - 1))), clamped to the lower and upper bounds. This is a Typha's share of the nodes with one replica down, plus 20% headroom. If there are more connections than that leaves room for, they take the place of the nodes. The even spread usually moves clients before the limit does, unless TYPHA_CONNECTIONREBALANCEBELOWLIMIT is false.",
     "The inputs come from the running cluster, and command-line options override them. With both --nodes and --typhas, no cluster is read unless an option names one. Rejected clients count as connections, and the exit code is 1 while there are any.",
     "limits set changes the settings of a running cluster without a restart, and waits until every replica reports them. A setting stays until helm upgrade changes the same value, or until limits set --reset.",
   ],
@@ -69,7 +73,7 @@ export const limits: Command = withOutputFormat({
     },
     {
       description: "See how many connections new bounds would move",
-      command: "bulrushctl limits set --lower 100 --upper 2000 --dry-run",
+      command: "bulrushctl limits set --upper 2000 --dry-run",
     },
   ],
   async run(args, io, format) {
@@ -93,10 +97,18 @@ export const limits: Command = withOutputFormat({
     const recommendation = recommendSizing(inputs, live?.status.scaling !== undefined);
     const rejected = live?.rejected ?? 0;
     if (format === "text") {
-      await io.out.write(formatForecast(inputs, forecast, live));
-      for (const { message } of forecast.warnings)
+      const isPlanned = [...PLAN_OPTIONS, "lower", "upper"].some((name) => args.has(name));
+      if (live !== undefined && !isPlanned) {
+        await printReplicas(live, [], io.out);
+        await io.out.write("\n");
+      }
+      await io.out.write(formatForecast(inputs, forecast, live, isPlanned));
+      // The row about failover says the same as this warning.
+      for (const { message } of forecast.warnings.filter(({ code }) => code !== "drops-healthy-without-one"))
         await io.out.write(`${io.out.style("yellow", "warning:")} ${message}\n`);
-      await io.out.write(formatRecommendation(recommendation, inputs.typhas));
+      // Helm values mean nothing to replicas that read typha.cfg.
+      const usesChart = live === undefined || live.status.limits.configMapUid !== undefined;
+      await io.out.write(formatRecommendation(recommendation, inputs.typhas, usesChart));
     } else {
       const current = live && { rejected, ...live.status.limits };
       await printValue(io.out, format, { ...forecast, inputs, recommendation: recommendation ?? null, current });
@@ -121,37 +133,39 @@ function readInputs(args: Arguments, live: ForecastInputs | undefined): Forecast
   };
 }
 
-function formatRecommendation(sizing: Sizing | undefined, replicas: number): string {
-  if (sizing === undefined) return "\nSurviving the loss of one Typha requires at least two nodes.\n";
+function formatRecommendation(sizing: Sizing | undefined, replicas: number, usesChart: boolean): string {
+  if (sizing === undefined) return "";
   const flags = Object.entries(sizing.helmValues).map(([path, value]) => `--set ${path}=${value}`);
-  if (flags.length === 0 && sizing.typhas === replicas)
-    return "\nThese replicas and bounds survive the loss of one Typha.\n";
+  if (flags.length === 0 && sizing.typhas === replicas) return "";
   const { typhas, lower, upper } = sizing;
-  const rule = "This survives the loss of one Typha, with at most 200 nodes on each remaining replica.";
-  const lines = [`Recommended: ${typhas} replicas, bounds ${lower} to ${upper}.`, rule];
+  const lines = [`Recommended: ${typhas} replicas, bounds ${lower} to ${upper}.`];
   if (typhas !== replicas && !("typha.replicas" in sizing.helmValues))
     lines.push("Typha adds the replicas itself, if enough nodes can run them.");
-  if (flags.length > 0) lines.push(`Helm values: ${flags.join(" ")}`);
+  if (flags.length > 0 && usesChart) lines.push(`Helm values: ${flags.join(" ")}`);
   return `\n${lines.join("\n")}\n`;
 }
 
+/** `isPlanned` means that options have replaced some of the running fleet's inputs. */
 function formatForecast(
-  { typhas, nodes, syncerTypes, lower, upper }: ForecastInputs,
-  { limit, reason, connections, mean, ratio }: LimitForecast,
+  inputs: ForecastInputs,
+  { limit, reason, connections }: LimitForecast,
   live: FleetLimits | undefined,
+  isPlanned: boolean,
 ): string {
+  const { typhas, lower, upper } = inputs;
   const { limits } = live?.status ?? {};
   const tuned = LIMIT_NAMES.flatMap((name) => (limits?.tuned.includes(name) ? `${name}=${limits.settings[name]}` : []));
   const rows: readonly (readonly [string, string])[] = [
-    ["limit", `${limit} connections per Typha (${reason})`],
-    ["total", `${connections} connections on ${typhas} Typhas`],
+    ["limit", `${pluralize(limit, "connection")} per Typha (${reason})`],
+    ["formula", explainLimit({ ...inputs, connections })],
+    ["bounds", `${lower} to ${upper}; only the upper bound rejects clients`],
+    ["total", `${pluralize(connections, "connection")} on ${pluralize(typhas, "Typha")}`],
     ...(live?.rejected ? [["now", `${pluralize(live.rejected, "client")} rejected`] as const] : []),
-    ...(mean === null ? [] : [["mean", `${mean.toFixed(1)} per Typha`] as const]),
-    ...(ratio === null ? [] : [["slack", `a Typha may have ${ratio.toFixed(2)} times the mean`] as const]),
-    ["inputs", `nodes ${nodes}, streams per node ${syncerTypes}, bounds ${lower} to ${upper}`],
+    ...(live === undefined || isPlanned ? [] : [["moving", explainMoves(live)] as const]),
+    ["failover", explainFailover(inputs).text],
     ...(tuned.length > 0
       ? [["tuned", `${tuned.join(", ")} (by limits set, in place of the chart's values)`] as const]
       : []),
   ];
-  return rows.map(([name, value]) => `${name.padEnd(8)}${value}\n`).join("");
+  return rows.map(([name, value]) => `${name.padEnd(10)}${value}\n`).join("");
 }

@@ -10,6 +10,7 @@ import {
   type LimitName,
   type LimitsData,
   parseLimits,
+  rejectedWithoutOne,
   tuneLimit,
 } from "@bulrush/fleet";
 import { type FleetView, type LimitForecast, type LimitSettings, ROUTES } from "@bulrush/proto/admin";
@@ -149,8 +150,8 @@ function checkFit(live: FleetLimits, upper: number): void {
   const { typhas } = live.inputs;
   const remaining = Math.max(1, typhas - 1);
   const connections = expectedConnections(live);
-  const rejected = connections - remaining * upper;
-  if (rejected <= 0) return;
+  const rejected = rejectedWithoutOne({ typhas, upper }, connections);
+  if (rejected === 0) return;
   const condition = typhas > 1 ? ` with one of ${typhas} replicas down` : "";
   const remedy = `Raise --upper to at least ${Math.ceil(connections / remaining)}, add replicas, or set --force`;
   throw inputError(`${rejected} of ${connections} connections would be rejected${condition}. ${remedy}`);
@@ -160,7 +161,7 @@ interface LimitPlan extends Pick<LimitForecast, "limit" | "reason" | "warnings">
   readonly previous: LimitSettings;
   readonly settings: LimitSettings;
   readonly previousLimit: number;
-  /** The number of connections that are expected to move to another replica. */
+  /** The number of connections that are expected to move because of the change, beyond those that move anyway. */
   readonly moves: number;
 }
 
@@ -171,8 +172,10 @@ function planChange(live: FleetLimits, previous: LimitSettings, settings: LimitS
   const connections = expectedConnections(live);
   const syncerTypes = connectionsPerNode || countedTypes;
   const { limit, reason, warnings } = forecastLimit({ ...inputs, lower, upper, syncerTypes, connections });
-  const moves = status.balance === null ? 0 : forecastMoves(streams, limit, rebalanceBelowLimit);
-  return { previous, settings, previousLimit: forecastLimit(inputs).limit, limit, reason, moves, warnings };
+  const previousLimit = forecastLimit(inputs).limit;
+  const movesAt = (each: number): number => forecastMoves(streams, each, rebalanceBelowLimit);
+  const moves = status.balance === null ? 0 : Math.max(0, movesAt(limit) - movesAt(previousLimit));
+  return { previous, settings, previousLimit, limit, reason, moves, warnings };
 }
 
 async function printPlan(
@@ -189,7 +192,7 @@ async function printPlan(
   const rows = [
     ...LIMIT_NAMES.map((name) => [OPTION_OF[name], change(previous[name], settings[name]) + unitOf(name)] as const),
     ["limit", `${change(previousLimit, limit)} connections per Typha (${reason})`],
-    ["moves", `${about}${moves} of ${total} connections ${isDryRun ? "would" : "will"} move`],
+    ["moves", `${about}${moves} of ${total} connections ${isDryRun ? "would" : "will"} move because of this change`],
   ] as const;
   for (const [name, value] of rows) await out.write(`${name.padEnd(22)}${value}\n`);
   for (const { message } of warnings) await out.write(`${out.style("yellow", "warning:")} ${message}\n`);
@@ -212,7 +215,9 @@ async function awaitReplicas(
         const { typhas, problems } = await admin.get<FleetView>(ROUTES.fleet.url);
         const subjects = (kind: string) =>
           problems.flatMap((problem) => (problem.kind === kind ? problem.subject : []));
-        const staying = typhas.filter(({ name }) => !subjects("TyphaTerminating").includes(name));
+        const staying = typhas.filter(
+          ({ name, report }) => report?.status.state !== "draining" && !subjects("TyphaTerminating").includes(name),
+        );
         pending = staying.flatMap(({ name, report }) => {
           const limits = report?.status.limits;
           if (isDeepStrictEqual(limits?.settings, settings)) return [];

@@ -11,6 +11,8 @@ import type { CommandIo } from "../cli/io.ts";
 
 /** The directory that the packages configure. */
 const DEFAULT_DIRECTORY = "/etc/bulrush/policy";
+/** systemd keeps this directory while the packaged Typha runs. Unlike a port, it cannot belong to another user. */
+const TYPHA_RUNTIME_DIRECTORY = "/run/bulrush-typha";
 
 /** Returns whether the environment configures no datastore, or a file datastore without its directory. */
 export function needsDirectory(env: CommandIo["env"]): boolean {
@@ -46,4 +48,9 @@ export async function addressesLocalHost(args: Arguments, io: CommandIo): Promis
   if (needsDirectory(io.env)) return (await localDirectory()) !== undefined;
   const config = datastoreConfigFromEnvironment(io.env);
   return config.type === "file" && resolve(config.directory) === (await localDirectory());
+}
+
+/** Returns whether this host is a replica's. The packages start a standalone agent there too, which --socket selects. */
+export function addressesLocalTypha(args: Arguments): boolean {
+  return !args.has("socket") && existsSync(TYPHA_RUNTIME_DIRECTORY);
 }

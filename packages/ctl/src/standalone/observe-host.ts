@@ -63,7 +63,10 @@ async function observeHost(args: Arguments, expected: ExpectedKeys | undefined):
     );
   }
   if (report === null)
-    return unreachable("The agent does not read a directory of manifests", "Omit --socket, to ask Typha instead");
+    return unreachable(
+      "The agent does not read a directory of manifests",
+      "Run this command without --socket on the host of a Typha replica, or with a kubeconfig",
+    );
   const { keys = {}, ...host } = report;
   const problems = assessHost(host, expected ? differingKeys(keys, expected) : [], Date.now());
   return { healthy: problems.every(({ severity }) => severity !== "error"), host, problems };

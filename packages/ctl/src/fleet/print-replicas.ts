@@ -1,0 +1,52 @@
+import type { FleetView, ReplicaReport } from "@bulrush/proto/admin";
+import type { V1Pod } from "@kubernetes/client-node";
+import type { Output } from "../cli/io.ts";
+import { describeRestarts, isRunning, podName } from "../cluster/pods.ts";
+import { printRows } from "../store/print-table.ts";
+
+/**
+ * Prints one row for each replica that the fleet reports or that has a pod. With `pods`, the table also has each
+ * replica's node and restarts.
+ */
+export async function printReplicas(
+  { typhas }: Pick<FleetView, "typhas">,
+  pods: readonly V1Pod[],
+  out: Output,
+): Promise<void> {
+  // A replica of 0.2.0 has its node's name.
+  const podOf = (name: string): V1Pod | undefined =>
+    pods.find((pod) => podName(pod) === name) ?? pods.find((pod) => pod.spec?.nodeName === name && isRunning(pod));
+  const reported = typhas.map(({ name, report }) => ({ name, report, pod: podOf(name) }));
+  const unreported = pods.filter((pod) => !reported.some((replica) => replica.pod === pod));
+  const replicas = [...reported, ...unreported.map((pod) => ({ name: podName(pod), report: null, pod }))];
+  if (replicas.length === 0) return;
+  const hasPods = pods.length > 0;
+  const rows = replicas.map(({ name, report, pod }) => {
+    const podCells = [pod?.spec?.nodeName ?? "-", pod === undefined ? "-" : describeRestarts(pod)];
+    return [name, stateOf(report, pod), ...loadCells(report), ...(hasPods ? podCells : [])];
+  });
+  const header = [
+    "TYPHA",
+    "STATE",
+    "CONNECTIONS",
+    "LIMIT",
+    "PROPAGATION P99",
+    ...(hasPods ? ["NODE", "RESTARTS"] : []),
+  ];
+  await printRows(out, header, rows);
+}
+
+function stateOf(report: ReplicaReport | null, pod: V1Pod | undefined): string {
+  if (report === null && pod?.metadata?.deletionTimestamp !== undefined) return "terminating";
+  if (report === null) return pod === undefined || isRunning(pod) ? "unreachable" : "not running";
+  const { state, ready } = report.status;
+  if (state !== "running") return state;
+  return ready ? "ready" : "not ready";
+}
+
+function loadCells(report: ReplicaReport | null): string[] {
+  if (report === null) return ["-", "-", "-"];
+  const { p99Ms } = report.propagation;
+  const limit = `${report.limit}${report.status.balance === null ? " (no rebalancing)" : ""}`;
+  return [String(report.streams), limit, p99Ms === null ? "-" : `${p99Ms} ms`];
+}
