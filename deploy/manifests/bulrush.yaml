@@ -62,7 +62,7 @@ metadata:
 data:
   connectionsPerNode: "0"
   dropIntervalSeconds: "1"
-  lower: "400"
+  lower: "1"
   upper: "10000"
 ---
 # Source: bulrush/templates/typha/rbac.yaml
@@ -397,6 +397,10 @@ spec:
               value: kubernetes
             - name: TYPHA_INITIALIZEDATASTORE
               value: never
+            - name: TYPHA_REPLICANAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
             - name: TYPHA_LOGFILEPATH
               value: none
             - name: TYPHA_LOGSEVERITYSCREEN

@@ -8,24 +8,30 @@ license: Apache-2.0
 description: |-
   Network policy agent for standalone hosts
   Enforces Calico policy from a directory of manifests with nftables.
-  Includes the manager, bulrushctl and a private copy of Node.js.
+  Includes Typha, the manager, bulrushctl and a private copy of Node.js.
 umask: 0o022
 contents:
   - { src: "${PAYLOAD}", dst: /usr/lib/bulrush, type: tree, expand: true }
   - { src: ../lib/bulrush/bin/bulrush-agent, dst: /usr/bin/bulrush-agent, type: symlink }
   - { src: ../lib/bulrush/bin/bulrush-manager, dst: /usr/bin/bulrush-manager, type: symlink }
+  - { src: ../lib/bulrush/bin/bulrush-typha, dst: /usr/bin/bulrush-typha, type: symlink }
   - { src: ../lib/bulrush/bin/bulrushctl, dst: /usr/bin/bulrushctl, type: symlink }
   - { src: bulrush-agent.service, dst: /usr/lib/systemd/system/bulrush-agent.service, file_info: { mode: 0o644 } }
   - { src: bulrush-manager.service, dst: /usr/lib/systemd/system/bulrush-manager.service, file_info: { mode: 0o644 } }
+  - { src: bulrush-typha.service, dst: /usr/lib/systemd/system/bulrush-typha.service, file_info: { mode: 0o644 } }
   - { dst: /etc/bulrush, type: dir }
   - { dst: /etc/bulrush/policy, type: dir }
   - { src: agent.env, dst: /etc/bulrush/agent.env, type: config|noreplace, file_info: { mode: 0o644 } }
   - { src: manager.env, dst: /etc/bulrush/manager.env, type: config|noreplace, file_info: { mode: 0o600 } }
+  - { src: typha.cfg, dst: /etc/bulrush/typha.cfg, type: config|noreplace, file_info: { mode: 0o644 } }
   - { dst: /usr/share/doc/bulrush-agent, type: dir }
   - { src: ../../LICENSE, dst: /usr/share/doc/bulrush-agent/copyright, file_info: { mode: 0o644 } }
   - { src: ../../docs/reference/agent-settings.md, dst: /usr/share/doc/bulrush-agent/SETTINGS.md, file_info: { mode: 0o644 } }
   - src: ../../docs/reference/manager-settings.md
     dst: /usr/share/doc/bulrush-agent/MANAGER-SETTINGS.md
+    file_info: { mode: 0o644 }
+  - src: ../../docs/reference/typha-settings.md
+    dst: /usr/share/doc/bulrush-agent/TYPHA-SETTINGS.md
     file_info: { mode: 0o644 }
 scripts:
   postinstall: postinstall.sh

@@ -25,4 +25,6 @@ if [ -d /run/systemd/system ]; then
   for unit in $units; do
     $restart $unit || echo "$unit did not start. Run: journalctl -u $unit" >&2
   done
+  # Only an administrator enables Typha. A running one drains its clients first, which must not hold up the upgrade.
+  systemctl --no-block try-restart bulrush-typha.service || true
 fi

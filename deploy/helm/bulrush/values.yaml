@@ -161,6 +161,8 @@ policyStatus:
 
 # The manager records flows, answers queries, and writes policy status. It is scheduled like Typha.
 manager:
+  # Set to false to install only Typha and the agents. See docs/how-to/scale-typha.md#run-without-the-manager.
+  enabled: true
   # More than one requires PostgreSQL. Each needs a node of its own.
   replicas: 1
   # Where SQLite keeps the flow record. See docs/how-to/storage.md.
@@ -222,7 +224,7 @@ typha:
   # A change restarts no replica.
   connectionLimit:
     # Minimum of the connection limit per replica. See docs/design/load-management.md.
-    lower: 400
+    lower: 1
     # Maximum of the connection limit. A replica rejects further clients.
     upper: 10000
     # Multiplier of the connection limit. 0 uses the number of stream types that nodes open.

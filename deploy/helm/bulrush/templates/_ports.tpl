@@ -22,6 +22,7 @@ admission/host-ports.yaml refuses such pods instead.
 
 {{- define "bulrush.manager.ports" -}}
 {{- $manager := .Values.manager -}}
+{{- if include "bulrush.manager.enabled" . -}}
 - {name: uploads, containerPort: {{ $manager.port }}, protocol: TCP}
 {{- if include "bulrush.webhook.enabled" . }}
 - {name: webhook, containerPort: {{ $manager.webhookPort }}, protocol: TCP}
@@ -31,6 +32,7 @@ admission/host-ports.yaml refuses such pods instead.
 {{- end }}
 - {name: health, containerPort: 9086, protocol: TCP}
 - {name: admin, containerPort: {{ include "bulrush.adminPort" (list $manager "MANAGER_ADMINPORT" 9087) }}, protocol: TCP}
+{{- end }}
 {{- end }}
 
 {{/* The port that bulrushctl forwards to. Arguments: .Values.typha or .Values.manager, the variable, its default. */}}

@@ -11,7 +11,7 @@ Without access to the cluster, the chart itself generates nothing, so that "helm
   {{- $_ := set $groups "certificates" (list "ConfigMap/typha-ca" "Secret/typha-certs" "Secret/node-certs") }}
 {{- end }}
 {{- /* The manager has a CA of its own, so that its certificate can be added without the key of Typha's CA. */}}
-{{- if ne $certs.from "cert-manager" }}
+{{- if and (include "bulrush.manager.enabled" .) (ne $certs.from "cert-manager") }}
   {{- $_ := set $groups "manager-certificate" (list "ConfigMap/bulrush-manager-ca" "Secret/bulrush-manager-certs") }}
 {{- end }}
 {{- if include "bulrush.webhook.enabled" . }}

@@ -12,6 +12,7 @@ validate:
   group: webhook
   caBundle: {{ $webhook.caBundle | default "" | toJson }}
   token: {{ $webhook.token | default "" | toJson }}
+{{- if include "bulrush.manager.enabled" . }}
 advise:
   service: bulrush-manager
   port: {{ $manager.webhookPort }}
@@ -19,6 +20,7 @@ advise:
   group: manager-webhook
   caBundle: {{ $manager.webhookCaBundle | default "" | toJson }}
   token: {{ $manager.webhookToken | default "" | toJson }}
+{{- end }}
 {{- end }}
 
 {{/* Non-empty if cert-manager issues the webhooks' certificates. It injects one CA into every webhook of a registration. */}}

@@ -33,8 +33,9 @@ spec:
     secretName: bulrush-ca
 {{- /* Typha also needs client auth, because replicas poll each other's load. */}}
 {{- $usages := dict "typha-certs" "client auth, server auth" "node-certs" "client auth" "bulrush-manager-certs" "server auth" }}
-{{- $manager := dict "commonName" "bulrush-manager" }}
-{{- range $name, $identity := dict "typha-certs" .Values.certs.typha "node-certs" .Values.certs.node "bulrush-manager-certs" $manager }}
+{{- $identities := dict "typha-certs" .Values.certs.typha "node-certs" .Values.certs.node }}
+{{- if include "bulrush.manager.enabled" . }}{{ $_ := set $identities "bulrush-manager-certs" (dict "commonName" "bulrush-manager") }}{{ end }}
+{{- range $name, $identity := $identities }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate

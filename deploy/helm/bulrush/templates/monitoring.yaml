@@ -7,7 +7,8 @@ metadata:
     grafana_dashboard: "1"
 data:
   {{- (.Files.Glob "files/*.json").AsConfig | nindent 2 }}
-{{- $ports := dict "calico-typha" $monitoring.typhaPort "bulrush-manager" $monitoring.managerPort "bulrush-agent" $monitoring.agentPort }}
+{{- $ports := dict "calico-typha" $monitoring.typhaPort "bulrush-agent" $monitoring.agentPort }}
+{{- if include "bulrush.manager.enabled" . }}{{ $_ := set $ports "bulrush-manager" $monitoring.managerPort }}{{ end }}
 {{- if include "bulrush.bgp" . }}{{ $_ := set $ports "bulrush-bgp" $monitoring.bgpPort }}{{ end }}
 {{- range $component, $port := $ports }}
 ---
@@ -52,6 +53,13 @@ spec:
 {{- $page := "docs/reference/runbooks.md" }}
 {{- $runbook := ternary (print "runbook: " $page) (print "runbook_url: " $monitoring.runbookUrl) (empty $monitoring.runbookUrl) }}
 {{- $alerts := .Files.Get "files/alerts.yaml" | replace (print "runbook_url: " $page) $runbook }}
+{{- if not (include "bulrush.manager.enabled" .) }}
+  {{- $groups := list }}
+  {{- range (fromYaml $alerts).groups }}
+    {{- if ne .name "bulrush-manager" }}{{ $groups = append $groups . }}{{ end }}
+  {{- end }}
+  {{- $alerts = dict "groups" $groups | toYaml }}
+{{- end }}
 ---
 {{- if $monitoring.operator }}
 apiVersion: monitoring.coreos.com/v1

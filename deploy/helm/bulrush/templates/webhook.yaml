@@ -95,7 +95,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 webhooks:
-  {{- range $verb := list "validate" "advise" }}
+  {{- range $verb := keys $clients | sortAlpha | reverse }}
   {{- /* Typha refuses no deletion of a policy, but one can break connections. */}}
   {{- $operations := eq $verb "advise" | ternary "[CREATE, UPDATE, DELETE]" "[CREATE, UPDATE]" }}
   - name: {{ $verb }}.bulrush.io
@@ -187,6 +187,7 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [globalnetworkpolicies, globalnetworksets, tiers]
   {{- end }}
+  {{- if include "bulrush.manager.enabled" . }}
   # CEL has no clock and cannot parse JSON, so Typha decides whether a write of the manager is a restore. This fails
   # closed, and is called for no other account.
   - name: restore.bulrush.io
@@ -202,6 +203,7 @@ webhooks:
           {{ include "bulrush.admission.isRestore" . | indent 10 | trim }}
     rules:
       {{- include "bulrush.admission.policyKinds" "UPDATE, DELETE" | nindent 6 }}
+  {{- end }}
 {{- if include "bulrush.restore.enabled" . }}
 ---
 # The role is installed with the admission policies and its binding with the webhook, so the manager needs both.

@@ -44,7 +44,7 @@ old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue
 
 {{/* Non-empty if the manager may restore expired policies, which takes both an admission policy and Typha's webhook. */}}
 {{- define "bulrush.restore.enabled" -}}
-{{ if and .Values.admissionPolicies.enabled (include "bulrush.webhook.enabled" .) }}true{{ end }}
+{{ if and (include "bulrush.manager.enabled" .) .Values.admissionPolicies.enabled (include "bulrush.webhook.enabled" .) }}true{{ end }}
 {{- end }}
 
 {{/* The rules that match every kind of policy that can have a deadline. Argument: the operations. */}}

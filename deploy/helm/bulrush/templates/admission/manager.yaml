@@ -3,7 +3,7 @@ The manager's permissions to write policies, and the admission policy that confi
 permission is installed without the policy. The manager sets a status annotation, because "kubectl describe" shows no Events
 for a Kubernetes NetworkPolicy, and restores expired policies. See restore.bulrush.io in ../webhook.yaml for the rest of that check.
 */ -}}
-{{- if .Values.admissionPolicies.enabled }}
+{{- if and (include "bulrush.manager.enabled" .) .Values.admissionPolicies.enabled }}
 {{ include "bulrush.admission.policy" (list . "bulrush-manager") }}
 spec:
   failurePolicy: Fail

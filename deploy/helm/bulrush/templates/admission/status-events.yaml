@@ -1,5 +1,5 @@
 {{- /* RBAC cannot limit Events by name or subject. */ -}}
-{{- if .Values.admissionPolicies.enabled }}
+{{- if and (include "bulrush.manager.enabled" .) .Values.admissionPolicies.enabled }}
 {{ include "bulrush.admission.policy" (list . "bulrush-status-events") }}
 spec:
   failurePolicy: Fail

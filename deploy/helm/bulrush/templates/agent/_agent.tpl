@@ -102,14 +102,16 @@ resources:
 - {name: FELIX_TYPHAK8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
 - {name: FELIX_TYPHAK8SSERVICENAME, value: calico-typha}
 - {name: FELIX_TYPHATOKENFILE, value: /etc/bulrush/token/token}
+{{- if include "bulrush.manager.enabled" . }}
 - {name: FELIX_MANAGERK8SSERVICENAME, value: bulrush-manager}
 - {name: FELIX_MANAGERTOKENFILE, value: /etc/bulrush/token/manager}
 - {name: FELIX_MANAGERCN, value: bulrush-manager}
 {{- if ne .Values.certs.from "cert-manager" }}
 - {name: FELIX_MANAGERCAFILE, value: /etc/bulrush/tls/manager-ca.crt}
 {{- end }}
+{{- end }}
 {{ include "bulrush.clientTlsEnv" . }}
-{{- if not .Values.agent.flowLogs }}
+{{- if not (and (include "bulrush.manager.enabled" .) .Values.agent.flowLogs) }}
 - {name: FELIX_FLOWLOGSLOCALREPORTER, value: Disabled}
 {{- end }}
 {{- $alwaysFailClosed := .Values.agent.alwaysFailClosed }}
@@ -175,7 +177,7 @@ resources:
 {{/* The volumes with the credentials for Typha and the manager. */}}
 {{- define "bulrush.agent.credentials" -}}
 {{ include "bulrush.tlsVolume" (list . "node-certs") }}
-      {{- if ne .Values.certs.from "cert-manager" }}
+      {{- if and (include "bulrush.manager.enabled" .) (ne .Values.certs.from "cert-manager") }}
       # Enforcement must not wait for the manager's CA.
       - configMap:
           name: bulrush-manager-ca
@@ -183,7 +185,9 @@ resources:
           items:
             - {key: caBundle, path: manager-ca.crt}
       {{- end }}
-{{ include "bulrush.tokenVolume" (dict "token" "bulrush-typha" "manager" "bulrush-manager") }}
+{{- $audiences := dict "token" "bulrush-typha" }}
+{{- if include "bulrush.manager.enabled" . }}{{ $_ := set $audiences "manager" "bulrush-manager" }}{{ end }}
+{{ include "bulrush.tokenVolume" $audiences }}
 {{- end }}
 
 {{/* Lets the agent find Typha and the manager. Its permission on pods is in admission/early-addresses.yaml. */}}

@@ -1,12 +1,18 @@
+{{/* Non-empty unless manager.enabled is false. The values that an upgrade reuses can lack it. */}}
+{{- define "bulrush.manager.enabled" -}}
+{{ if ne (toString .Values.manager.enabled) "false" }}true{{ end }}
+{{- end }}
+
 {{/*
-Where the record is kept: postgresql, volume or ephemeral. "auto" keeps what is installed, so that an upgrade never loses
+Where the record is kept: postgresql, volume, ephemeral, or none without a manager. "auto" keeps what is installed, so that an upgrade never loses
 the record. It resolves to ephemeral in "helm template", which cannot see the cluster.
 */}}
 {{- define "bulrush.manager.storage" -}}
 {{- $storage := .Values.manager.storage }}
 {{- $installed := dig "metadata" "annotations" "bulrush.io/storage" "" (lookup "apps/v1" "Deployment" .Release.Namespace "bulrush-manager") }}
 {{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager" }}
-{{- if .Values.manager.postgresql.secret }}postgresql
+{{- if not (include "bulrush.manager.enabled" .) }}none
+{{- else if .Values.manager.postgresql.secret }}postgresql
 {{- else if ne $storage.type "auto" }}{{ $storage.type }}
 {{- else if eq $installed "postgresql" }}
   {{- fail "manager.postgresql.secret is empty, but the record is in PostgreSQL; set it again, or set manager.storage.type to start a new record" }}
@@ -70,7 +76,7 @@ The release therefore keeps the recorded owner until the claim is deleted.
 
 {{/* Non-empty if the manager writes policy status. During a migration, Calico enforces policy on some nodes. */}}
 {{- define "bulrush.policyStatus.enabled" -}}
-{{ if and .Values.policyStatus.enabled (not .Values.migration.enabled) }}true{{ end }}
+{{ if and (include "bulrush.manager.enabled" .) .Values.policyStatus.enabled (not .Values.migration.enabled) }}true{{ end }}
 {{- end }}
 
 {{- define "bulrush.manager.env" -}}

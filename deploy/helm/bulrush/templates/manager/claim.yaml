@@ -1,6 +1,6 @@
 {{- /* Only for a claim that the release already owns: see bulrush.manager.claimOwner. Otherwise, the initialize hook creates it. */ -}}
 {{- $owner := include "bulrush.manager.claimOwner" . }}
-{{- if ne $owner "hook" }}
+{{- if and (include "bulrush.manager.enabled" .) (ne $owner "hook") }}
 {{- $storage := .Values.manager.storage }}
 {{- /* A claim can neither change its class nor shrink, so empty values keep what it has. */}}
 {{- $live := (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager").spec }}

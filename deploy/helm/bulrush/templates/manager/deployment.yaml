@@ -1,3 +1,4 @@
+{{- if include "bulrush.manager.enabled" . -}}
 {{- $manager := .Values.manager }}
 {{- $export := $manager.flowExport }}
 {{- $storage := include "bulrush.manager.storage" . }}
@@ -114,3 +115,4 @@ spec:
         - name: otlp
           secret: {secretName: {{ quote . }}, optional: true}
         {{- end }}
+{{- end }}

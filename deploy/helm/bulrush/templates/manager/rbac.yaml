@@ -35,6 +35,7 @@
 {{- end }}
 {{ include "bulrush.viewer.rules" . }}
 {{- end -}}
+{{- if include "bulrush.manager.enabled" . -}}
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-manager"
   "Role" (include "bulrush.manager.rules" .) "ClusterRole" (include "bulrush.manager.clusterRules" .)) }}
 ---
@@ -48,3 +49,4 @@ rules:
     resources: [services/proxy]
     resourceNames: ["https:bulrush-manager:uploads"]
     verbs: [get, create]
+{{- end }}

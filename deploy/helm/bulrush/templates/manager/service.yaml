@@ -1,3 +1,4 @@
+{{- if include "bulrush.manager.enabled" . -}}
 # Agents find the manager through this Service's EndpointSlices.
 apiVersion: v1
 kind: Service
@@ -11,3 +12,4 @@ spec:
     {{- if include "bulrush.webhook.enabled" . }}
     - {name: webhook, port: {{ .Values.manager.webhookPort }}, protocol: TCP, targetPort: webhook}
     {{- end }}
+{{- end }}

@@ -6,7 +6,7 @@ packages/fleet/src/limits/limit-settings.ts describes the keys.
 {{- define "bulrush.typha.limits" -}}
 {{- $values := .Values.typha.connectionLimit | default dict }}
 {{- $data := dict
-  "lower" ($values.lower | default 400 | int64 | toString)
+  "lower" ($values.lower | default 1 | int64 | toString)
   "upper" ($values.upper | default 10000 | int64 | toString)
   "connectionsPerNode" ($values.connectionsPerNode | int64 | toString)
   "dropIntervalSeconds" ($values.dropIntervalSeconds | default 1 | toString) }}

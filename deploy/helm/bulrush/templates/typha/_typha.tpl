@@ -38,6 +38,9 @@ scheduler would put an evicted replica back on the node that is being drained, a
 - {name: TYPHA_DATASTORETYPE, value: kubernetes}
 # Typha only reads the datastore. The initialize hook writes the initial resources.
 - {name: TYPHA_INITIALIZEDATASTORE, value: never}
+- name: TYPHA_REPLICANAME
+  valueFrom:
+    fieldRef: {fieldPath: metadata.name}
 - {name: TYPHA_LOGFILEPATH, value: none}
 - {name: TYPHA_LOGSEVERITYSCREEN, value: {{ .Values.typha.logLevel }}}
 - {name: TYPHA_HEALTHENABLED, value: "true"}
@@ -57,7 +60,7 @@ scheduler would put an evicted replica back on the node that is being drained, a
 {{- end }}
 # The shutdown timeout is shorter than the grace period, so that Typha drains its clients before it is killed.
 - {name: TYPHA_SHUTDOWNTIMEOUTSECS, value: "280"}
-- {name: TYPHA_MANAGERSERVICEACCOUNT, value: bulrush-manager}
+- {name: TYPHA_MANAGERSERVICEACCOUNT, value: {{ if include "bulrush.manager.enabled" . }}bulrush-manager{{ else }}none{{ end }}}
 {{ include "bulrush.serverEnv" (list . "TYPHA" "tls") }}
 {{- if include "bulrush.webhook.enabled" . }}
 - {name: TYPHA_WEBHOOKPORT, value: {{ .Values.webhook.port | quote }}}

@@ -30,6 +30,10 @@ spec:
         {{- merge (include "bulrush.podLabels" (list . "calico-typha") | fromYaml) ($typha.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         {{- merge dict ($typha.podAnnotations | default dict) (dict "cluster-autoscaler.kubernetes.io/safe-to-evict" "true") | toYaml | nindent 8 }}
+        {{- if not (include "bulrush.manager.enabled" .) }}
+        # Tells bulrushctl that no manager is missing.
+        bulrush.io/manager: disabled
+        {{- end }}
     spec:
       serviceAccountName: bulrush-typha
       terminationGracePeriodSeconds: 300
