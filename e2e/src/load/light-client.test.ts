@@ -213,3 +213,22 @@ test("records a sequence gap and moves to the next server", async () => {
   client.stop();
   await second.closed;
 });
+
+test("dials the replica that a goodbye or rejection names, even if it was not given that address", async () => {
+  const { client, record } = startClient([primary.port]);
+  const hints = (server: FakeServer) => ({ reason: "", retryAfterMs: 0, peers: [`127.0.0.1:${server.port}`] });
+  const dial = async (server: FakeServer): ReturnType<FakeServer["accept"]> => {
+    const accepted = server.accept();
+    await waitFor("the client to dial", () => client.tick(LATER_MS, true));
+    return accepted;
+  };
+  const first = await dial(primary);
+  first.send(welcome(5), { type: "goodbye", code: "rebalancing", ...hints(secondary) });
+  await first.closed;
+  const second = await dial(secondary);
+  second.send({ type: "reject", code: "too-many-connections", ...hints(secondary) });
+  await second.closed;
+  await dial(secondary);
+  assert.equal(record.dials, 3);
+  client.stop();
+});

@@ -77,7 +77,6 @@ async function install({ cluster }: Operator): Promise<void> {
     image: { repository: REGISTRY },
     typha: {
       replicas: 1,
-      connectionLimit: { lower: 1 },
       // Only the limit may move a connection.
       extraEnv: env({
         TYPHA_CONNECTIONREBALANCEBELOWLIMIT: false,

@@ -3,10 +3,11 @@
  * harness/real-cluster/traffic.ts under no policy, deny and allow, replaces every pod under traffic, checks the logs,
  * alerts and `helm test`, drains Typha's node, and reboots with the CNI gate. The uninstall must leave nothing behind.
  */
+import assert from "node:assert/strict";
 import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import { expectReadiness, survivesWrongPluginDirectory } from "../harness/real-cluster/gate.ts";
-import { followGuide } from "../harness/real-cluster/guide.ts";
+import { followGuide, USE_CTL } from "../harness/real-cluster/guide.ts";
 import {
   expectAuthentication,
   expectMinimalCapabilities,
@@ -35,7 +36,7 @@ import type { ProxyMode } from "../harness/real-cluster/node.ts";
 import { IS_OLDEST_PLATFORM } from "../harness/real-cluster/tools.ts";
 import { expectKubeletProbes } from "../harness/real-cluster/traffic.ts";
 import { withCluster } from "../harness/real-cluster/with-cluster.ts";
-import { deployWorkloads } from "../harness/real-cluster/workloads.ts";
+import { deployWorkloads, isolate } from "../harness/real-cluster/workloads.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** Checks every network path and the kubelet's probes under each test policy. Returns the number of paths checked. */
@@ -62,6 +63,23 @@ export async function enforceAndUninstall(cluster: Cluster, network: Network): P
 async function shortInstall(cluster: Cluster, network: Network): Promise<Record<string, number>> {
   await addNodes(cluster, network, 2);
   await install(cluster, network);
+  return enforceAndUninstall(cluster, network);
+}
+
+/** The short form with only Typha and the agents. */
+async function withoutManager(cluster: Cluster, network: Network): Promise<Record<string, number>> {
+  await addNodes(cluster, network, 2);
+  await install(cluster, network, "--set manager.enabled=false");
+  const ctl = (command: string): Promise<string> =>
+    cluster.controlPlane.shell(`exec 2>&1; ${USE_CTL}; bulrushctl ${command}`);
+  const status = await ctl("status --wait");
+  assert.match(status, /^Manager: +disabled$/m);
+  assert.doesNotMatch(status, /^(error|warning|Isolation):/m);
+  for (const command of ["flows", "console --no-browser"])
+    assert.match(await ctl(`${command} || true`), /^.*needs the manager.*manager\.enabled=true\n?$/);
+  cluster.controlPlane.write("trial.json", isolate("trial"));
+  assert.match(await ctl("apply -f trial.json --confirm-within 5m"), /stored policy then needs "bulrushctl rollback"/);
+  assert.match(await ctl("rollback"), /deleted/);
   return enforceAndUninstall(cluster, network);
 }
 
@@ -106,7 +124,9 @@ export const realCluster: Scenario = {
     "The getting-started guide on a real Kubernetes cluster: install, enforce, reconfigure, drain, reboot, uninstall",
   outsideLab: true,
   skip: skipWithoutRoot,
-  async run({ quick, network: selected = quick ? "bulrush" : undefined }) {
+  async run({ quick, only, network: selected = quick ? "bulrush" : undefined }) {
+    if (only?.some((stage) => stage !== "without-manager")) throw new Error("--only must be without-manager");
+    if (only !== undefined) return withCluster((cluster) => withoutManager(cluster, selected ?? "bulrush"));
     const figures: Record<string, number> = {};
     const networks: Network[] = selected === undefined ? ["ptp", "bridge", "bulrush"] : [selected];
     for (const network of networks) {

@@ -34,6 +34,7 @@ import type { Scenario } from "./scenario.ts";
 import { sharedClusters } from "./shared-clusters.ts";
 import { soak } from "./soak/scenario.ts";
 import { tunnelAddress } from "./tunnel-address.ts";
+import { typhaHosts } from "./typha-hosts.ts";
 import { versionSkew } from "./version-skew.ts";
 
 /** Every scenario, in the order in which `--list` shows them. */
@@ -44,6 +45,7 @@ export const SCENARIOS: readonly Scenario[] = [
   randomKernel,
   robustness,
   bareHost,
+  typhaHosts,
   domainNames,
   liveConfig,
   revocation,

@@ -37,8 +37,8 @@ export async function installChart(cluster: Cluster, network: Network, flags = "
 }
 
 /** Installs Bulrush and runs `helm test`, as the install guide describes. Then waits for the cluster's DNS. */
-export async function install(cluster: Cluster, network: Network): Promise<void> {
-  await installChart(cluster, network);
+export async function install(cluster: Cluster, network: Network, flags = ""): Promise<void> {
+  await installChart(cluster, network, flags);
   await followGuide(cluster, "verify");
   await cluster.wait("condition=Ready", "nodes", "--all");
   await cluster.waitForDns();

@@ -13,7 +13,7 @@ import { cached } from "../real-cluster/cache.ts";
 import { buildInitramfs, machineOptions, quote } from "./guest.ts";
 import { type GuestKernel, guestKernel } from "./kernel.ts";
 
-const PACKAGES = "systemd-sysv,udev,kmod,nftables,curl,rpm";
+const PACKAGES = "systemd-sysv,udev,kmod,nftables,curl,openssl,rpm";
 const MAC = "52:54:00:00:00:02";
 const TAP = "tap0";
 const WAIT_MS = 15 * 60_000;

@@ -111,10 +111,6 @@ export async function scaleTypha(reader: Reader): Promise<void> {
   assert.match(await reader.followGuide("scale-typha", { variables: { REPLICAS: "2" } }), /STATUS: deployed/);
   await reader.shell("bulrushctl status --wait");
   assert.match(await reader.followGuide("fleet-status"), /^Typhas: +2 of 2 ready/m);
-  assert.match(
-    await reader.followGuide("preview-limits"),
-    /^upper +10000 -> 40$[^]* of [1-9]\d* connections would move/m,
-  );
 }
 
 /** Uninstalls without the cleanup, and then cleans each node. The `real-cluster` scenario checks a normal uninstall. */

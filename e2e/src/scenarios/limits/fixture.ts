@@ -1,3 +1,5 @@
+import assert from "node:assert/strict";
+import { runCli } from "@bulrush/ctl/testing";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import pMap from "p-map";
 import { join } from "node:path";
@@ -11,7 +13,7 @@ import {
 } from "@bulrush/datastore";
 import { type KubeTransport, openTransport } from "@bulrush/kube";
 import { CALICO_V3 } from "@bulrush/model";
-import type { StatusView } from "@bulrush/proto/admin";
+import type { FleetView, StatusView } from "@bulrush/proto/admin";
 import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
 import { ManualClock, waitFor } from "@bulrush/testkit";
 import { startTestTypha, type Typha } from "@bulrush/typha/testing";
@@ -162,6 +164,19 @@ export class LimitsFixture {
   async statuses(): Promise<readonly StatusView[]> {
     const responses = this.#typhas.map(async ({ adminPort }) => fetch(`http://127.0.0.1:${adminPort}/api/v1/status`));
     return Promise.all(responses.map(async (response) => (await (await response).json()) as StatusView));
+  }
+
+  /** Asserts that neither `limits` nor the fleet's health complains about a replica. These clients acknowledge nothing. */
+  async expectNoLimitWarning(): Promise<void> {
+    const admin = `http://127.0.0.1:${must(this.#typhas[0], "a Typha").adminPort}`;
+    const { code, out, err } = await runCli(["limits", "--admin", admin]);
+    assert.deepEqual([code, err], [0, ""]);
+    assert.doesNotMatch(out, /warning|Recommended|not survive/);
+    const { problems } = (await (await fetch(`${admin}/api/v1/fleet`)).json()) as FleetView;
+    assert.deepEqual(
+      problems.filter(({ kind }) => !kind.startsWith("Agent")),
+      [],
+    );
   }
 
   /** Waits until every Typha replica reports the current numbers of replicas and nodes. */

@@ -4,7 +4,7 @@ import { find, render } from "../../tests/deploy/chart.ts";
 import type { ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 import { type LimitsFixture, NAMESPACE } from "./fixture.ts";
 
-const SETTINGS = { TYPHA_SCALEDEPLOYMENT: "calico-typha", TYPHA_MAXCONNECTIONSLOWERLIMIT: "1" };
+const SETTINGS = { TYPHA_SCALEDEPLOYMENT: "calico-typha" };
 
 /** The replicas are those of the sizing guide, and the limit is 1 + floor(1.2 * nodes / (replicas - 1)). */
 const SIZES = [
@@ -58,6 +58,7 @@ export async function checkGrowth(fixture: LimitsFixture, options: ScenarioOptio
     const counts = statuses.map(({ connections }) => connections.streaming);
     const summary = `${nodes} nodes: ${replicas} replicas after ${scaledAfter.toFixed(1)} min, limit ${limit}, streams ${counts.join(" ")}`;
     options.progress(summary);
+    await fixture.expectNoLimitWarning();
     assert.equal(
       counts.reduce((sum, count) => sum + count),
       clients,
@@ -66,5 +67,29 @@ export async function checkGrowth(fixture: LimitsFixture, options: ScenarioOptio
     assert.ok(Math.max(...counts) - Math.min(...counts) <= Math.max(1, (0.1 * clients) / replicas), summary);
   }
   assert.deepEqual(scales.slice(scales.indexOf(5)), [5, 4, 3, 2]);
+  await checkClientsWithoutNodes(fixture, kubeconfig, options);
   return { mostReplicas: Math.max(...scales) };
+}
+
+/** Gives 60 further clients to one of the two replicas of two Nodes. */
+async function checkClientsWithoutNodes(
+  fixture: LimitsFixture,
+  kubeconfig: string,
+  { progress }: ScenarioOptions,
+): Promise<void> {
+  await fixture.stopTypha();
+  await fixture.setClients(62);
+  await fixture.startTypha(SETTINGS, kubeconfig);
+  await fixture.waitForDiscovery();
+  await fixture.advanceMinutes(5);
+  const statuses = await fixture.statuses();
+  const counts = statuses.map(({ connections }) => connections.streaming);
+  progress(`2 nodes and 60 other clients: streams ${counts.join(" ")}`);
+  assert.ok(
+    counts.every((count) => Math.abs(count - 31) <= 1),
+    counts.join(" "),
+  );
+  // 1 + floor(1.2 * 62 connections / 1)
+  for (const { balance } of statuses) assert.equal(balance?.limit, 75);
+  await fixture.expectNoLimitWarning();
 }

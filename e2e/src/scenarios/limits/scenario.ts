@@ -8,8 +8,8 @@ import { TunedFleet } from "./tuned-fleet.ts";
 import { checkTuning, TUNED_NODES } from "./tuning.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 
-/** Lower bound of the connection limit, small enough that the computed limit varies with the node count. */
-const LOWER_LIMIT = 20;
+/** A lower bound that applies in some steps of the short form, and not in others. */
+const LOWER_LIMIT = 100;
 const UPPER_LIMIT = 10_000;
 
 /** A change to the cluster: a Typha replica joins or leaves, or the node count changes. */

@@ -55,7 +55,8 @@ export class TunedFleet {
   /** Installs the chart and starts the Typhas. They become ready once the datastore is initialized. */
   async start(): Promise<void> {
     const { admin, directory } = this.kube;
-    const values = `typha.replicas=${this.replicas},admissionPolicies.enabled=false,webhook.enabled=false,crds.apiGroup=projectcalico.org/v3`;
+    // The lower bound keeps all clients on the first replica until the scenario lowers it.
+    const values = `typha.replicas=${this.replicas},typha.connectionLimit.lower=400,admissionPolicies.enabled=false,webhook.enabled=false,crds.apiGroup=projectcalico.org/v3`;
     await this.helm(helmBinary, "install", "bulrush", CHART, `--set=${values}`);
     this.#podTemplate = await this.#readPodTemplate();
     const chartEnv = Object.entries(envOf(containerOf([await admin.get(DEPLOYMENT)], "calico-typha")));

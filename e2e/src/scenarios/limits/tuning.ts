@@ -26,6 +26,8 @@ export async function checkTuning(fleet: TunedFleet, { quick, progress }: Scenar
       assert.equal(status.balance?.settings.syncerTypes, 1);
     }
   });
+  // The lower bound has kept the limit from moving the clients, and the even spread is off.
+  assert.match((await fleet.ctl("limits")).out, /raised to the lower bound[^]*no replica is over the limit/);
   await refuses(fleet, ["--lower=50", "--upper=40"], /lower limit of 50 is above the upper limit of 40/);
   await refuses(fleet, ["--lower=1", "--upper=15"], /of 60 connections would be rejected.*--force/);
   // All replicas together would hold the fleet.

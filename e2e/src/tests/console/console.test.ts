@@ -175,26 +175,12 @@ test("the node page does not report the lag of a shadow agent, which acknowledge
   await waitForText(page, /Shadow mode[\s\S]*Not enforced/);
 });
 
-test("the limit calculator shows and plots the projected limit, and rejects invalid input", {
-  skip,
-}, async () => {
+test("the fleet page explains the limit, what moves clients, and whether a replica can fail", { skip }, async () => {
   await openPage("#/fleet");
-  await page.waitForSelector("[name=typhas]");
-  for (const [name, value] of [
-    ["syncerTypes", "1"],
-    ["typhas", "7"],
-    ["nodes", "3000"],
-  ] as const) {
-    await page.focus(`[name=${name}]`);
-    await page.evaluate(`document.querySelector('[name=${name}]').select()`);
-    await page.keyboard.sendCharacter(value);
-  }
-  // The connection limit for 3000 nodes with one stream each and 7 replicas is 1 + floor(1.2 * 3000 / 6) = 601.
-  await waitForText(page, /Projected limit\s+601[\s\S]*Limit with one Typha lost\s+Current cluster/);
-  for (const color of ["--series-0", "--series-2", "--series-3", "--text"]) await waitForColor(2, color);
-  await page.evaluate("document.querySelector('[name=nodes]').select()");
-  await page.keyboard.sendCharacter("1000x");
-  await page.waitForFunction("document.body.innerText.includes('nodes: must be an integer')");
+  await waitForText(
+    page,
+    /per Typha: the upper bound, because[\s\S]*Moving: nothing[\s\S]*Failover: .*the loss of a replica/,
+  );
 });
 
 test("lists policies in evaluation order with their matching endpoints", { skip }, async () => {

@@ -331,6 +331,27 @@ test("grants access to pods/status only to the agent, and only with the policy t
   }
 });
 
+test("manager.enabled=false leaves nothing of the manager, and a missing value means on", async () => {
+  const profiles = [
+    [],
+    ["--set=certs.from=cert-manager"],
+    [`--values=${join(CHART, "values/hardened.yaml")}`],
+    MIGRATION,
+  ];
+  for (const profile of profiles) {
+    const objects = await render([...profile, "--set=manager.enabled=false,monitoring.enabled=true"]);
+    const traces =
+      /bulrush-manager|bulrush-restore|bulrush-flows|(advise|restore)\.bulrush\.io|FELIX_MANAGER|ManagerD(own|egraded)/;
+    const ids = objects
+      .filter((object) => traces.test(JSON.stringify(object)))
+      .map(({ kind, metadata }) => `${kind} ${metadata.name}`);
+    assert.deepEqual(ids, [], profile.join(" "));
+    assert.equal(envOf(containerOf(objects, "bulrush-agent"))["FELIX_FLOWLOGSLOCALREPORTER"], "Disabled");
+    assert.match(JSON.stringify(find(objects, "ConfigMap", "bulrush-alerts")), /TyphaDown/);
+  }
+  find(await render(["--set=manager.enabled=null"]), "Deployment", "bulrush-manager");
+});
+
 test("the manager writes no status if it is turned off or migrating, and patches only when confined", async () => {
   for (const [args, mode, grants] of [
     [[], "annotations", ["bulrush-manager", "bulrush-restore", "bulrush-status-annotation"]],

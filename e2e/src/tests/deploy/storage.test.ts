@@ -68,6 +68,17 @@ describe("the manager's storage", { skip: skipWithoutKube() }, () => {
     await assert.rejects(deploy(), /the record is in PostgreSQL/);
   });
 
+  test("keeps its volume while the manager is turned off", async () => {
+    await addClass("standard", true);
+    assert.equal(await deploy(), "volume");
+    const uid = (): Promise<string> => kubectl("get", "pvc/bulrush-manager", "-o=jsonpath={.metadata.uid}");
+    const before = await uid();
+    await run(helmBinary, "upgrade", "bulrush", CHART, ...QUICK, "--set=manager.enabled=false");
+    assert.equal(await kubectl("get", "deployment/bulrush-manager", "--ignore-not-found"), "");
+    assert.equal(await deploy("--set=manager.enabled=true"), "volume");
+    assert.equal(await uid(), before);
+  });
+
   test("is a volume with a default class, which outlasts that class and the release", async () => {
     await addClass("standard", true);
     assert.equal(await deploy(), "volume");

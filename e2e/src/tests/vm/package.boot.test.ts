@@ -25,6 +25,7 @@ const PROBE_INTERVAL_MS = 100;
 const WAIT = { timeoutMs: 10 * 60_000, intervalMs: 500 };
 const UNIT = "bulrush-agent.service";
 const MANAGER = "bulrush-manager.service";
+const TYPHA = "bulrush-typha.service";
 const POLICY = "/etc/bulrush/policy/host.yaml";
 
 /** These units start before udev creates the interface. Only the shutdown stops them. */
@@ -129,7 +130,7 @@ kernelTests(import.meta.filename, () => {
 
     async function runGuide(step: string, version = NEW): Promise<void> {
       progress(`Guide: ${step}`);
-      const variables = `RELEASE_URL=${RELEASE_URL} VERSION=${version} INTERFACE=${GUEST.interface}`;
+      const variables = `RELEASE_URL=${RELEASE_URL} VERSION=${version} INTERFACE=${GUEST.interface} TYPHA=localhost ETCD=none`;
       for (const block of readStep(step))
         expectOutput(block, await guest.shell(`cd /tmp; ${variables}\n${block.script}`));
     }
@@ -190,6 +191,34 @@ kernelTests(import.meta.filename, () => {
       assert.doesNotMatch(await guest.shell(`journalctl -u ${MANAGER}`), /Failed|EPERM|EACCES|EROFS/);
       assert.equal(await guest.shell(`systemd-analyze verify ${MANAGER}`), "");
       await guest.shell(`systemd-analyze security --threshold=30 ${MANAGER}`);
+    });
+
+    it("leaves Typha off, and runs it without privileges: on loopback, and then with the guide's mutual TLS", async () => {
+      assert.deepEqual(
+        [await show("UnitFileState", TYPHA), await show("ActiveState", TYPHA)],
+        ["disabled", "inactive"],
+      );
+      await guest.shell(`chmod 644 ${POLICY}; systemctl start ${TYPHA}`);
+      // The local agent reads the directory itself, so Typha misses it.
+      await waitUntil("{ bulrushctl status || true; } | grep 'Typhas: *1 of 1 ready'");
+      assert.deepEqual((await guest.shell("cat /proc/net/tcp /proc/net/tcp6")).match(/\w+(?=:1561 \S+ 0A )/g), [
+        "0100007F",
+      ]);
+      await guest.shell(`bulrushctl status --socket /var/run/calico/bulrush-agent.sock; systemctl stop ${TYPHA}`);
+
+      await runGuide("typha-certificates");
+      await runGuide("typha-configure");
+      await guest.shell("sed -i -e 's/= etcdv3/= file/' -e /^Etcd/d /etc/bulrush/typha.cfg");
+      await runGuide("typha-enable");
+      await waitUntil("{ bulrushctl status || true; } | grep 'Certificates: earliest'");
+      const pid = await show("MainPID", TYPHA);
+      assert.match(await guest.shell(`cat /proc/${pid}/status`), /^Uid:\s+[1-9][^]*^CapBnd:\s+0+$/m);
+      await guest.shell(`echo 'MaxConnectionsUpperLimit = 77' >>/etc/bulrush/typha.cfg; systemctl reload ${TYPHA}`);
+      await waitUntil("bulrushctl limits | grep '^limit *77 '");
+      assert.doesNotMatch(await guest.shell(`journalctl -u ${TYPHA}`), /Failed|EPERM|EACCES|EROFS/);
+      assert.equal(await guest.shell(`systemd-analyze verify ${TYPHA}`), "");
+      await guest.shell(`systemd-analyze security --threshold=30 ${TYPHA}`);
+      await guest.shell(`systemctl disable --now ${TYPHA}; rm -r /etc/bulrush/tls`);
     });
 
     it("passes no denied packet during a reboot, with an address from DHCP and nftables.service enabled", async () => {
@@ -261,6 +290,10 @@ kernelTests(import.meta.filename, () => {
         await runGuide("package-install", NEW);
       });
       assert.equal(await guest.shell("dpkg-query --show bulrush-agent"), `bulrush-agent\t${NEW}`);
+      assert.deepEqual(
+        [await show("UnitFileState", TYPHA), await show("ActiveState", TYPHA)],
+        ["disabled", "inactive"],
+      );
       assert.match(await guest.shell(`cat /proc/${await show("MainPID")}/environ`), /FELIX_LOGPREFIX=edited/);
     });
 

@@ -1,0 +1,4 @@
+import { typhaHosts } from "../typha-hosts.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(typhaHosts);
