@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Policy, Update, WorkloadEndpoint } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
-import { EXIT_RESTART } from "./agent.ts";
+import { EXIT_RESTART } from "./config/settings-reloader.ts";
 import { type AgentRig, agentRig, readyFlag, setting, update } from "./testing/agent-rig.ts";
 
 function pod(hostname: string, name: string, address: string): Update {

@@ -17,7 +17,8 @@ import {
   extendConnectTimeout,
 } from "@bulrush/runtime";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
-import { Agent, type AgentListener, EXIT_RESTART } from "./agent.ts";
+import { Agent, type AgentListener } from "./agent.ts";
+import { EXIT_RESTART } from "./config/settings-reloader.ts";
 import { waitForFelixToStop } from "./cleanup/running-agent.ts";
 import { EffectiveSettings } from "./config/effective-settings.ts";
 import { isShadowMode, type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";

@@ -6,7 +6,7 @@ import { CodedError } from "@bulrush/base";
 import type { Policy, Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
-import { EXIT_RESTART } from "./agent.ts";
+import { EXIT_RESTART } from "./config/settings-reloader.ts";
 import { type AgentRig, agentRig, readyFlag, setting, update } from "./testing/agent-rig.ts";
 
 const root = tempDirectory();

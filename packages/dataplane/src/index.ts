@@ -12,7 +12,7 @@ export type {
   StandaloneReport,
   TierReport,
 } from "./api/host-report.ts";
-export type { DataplaneEvents, DataplaneHandle, InspectableDataplane } from "./api/handle.ts";
+export type { DataplaneEvents, DataplaneHandle, DataplaneInputs, InspectableDataplane } from "./api/handle.ts";
 export {
   countUnprotected,
   NOT_ASSESSED,

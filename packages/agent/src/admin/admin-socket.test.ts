@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import type { DriftReport, HostReport } from "@bulrush/dataplane";
 import { HealthAggregator } from "@bulrush/runtime";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
-import type { HostExplanation } from "../pipeline/live-dataplane.ts";
+import type { HostExplanation } from "../report/explain-on-host.ts";
 import { type AdminSocketOptions, serveAdminSocket } from "./admin-socket.ts";
 
 const REPORT: DriftReport = {

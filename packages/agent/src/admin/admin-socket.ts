@@ -11,7 +11,7 @@ import {
   simpleRouter,
   textReply,
 } from "@bulrush/runtime";
-import type { HostExplanation } from "../pipeline/live-dataplane.ts";
+import type { HostExplanation } from "../report/explain-on-host.ts";
 import { type GraphOutput, graphReply } from "./graph-stream.ts";
 
 /** A shadow report, or the reason why the agent cannot produce one yet. */

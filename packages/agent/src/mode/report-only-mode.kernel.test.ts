@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { kernelTests, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
-import { EXIT_RESTART } from "../agent.ts";
+import { EXIT_RESTART } from "../config/settings-reloader.ts";
 import { EffectiveSettings } from "../config/effective-settings.ts";
 import { readLocalSettings } from "../config/local-settings.ts";
 import { agentRig, readyFlag } from "../testing/agent-rig.ts";

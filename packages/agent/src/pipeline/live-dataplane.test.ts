@@ -5,7 +5,8 @@ import { loadFelixConfig } from "@bulrush/config";
 import { type DataplaneConfig, dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
 import type { ToDataplane } from "@bulrush/proto";
 import { COUNTERS } from "../testing/agent-rig.ts";
-import { type HostExplanation, LiveDataplane } from "./live-dataplane.ts";
+import type { HostExplanation } from "../report/explain-on-host.ts";
+import { LiveDataplane } from "./live-dataplane.ts";
 
 const HEALTHY = { workloads: 0, problems: [] };
 

@@ -37,7 +37,7 @@ function start(t: TestContext, directory = tempDirectory()) {
   const summary = (): string[] =>
     published.map(({ address, acceptsPodRoutes, node }) => `${address} ${node ?? (acceptsPodRoutes ? "pod" : "host")}`);
   const attach = (): string[] => {
-    path.attach({ setControlAddresses: (addresses) => void (published = addresses) });
+    path.attach({ setInputs: ({ controlAddresses = [] }) => void (published = controlAddresses) });
     return summary();
   };
   const register = (...hosts: string[]) =>

@@ -73,7 +73,7 @@ export class ControlPath {
   #servers: Server[];
   #gateways: string[];
   /** The latest two dataplanes, of which one is active. */
-  #dataplanes: Pick<DataplaneHandle, "setControlAddresses">[] = [];
+  #dataplanes: Pick<DataplaneHandle, "setInputs">[] = [];
   #published: readonly ControlAddress[] = [];
   #cancelTrace: CancelTimer | undefined;
   #isStopped = false;
@@ -93,11 +93,11 @@ export class ControlPath {
   }
 
   /** Sends the control addresses to a new dataplane, now and whenever they change. */
-  attach(dataplane: Pick<DataplaneHandle, "setControlAddresses">): void {
+  attach(dataplane: Pick<DataplaneHandle, "setInputs">): void {
     if (this.#options.isConnected()) this.#trace();
     this.#publish();
     this.#dataplanes = [...this.#dataplanes.slice(-1), dataplane];
-    dataplane.setControlAddresses?.(this.#published);
+    dataplane.setInputs?.({ controlAddresses: this.#published });
   }
 
   async stop(): Promise<void> {
@@ -249,7 +249,7 @@ export class ControlPath {
     void this.#save({ servers: this.#servers, gateways: this.#gateways });
     if (isDeepStrictEqual(addresses, this.#published)) return;
     this.#published = addresses;
-    for (const dataplane of this.#dataplanes) dataplane.setControlAddresses?.(addresses);
+    for (const dataplane of this.#dataplanes) dataplane.setInputs?.({ controlAddresses: addresses });
   }
 
   readonly #warn = (error: unknown): void =>

@@ -6,6 +6,20 @@ import type { FlowBatch } from "./flow-record.ts";
 import type { Resolution } from "./resolution.ts";
 import type { DataplaneStatus, FromDataplane } from "./status.ts";
 
+/** What the agent tells the dataplane besides the calculation graph's messages. */
+export interface DataplaneInputs {
+  /**
+   * Whether the agent may be missing changes of pods (initially false). While it may, the dataplane does not assign a new
+   * interface to an endpoint by IP address, because another pod may have reused the address. Revocation does not begin
+   * until the input has been current once.
+   */
+  readonly isStale: boolean;
+  /** The addresses that no message may divert (initially none). This is the only input that triggers an apply. */
+  readonly controlAddresses: readonly ControlAddress[];
+  /** The IDs of the policies that staged policies replace or delete, for the staged verdicts of flows. */
+  readonly replacedByStaged: ReadonlySet<string>;
+}
+
 /**
  * Controls a running dataplane in this thread or in a worker. Supports a single producer, whose calls are processed in
  * order. The owner calls `stop` once, which leaves the kernel state in place.
@@ -21,17 +35,8 @@ export interface DataplaneHandle {
    * `TerminateDeniedConnections`, terminated the connections that they deny. Sequence numbers must not decrease.
    */
   mark(sequence: number): void;
-  /**
-   * Tells the dataplane whether the agent may be missing changes of pods (initially false). While it may, the
-   * dataplane does not assign a new interface to an endpoint by IP address, because another pod may have reused the
-   * address. Revocation does not begin until the input has been current once. The call is cheap and does not trigger an
-   * apply.
-   */
-  setInputStale?(isStale: boolean): void;
-  /** Replaces the addresses that no message may divert (initially none). Does not start an idle dataplane. */
-  setControlAddresses?(addresses: readonly ControlAddress[]): void;
-  /** Sets the IDs of the policies that staged policies replace or delete, for the staged verdicts of flows. */
-  setReplacedByStaged?(ids: ReadonlySet<string>): void;
+  /** Replaces the given inputs, and keeps the others. Does not start an idle dataplane. */
+  setInputs?(inputs: Partial<DataplaneInputs>): void;
   /** Returns the addresses that the local pods have resolved. Never rejects. */
   resolutions?(): Promise<readonly Resolution[]>;
   /**

@@ -2,10 +2,9 @@ import { Worker } from "node:worker_threads";
 import { messageOf, unreachable } from "@bulrush/base";
 import { workerHeapMiB } from "@bulrush/base/heap";
 import type { ToDataplane } from "@bulrush/proto";
-import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
-import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane } from "../api/handle.ts";
+import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane, DataplaneInputs } from "../api/handle.ts";
 import type { Resolution } from "../api/resolution.ts";
 import type { FromWorker, Method, ToWorker } from "./protocol.ts";
 
@@ -87,17 +86,9 @@ class WorkerHandle implements InspectableDataplane {
     this.#call("mark", sequence);
   }
 
-  setReplacedByStaged(ids: ReadonlySet<string>): void {
-    this.#call("setReplacedByStaged", ids);
-  }
-
-  setInputStale(isStale: boolean): void {
-    this.#call("setInputStale", isStale);
-  }
-
-  setControlAddresses(addresses: readonly ControlAddress[]): void {
-    this.#unsettle();
-    this.#call("setControlAddresses", addresses);
+  setInputs(inputs: Partial<DataplaneInputs>): void {
+    if (inputs.controlAddresses !== undefined) this.#unsettle();
+    this.#call("setInputs", inputs);
   }
 
   inspect(): Promise<DriftReport> {

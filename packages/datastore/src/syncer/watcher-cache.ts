@@ -1,6 +1,5 @@
-import { type Clock, messageOf, sleep, withTimeout } from "@bulrush/base";
+import { type Clock, messageOf, sleep } from "@bulrush/base";
 import { type DatastoreKind, KIND_BY_KEY, type SyncStatus } from "@bulrush/model";
-import { isOlder, parseRevision, type Revision } from "@bulrush/proto";
 import type { DatastoreDriver, ListPage, ListRequest, WatchEvent, WatchStream } from "../api/driver.ts";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
@@ -9,15 +8,13 @@ import { KindHealth } from "./kind-health.ts";
 import type { KindOutput } from "./kind-output.ts";
 import { KindProgress } from "./kind-progress.ts";
 import { KindQueue } from "./kind-queue.ts";
+import { RestoreDetector, type WatchLoop } from "./restore-detector.ts";
 import {
   CONNECTION_TIMEOUT_MS,
   LIST_RETRY_INTERVAL_MS,
   MAX_ERRORS_PER_REVISION,
-  MIN_PROBE_INTERVAL_MS,
   MIN_RESYNC_INTERVAL_MS,
   MISSING_API_RETRY_MS,
-  PROBE_INTERVAL_MS,
-  PROBE_TIMEOUT_MS,
   SHORT_WATCH_MS,
   SHORT_WATCHES,
   WATCH_POLL_INTERVAL_MS,
@@ -98,7 +95,7 @@ function watchFrom(revision: string): WatchState {
  * | watch | A list succeeded, or a watch ended and can resume | Watch |
  *
  * A watch never resumes across a lost connection. A restored datastore has the same identity and may already have
- * passed the watch's revision, so only a list can reveal the restore.
+ * passed the watch's revision, so only a list can reveal the restore. {@link RestoreDetector} says when one is due.
  *
  * Invariants:
  * - Keys that a list did not include are deleted only after a complete list.
@@ -109,6 +106,7 @@ export class WatcherCache {
   readonly kind: DatastoreKind;
   readonly health: KindHealth;
   readonly progress: KindProgress;
+  readonly restores: RestoreDetector;
   readonly #options: WatcherCacheOptions;
   readonly #outputs = new Set<KindOutput>();
   readonly #queue: KindQueue;
@@ -117,17 +115,7 @@ export class WatcherCache {
   /** Ends the wait for an output that is not blocked. */
   #wake: (() => void) | undefined;
   #state: State = RELIST;
-  /** Set when the datastore may have been restored or rebuilt. Cleared by the next complete list. */
-  #isUnverified = false;
   #isRelistDue = false;
-  /** The datastore's revision, from a consistent read that began at monotonic time `atMs`. */
-  #probed: { readonly atMs: number; readonly revision: Revision } | undefined;
-  #nextProbeMs = -Infinity;
-  /**
-   * Tracks the list that runs when a client is ahead of a silent watch. If that list finds no change, the client's
-   * claim was `unfounded`. Clients are untrusted, so none can trigger another list until the datastore connection is lost.
-   */
-  #doubt: "none" | "listing" | "unfounded" = "none";
   /** Cancels the request for a watch that has not been established. */
   #opening: AbortController | undefined;
   /** The open watch. */
@@ -153,6 +141,8 @@ export class WatcherCache {
       count: () => this.#outputs.values().next().value?.items ?? 0,
       held: () => options.queue.backlogs().flatMap((backlog) => (backlog.kind === kind ? backlog.revision : [])),
     });
+    const peers = (): RestoreDetector[] => options.peers.map(({ restores }) => restores);
+    this.restores = new RestoreDetector({ ...options, loop: this.#watchLoop(), peers, signal: this.#abort.signal });
     // Returns the highest cost among the outputs. Each has its own clients, so their costs do not add up.
     const applyToOutputs = (revision: string, apply: (output: KindOutput) => number): number => {
       this.progress.onApplied(revision);
@@ -215,36 +205,30 @@ export class WatcherCache {
     this.#stream?.close();
   }
 
-  /**
-   * Looks for the reason why the kind has not reached a client's revision. Call it repeatedly while the client waits.
-   * Returns true once a consistent read has shown that the datastore has not reached that revision either, as after a
-   * restore.
-   *
-   * If the datastore has reached it and the watch is silent, the watch is stale, or a restored datastore has passed
-   * the revision, or the client lies. A list settles all three.
-   *
-   * @param sinceMs The monotonic time at which the client reported the revision.
-   */
-  verifyRevision(revision: Revision, sinceMs: number): boolean {
-    if (this.#probed === undefined || this.#probed.atMs < sinceMs) {
-      void this.#probe();
-      return false;
-    }
-    if (isOlder(this.#probed.revision, revision)) return !this.#isUnverified;
-    const isReading = this.#state.type === "watch" && this.#outputs.values().some(({ isBlocked }) => !isBlocked);
-    const isSilent = isReading && (this.#lastResponseMs ?? 0) < sinceMs && isOlder(this.progress.read, revision);
-    if (isSilent && this.#doubt === "none") {
-      this.#options.logger?.info("A client is ahead of a silent watch; listing again", { kind: this.kind });
-      this.#doubt = "listing";
-      this.#verify();
-    }
-    return false;
+  #watchLoop(): WatchLoop {
+    return {
+      revision: () => this.progress.read,
+      isWatching: () => this.isWatching,
+      hasListed: () => this.#state.type === "watch",
+      isSilentSince: (timeMs) => {
+        const isReading = this.#state.type === "watch" && this.#outputs.values().some(({ isBlocked }) => !isBlocked);
+        return isReading && (this.#lastResponseMs ?? 0) < timeMs;
+      },
+      endWatch: () => {
+        this.#opening?.abort(new Error("Listing again"));
+        this.#stream?.close();
+      },
+      onResponse: () => this.#onResponse(),
+      onKindFound: () => {
+        if (this.#state.type === "api-missing") this.#delay?.abort();
+      },
+    };
   }
 
   async #run(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#abort;
-    this.#keepProbing().catch(() => {});
+    this.restores.keepProbing().catch(() => {});
     try {
       while (!signal.aborted) {
         const notBeforeMs = clock.monotonicMs() + MIN_RESYNC_INTERVAL_MS;
@@ -258,65 +242,6 @@ export class WatcherCache {
     } catch (error) {
       if (!signal.aborted) throw error;
     }
-  }
-
-  /**
-   * Probes the datastore periodically in three cases: the kind has no watch; the datastore is a directory, whose watches
-   * are silent; or this watch has the highest revision, and so checks for a restore on behalf of all kinds.
-   */
-  async #keepProbing(): Promise<void> {
-    const { clock, driver, peers } = this.#options;
-    const highest = ({ progress }: WatcherCache): bigint => progress.read.reduce((a, b) => (a > b ? a : b), 0n);
-    for (;;) {
-      await sleep(clock, PROBE_INTERVAL_MS, this.#abort.signal);
-      // A restore that takes back the revision of any watch also takes back the highest one.
-      const [newest] = peers.filter(({ isWatching }) => isWatching).sort((a, b) => Number(highest(b) - highest(a)));
-      if (newest === this || !this.isWatching || driver.type === "file") await this.#probe();
-    }
-  }
-
-  /** Reads the datastore's revision, unless it was read a moment ago. Never rejects. */
-  async #probe(): Promise<void> {
-    const { clock, driver, logger, peers } = this.#options;
-    const atMs = clock.monotonicMs();
-    const seen = this.progress.read;
-    if (atMs < this.#nextProbeMs) return;
-    // Block other probes until this one ends.
-    this.#nextProbeMs = Infinity;
-    try {
-      const current = await withTimeout(clock, PROBE_TIMEOUT_MS, (timeout) =>
-        driver.probe(this.kind, AbortSignal.any([timeout, this.#abort.signal])),
-      );
-      // A probe does not use the watch's connection, so it shows that a kind is fresh only if the driver has no other way.
-      if (typeof current !== "string") return this.#onResponse();
-      if (this.#state.type === "api-missing") this.#delay?.abort();
-      const revision = parseRevision(current);
-      // A revision that is not decimal counts as 0. It admits every waiting client, and does not indicate a restore.
-      this.#probed = { atMs, revision };
-      if (revision.includes(0n) || !this.isWatching || !isOlder(revision, seen)) return;
-      logger?.warn("The datastore revision decreased; listing again", {
-        kind: this.kind,
-        seen: seen.join("/"),
-        current,
-      });
-      for (const peer of peers) peer.#verify();
-    } catch (error) {
-      const code = datastoreCodeOf(error);
-      const isForbidden = code === "DATASTORE_UNAUTHORIZED" && this.#options.isDispensable;
-      const isKindUnavailable = code === "DATASTORE_NOT_FOUND" || isForbidden;
-      if (!isKindUnavailable || this.#state.type === "watch") return;
-      this.#probed = { atMs, revision: [] };
-      this.#onResponse();
-    } finally {
-      this.#nextProbeMs = atMs + MIN_PROBE_INTERVAL_MS;
-    }
-  }
-
-  /** Ends the watch, so that the kind is listed again. */
-  #verify(): void {
-    this.#isUnverified = true;
-    this.#opening?.abort(new Error("Listing again"));
-    this.#stream?.close();
   }
 
   async #list(state: ListState): Promise<State> {
@@ -360,7 +285,7 @@ export class WatcherCache {
   /** Keeps the items of a dispensable kind that may not be listed, and lets the other kinds be in sync. */
   async #onListForbidden(error: unknown): Promise<State> {
     this.#onResponse();
-    this.#isUnverified = false;
+    this.restores.onListed();
     this.health.isStale = false;
     this.health.fail(`Cannot list: ${messageOf(error)}`, "DATASTORE_UNAUTHORIZED");
     await this.#setStatus("in-sync");
@@ -380,14 +305,14 @@ export class WatcherCache {
     if (code === "DATASTORE_EXPIRED") this.#onResponse();
     const isConnected = this.#checkConnection();
     this.health.fail(`Cannot list: ${messageOf(error)}`, code);
-    if (DISCONTINUITIES.has(code)) this.#onDisconnected();
+    if (DISCONTINUITIES.has(code)) this.restores.onDisconnected();
     return state.type === "verify" && OUTAGES.has(code) && isConnected ? state : { type: "retry" };
   }
 
   async #startResync(): Promise<void> {
     this.progress.onListStarted();
     if (this.#status === "wait-for-ready") await this.#setStatus("resync");
-    for (const output of this.#outputs) output.startResync(this.#isUnverified);
+    for (const output of this.#outputs) output.startResync(this.restores.needsList);
   }
 
   /**
@@ -396,19 +321,15 @@ export class WatcherCache {
    * @param missing An explanation, set if the list is empty because the server does not serve the resource kind.
    */
   async #finishResync(state: ListState, revision: string, missing: string | undefined): Promise<void> {
-    this.#isUnverified = false;
+    this.restores.onListed();
     let hasDeletedKeys = false;
     for (const output of this.#outputs) {
       const hasDeleted = output.finishResync(revision);
       hasDeletedKeys ||= hasDeleted;
     }
     const hasChanged = this.progress.onListFinished(missing === undefined ? revision : undefined);
-    if (this.#doubt === "listing") {
-      const hasMissedChanges = hasChanged || hasDeletedKeys;
-      this.#doubt = hasMissedChanges ? "none" : "unfounded";
-      if (hasMissedChanges)
-        this.#onWatchError(new DatastoreError("the watch has missed changes", { code: "DATASTORE_TIMEOUT" }));
-    }
+    if (this.restores.judgeWatch(hasChanged || hasDeletedKeys))
+      this.#onWatchError(new DatastoreError("the watch has missed changes", { code: "DATASTORE_TIMEOUT" }));
     // A kind that cannot be watched has no stale watch.
     if (revision === "") this.health.isStale = false;
     await this.#flush();
@@ -424,7 +345,7 @@ export class WatcherCache {
 
   async #watch(state: WatchState): Promise<State> {
     const { signal } = this.#abort;
-    if (this.#doubt === "listing") return VERIFY;
+    if (this.restores.isCheckingWatch) return VERIFY;
     const opening = new AbortController();
     this.#opening = opening;
     const request = this.#request(AbortSignal.any([signal, opening.signal]));
@@ -439,13 +360,13 @@ export class WatcherCache {
     }
     try {
       if (signal.aborted) return state;
-      this.#isUnverified ||= this.#isRelistDue;
+      if (this.#isRelistDue) this.restores.requireList();
       this.#isRelistDue = false;
-      if (this.#isUnverified) return VERIFY;
+      if (this.restores.needsList) return VERIFY;
       this.#stream = stream;
       const next = await this.#readStream(state, stream);
-      if (stream.wasDisconnected?.()) this.#onDisconnected();
-      return this.#isUnverified && next.type === "watch" ? VERIFY : next;
+      if (stream.wasDisconnected?.()) this.restores.onDisconnected();
+      return this.restores.needsList && next.type === "watch" ? VERIFY : next;
     } finally {
       this.#stream = undefined;
       stream.close();
@@ -459,7 +380,7 @@ export class WatcherCache {
       return { type: "poll" };
     }
     this.#onWatchError(error);
-    if (DISCONTINUITIES.has(code)) this.#onDisconnected();
+    if (DISCONTINUITIES.has(code)) this.restores.onDisconnected();
     // While watches hang, only lists keep the kind up to date.
     if (code === "DATASTORE_TIMEOUT") return VERIFY;
     if (code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE") return RELIST;
@@ -495,7 +416,7 @@ export class WatcherCache {
     } catch (error) {
       return signal.aborted ? state : this.#onStreamError(state, error);
     }
-    if (!this.#isUnverified && !stream.wasDisconnected?.()) this.health.onWatchWorks();
+    if (!this.restores.needsList && !stream.wasDisconnected?.()) this.health.onWatchWorks();
     const isShort = state === initial && !signal.aborted && clock.monotonicMs() - startMs < SHORT_WATCH_MS;
     return isShort ? this.#onShortWatch(state) : state;
   }
@@ -530,7 +451,7 @@ export class WatcherCache {
     const code = datastoreCodeOf(error);
     this.#onWatchError(error);
     if (code === "DATASTORE_TIMEOUT") this.health.timeouts++;
-    this.#isUnverified ||= code === "DATASTORE_REVISION_TOO_LARGE";
+    if (code === "DATASTORE_REVISION_TOO_LARGE") this.restores.requireList();
     const errors = state.errors + 1;
     return code === "DATASTORE_EXPIRED" || errors >= MAX_ERRORS_PER_REVISION ? RELIST : { ...state, errors };
   }
@@ -539,12 +460,6 @@ export class WatcherCache {
     const code = datastoreCodeOf(error);
     this.health.isStale ||= code === "DATASTORE_TIMEOUT";
     this.health.fail(`Cannot watch: ${messageOf(error)}`, code);
-  }
-
-  /** Records that the next response may come from a restored or rebuilt datastore. */
-  #onDisconnected(): void {
-    this.#isUnverified = true;
-    this.#doubt = "none";
   }
 
   /**

@@ -48,7 +48,7 @@ async function start(settings: Record<string, string> = {}) {
     await host.advance(100);
   };
   const protect = async (addresses: readonly ControlAddress[]): Promise<void> => {
-    dataplane.setControlAddresses?.(addresses);
+    dataplane.setInputs?.({ controlAddresses: addresses });
     await host.advance(100);
   };
   const modes = encapsulation({ vxlan_enabled: true, ipip_enabled: true, no_encap_needed: true });

@@ -96,7 +96,7 @@ test("the verdicts follow changes to IP sets and to the policies that staged one
   assert.deepEqual(await verdicts(), [1, undefined]);
   await host.send(dataplane, { msg: "IPSetDeltaUpdate", id: "s", added_members: [`${PEER}/32`], removed_members: [] });
   assert.deepEqual(await verdicts(), [0, undefined]);
-  dataplane.setReplacedByStaged?.(new Set(["KubernetesNetworkPolicy/default/open"]));
+  dataplane.setInputs?.({ replacedByStaged: new Set(["KubernetesNetworkPolicy/default/open"]) });
   assert.deepEqual(await verdicts(), [0, "deny"]);
 });
 

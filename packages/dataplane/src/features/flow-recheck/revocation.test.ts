@@ -217,11 +217,11 @@ describe("revocation", () => {
     await dataplane.stop();
     host.flows.tracked = [flow(FRIEND, A), flow(OTHER, A)];
     dataplane = host.start(ENABLED);
-    dataplane.setInputStale?.(true);
+    dataplane.setInputs?.({ isStale: true });
     await change(...INITIAL_MESSAGES, ipSet("friends", "NET"));
     assert.equal(host.flows.tracked.length, 2);
     await change(ipSet("friends", "NET", `${OTHER}/32`));
-    dataplane.setInputStale?.(false);
+    dataplane.setInputs?.({ isStale: false });
     await host.advance(1000);
     assert.deepEqual(host.flows.tracked, [flow(OTHER, A)]);
   });

@@ -44,10 +44,10 @@ describe("a pod address that appears on a new veth", () => {
     const dataplane = host.start({ DatastoreType: "kubernetes" });
     context.after(() => dataplane.stop());
     await host.send(dataplane, POD, IN_SYNC);
-    dataplane.setInputStale?.(true);
+    dataplane.setInputs?.({ isStale: true });
     addVeth(host, 5);
     await host.advance(2 * REUSE_DELAY_MS);
-    dataplane.setInputStale?.(false);
+    dataplane.setInputs?.({ isStale: false });
     await host.advance(REUSE_DELAY_MS - 1000);
     assert.ok(!hasPolicy(host, "veth5"));
     await host.advance(2000);

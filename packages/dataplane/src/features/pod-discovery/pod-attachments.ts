@@ -72,7 +72,7 @@ export interface Discovery {
 export interface DiscoveryInputs {
   /** Returns the links as the interface monitor last saw them. */
   readonly listLinks: () => readonly Link[];
-  /** Returns true while datastore updates may be out of date. See `DataplaneHandle.setInputStale`. */
+  /** Returns true while datastore updates may be out of date. See `DataplaneInputs.isStale`. */
   readonly isInputStale: () => boolean;
 }
 

@@ -1,0 +1,117 @@
+/** Answers `bulrushctl explain` from one host's desired state, with what the agent knows to be in the way of it. */
+import { DataplaneState } from "@bulrush/calc";
+import type { DataplaneConfig, HostReport, Resolution } from "@bulrush/dataplane";
+import { parseAddress } from "@bulrush/ip";
+import { parseKey, type Update } from "@bulrush/model";
+import { problemText, type ToDataplane } from "@bulrush/proto";
+import {
+  explainFlow,
+  FlowError,
+  type FlowTargets,
+  type FlowText,
+  knownEnds,
+  parseFlow,
+  Services,
+} from "@bulrush/verdict";
+import type { CalcDriver } from "../pipeline/calc-driver.ts";
+import { replay } from "../pipeline/replay.ts";
+import { explainResolved, isAllowedByName } from "./explain-resolved.ts";
+import { externalAddresses } from "./standalone-report.ts";
+import { type AgentVerdict, withProblems } from "./with-problems.ts";
+
+const PUBLISHED_PORT_NOTE =
+  "If DNAT publishes this port, as Docker does, only applyOnForward policy applies, to the container's address and port";
+
+/** The verdict for a flow, or the reason why the flow cannot be evaluated. */
+export type HostExplanation = { readonly verdict: AgentVerdict } | { readonly problem: string };
+
+/** What the agent knows about its host. */
+export interface ExplainedHost {
+  readonly state: DataplaneState;
+  readonly settings: DataplaneConfig;
+  readonly report: Omit<HostReport, "endpoints">;
+  /** Supplies selectors and labels. */
+  readonly lookups: Partial<CalcDriver["lookups"]>;
+  /** The local pods without an address. */
+  readonly pending: readonly Update[];
+  /** The addresses that the local pods have resolved. */
+  readonly resolutions: readonly Resolution[];
+}
+
+/** Evaluates a flow between a local pod and any address. Returns a `problem` if it is invalid or names an unknown pod. */
+export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanation {
+  const { settings, lookups, pending, resolutions } = host;
+  const { phase, reason, problems, notices = [] } = host.report;
+  const state = withQualifiedHostEndpoints(host.state, settings);
+  const ends = knownEnds(state, pending);
+  // The agent knows the backends of a Service only as far as a domain name rule needs them.
+  const targets: FlowTargets = isAllowedByName(text, resolutions)
+    ? { flows: [text] }
+    : new Services(state, ends, undefined, lookups.isScoped).targetsOf(text);
+  if ("problem" in targets) return targets;
+  const parsed = parseFlow(targets.flows[0] ?? text, ends);
+  const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
+  const unprotected = problems.filter(({ kind }) => kind === "UnprotectedHost");
+  if ("problem" in parsed) {
+    const named = blocked.filter(({ subject }) => subject === text.from || subject === text.to);
+    const reasons = [...named, ...unprotected].map(problemText);
+    return { problem: `${parsed.problem}. ${reasons.join(" ") || "The agent knows only the pods on its own node"}` };
+  }
+  try {
+    const canLearn = !problems.some(({ kind }) => kind === "DomainNamesUnavailable");
+    const details = { ...lookups, whatIf: true, hostname: settings.FelixHostname, settingsOf: () => settings };
+    const verdict = explainResolved(state, parsed.flow, { resolutions, canLearn }, (flow, isResolved) =>
+      explainFlow(state, flow, { ...details, isResolved }),
+    );
+    const hosts = settings.standalone ? (verdict.hosts ?? []) : undefined;
+    if (hosts?.length === 0 && !verdict.ingress && !verdict.egress && unprotected.length === 0)
+      return {
+        problem: `Neither ${String(text.from)} nor ${String(text.to)} is an address of an interface that has a HostEndpoint. Use node:${settings.FelixHostname} for this host and its published ports`,
+      };
+    const mayBeForwarded = hosts?.some(
+      ({ endpoint, direction, stage }) =>
+        direction === "ingress" && stage === "normal" && state.hostEndpoints.get(endpoint)?.forward_tiers.length,
+    );
+    const to = parseAddress(String(text.to));
+    const isRemotePod =
+      to && lookups.itemsAt?.(to, "endpoint").some(({ path }) => parseKey(path)?.type === "PeerGroup");
+    const notes = [
+      ...(targets.note === undefined || isRemotePod ? [] : [targets.note]),
+      ...(verdict.notes ?? []),
+      ...(mayBeForwarded ? [PUBLISHED_PORT_NOTE] : []),
+      ...(phase === "in-sync" ? [] : [`The kernel may not enforce this policy yet (${phase}: ${reason})`]),
+    ];
+    return {
+      verdict: {
+        ...withProblems(verdict, state, parsed.flow, [...problems, ...blocked]),
+        ...(notes.length > 0 && { notes }),
+      },
+    };
+  } catch (error) {
+    if (!(error instanceof FlowError)) throw error;
+    return { problem: error.message };
+  }
+}
+
+/**
+ * Returns the state with host endpoint IDs of the form `node/name`, as flows and the graph of all hosts have them. A
+ * standalone host has no Node that lists its addresses, so its endpoints also get those of their interfaces.
+ */
+function withQualifiedHostEndpoints(
+  state: DataplaneState,
+  { FelixHostname, standalone }: DataplaneConfig,
+): DataplaneState {
+  if (state.hostEndpoints.size === 0) return state;
+  const copy = new DataplaneState();
+  const interfaces = standalone ? [...externalAddresses()] : [];
+  const qualify = ({ id, endpoint }: Extract<ToDataplane, { msg: "HostEndpointUpdate" }>): ToDataplane => {
+    const own = interfaces.flatMap(([name, addresses]) => ([name, "*"].includes(endpoint.name) ? addresses : []));
+    const expected = {
+      expected_ipv4_addrs: [...endpoint.expected_ipv4_addrs, ...own.filter((address) => !address.includes(":"))],
+      expected_ipv6_addrs: [...endpoint.expected_ipv6_addrs, ...own.filter((address) => address.includes(":"))],
+    };
+    return { msg: "HostEndpointUpdate", id: `${FelixHostname}/${id}`, endpoint: { ...endpoint, ...expected } };
+  };
+  for (const message of replay(state)) copy.apply(message.msg === "HostEndpointUpdate" ? qualify(message) : message);
+  return copy;
+}

@@ -1,0 +1,178 @@
+/**
+ * A datastore that is restored from a backup keeps its identity, and a watch that has silently stalled looks like a
+ * quiet one. Neither reports an error. This module finds both by comparing revisions, and then asks for a list.
+ */
+import { type Clock, sleep, withTimeout } from "@bulrush/base";
+import type { DatastoreKind } from "@bulrush/model";
+import { isOlder, parseRevision, type Revision } from "@bulrush/proto";
+import type { DatastoreDriver } from "../api/driver.ts";
+import { datastoreCodeOf } from "../api/errors.ts";
+import type { DatastoreLogger } from "../api/logger.ts";
+import { MIN_PROBE_INTERVAL_MS, PROBE_INTERVAL_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
+
+/** The list/watch loop of the kind. */
+export interface WatchLoop {
+  /** Returns the revision of the last event or complete list. */
+  revision(): Revision;
+  /** Returns whether a watch is open. */
+  isWatching(): boolean;
+  /** Returns whether the loop has completed a list, and watches or is about to. */
+  hasListed(): boolean;
+  /** Returns whether the loop is waiting for its watch, and has had no response since a monotonic time. */
+  isSilentSince(timeMs: number): boolean;
+  /** Ends the watch, or the request for one. */
+  endWatch(): void;
+  /** Called when a probe counts as a response for the kind. */
+  onResponse(): void;
+  /** Called when a probe shows that the server has the kind. */
+  onKindFound(): void;
+}
+
+interface RestoreDetectorOptions {
+  readonly kind: DatastoreKind;
+  /** Whether the kind may be forbidden. */
+  readonly isDispensable: boolean;
+  readonly driver: Pick<DatastoreDriver, "type" | "probe">;
+  readonly loop: WatchLoop;
+  /** Returns the detectors of all kinds of the driver, including this one. */
+  readonly peers: () => readonly RestoreDetector[];
+  readonly clock: Clock;
+  readonly logger: DatastoreLogger | undefined;
+  /** Ends the probes. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Decides when one kind must be listed again because its watch cannot be trusted.
+ *
+ * Invariants: `needsList` stays true until a list has completed. At most one probe is in flight. Clients are untrusted,
+ * so after a list that one of them caused in vain, none can cause another until the datastore connection is lost.
+ */
+export class RestoreDetector {
+  readonly #options: RestoreDetectorOptions;
+  #needsList = false;
+  /** The datastore's revision, from a consistent read that began at monotonic time `atMs`. */
+  #probed: { readonly atMs: number; readonly revision: Revision } | undefined;
+  #nextProbeMs = -Infinity;
+  /** Tracks the list that runs when a client is ahead of a silent watch. It was `unfounded` if it found no change. */
+  #doubt: "none" | "listing" | "unfounded" = "none";
+
+  constructor(options: RestoreDetectorOptions) {
+    this.#options = options;
+  }
+
+  /** True if the datastore may have been restored or rebuilt since the last complete list. */
+  get needsList(): boolean {
+    return this.#needsList;
+  }
+
+  /** True from the moment that a client is found ahead of a silent watch until the list has completed. */
+  get isCheckingWatch(): boolean {
+    return this.#doubt === "listing";
+  }
+
+  /** Records that the next watch must not resume. */
+  requireList(): void {
+    this.#needsList = true;
+  }
+
+  /** Records that the next response may come from a restored or rebuilt datastore. */
+  onDisconnected(): void {
+    this.#needsList = true;
+    this.#doubt = "none";
+  }
+
+  /** Records that the kind has been listed, or may not be. */
+  onListed(): void {
+    this.#needsList = false;
+  }
+
+  /** Takes whether a complete list has changed anything. Returns true if that proves the previous watch stale. */
+  judgeWatch(hasChanged: boolean): boolean {
+    if (this.#doubt !== "listing") return false;
+    this.#doubt = hasChanged ? "none" : "unfounded";
+    return hasChanged;
+  }
+
+  /**
+   * Looks for the reason why the kind has not reached a client's revision. Call it repeatedly while the client waits.
+   * Returns true once a consistent read has shown that the datastore has not reached that revision either, as after a
+   * restore.
+   *
+   * If the datastore has reached it and the watch is silent, the watch is stale, or a restored datastore has passed
+   * the revision, or the client lies. A list settles all three.
+   *
+   * @param sinceMs The monotonic time at which the client reported the revision.
+   */
+  verifyRevision(revision: Revision, sinceMs: number): boolean {
+    const { kind, logger, loop } = this.#options;
+    if (this.#probed === undefined || this.#probed.atMs < sinceMs) {
+      void this.#probe();
+      return false;
+    }
+    if (isOlder(this.#probed.revision, revision)) return !this.#needsList;
+    const isSilent = loop.isSilentSince(sinceMs) && isOlder(loop.revision(), revision);
+    if (isSilent && this.#doubt === "none") {
+      logger?.info("A client is ahead of a silent watch; listing again", { kind });
+      this.#doubt = "listing";
+      this.#listAgain();
+    }
+    return false;
+  }
+
+  /**
+   * Probes the datastore periodically in three cases: the kind has no watch; the datastore is a directory, whose watches
+   * are silent; or this watch has the highest revision, and so checks for a restore on behalf of all kinds. Rejects when
+   * the signal aborts.
+   */
+  async keepProbing(): Promise<void> {
+    const { clock, driver, loop, peers, signal } = this.#options;
+    const highest = (peer: RestoreDetector): bigint =>
+      peer.#options.loop.revision().reduce((a, b) => (a > b ? a : b), 0n);
+    for (;;) {
+      await sleep(clock, PROBE_INTERVAL_MS, signal);
+      // A restore that takes back the revision of any watch also takes back the highest one.
+      const watching = peers().filter((peer) => peer.#options.loop.isWatching());
+      const [newest] = watching.sort((a, b) => Number(highest(b) - highest(a)));
+      if (newest === this || !loop.isWatching() || driver.type === "file") await this.#probe();
+    }
+  }
+
+  /** Reads the datastore's revision, unless it was read a moment ago. Never rejects. */
+  async #probe(): Promise<void> {
+    const { clock, driver, isDispensable, kind, logger, loop, peers, signal } = this.#options;
+    const atMs = clock.monotonicMs();
+    const seen = loop.revision();
+    if (atMs < this.#nextProbeMs) return;
+    // Block other probes until this one ends.
+    this.#nextProbeMs = Infinity;
+    try {
+      const current = await withTimeout(clock, PROBE_TIMEOUT_MS, (timeout) =>
+        driver.probe(kind, AbortSignal.any([timeout, signal])),
+      );
+      // A probe does not use the watch's connection, so it shows that a kind is fresh only if the driver has no other way.
+      if (typeof current !== "string") return loop.onResponse();
+      loop.onKindFound();
+      const revision = parseRevision(current);
+      // A revision that is not decimal counts as 0. It admits every waiting client, and does not indicate a restore.
+      this.#probed = { atMs, revision };
+      if (revision.includes(0n) || !loop.isWatching() || !isOlder(revision, seen)) return;
+      logger?.warn("The datastore revision decreased; listing again", { kind, seen: seen.join("/"), current });
+      for (const peer of peers()) peer.#listAgain();
+    } catch (error) {
+      const code = datastoreCodeOf(error);
+      const isForbidden = code === "DATASTORE_UNAUTHORIZED" && isDispensable;
+      const isKindUnavailable = code === "DATASTORE_NOT_FOUND" || isForbidden;
+      if (!isKindUnavailable || loop.hasListed()) return;
+      this.#probed = { atMs, revision: [] };
+      loop.onResponse();
+    } finally {
+      this.#nextProbeMs = atMs + MIN_PROBE_INTERVAL_MS;
+    }
+  }
+
+  #listAgain(): void {
+    this.#needsList = true;
+    this.#options.loop.endWatch();
+  }
+}
